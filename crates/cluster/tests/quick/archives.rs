@@ -10,7 +10,7 @@ use conclave_cluster::home::HomeSettings;
 use conclave_cluster::replica::driver::{KnownLeader, Moment, ReplicaDriver, ReplicaDriverOutput};
 use conclave_xmpp::{Element, Jid, Session, Stanza, Timestamp, ns};
 
-use crate::bench::table::Table;
+use crate::bench::table::RecordedSessions;
 use crate::bench::*;
 
 #[test]
@@ -170,7 +170,7 @@ fn page() -> Element {
 }
 
 /// All that Ann has got when the edge has taken the answer.
-fn replies(bench: &Bench, edge: &mut Edge<Session>, table: &Table) -> Vec<String> {
+fn replies(bench: &Bench, edge: &mut Edge<Session>, table: &RecordedSessions) -> Vec<String> {
     edge.deliver(0, &bench.last_frame, table, &mut Vec::new()).unwrap();
     assert_eq!(edge.unanswered(), 0);
     table.texts()
@@ -184,7 +184,7 @@ fn assert_only(replies: &[String], text: &str) {
 #[test]
 fn a_crowded_session_gets_its_page_whole_and_the_error_from_a_user_who_is_not_there() {
     finds("page-torn", || {
-        let table = Table { is_crowded: true, ..Table::default() };
+        let table = RecordedSessions { is_crowded: true, ..RecordedSessions::default() };
         let (bench, mut edge, _) = asked(of_room(page()));
         let page = replies(&bench, &mut edge, &table);
         assert!(matches!(&page[..], [one, two, end] if one.contains("one") && two.contains("two") && end.contains("<fin")));
@@ -200,7 +200,7 @@ fn a_reply_for_which_there_is_no_room_becomes_one_error_unless_it_tells_of_a_cha
     let change = configure("muc#roomconfig_persistentroom", "1");
     for (iq, expected) in [(page(), "type='wait'"), (form, "type='wait'"), (change, "type='result'")] {
         let (bench, mut edge, _) = asked(of_room(iq));
-        assert_only(&replies(&bench, &mut edge, &Table { is_full: true, ..Table::default() }), expected);
+        assert_only(&replies(&bench, &mut edge, &RecordedSessions { is_full: true, ..RecordedSessions::default() }), expected);
     }
 }
 
@@ -208,7 +208,7 @@ fn a_reply_for_which_there_is_no_room_becomes_one_error_unless_it_tells_of_a_cha
 fn a_request_that_has_timed_out_gets_no_second_reply() {
     let change = configure("muc#roomconfig_persistentroom", "1");
     for (bench, mut edge, _) in [asked(of_room(page())), asked(of_room(ping())), asked(of_room(change)), asked(of_nobody)] {
-        let table = Table::default();
+        let table = RecordedSessions::default();
         edge.tick(PATIENCE_MS, &table, &mut Vec::new());
         assert_only(&replies(&bench, &mut edge, &table), "type='wait'");
     }
@@ -220,7 +220,7 @@ fn a_request_whose_result_was_in_a_lost_frame_gets_an_error() {
     bench.begin_again(0);
     edge.joined(Some(2), bench.index, true, 1, &mut Vec::new());
     bench.repeat(&request);
-    assert_only(&replies(&bench, &mut edge, &Table::default()), "type='wait'");
+    assert_only(&replies(&bench, &mut edge, &RecordedSessions::default()), "type='wait'");
 }
 
 #[test]

@@ -262,13 +262,13 @@ fn who_is_to_hear_that_it_is_out_hears_nothing_before() {
     edge.deliver(0, &frame(1, vec![taken("bob"), said("before")]), &table, &mut out).unwrap();
     // The edge has missed frames. A later one seats Bob again, because his edge has moved to its next incarnation.
     edge.joined(Some(9), 50, true, 1, &mut out);
-    edge.deliver(50, &frame(51, vec![taken("bob"), taken("cid"), said("behind")]), &table, &mut out).unwrap();
+    edge.deliver(50, &frame(51, vec![taken("bob"), taken("cid"), said("after")]), &table, &mut out).unwrap();
     let unseated = EncodedFrame { unseated: Some(FIRST), ..frame(52, Vec::new()) };
     edge.deliver(51, &unseated, &table, &mut out).unwrap();
     let sent = table.0.take();
     assert_eq!(sent.len(), 3, "{sent:#?}");
     assert!(sent[0].contains("bob@h") && sent[0].contains("before"), "{}", sent[0]);
-    assert!(sent[1].contains("cid@h") && sent[1].contains("behind"), "{}", sent[1]);
+    assert!(sent[1].contains("cid@h") && sent[1].contains("after"), "{}", sent[1]);
     assert!(sent[2].contains("bob@h") && sent[2].contains("333") && sent[2].contains("110"), "{}", sent[2]);
     assert_eq!(table.1.take(), ["bob@h/1 true", "bob@h/1 false", "cid@h/1 true"], "a lost seat counts against no limit");
     assert!(!edge.is_astray());

@@ -45,7 +45,7 @@ fn open_room() -> Bench {
 }
 
 #[test]
-fn what_was_refused_is_not_done_behind_what_was_asked_later() {
+fn what_was_refused_is_not_done_after_what_was_asked_later() {
     let mut bench = open_room();
     let early = request("bob", 60, say("too early"));
     assert!(bench.repeat(&early)[0].contains("not-acceptable"));
@@ -76,7 +76,7 @@ fn an_update_that_was_superseded_does_not_come_back() {
 }
 
 #[test]
-fn who_has_left_leaves_again_behind_what_is_judged_afresh() {
+fn who_has_left_leaves_again_after_what_is_judged_afresh() {
     let mut bench = Bench::new();
     bench.ask("ann", join("Ann"));
     bench.commit_all();

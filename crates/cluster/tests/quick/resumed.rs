@@ -16,7 +16,7 @@ use conclave_xmpp::{Attachment, Element, Jid, Stanza, ns};
 use proptest::prelude::*;
 
 use crate::bench;
-use crate::bench::table::Table;
+use crate::bench::table::RecordedSessions;
 use crate::bench::{Bench, HERE, configure, join, open, say, session};
 
 const THERE: Incarnation = Incarnation { node: 2, number: 1 };
@@ -65,7 +65,7 @@ proptest! {
             bench.ask(who, stanza);
             bench.commit_all();
         }
-        let (table, mut edge, mut out) = (Table::default(), Edge::new(HERE.node), Vec::new());
+        let (table, mut edge, mut out) = (RecordedSessions::default(), Edge::new(HERE.node), Vec::new());
         edge.joined(Some(1), 0, false, 1, &mut out);
         let (mut sent, mut sent_until) = (Vec::new(), Vec::new());
         for frame in &bench.frames {
@@ -146,7 +146,8 @@ fn the_next_process_of_a_node_does_not_give_back_what_waits_for_a_session() {
     let message = Element::new("message", ns::CLIENT).with("to", bob.jid.as_str()).with("type", "chat");
     bench.put("ann", RequestKind::User(Jid::from(bob.jid.clone()), Stanza::from_element(message).unwrap()));
     bench.commit_all();
-    let (table, mut edge, mut out) = (Table { is_empty: true, ..Table::default() }, Edge::new(THERE.node), Vec::new());
+    let (table, mut edge, mut out) =
+        (RecordedSessions { is_empty: true, ..RecordedSessions::default() }, Edge::new(THERE.node), Vec::new());
     edge.joined(Some(1), after, false, 2, &mut out);
     edge.deliver(after, bench.frames.last().unwrap(), &table, &mut out).unwrap();
     assert!(!out.iter().any(|output| matches!(output, conclave_cluster::edge::EdgeOutput::Bounce(_))), "{out:?}");
@@ -166,7 +167,7 @@ fn a_node_that_was_wrongly_taken_for_dead_delivers_what_has_waited_for_its_sessi
         Subscribe { shard: 0, incarnation: 2, lives, after, away_from_home: false, asked_others: false, astray: false };
     let joined = bench.replica.subscribe(Incarnation { number: 2, ..THERE }, &subscribe, &mut out);
     let Subscription::Joined { frames, .. } = joined else { panic!("{joined:?}") };
-    let (table, mut edge) = (Table::default(), Edge::new(THERE.node));
+    let (table, mut edge) = (RecordedSessions::default(), Edge::new(THERE.node));
     frames.iter().for_each(|frame| edge.deliver(0, &EncodedFrame::of(frame), &table, &mut Vec::new()).unwrap());
     bench.sort(std::mem::take(&mut out));
     bench.commit_all();

@@ -23,9 +23,9 @@ const ANSWER_MAX: Duration = Duration::from_secs(1);
 
 /// Sends heartbeats to the leader of meta.
 pub(super) async fn tell(inner: Arc<Inner>) {
-    let mut pulse = Pulse::new(&inner);
+    let mut timer = HeartbeatTimer::new(&inner);
     loop {
-        pulse.beat(&inner).await;
+        timer.beat(&inner).await;
         let Leader::Other(leader) = inner.meta_group.leader().now() else { continue };
         let Some(mut client) = calls::client(&inner.raft, leader) else { continue };
         let incarnation = inner.me.borrow().number;
@@ -34,15 +34,15 @@ pub(super) async fn tell(inner: Arc<Inner>) {
     }
 }
 
-struct Pulse {
+struct HeartbeatTimer {
     meta: watch::Receiver<Arc<Meta>>,
     interval: Duration,
     last: Instant,
 }
 
-impl Pulse {
-    fn new(inner: &Inner) -> Pulse {
-        Pulse { meta: inner.meta.clone(), interval: inner.timing().alive_interval(), last: Instant::now() }
+impl HeartbeatTimer {
+    fn new(inner: &Inner) -> HeartbeatTimer {
+        HeartbeatTimer { meta: inner.meta.clone(), interval: inner.timing().alive_interval(), last: Instant::now() }
     }
 
     /// Waits until the next heartbeat is due. If the interval has changed, it is due at once.

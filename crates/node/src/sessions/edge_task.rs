@@ -40,9 +40,9 @@ pub struct PendingRequest {
 }
 
 #[derive(Debug)]
-#[expect(clippy::large_enum_variant, reason = "nearly all errands are requests, and boxing each would cost more")]
-pub enum Errand {
-    Ask(PendingRequest),
+#[expect(clippy::large_enum_variant, reason = "nearly all commands are requests, and boxing each would cost more")]
+pub enum EdgeCommand {
+    Request(PendingRequest),
     /// Drop the requests of this session, which has moved to another node.
     LetGo(u64),
     /// Notify the occupants that the service is shutting down, and then signal completion on this channel.
@@ -74,7 +74,7 @@ struct Waiting {
 }
 
 /// Starts the edge task of a shard and returns its inbox. The task stops when the last sender is dropped.
-pub fn start(shared: EdgeContext, shard: u16) -> mpsc::UnboundedSender<Errand> {
+pub fn start(shared: EdgeContext, shard: u16) -> mpsc::UnboundedSender<EdgeCommand> {
     // The channel needs no bound, because each session has a limited number of request permits.
     let (inbox, receiver) = mpsc::unbounded_channel();
     let me = *shared.me.borrow();
@@ -97,7 +97,7 @@ struct EdgeTask {
 }
 
 impl EdgeTask {
-    async fn run(mut self, mut inbox: mpsc::UnboundedReceiver<Errand>) {
+    async fn run(mut self, mut inbox: mpsc::UnboundedReceiver<EdgeCommand>) {
         let (mut me, journal) = (self.shared.me.clone(), self.shared.journal.clone());
         let mut deadline = self.driver.deadline();
         let alarm = sleep_until(deadline.map_or_else(Instant::now, ticks::at));
@@ -106,10 +106,10 @@ impl EdgeTask {
             tokio::select! {
                 biased;
                 (link, said) = self.streams.next() => self.at_one_moment(&journal, |task| task.hear(link, said)),
-                errand = inbox.recv() => match errand {
-                    Some(Errand::Ask(asked)) => self.ask(asked),
-                    Some(Errand::LetGo(session)) => self.driver.let_go(session),
-                    Some(Errand::ServiceEnds(told)) => {
+                command = inbox.recv() => match command {
+                    Some(EdgeCommand::Request(asked)) => self.ask(asked),
+                    Some(EdgeCommand::LetGo(session)) => self.driver.let_go(session),
+                    Some(EdgeCommand::ServiceEnds(told)) => {
                         self.driver.service_ends();
                         // The caller may have stopped waiting.
                         let _ = told.send(());

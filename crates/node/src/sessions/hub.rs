@@ -19,7 +19,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::timeout;
 
 use crate::sessions::bounce;
-use crate::sessions::edge_task::{self, Errand, PendingRequest};
+use crate::sessions::edge_task::{self, EdgeCommand, PendingRequest};
 use crate::sessions::homes::Homes;
 use crate::sessions::resumption::fetch::Peers;
 use crate::sessions::resumption::final_counts::EndedSessions;
@@ -57,7 +57,7 @@ pub struct Hub {
     pub peers: Peers,
     terms: watch::Receiver<HomeTerms>,
     map: ShardMap,
-    edges: Vec<mpsc::UnboundedSender<Errand>>,
+    edges: Vec<mpsc::UnboundedSender<EdgeCommand>>,
     homes: Arc<Homes>,
     /// The pseudo-session from which the node sends its own requests.
     pub(crate) own: Session,
@@ -154,13 +154,13 @@ impl Hub {
     pub(crate) fn put(&self, shard: u16, asked: PendingRequest) {
         if let Some(edge) = self.edges.get(usize::from(shard)) {
             // The send fails only if the edge task has ended, which happens only when the process exits.
-            let _ = edge.send(Errand::Ask(asked));
+            let _ = edge.send(EdgeCommand::Request(asked));
         }
     }
 
     /// Makes the edge of `shard` drop the pending requests of a session that has moved to another node.
     pub(crate) fn let_go(&self, shard: u16, session: u64) {
-        self.edges.get(usize::from(shard)).inspect(|edge| drop(edge.send(Errand::LetGo(session))));
+        self.edges.get(usize::from(shard)).inspect(|edge| drop(edge.send(EdgeCommand::LetGo(session))));
     }
 
     /// The grace period: how long the seats of a crashed or stopped node are kept for their clients.
@@ -193,7 +193,7 @@ impl Hub {
             let (told, is_told) = oneshot::channel();
             if let Some(edge) = self.edges.get(usize::from(shard)) {
                 // The send fails only if the edge task has ended, which happens only when the process exits.
-                let _ = edge.send(Errand::ServiceEnds(told));
+                let _ = edge.send(EdgeCommand::ServiceEnds(told));
             }
             is_told
         };

@@ -46,7 +46,7 @@ fn the_level_rises_when_the_last_node_is_new() {
 }
 
 #[test]
-fn an_old_program_does_not_come_back_behind_the_level() {
+fn an_old_program_does_not_come_back_below_the_level() {
     let mut meta = old_cluster_of(2);
     (1..=2).for_each(|node| drop(ask(&mut meta, register_at(node, 2)).unwrap()));
     ask(&mut meta, MetaRequest::Invite { peer: "h3:1".to_owned() }).unwrap();

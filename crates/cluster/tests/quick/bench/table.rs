@@ -7,7 +7,7 @@ use conclave_xmpp::backlog::{Amount, Outgoing};
 use conclave_xmpp::{Encoded, Session};
 
 #[derive(Default)]
-pub struct Table {
+pub struct RecordedSessions {
     /// The stanzas that the edge has sent, each with its session.
     pub sent: RefCell<Vec<(Session, Outgoing)>>,
     /// The node has no session.
@@ -18,14 +18,14 @@ pub struct Table {
     pub is_full: bool,
 }
 
-impl Table {
+impl RecordedSessions {
     /// The stanzas since the last call, as text.
     pub fn texts(&self) -> Vec<String> {
         self.sent.take().iter().map(|(_, stanza)| format!("{stanza:?}")).collect()
     }
 }
 
-impl Sessions for Table {
+impl Sessions for RecordedSessions {
     type Handle = Session;
 
     fn find(&self, session: &Session) -> Option<Session> {

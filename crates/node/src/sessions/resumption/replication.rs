@@ -51,11 +51,11 @@ const FORGET_TRIES: usize = 20;
 pub(crate) async fn run(journal: Arc<JournalWriter>, sessions: Arc<SessionTable>, peers: Peers, process: u64) {
     let (meta, closed) = (peers.meta.clone(), journal.closed.clone());
     let (link, former, patience) = (None, BTreeSet::new(), PATIENCE_MIN);
-    let telling = Telling { journal, sessions, peers, meta, process, link, standby: 0, former, failed: 0, patience };
-    closed.run_until_cancelled(telling.run()).await;
+    let replicator = Replicator { journal, sessions, peers, meta, process, link, standby: 0, former, failed: 0, patience };
+    closed.run_until_cancelled(replicator.run()).await;
 }
 
-struct Telling {
+struct Replicator {
     journal: Arc<JournalWriter>,
     sessions: Arc<SessionTable>,
     peers: Peers,
@@ -82,7 +82,7 @@ struct Link {
     long_took: Duration,
 }
 
-impl Telling {
+impl Replicator {
     async fn run(mut self) {
         let (mut ticks, mut next) = (ticks::every(LIGHT_EVERY), Instant::now());
         loop {

@@ -43,10 +43,10 @@ pub struct Migration {
 
 /// Stores the journals of the nodes for which this node is the standby. Cheap to clone.
 #[derive(Clone, Default)]
-pub struct Standby(Arc<Keeping>);
+pub struct Standby(Arc<StandbyState>);
 
 #[derive(Default)]
-struct Keeping {
+struct StandbyState {
     /// Weak, because the hub owns this service.
     hub: OnceLock<Weak<Hub>>,
     target: OnceLock<mpsc::Sender<Migration>>,
@@ -115,7 +115,7 @@ impl Standby {
         Ok(wire::Given { parcel: found.map(|found| encode(&batch(found))), is_refused, sent: None })
     }
 
-    fn apply(&self, node: u32, told: &wire::Told, stream: &mut Telling) -> Result<wire::Nothing, Status> {
+    fn apply(&self, node: u32, told: &wire::Told, stream: &mut JournalStream) -> Result<wire::Nothing, Status> {
         let batch = decode(&told.batch).map_err(|undecodable| Status::invalid_argument(undecodable.to_string()))?;
         let (of, by) = (Incarnation { node, number: told.incarnation }, *self.hub()?.peers.me.borrow());
         let mut journals = self.0.journals.locked();
@@ -165,13 +165,13 @@ impl Standby {
 }
 
 /// An incoming stream of journal batches. Dropping it starts the journal's expiry timer.
-struct Telling {
+struct JournalStream {
     standby: Standby,
     /// The id of the sending process and the number of its last batch; `None` before the first batch.
     last: Option<(u64, u64)>,
 }
 
-impl Drop for Telling {
+impl Drop for JournalStream {
     fn drop(&mut self) {
         if let Some(((process, last), runtime)) = self.last.zip(tokio::runtime::Handle::try_current().ok()) {
             runtime.spawn(self.standby.clone().expire(process, last));
@@ -185,7 +185,7 @@ impl keeper_server::Keeper for Standby {
 
     async fn keep(&self, request: Request<Streaming<wire::Told>>) -> Result<Response<Self::KeepStream>, Status> {
         let node = caller(&request)?;
-        let (standby, mut stream) = (self.clone(), Telling { standby: self.clone(), last: None });
+        let (standby, mut stream) = (self.clone(), JournalStream { standby: self.clone(), last: None });
         Ok(Response::new(Box::pin(request.into_inner().map(move |told| standby.apply(node, &told?, &mut stream)))))
     }
 

@@ -25,7 +25,7 @@ pub(super) struct Proposals {
     waiting: VecDeque<(Leadership, Bytes)>,
     /// How many entries of `waiting` may be submitted now. The rest are held back to form a batch, at most until `alarm` fires.
     released: usize,
-    gathering: BatchDelay,
+    batch_delay: BatchDelay,
     alarm: Pin<Box<Sleep>>,
     /// The proposal that is being submitted and that the log has not accepted yet.
     submitting: Option<Submitting>,
@@ -37,12 +37,12 @@ type Outcome = Pin<Box<dyn Future<Output = (Leadership, Result<u64, NotCommitted
 
 impl Proposals {
     pub fn of(group: Group) -> Proposals {
-        let (gathering, alarm) = (BatchDelay::default(), Box::pin(sleep_until(ticks::at(0))));
+        let (batch_delay, alarm) = (BatchDelay::default(), Box::pin(sleep_until(ticks::at(0))));
         Proposals {
             group,
             waiting: VecDeque::new(),
             released: 0,
-            gathering,
+            batch_delay,
             alarm,
             submitting: None,
             under_way: FuturesUnordered::new(),
@@ -51,7 +51,7 @@ impl Proposals {
 
     /// Adds an entry at the end. The queue needs no bound, because a home limits its entries `in_flight`.
     pub fn push(&mut self, leadership: Leadership, entry: Bytes, in_flight: usize) {
-        self.gathering.add(in_flight, ticks::now());
+        self.batch_delay.add(in_flight, ticks::now());
         self.waiting.push_back((leadership, entry));
     }
 
@@ -63,10 +63,10 @@ impl Proposals {
     /// leadership.
     pub async fn submit_until_refused(&mut self) -> Leadership {
         loop {
-            if self.gathering.due().is_some() {
-                self.released += self.gathering.release(ticks::now());
+            if self.batch_delay.due().is_some() {
+                self.released += self.batch_delay.release(ticks::now());
             }
-            let due = self.gathering.due().map(ticks::at);
+            let due = self.batch_delay.due().map(ticks::at);
             if let Some(due) = due.filter(|due| *due != self.alarm.deadline()) {
                 self.alarm.as_mut().reset(due);
             }

@@ -22,7 +22,7 @@ pub const SHARDS: u16 = 4;
 /// No step of these tests takes longer, even on a slow machine.
 const LIMIT: Duration = Duration::from_secs(20);
 
-pub struct Trial {
+pub struct LoopbackCluster {
     root: TempDir,
     /// A loopback address for this cluster alone, so that no other program takes the port of a stopped node.
     host: Ipv4Addr,
@@ -75,9 +75,9 @@ pub fn settings_of(dir: PathBuf) -> ClusterSettings {
     }
 }
 
-impl Trial {
-    pub fn new() -> Trial {
-        Trial {
+impl LoopbackCluster {
+    pub fn new() -> LoopbackCluster {
+        LoopbackCluster {
             root: tempfile::tempdir().unwrap(),
             host: own_host(),
             addresses: BTreeMap::new(),
@@ -88,14 +88,14 @@ impl Trial {
         }
     }
 
-    pub fn prepared(nodes: u32) -> Trial {
-        let mut trial = Trial::new();
-        let held: Vec<_> = (1..=nodes).map(|_| free_port(trial.host).unwrap()).collect();
-        trial.addresses = (1..=nodes).zip(held.iter().map(|port| port.local_addr().unwrap())).collect();
+    pub fn prepared(nodes: u32) -> LoopbackCluster {
+        let mut cluster = LoopbackCluster::new();
+        let held: Vec<_> = (1..=nodes).map(|_| free_port(cluster.host).unwrap()).collect();
+        cluster.addresses = (1..=nodes).zip(held.iter().map(|port| port.local_addr().unwrap())).collect();
         drop(held);
-        let dirs: Vec<_> = trial.addresses.iter().map(|(node, address)| (trial.dir(*node), address.to_string())).collect();
+        let dirs: Vec<_> = cluster.addresses.iter().map(|(node, address)| (cluster.dir(*node), address.to_string())).collect();
         prepare(&dirs, Some(SHARDS)).unwrap();
-        trial
+        cluster
     }
 
     /// An address with a port that is free now, known before the node starts.
