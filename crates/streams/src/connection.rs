@@ -5,7 +5,6 @@ mod backpressure;
 mod binding;
 mod close;
 pub(crate) mod handshake;
-mod login;
 mod refusals;
 pub mod silence;
 mod stream_management;

@@ -1,24 +1,26 @@
 //! TLS for clients: versions 1.3 and 1.2, with a certificate from PEM files.
 
-mod acceptor;
 mod end_point;
 mod flaws;
 mod lifetime;
 mod pem_files;
 mod renewal;
+
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::SystemTime;
 
 use conclave_config::{CertificateFiles, EncodingError};
+use conclave_xmpp::ChannelBinding;
+use tokio::net::TcpStream;
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, pem};
-use tokio_rustls::rustls::{self, InconsistentKeys, ServerConfig};
+use tokio_rustls::rustls::{self, InconsistentKeys, ProtocolVersion, ServerConfig, ServerConnection};
+use tokio_rustls::{Accept, TlsAcceptor};
 
 use pem_files::PemContents;
 
-pub use acceptor::Acceptor;
 pub use flaws::Flaws;
 pub use renewal::Renewal;
 
@@ -123,6 +125,34 @@ fn config(
             rustls::Error::InconsistentKeys(InconsistentKeys::KeyMismatch) => TlsError::KeyOfAnother(files.clone()),
             cause => TlsError::UnusableCertificate(files.certificate.clone(), cause),
         })
+}
+
+/// Accepts TLS connections with one certificate. A renewal creates new acceptors with an empty TLS session cache. So the channel
+/// binding always uses the certificate that the client was shown, even in a resumed TLS session.
+#[derive(Clone)]
+pub struct Acceptor {
+    config: Arc<ServerConfig>,
+    /// The channel binding data for `tls-server-end-point`; `None` if it is undefined for the certificate's signature algorithm.
+    end_point: Option<Arc<[u8]>>,
+}
+
+impl Acceptor {
+    pub fn accept(&self, tcp: TcpStream) -> Accept<TcpStream> {
+        TlsAcceptor::from(self.config.clone()).accept(tcp)
+    }
+
+    pub(crate) fn binding(&self, connection: &ServerConnection) -> ChannelBinding {
+        ChannelBinding { exporter: exporter(connection), server_end_point: self.end_point.as_deref().map(<[u8]>::to_vec) }
+    }
+}
+
+/// The channel binding `tls-exporter` (RFC 9266); `None` before TLS 1.3. Earlier versions need the extended master secret, and
+/// this code cannot tell whether it was negotiated.
+fn exporter(connection: &ServerConnection) -> Option<Vec<u8>> {
+    if connection.protocol_version() != Some(ProtocolVersion::TLSv1_3) {
+        return None;
+    }
+    connection.export_keying_material(vec![0; 32], b"EXPORTER-Channel-Binding", Some(&[])).ok()
 }
 
 #[cfg(test)]

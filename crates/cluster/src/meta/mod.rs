@@ -25,7 +25,6 @@ mod stored;
 mod succession;
 #[cfg(test)]
 mod tests;
-mod voters;
 
 use std::collections::BTreeMap;
 use std::fmt;

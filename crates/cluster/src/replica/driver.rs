@@ -4,14 +4,13 @@
 //! The driver has no clock, log or socket. Its caller passes in events and the time, executes its outputs, and ticks it every
 //! [`TICK`] unless it is idle.
 
-mod requests;
 mod subscriptions;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
 
 use conclave_muc::archive::{Archived, Revision};
-use conclave_muc::{Letter, Service};
+use conclave_muc::{ClockTime, Context, Letter, Service};
 use conclave_xmpp::{BareJid, Encoded, StanzaError, Timestamp};
 
 use super::Replica;
@@ -388,5 +387,30 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         }
         self.decided = decided;
         self.waits_since = (self.replica.in_flight() > 0).then(|| self.waits_since.unwrap_or(now));
+    }
+
+    /// Passes queued requests to the home until it reaches its limit of entries in flight.
+    fn pass_requests_to_home(&mut self, at: Moment) {
+        // A placeholder: the home fills in the shard clock.
+        let clock = ClockTime::default();
+        let context =
+            Context { now: at.time, clock, service: self.service.clone(), rooms_full: at.rooms_full, disk_full: at.disk_full };
+        while self.replica.has_room()
+            && let Some((from, stream_id, request)) = self.requests.pop_front()
+        {
+            if !self.has_subscriber(stream_id) {
+                continue;
+            }
+            // A presence update can be superseded only by the very next request of its session.
+            let mut later = self.requests.iter().map(|(_, _, later)| later);
+            if request.may_be_superseded()
+                && let Some(next) = later.find(|later| later.session == request.session)
+                && next.supersedes(&request)
+            {
+                self.replica.superseded(from, &request, &mut self.decided);
+            } else {
+                self.replica.request(from, &request, &context, &mut self.decided);
+            }
+        }
     }
 }

@@ -3,7 +3,6 @@
 mod change;
 mod configuration;
 mod invitations;
-mod invite_tokens;
 mod items;
 mod looks;
 
@@ -19,8 +18,7 @@ use crate::shard::entry::{ShardChange, ShardEntry};
 use crate::wire::{Decoded, Undecodable, sessions};
 use change::{decode_change, encode_change};
 pub(super) use configuration::{decode_config, encode_config};
-pub(super) use invitations::{decode_invited, encode_invited};
-pub(super) use invite_tokens::{decode_token, encode_token};
+pub(super) use invitations::{decode_invited, decode_token, encode_invited, encode_token};
 
 #[allow(missing_docs)]
 mod proto {

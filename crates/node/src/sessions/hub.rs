@@ -1,7 +1,6 @@
 //! Connects this node to the homes of all shards. The home of a shard is the replica that leads its Raft group. An edge is this
 //! node's client-facing side of a shard.
 
-mod administrators;
 mod creators;
 
 use std::sync::Arc;
@@ -9,8 +8,8 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use conclave_cluster::ShardMap;
-use conclave_cluster::delivery::answer::{RoomLine, Verdict};
-use conclave_cluster::delivery::request::{Request, RequestKind};
+use conclave_cluster::delivery::answer::{BoundAt, FoundRoom, RoomLine, Verdict};
+use conclave_cluster::delivery::request::{Request, RequestKind, Search, WhichSessions};
 use conclave_cluster::edge::{Bounce, PATIENCE_MS};
 use conclave_muc::{RoomPage, RoomQuery, Service};
 use conclave_xmpp::{BareJid, FullJid, Session};
@@ -282,6 +281,46 @@ impl Hub {
         let request = Request { session: self.own.clone(), generation: 0, number, floor: number, ask };
         self.put(shard, PendingRequest { request, turn: Turn::default(), done: Some(done) });
         answer
+    }
+
+    /// The rooms that match, sorted by JID. The error lists the shards that are unreachable or too old to search.
+    pub async fn search_rooms(&self, search: &Search) -> Result<Vec<FoundRoom>, Vec<u16>> {
+        let found = |verdict| match verdict {
+            Verdict::Found(rooms) => Some(rooms),
+            _ => None,
+        };
+        let mut all = self.ask_all(|| RequestKind::Search(search.clone()), found).await?;
+        all.sort_by(|one, other| one.jid.cmp(&other.jid));
+        Ok(all)
+    }
+
+    /// Bound sessions, sorted by account and resource. The error is as in [`Hub::search_rooms`].
+    pub async fn bound_sessions(&self, which: &WhichSessions) -> Result<Vec<BoundAt>, Vec<u16>> {
+        let sessions = |verdict| match verdict {
+            Verdict::Sessions(sessions) => Some(sessions),
+            _ => None,
+        };
+        let mut all = match &which.of {
+            Some(of) => {
+                let shard = self.shard_of(&of.to_bare());
+                let answer = timeout(LIST_MAX, self.ask_own(shard, RequestKind::Sessions(which.clone()))).await;
+                answer.ok().and_then(Result::ok).flatten().and_then(sessions).ok_or_else(|| vec![shard])?
+            }
+            None => self.ask_all(|| RequestKind::Sessions(which.clone()), sessions).await?,
+        };
+        all.sort_by_cached_key(|bound| (bound.session.jid.to_bare(), bound.session.jid.clone()));
+        all.truncate(which.max as usize);
+        Ok(all)
+    }
+
+    /// Asks the nodes that hold these sessions to end them, and may return before they have. The sessions must all belong to one
+    /// account.
+    pub async fn end_sessions(&self, sessions: Vec<Session>) {
+        if let Some(first) = sessions.first() {
+            let shard = self.shard_of(&first.jid.to_bare());
+            // A caller that needs certainty checks whether the sessions are still bound.
+            let _ = timeout(LIST_MAX, self.ask_own(shard, RequestKind::EndSessions(sessions))).await;
+        }
     }
 }
 

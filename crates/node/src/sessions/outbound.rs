@@ -1,7 +1,6 @@
 //! The bounded queue of stanzas to one session. The stanzas are shared bytes, and each vectored write takes all that are ready.
 
 mod batch;
-mod memory;
 mod outflow;
 mod room;
 
@@ -26,6 +25,13 @@ const STALL_MAX: Duration = Duration::from_secs(2);
 
 /// The queue of a session that is still reading may grow to this multiple of its limits.
 const BURST_FACTOR: usize = 8;
+
+/// The overhead of each stanza in a queue.
+const ENTRY_BYTES: usize = 64;
+
+/// The memory of all queues of an account is checked each time this many bytes have been pushed to one of them. A check for each
+/// stanza would slow delivery.
+const STEP_BYTES: usize = 32 * 1024;
 
 /// The end of the queue to which edges and other tasks push stanzas. The connection drains it through an `Outflow`.
 #[derive(Debug)]
@@ -203,6 +209,20 @@ impl Outbound {
     fn queue(&self) -> MutexGuard<'_, Queue> {
         self.queue.locked()
     }
+
+    /// Returns the queue's memory in bytes, and whether the queue is still open. With stream management the bytes count twice,
+    /// because the standby has a copy.
+    pub(crate) fn memory(&self) -> (u64, bool) {
+        let queue = self.queue();
+        let held = queue.unread().plus(queue.backlog.unacknowledged());
+        let copies = if queue.backlog.is_counted() { 2 } else { 1 };
+        (copies * (held.bytes + held.stanzas * ENTRY_BYTES) as u64, !matches!(queue.stage, Stage::Closed))
+    }
+
+    /// Refuses further stanzas, and keeps the queued ones.
+    pub(crate) fn shut(&self) {
+        self.queue().stage = Stage::Closed;
+    }
 }
 
 impl Queue {
@@ -214,6 +234,15 @@ impl Queue {
     fn unread(&self) -> Amount {
         let arrived = if let Stage::Arriving(arrived) = &self.stage { arrived.amount } else { Amount::default() };
         self.backlog.waiting().plus(self.under_way).plus(arrived)
+    }
+
+    /// Counts a new stanza. Returns whether it is time to add up the account's queues.
+    fn completes_step(&mut self, length: usize) -> bool {
+        self.step_bytes += length + ENTRY_BYTES;
+        let is_complete = self.step_bytes >= STEP_BYTES;
+        self.step_bytes %= STEP_BYTES;
+        // Skips the check for a short queue, which is the usual case even under heavy traffic.
+        is_complete && self.unread().plus(self.backlog.unacknowledged()).bytes >= STEP_BYTES
     }
 }
 

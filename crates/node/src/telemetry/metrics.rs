@@ -9,7 +9,7 @@ mod process;
 mod raft_log;
 mod reasons;
 mod sampled_gauges;
-mod shard_figures;
+mod samples;
 #[cfg(test)]
 mod tests;
 
@@ -28,13 +28,13 @@ use prometheus_client::registry::{Registry, Unit};
 pub use format::Format;
 pub use histogram::Histogram;
 pub use reasons::{Reasons, Refused, SessionEnd, TurnedAway};
-pub use shard_figures::ShardFigures;
+pub use samples::ShardFigures;
 
 use crate::telemetry::alarms::Alarms;
 use process::Process;
 use raft_log::RaftLog;
 use sampled_gauges::Asked;
-use shard_figures::Shards;
+use samples::Shards;
 
 pub type Counter = prometheus_client::metrics::counter::Counter<u64, AtomicU64>;
 

@@ -6,8 +6,7 @@ use conclave_muc::{ClockTime, Seat};
 use conclave_xmpp::{Attachment, BareJid, Fragment, MessageKind, Nick, Timestamp};
 
 use super::configuration::{decode_config, encode_config, read_role, role};
-use super::invitations::{decode_invitations, encode_invitations};
-use super::invite_tokens::{decode_token_change, encode_token_change};
+use super::invitations::{decode_invitations, decode_token_change, encode_invitations, encode_token_change};
 use super::items::{
     decode_affiliation, decode_item, decode_moderation, decode_nick_role, encode_affiliation, encode_item, encode_moderation,
     encode_roles,

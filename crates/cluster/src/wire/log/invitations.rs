@@ -1,10 +1,10 @@
-//! Remembered invitations, in entries and in the state of a room.
+//! Remembered invitations and invite tokens, in entries and in the state of a room.
 
-use conclave_muc::change::{Invitations, Invited};
+use conclave_muc::change::{Invitations, InviteToken, Invited, TokenChange};
 use conclave_xmpp::{BareJid, Nick, Timestamp};
 
 use super::items::{decode_moderation, encode_moderation};
-use super::{Decoded, proto};
+use super::{Decoded, lacks, proto};
 
 pub(crate) fn encode_invited(invited: &Invited) -> proto::Invited {
     proto::Invited {
@@ -40,5 +40,40 @@ pub(super) fn decode_invitations(change: proto::Invitations) -> Decoded<Invitati
         memberships: change.memberships.map(|memberships| decode_moderation(memberships, change.is_noted)).transpose()?,
         remembered: change.remembered.into_iter().map(decode_invited).collect(),
         forgotten: change.forgotten,
+    })
+}
+
+pub(crate) fn encode_token(token: &InviteToken) -> proto::InviteToken {
+    proto::InviteToken {
+        token: token.token.to_string(),
+        creator: token.creator.to_string(),
+        until_ms: token.until.0,
+        left: token.left,
+    }
+}
+
+pub(crate) fn decode_token(token: proto::InviteToken) -> InviteToken {
+    InviteToken {
+        token: token.token.into(),
+        creator: BareJid::from_stored(&token.creator),
+        until: Timestamp(token.until_ms),
+        left: token.left,
+    }
+}
+
+pub(super) fn encode_token_change(change: &TokenChange) -> proto::TokenChange {
+    use proto::token_change::Change as To;
+    let change = match change {
+        TokenChange::Issued(token) => To::Issued(encode_token(token)),
+        TokenChange::Revoked(token) => To::Revoked(token.to_string()),
+    };
+    proto::TokenChange { change: Some(change) }
+}
+
+pub(super) fn decode_token_change(change: proto::TokenChange) -> Decoded<TokenChange> {
+    use proto::token_change::Change as From;
+    Ok(match change.change.ok_or_else(|| lacks("a token change"))? {
+        From::Issued(token) => TokenChange::Issued(decode_token(token)),
+        From::Revoked(token) => TokenChange::Revoked(token.into()),
     })
 }
