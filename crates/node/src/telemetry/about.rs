@@ -1,7 +1,6 @@
 //! What a node reports to administrators besides metrics: recent events, its start time, and its certificate's expiry.
 
 use std::collections::VecDeque;
-use std::fmt;
 use std::sync::Mutex;
 use std::time::SystemTime;
 
@@ -60,12 +59,6 @@ impl About {
     pub fn newest(&self, most: usize) -> Vec<NodeEvent> {
         let events = self.events.locked();
         events.iter().skip(events.len().saturating_sub(most)).cloned().collect()
-    }
-}
-
-impl fmt::Debug for About {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("About").field("began_ms", &self.began_ms).finish_non_exhaustive()
     }
 }
 

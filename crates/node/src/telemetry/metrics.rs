@@ -6,9 +6,7 @@
 mod format;
 mod histogram;
 mod process;
-mod raft_log;
 mod reasons;
-mod sampled_gauges;
 mod samples;
 #[cfg(test)]
 mod tests;
@@ -24,23 +22,24 @@ use prometheus_client::encoding::{EncodeMetric, MetricEncoder, text};
 use prometheus_client::metrics::MetricType;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::{Registry, Unit};
+use rustix::fs::{StatVfs, statvfs};
 
 pub use format::Format;
 pub use histogram::Histogram;
 pub use reasons::{Reasons, Refused, SessionEnd, TurnedAway};
 pub use samples::ShardFigures;
 
+use crate::locks::Locked;
 use crate::telemetry::alarms::Alarms;
 use process::Process;
-use raft_log::RaftLog;
-use sampled_gauges::Asked;
-use samples::Shards;
+use samples::Samples;
 
 pub type Counter = prometheus_client::metrics::counter::Counter<u64, AtomicU64>;
 
 pub type Gauge = prometheus_client::metrics::gauge::Gauge;
 
-/// The metrics of one node. Each field is one metric; the functions `register_*` name them.
+/// The metrics of one node. Each field is one metric; `registry` names them.
+#[derive(Debug, Default)]
 pub struct Metrics {
     pub sessions: Gauge,
     pub rooms: Gauge,
@@ -59,61 +58,24 @@ pub struct Metrics {
     pub refused: Reasons<Refused>,
     pub turned_away: Reasons<TurnedAway>,
     pub sessions_ended: Reasons<SessionEnd>,
-    registry: Registry,
-    /// The metrics of the process, whose names do not begin with `conclave`.
-    of_process: Registry,
     build: Build,
-    asked: Asked,
-    shards: Shards,
-    raft_log: RaftLog,
+    started: StartTime,
+    samples: Arc<Samples>,
 }
 
 impl Metrics {
     pub fn new() -> Metrics {
-        let mut metrics = Metrics {
-            sessions: Gauge::default(),
-            rooms: Gauge::default(),
-            occupants: Gauge::default(),
-            frames_sent: Counter::default(),
-            frames_received: Counter::default(),
-            frame_bytes_sent: Counter::default(),
-            frame_bytes_received: Counter::default(),
-            stanzas_in: Counter::default(),
-            deliveries: Counter::default(),
-            commits: Counter::default(),
-            commit_seconds: Histogram::default(),
-            delivery_seconds: Histogram::default(),
-            login_failures: Counter::default(),
-            alarms: Alarms::default(),
-            refused: Reasons::default(),
-            turned_away: Reasons::default(),
-            sessions_ended: Reasons::default(),
-            registry: Registry::with_prefix("conclave"),
-            of_process: Registry::default(),
-            build: Build::default(),
-            asked: Asked::default(),
-            shards: Shards::default(),
-            raft_log: RaftLog::default(),
-        };
-        metrics.register_gauges();
-        metrics.register_counters();
-        metrics.register_histograms();
-        metrics.register_reasons();
-        metrics.registry.register_collector(Box::new(metrics.asked.clone()));
-        metrics.of_process.register_collector(Box::new(Process));
-        metrics.registry.register_collector(Box::new(metrics.shards.clone()));
-        metrics.registry.register_collector(Box::new(metrics.raft_log.clone()));
-        metrics
+        Metrics::default()
     }
 
     /// Adds a function that gives the figures of shards. It is called at each scrape, and must not block.
-    pub fn register_shards(&self, ask: Box<dyn Fn() -> Vec<ShardFigures> + Send + Sync>) {
-        self.shards.ask(ask);
+    pub fn register_shards(&self, sample: Box<dyn Fn() -> Vec<ShardFigures> + Send + Sync>) {
+        self.samples.shards.locked().push(sample);
     }
 
     /// Sets the function that gives the figures of the Raft log. It is called at each scrape.
-    pub fn register_log(&self, ask: Box<dyn Fn() -> LogStats + Send + Sync>) {
-        self.raft_log.ask(ask);
+    pub fn register_log(&self, sample: Box<dyn Fn() -> LogStats + Send + Sync>) {
+        *self.samples.raft_log.locked() = Some(sample);
     }
 
     pub fn count_refused(&self, by_home: conclave_cluster::home::RefusalCounts) {
@@ -130,25 +92,34 @@ impl Metrics {
 
     /// Sets the data directory, whose disk is measured at each scrape.
     pub fn register_directory(&self, dir: PathBuf) {
-        self.asked.ask_disk(dir);
+        let disk = |dir: PathBuf, bytes: fn(StatVfs) -> u64| move || statvfs(&dir).ok().map(bytes);
+        let free = disk(dir.clone(), |disk| disk.f_bavail.saturating_mul(disk.f_frsize));
+        let size = disk(dir, |disk| disk.f_blocks.saturating_mul(disk.f_frsize));
+        self.register_bytes("disk_free", "Bytes available to this node on the disk of its data directory", free);
+        self.register_bytes("disk_size", "Size of the disk of the data directory", size);
     }
 
-    /// Adds a gauge in bytes. `ask` is called at each scrape, and must not block.
-    pub fn register_bytes(&self, name: &'static str, help: &'static str, ask: impl Fn() -> Option<u64> + Send + Sync + 'static) {
-        self.asked.ask(name, help, Some(Unit::Bytes), Box::new(ask));
+    /// Adds a gauge in bytes. `sample` is called at each scrape, and must not block.
+    pub fn register_bytes(
+        &self,
+        name: &'static str,
+        help: &'static str,
+        sample: impl Fn() -> Option<u64> + Send + Sync + 'static,
+    ) {
+        self.samples.add_gauge(name, help, Some(Unit::Bytes), Box::new(sample));
     }
 
     /// Sets the function that returns the expiry time of the certificate currently served to clients.
     pub fn register_certificate(&self, end: impl Fn() -> Option<SystemTime> + Send + Sync + 'static) {
         let help = "Expiry time of the certificate served to clients, in seconds since the Unix epoch";
         let end = move || Some(end()?.duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs()));
-        self.asked.ask("certificate_expiry_timestamp", help, Some(Unit::Seconds), Box::new(end));
+        self.samples.add_gauge("certificate_expiry_timestamp", help, Some(Unit::Seconds), Box::new(end));
     }
 
     /// Sets the function that gives the time of the last backup, in seconds since 1970.
     pub fn register_backup(&self, last: impl Fn() -> Option<u64> + Send + Sync + 'static) {
         let help = "Time of the cluster's last backup, in seconds since the Unix epoch";
-        self.asked.ask("backup_timestamp", help, Some(Unit::Seconds), Box::new(last));
+        self.samples.add_gauge("backup_timestamp", help, Some(Unit::Seconds), Box::new(last));
     }
 
     /// Sets the functions that return the cluster's feature level, and the highest level that all its nodes support.
@@ -157,9 +128,9 @@ impl Metrics {
         is: impl Fn() -> Option<u64> + Send + Sync + 'static,
         possible: impl Fn() -> Option<u64> + Send + Sync + 'static,
     ) {
-        self.asked.ask("feature_level", "The feature level of the cluster", None, Box::new(is));
+        self.samples.add_gauge("feature_level", "The feature level of the cluster", None, Box::new(is));
         let help = "The feature level to which `conclave cluster upgrade` would raise the cluster";
-        self.asked.ask("feature_level_possible", help, None, Box::new(possible));
+        self.samples.add_gauge("feature_level_possible", help, None, Box::new(possible));
     }
 
     pub fn text_in(&self, format: Format) -> String {
@@ -171,9 +142,12 @@ impl Metrics {
 
     /// All metrics, in OpenMetrics.
     fn text(&self) -> String {
+        // The names of the process's metrics do not begin with `conclave`.
+        let mut of_process = Registry::default();
+        of_process.register_collector(Box::new(Process));
         let mut text = String::new();
-        let encoded = text::encode_registry(&mut text, &self.registry)
-            .and_then(|()| text::encode_registry(&mut text, &self.of_process))
+        let encoded = text::encode_registry(&mut text, &self.registry())
+            .and_then(|()| text::encode_registry(&mut text, &of_process))
             .and_then(|()| text::encode_eof(&mut text));
         match encoded {
             Ok(()) => text,
@@ -182,22 +156,21 @@ impl Metrics {
         }
     }
 
-    fn register_gauges(&mut self) {
-        self.registry.register("build", "The version of the program, and the cluster of this node", self.build.clone());
-        self.registry.register("alarm", "1 while an alarm of this node is raised, otherwise 0", self.alarms.clone());
-        let now = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
-        let (started, help) = (ConstGauge::new(now as i64), "Start time of this node, in seconds since the Unix epoch");
-        self.registry.register_with_unit("node_started_timestamp", help, Unit::Seconds, started);
+    /// The name and the help text of each metric, in the order of the output.
+    fn registry(&self) -> Registry {
+        let mut registry = Registry::with_prefix("conclave");
+        registry.register("build", "The version of the program, and the cluster of this node", self.build.clone());
+        registry.register("alarm", "1 while an alarm of this node is raised, otherwise 0", self.alarms.clone());
+        let (started, help) = (ConstGauge::new(self.started.0), "Start time of this node, in seconds since the Unix epoch");
+        registry.register_with_unit("node_started_timestamp", help, Unit::Seconds, started);
         for (name, help, gauge) in [
             ("sessions", "Bound sessions connected to this node", &self.sessions),
             ("rooms", "Rooms whose home is this node", &self.rooms),
             ("occupants", "Occupants of the rooms whose home is this node, including detached ones", &self.occupants),
         ] {
-            self.registry.register(name, help, gauge.clone());
+            registry.register(name, help, gauge.clone());
         }
-    }
 
-    fn register_counters(&mut self) {
         for (name, help, counter) in [
             ("frames_sent", "Frames sent to other nodes", &self.frames_sent),
             ("frames_received", "Frames received from other nodes", &self.frames_received),
@@ -206,26 +179,15 @@ impl Metrics {
             ("commits", "Entries that this node proposed and that were committed", &self.commits),
             ("login_failures", "Logins with a wrong password or an unknown account", &self.login_failures),
         ] {
-            self.registry.register(name, help, counter.clone());
+            registry.register(name, help, counter.clone());
         }
         for (name, help, counter) in [
             ("frame_sent", "Bytes of the frames sent to other nodes", &self.frame_bytes_sent),
             ("frame_received", "Bytes of the frames received from other nodes", &self.frame_bytes_received),
         ] {
-            self.registry.register_with_unit(name, help, Unit::Bytes, counter.clone());
+            registry.register_with_unit(name, help, Unit::Bytes, counter.clone());
         }
-    }
 
-    fn register_reasons(&mut self) {
-        let Metrics { refused, turned_away, sessions_ended, registry, .. } = self;
-        let help = "Valid stanzas refused because of a limit, a full queue or an unavailable home";
-        registry.register("refused", help, refused.clone());
-        let help = "Connections closed before the client logged in";
-        registry.register("turned_away", help, turned_away.clone());
-        registry.register("sessions_ended", "Sessions of this node that ended", sessions_ended.clone());
-    }
-
-    fn register_histograms(&mut self) {
         for (name, help, histogram) in [
             ("commit", "Latency from proposing an entry to applying it, at the shard's home", &self.commit_seconds),
             (
@@ -234,20 +196,27 @@ impl Metrics {
                 &self.delivery_seconds,
             ),
         ] {
-            self.registry.register_with_unit(name, help, Unit::Seconds, histogram.clone());
+            registry.register_with_unit(name, help, Unit::Seconds, histogram.clone());
         }
+
+        let help = "Valid stanzas refused because of a limit, a full queue or an unavailable home";
+        registry.register("refused", help, self.refused.clone());
+        let help = "Connections closed before the client logged in";
+        registry.register("turned_away", help, self.turned_away.clone());
+        registry.register("sessions_ended", "Sessions of this node that ended", self.sessions_ended.clone());
+
+        registry.register_collector(Box::new(self.samples.clone()));
+        registry
     }
 }
 
-impl Default for Metrics {
-    fn default() -> Metrics {
-        Metrics::new()
-    }
-}
+/// When the metrics were created, in seconds since 1970.
+#[derive(Debug)]
+struct StartTime(i64);
 
-impl fmt::Debug for Metrics {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Metrics").finish_non_exhaustive()
+impl Default for StartTime {
+    fn default() -> StartTime {
+        StartTime(SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs() as i64))
     }
 }
 

@@ -92,8 +92,6 @@ fn add_to_object(line: &mut String, name: Option<&str>, named: Option<&Named>, l
 
 #[cfg(test)]
 mod tests {
-    use std::io;
-    use std::sync::{Arc, Mutex};
 
     use tracing_subscriber::fmt::format;
     use tracing_subscriber::layer::SubscriberExt;
@@ -101,24 +99,9 @@ mod tests {
     use super::*;
     use crate::telemetry::logging::{EscapedFields, LogFormat};
 
-    #[derive(Clone, Default)]
-    struct Written(Arc<Mutex<Vec<u8>>>);
-
-    impl io::Write for Written {
-        fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-            self.0.lock().unwrap().extend(bytes);
-            Ok(bytes.len())
-        }
-
-        fn flush(&mut self) -> io::Result<()> {
-            Ok(())
-        }
-    }
-
     fn logged(format: LogFormat, say: impl FnOnce()) -> String {
-        let written = Written::default();
-        let writer = written.clone();
-        let layer = tracing_subscriber::fmt::layer().with_writer(move || writer.clone()).with_ansi(false);
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let layer = tracing_subscriber::fmt::layer().with_writer(file.reopen().unwrap()).with_ansi(false);
         match format {
             LogFormat::Human => {
                 let lines = Lines::for_people(format::format().with_ansi(false));
@@ -131,8 +114,7 @@ mod tests {
                 tracing::subscriber::with_default(tracing_subscriber::registry().with(layer), say);
             }
         }
-        let bytes = written.0.lock().unwrap().clone();
-        String::from_utf8(bytes).unwrap()
+        std::fs::read_to_string(file).unwrap()
     }
 
     #[test]

@@ -16,11 +16,11 @@ const BOUNDS_MICROS: [u64; 16] = [
 ];
 
 /// Counts durations. Cheap to clone; all clones share their counts.
-#[derive(Clone, Default)]
+#[derive(Clone, Default, Debug)]
 pub struct Histogram(Arc<Counts>);
 
 /// The last bucket counts the durations above all bounds.
-#[derive(Default)]
+#[derive(Default, Debug)]
 struct Counts {
     buckets: [AtomicU64; BOUNDS_MICROS.len() + 1],
     micros: AtomicU64,
@@ -49,12 +49,6 @@ impl EncodeMetric for Histogram {
 
     fn metric_type(&self) -> MetricType {
         MetricType::Histogram
-    }
-}
-
-impl fmt::Debug for Histogram {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Histogram").finish_non_exhaustive()
     }
 }
 

@@ -93,6 +93,7 @@ reasons! {
 }
 
 /// One counter for each reason. Cheap to clone; all clones share their counts.
+#[derive(Clone, Debug)]
 pub struct Reasons<R>(Arc<[Counter]>, PhantomData<fn(R)>);
 
 impl<R: ReasonLabel> Reasons<R> {
@@ -103,21 +104,11 @@ impl<R: ReasonLabel> Reasons<R> {
     pub fn count_all(&self, why: R, number: u64) {
         self.0[why.place()].inc_by(number);
     }
-
-    pub fn get(&self, why: R) -> u64 {
-        self.0[why.place()].get()
-    }
 }
 
 impl<R: ReasonLabel> Default for Reasons<R> {
     fn default() -> Reasons<R> {
         Reasons(R::WORDS.iter().map(|_| Counter::default()).collect(), PhantomData)
-    }
-}
-
-impl<R> Clone for Reasons<R> {
-    fn clone(&self) -> Reasons<R> {
-        Reasons(self.0.clone(), PhantomData)
     }
 }
 
@@ -131,11 +122,5 @@ impl<R: ReasonLabel> EncodeMetric for Reasons<R> {
 
     fn metric_type(&self) -> MetricType {
         MetricType::Counter
-    }
-}
-
-impl<R> fmt::Debug for Reasons<R> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Reasons").finish_non_exhaustive()
     }
 }

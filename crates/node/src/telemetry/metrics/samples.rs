@@ -1,10 +1,14 @@
-//! The figures of a node's shards, sampled at each scrape.
+//! Metrics that are sampled at each scrape: single gauges, the figures of each shard, and those of the Raft log.
 
+use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Arc, Mutex};
+use std::sync::Mutex;
 
+use conclave_raft::LogStats;
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
+use prometheus_client::metrics::MetricType;
+use prometheus_client::metrics::counter::ConstCounter;
 use prometheus_client::metrics::gauge::ConstGauge;
 use prometheus_client::registry::Unit;
 
@@ -31,7 +35,10 @@ pub struct ShardFigures {
     pub occupants: u64,
 }
 
-type Ask = Box<dyn Fn() -> Vec<ShardFigures> + Send + Sync>;
+type Sampler<T> = Box<dyn Fn() -> T + Send + Sync>;
+
+/// A gauge's help text, its unit, and the function that samples it.
+struct SampledGauge(&'static str, Option<Unit>, Sampler<Option<u64>>);
 
 /// One metric of every shard: its name after `conclave_shard_`, its help, and its value, if a shard has one.
 type Row = (&'static str, &'static str, fn(&ShardFigures) -> Option<u64>);
@@ -48,22 +55,24 @@ const ROWS: [Row; 7] = [
     }),
 ];
 
-#[derive(Clone, Default)]
-pub(super) struct Shards(Arc<Mutex<Vec<Ask>>>);
-
-impl Shards {
-    pub(super) fn ask(&self, ask: Ask) {
-        self.0.locked().push(ask);
-    }
+#[derive(Default)]
+pub(super) struct Samples {
+    gauges: Mutex<BTreeMap<&'static str, SampledGauge>>,
+    pub shards: Mutex<Vec<Sampler<Vec<ShardFigures>>>>,
+    pub raft_log: Mutex<Option<Sampler<LogStats>>>,
 }
 
-impl Collector for Shards {
-    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
-        let shards: Vec<ShardFigures> = self.0.locked().iter().flat_map(|ask| ask()).collect();
+impl Samples {
+    /// Adds a gauge, or replaces the one of the same name.
+    pub fn add_gauge(&self, name: &'static str, help: &'static str, unit: Option<Unit>, sample: Sampler<Option<u64>>) {
+        self.gauges.locked().insert(name, SampledGauge(help, unit, sample));
+    }
+
+    fn encode_shards(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
+        let shards: Vec<ShardFigures> = self.shards.locked().iter().flat_map(|sample| sample()).collect();
         for (name, help, value) in ROWS {
             let name = format!("shard_{name}");
-            let kind = ConstGauge::new(0_i64).metric_type();
-            let mut family = encoder.encode_descriptor(&name, &format!("{help}."), None::<&Unit>, kind)?;
+            let mut family = encoder.encode_descriptor(&name, &format!("{help}."), None, MetricType::Gauge)?;
             for shard in &shards {
                 let Some(value) = value(shard) else { continue };
                 // An index of a log stays below 2^63.
@@ -72,11 +81,42 @@ impl Collector for Shards {
         }
         Ok(())
     }
+
+    fn encode_raft_log(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
+        let Some(stats) = self.raft_log.locked().as_ref().map(|sample| sample()) else { return Ok(()) };
+        let mut encode = |name: &str, help: &str, unit: Option<Unit>, metric: &dyn EncodeMetric| {
+            let (name, help) = (format!("log_{name}"), format!("{help}."));
+            metric.encode(encoder.encode_descriptor(&name, &help, unit.as_ref(), metric.metric_type())?)
+        };
+        // No disk has 2^63 bytes.
+        let gauge = |value: u64| ConstGauge::new(value as i64);
+        encode("disk", "Size of all segments of the Raft log", Some(Unit::Bytes), &gauge(stats.disk_bytes))?;
+        encode("segments", "Segment files of the Raft log", None, &gauge(stats.segments))?;
+        encode("memory", "Size of the Raft log entries held in memory", Some(Unit::Bytes), &gauge(stats.tail_bytes as u64))?;
+        encode("queue", "Size of the data queued for the Raft log writer", Some(Unit::Bytes), &gauge(stats.queue_bytes as u64))?;
+        encode("syncs", "Batches of the Raft log synced to disk", None, &ConstCounter::new(stats.syncs))?;
+        encode("frames", "Frames written to the Raft log", None, &ConstCounter::new(stats.frames))?;
+        encode("entries", "Entries written to the Raft log", None, &ConstCounter::new(stats.entries))
+    }
 }
 
-impl fmt::Debug for Shards {
+impl Collector for Samples {
+    fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
+        for (name, SampledGauge(help, unit, sample)) in self.gauges.locked().iter() {
+            let encoder = encoder.encode_descriptor(name, &format!("{help}."), unit.as_ref(), MetricType::Gauge)?;
+            if let Some(value) = sample() {
+                // Neither a disk's size nor a timestamp reaches 2^63.
+                ConstGauge::new(value as i64).encode(encoder)?;
+            }
+        }
+        self.encode_shards(&mut encoder)?;
+        self.encode_raft_log(&mut encoder)
+    }
+}
+
+impl fmt::Debug for Samples {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Shards").finish_non_exhaustive()
+        f.debug_struct("Samples").finish_non_exhaustive()
     }
 }
 
