@@ -72,31 +72,12 @@ pub struct Archives {
     disk_reserve: Arc<AtomicU64>,
 }
 
+/// Work for the writer thread.
 enum Job {
-    /// A replica starts from a state. `archived` is the log index of that state's last archived message, or 0 if it has none.
-    Begin { shard: u16, archived: u64 },
-    /// Appends the records of committed entries.
+    /// Appends the records of committed entries. The writer batches these jobs.
     Keep { shard: u16, records: Vec<Record>, names: Vec<Named> },
-    /// The limit for all archives together, in bytes; 0: no limit.
-    Limit(u64),
-    /// `archive_days` has changed.
-    Expire { days: u32, now: Timestamp },
-    /// Deletes the messages from before this time, and verifies the next file.
-    Tend { shard: u16, before: Option<Timestamp> },
-    /// Syncs the shard's archive to disk, then calls `then`.
-    Sync { shard: u16, then: Box<dyn FnOnce() + Send> },
-    /// Gets a reader, and opens the archive if necessary.
-    Read { shard: u16, reader: oneshot::Sender<ArchiveReader> },
-    /// Gets a reader only if the shard has a replica here.
-    Find { shard: u16, found: oneshot::Sender<Option<Found>> },
-    /// Lists the gaps and damaged segments of all archives.
-    Lacks(oneshot::Sender<Vec<(u16, Lack)>>),
-    /// Installs a segment that was fetched from another replica.
-    Adopt { shard: u16, name: String, file: PathBuf, adopted: oneshot::Sender<Result<(), String>> },
-    /// A fetch is complete. `upto` is the log index at which the filled gap ends; `None` if only damaged segments were fetched.
-    Complete { shard: u16, upto: Option<u64>, done: oneshot::Sender<()> },
-    /// Deletes the archive of a shard that no longer has a replica here.
-    Forget { shard: u16 },
+    /// Any other work. It sees the appends and the wipes of single messages from all earlier jobs.
+    Run(Box<dyn FnOnce(&mut Files) + Send>),
 }
 
 /// The archive of a local replica.
@@ -142,7 +123,7 @@ impl Archives {
     /// Call when a replica starts or installs a snapshot. `archived` is the log index of the state's last archived message, or 0
     /// if it has none.
     pub fn begin(&self, shard: u16, archived: u64) {
-        self.give(Job::Begin { shard, archived });
+        self.run(move |files| files.begin(shard, archived));
     }
 
     /// Archives the changes of an entry. The log replays entries after a restart; the archive ignores those duplicates.
@@ -157,12 +138,12 @@ impl Archives {
 
     /// Limits the total size of all archives; above it, the oldest messages are deleted. 0 means no limit.
     pub fn limit(&self, bytes_max: u64) {
-        self.give(Job::Limit(bytes_max));
+        self.run(move |files| files.freeing.limit(bytes_max));
     }
 
     /// Deletes the files of all archives that are older than `days`.
     pub fn expire(&self, days: u32, now: Timestamp) {
-        self.give(Job::Expire { days, now });
+        self.run(move |files| files.expire(days, now));
     }
 
     pub fn disk_bytes(&self) -> u64 {
@@ -176,17 +157,17 @@ impl Archives {
 
     /// Deletes messages from before a time, and verifies one file. The files are verified in turn.
     pub fn tend(&self, shard: u16, before: Option<Timestamp>) {
-        self.give(Job::Tend { shard, before });
+        self.run(move |files| files.tend(shard, before));
     }
 
     /// Calls `then` when everything passed to `keep` so far is on disk.
     pub fn synced(&self, shard: u16, then: impl FnOnce() + Send + 'static) {
-        self.give(Job::Sync { shard, then: Box::new(then) });
+        self.run(move |files| files.sync_then(shard, Box::new(then)));
     }
 
     /// Deletes an archive, because its replica has moved to another node.
     pub fn forget(&self, shard: u16) {
-        self.give(Job::Forget { shard });
+        self.run(move |files| files.forget(shard));
     }
 
     /// Answers an archive query. Fails if the archive cannot be read.
@@ -210,7 +191,7 @@ impl Archives {
     ) -> Result<T, StanzaError> {
         let ends = || StanzaError::wait("this node is shutting down");
         let _turn = permits.acquire().await.map_err(|_| ends())?;
-        let reader = self.ask(|reader| Job::Read { shard, reader }).await.ok_or_else(ends)?;
+        let reader = self.ask(move |files| files.reader(shard)).await.ok_or_else(ends)?;
         let read = tokio::task::spawn_blocking(move || read(reader)).await.map_err(|_| ends())?;
         read.map_err(|damage| {
             if Cause::of(&damage) == Cause::OpenFiles {
@@ -224,19 +205,22 @@ impl Archives {
         })
     }
 
-    async fn ask<T>(&self, job: impl FnOnce(oneshot::Sender<T>) -> Job) -> Option<T> {
+    /// Runs `job` on the writer thread, and returns its result.
+    async fn ask<T: Send + 'static>(&self, job: impl FnOnce(&mut Files) -> T + Send + 'static) -> Option<T> {
         let (answer, given) = oneshot::channel();
-        self.give(job(answer));
+        // The caller may have stopped waiting.
+        self.run(|files| drop(answer.send(job(files))));
         given.await.ok()
     }
 
+    fn run(&self, job: impl FnOnce(&mut Files) + Send + 'static) {
+        self.give(Job::Run(Box::new(job)));
+        self.writer.unpark();
+    }
+
     fn give(&self, job: Job) {
-        let can_wait = matches!(job, Job::Keep { .. });
         // The thread outlives all handles.
         let _ = self.jobs.send(job);
-        if !can_wait {
-            self.writer.unpark();
-        }
     }
 }
 
@@ -275,22 +259,8 @@ fn write(files: &mut Files, jobs: &Receiver<Job>) {
         let Ok(job) = next.or_else(|_| jobs.recv()) else { return };
         has_kept = matches!(job, Job::Keep { .. });
         match job {
-            Job::Begin { shard, archived } => files.begin(shard, archived),
             Job::Keep { shard, records, names } => files.keep(shard, &records, names),
-            Job::Limit(bytes_max) => files.freeing.limit(bytes_max),
-            Job::Expire { days, now } => files.expire(days, now),
-            Job::Tend { shard, before } => files.tend(shard, before),
-            Job::Sync { shard, then } => files.sync_then(shard, then),
-            // The caller may have stopped waiting.
-            Job::Read { shard, reader } => drop(reader.send(files.reader(shard))),
-            Job::Find { shard, found } => drop(found.send(files.find(shard))),
-            Job::Lacks(answer) => drop(answer.send(files.lacks())),
-            Job::Adopt { shard, name, file, adopted } => drop(adopted.send(files.adopt(shard, &name, &file))),
-            Job::Complete { shard, upto, done } => {
-                files.complete(shard, upto);
-                let _ = done.send(());
-            }
-            Job::Forget { shard } => files.forget(shard),
+            Job::Run(job) => job(files),
         }
     }
 }

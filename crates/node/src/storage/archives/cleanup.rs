@@ -25,7 +25,7 @@ const RECORD_BYTES: u64 = 84;
 /// Queued cleanup work.
 pub(super) enum Pending {
     Wipe(OwnerWipe),
-    /// A sync for a checkpoint. It waits behind the shard's wipes, because a checkpoint must not pass an unfinished wipe.
+    /// A sync for a checkpoint. It runs after the shard's wipes, because the log cannot repeat them after the checkpoint.
     Sync(Box<dyn FnOnce() + Send>),
 }
 

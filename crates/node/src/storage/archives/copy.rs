@@ -9,7 +9,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 
 use super::fetch::{ANSWER_MAX, PIECE_BYTES, Unreceived, list, receive, wire};
-use super::{Archives, Found, Job};
+use super::{Archives, Found};
 use crate::membership::Cluster;
 use crate::membership::LAG_MAX;
 use wire::archives_client::ArchivesClient;
@@ -114,7 +114,7 @@ impl Archives {
     async fn replica(&self, raft: &RaftNode, shard: u16, node: NodeId) -> Result<Replica, String> {
         if node == raft.id() {
             let found =
-                self.ask(|found| Job::Find { shard, found }).await.flatten().ok_or("this node has no replica of the shard")?;
+                self.ask(move |files| files.find(shard)).await.flatten().ok_or("this node has no replica of the shard")?;
             return Ok(Replica::here(node, found));
         }
         let channel = raft.channel(node).ok_or("it is no longer a peer")?;

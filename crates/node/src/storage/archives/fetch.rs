@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tonic::{Code, Request, Response, Status};
 use tracing::{debug, info, warn};
 
-use super::{Archives, Found, Job, Lack};
+use super::{Archives, Found, Lack};
 use crate::membership::Cluster;
 use crate::telemetry::alarms::{Alarm, Alarms};
 
@@ -69,7 +69,7 @@ impl Archives {
     async fn find_for_peer(&self, shard: u32) -> Result<Found, Status> {
         let shard = u16::try_from(shard).map_err(|_| Status::not_found("unknown shard"))?;
         let found =
-            self.ask(|found| Job::Find { shard, found }).await.ok_or_else(|| Status::unavailable("the node is shutting down"))?;
+            self.ask(move |files| files.find(shard)).await.ok_or_else(|| Status::unavailable("the node is shutting down"))?;
         found.ok_or_else(|| Status::not_found("this node has no replica of the shard"))
     }
 
@@ -79,7 +79,7 @@ impl Archives {
         let mut pauses: BTreeMap<u16, (Instant, Duration)> = BTreeMap::new();
         loop {
             sleep(LOOK).await;
-            let lacks = self.ask(Job::Lacks).await.unwrap_or_default();
+            let lacks = self.ask(|files| files.lacks()).await.unwrap_or_default();
             pauses.retain(|shard, _| lacks.iter().any(|(lacking, _)| lacking == shard));
             alarms.set(Alarm::ArchiveDamaged, alarm(&lacks, &pauses));
             for (shard, lack) in lacks {
@@ -129,8 +129,7 @@ impl Archives {
         let asked = timeout(ANSWER_MAX, peer.list(wire::ListRequest { shard: shard.into() })).await;
         let has = asked.map_err(|_| "request timed out".to_owned())?.map_err(|status| status.message().to_owned())?.into_inner();
         check_reach(&has, lack)?;
-        let found =
-            self.ask(|found| Job::Find { shard, found }).await.flatten().ok_or("this node has no replica of the shard")?;
+        let found = self.ask(move |files| files.find(shard)).await.flatten().ok_or("this node has no replica of the shard")?;
         let here: BTreeMap<String, u64> = found.reader.segments().into_iter().map(|info| (info.name, info.bytes)).collect();
         let is_here = |segment: &wire::Segment| here.get(&segment.name).is_some_and(|bytes| *bytes >= segment.bytes);
         let wanted = |segment: &&wire::Segment| is_wanted(lack, &segment.name, segment.first) && !is_here(segment);
@@ -142,13 +141,12 @@ impl Archives {
             let keep_free = self.disk_reserve.load(Ordering::Relaxed) / 2;
             receive(&mut peer, shard, segment, &file, keep_free).await.map_err(|unreceived| unreceived.why)?;
             let name = segment.name.clone();
-            self.ask(|adopted| Job::Adopt { shard, name, file, adopted }).await.ok_or("the node is shutting down")??;
+            self.ask(move |files| files.adopt(shard, &name, &file)).await.ok_or("the node is shutting down")??;
         }
         whole.extend(has.segments.iter().map(|segment| segment.name.clone()));
         check_all_came(&has, lack, whole)?;
-        self.ask(|done| Job::Complete { shard, upto: lack.upto, done })
-            .await
-            .ok_or_else(|| "the node is shutting down".to_owned())
+        let upto = lack.upto;
+        self.ask(move |files| files.complete(shard, upto)).await.ok_or_else(|| "the node is shutting down".to_owned())
     }
 }
 
@@ -215,38 +213,33 @@ pub(super) async fn receive(
     path: &Path,
     keep_free: u64,
 ) -> Result<(), Unreceived> {
-    // If the deletion fails, the next copy overwrites the file.
-    receive_pieces(peer, shard, segment, path, keep_free).await.inspect_err(|_| drop(std::fs::remove_file(path)))
-}
-
-async fn receive_pieces(
-    peer: &mut ArchivesClient<Channel>,
-    shard: u16,
-    segment: &wire::Segment,
-    path: &Path,
-    keep_free: u64,
-) -> Result<(), Unreceived> {
     let failed = |cause: std::io::Error| Unreceived::passing(format!("{}: {cause}", path.display()));
-    let file = File::create(path).map_err(failed)?;
-    let mut offset = 0;
-    while offset < segment.bytes {
-        let request = wire::ReadRequest { shard: shard.into(), name: segment.name.clone(), offset };
-        let piece =
-            timeout(ANSWER_MAX, peer.read(request)).await.map_err(|_| Unreceived::passing("request timed out".to_owned()))?;
-        let refused =
-            |status: Status| Unreceived { why: status.message().to_owned(), is_damaged: status.code() == Code::NotFound };
-        let mut bytes = piece.map_err(refused)?.into_inner().bytes;
-        // The newest segment may have grown since the peer listed it.
-        bytes.truncate(usize::try_from(segment.bytes - offset).unwrap_or(usize::MAX));
-        if bytes.is_empty() {
-            let why = format!("{} is truncated at byte {offset}; expected {} bytes", segment.name, segment.bytes);
-            return Err(Unreceived::passing(why));
+    let received = async {
+        let file = File::create(path).map_err(failed)?;
+        let mut offset = 0;
+        while offset < segment.bytes {
+            let request = wire::ReadRequest { shard: shard.into(), name: segment.name.clone(), offset };
+            let piece =
+                timeout(ANSWER_MAX, peer.read(request)).await.map_err(|_| Unreceived::passing("request timed out".to_owned()))?;
+            let refused =
+                |status: Status| Unreceived { why: status.message().to_owned(), is_damaged: status.code() == Code::NotFound };
+            let mut bytes = piece.map_err(refused)?.into_inner().bytes;
+            // The newest segment may have grown since the peer listed it.
+            bytes.truncate(usize::try_from(segment.bytes - offset).unwrap_or(usize::MAX));
+            if bytes.is_empty() {
+                let why = format!("{} is truncated at byte {offset}; expected {} bytes", segment.name, segment.bytes);
+                return Err(Unreceived::passing(why));
+            }
+            check_room(path, keep_free + bytes.len() as u64)
+                .and_then(|()| write_sparse(&file, &bytes, offset))
+                .map_err(failed)?;
+            offset += bytes.len() as u64;
+            sleep(PIECE_PAUSE).await;
         }
-        check_room(path, keep_free + bytes.len() as u64).and_then(|()| write_sparse(&file, &bytes, offset)).map_err(failed)?;
-        offset += bytes.len() as u64;
-        sleep(PIECE_PAUSE).await;
-    }
-    Ok(())
+        Ok(())
+    };
+    // If the deletion fails, the next copy overwrites the file.
+    received.await.inspect_err(|_| drop(std::fs::remove_file(path)))
 }
 
 #[cfg(test)]

@@ -103,6 +103,7 @@ impl Files {
         self.of(shard).1.reader()
     }
 
+    /// The shard's archive; `None` unless the shard has a replica here.
     pub fn find(&self, shard: u16) -> Option<Found> {
         let archive = self.shards.get(&shard)?;
         Some(Found { reader: archive.reader(), last: archive.last().map_or(0, |(index, _)| index) })
@@ -120,6 +121,7 @@ impl Files {
         }
     }
 
+    /// The gaps and damaged segments of all archives.
     pub fn lacks(&self) -> Vec<(u16, Lack)> {
         let lack = |archive: &Archive| {
             let named = |damage: &Damage| Some(damage.file.file_name()?.to_str()?.to_owned());
@@ -130,6 +132,7 @@ impl Files {
         all.filter(|(_, lack)| *lack != Lack::default()).collect()
     }
 
+    /// Installs a segment that was fetched from another replica.
     pub fn adopt(&mut self, shard: u16, name: &str, file: &Path) -> Result<(), String> {
         let (dir, archive) = self.of(shard);
         archive.adopt_segment(name, file).map_err(|damage| damage.to_string())?;

@@ -38,13 +38,19 @@ pub(crate) fn retracted(index: u64, of: u64) -> Archived {
 
 /// Closes the gap up to an entry with the segments from `first` on.
 async fn fetch(archives: &Archives, whole: &Archives, first: u64, upto: u64) {
-    let reader = whole.ask(|found| Job::Find { shard: 7, found }).await.unwrap().unwrap().reader;
+    let reader = whole.ask(|files| files.find(7)).await.unwrap().unwrap().reader;
     for segment in reader.segments().into_iter().rev().filter(|segment| segment.first >= first) {
         let (name, file) = (segment.name, archives.dir.join("fetched"));
         std::fs::write(&file, reader.read_segment(&name, 0, 1 << 20).unwrap()).unwrap();
-        archives.ask(|adopted| Job::Adopt { shard: 7, name, file, adopted }).await.unwrap().unwrap();
+        archives.ask(move |files| files.adopt(7, &name, &file)).await.unwrap().unwrap();
     }
-    archives.ask(|done| Job::Complete { shard: 7, upto: Some(upto), done }).await.unwrap();
+    archives.ask(move |files| files.complete(7, Some(upto))).await.unwrap();
+}
+
+fn start() -> (tempfile::TempDir, Archives) {
+    let dir = tempfile::tempdir().unwrap();
+    let archives = Archives::start(dir.path().to_owned()).unwrap();
+    (dir, archives)
 }
 
 fn room() -> BareJid {
@@ -69,8 +75,7 @@ async fn said(archives: &Archives) -> Result<String, StanzaError> {
 
 #[tokio::test]
 async fn what_the_log_repeats_after_a_start_is_there_once() {
-    let dir = tempfile::tempdir().unwrap();
-    let archives = Archives::start(dir.path().to_owned()).unwrap();
+    let (dir, archives) = start();
     archives.begin(7, 0);
     archives.keep(7, &[kept(4, "a"), kept(5, "b")]);
     let (synced, done) = oneshot::channel();
@@ -86,25 +91,23 @@ async fn what_the_log_repeats_after_a_start_is_there_once() {
 
 #[tokio::test]
 async fn an_archive_with_a_gap_says_so_until_it_has_the_rest() {
-    let (dir, peer) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let (archives, whole) = (Archives::start(dir.path().to_owned()).unwrap(), Archives::start(peer.path().to_owned()).unwrap());
+    let ((_dir, archives), (_peer, whole)) = (start(), start());
     whole.begin(7, 0);
     whole.keep(7, &[kept(4, "a"), kept(5, "b"), kept(9, "c")]);
     // The replica starts from a state whose last archived message is in entry 5.
     archives.begin(7, 5);
     archives.keep(7, &[kept(9, "c")]);
     assert!(said(&archives).await.unwrap_err().text.unwrap().contains("is missing here"));
-    let lacks = archives.ask(Job::Lacks).await.unwrap();
+    let lacks = archives.ask(|files| files.lacks()).await.unwrap();
     assert_eq!(lacks, [(7, Lack { upto: Some(5), damaged: Vec::new() })]);
     fetch(&archives, &whole, 0, 5).await;
     assert_eq!(said(&archives).await.unwrap(), "abc");
-    assert_eq!(archives.ask(Job::Lacks).await.unwrap(), []);
+    assert_eq!(archives.ask(|files| files.lacks()).await.unwrap(), []);
 }
 
 #[tokio::test]
 async fn only_the_message_that_is_meant_is_wiped() {
-    let dir = tempfile::tempdir().unwrap();
-    let archives = Archives::start(dir.path().to_owned()).unwrap();
+    let (_dir, archives) = start();
     archives.begin(7, 0);
     archives.keep(7, &[kept(4, "a"), kept(5, "b"), kept(6, "c")]);
     let of_another_room = Tombstone { archive: 2, ..tombstone(8, 5, "0000000000000005") };
@@ -117,8 +120,7 @@ async fn only_the_message_that_is_meant_is_wiped() {
 async fn a_replica_wipes_what_was_retracted_or_destroyed_while_it_was_away() {
     let ended = Archived::Ended { archive: 3, index: 7, time: Timestamp(7 * DAY_MS) };
     for (last, left) in [(kept(7, "c"), "+bc"), (ended, "")] {
-        let dirs = [(); 2].map(|()| tempfile::tempdir().unwrap());
-        let [archives, whole] = dirs.each_ref().map(|dir| Archives::start(dir.path().to_owned()).unwrap());
+        let ((_dir, archives), (_peer, whole)) = (start(), start());
         let log = [kept(4, "a"), kept(5, "b"), retracted(6, 4), last];
         whole.keep(7, &log);
         archives.keep(7, &log[..2]);
@@ -131,8 +133,7 @@ async fn a_replica_wipes_what_was_retracted_or_destroyed_while_it_was_away() {
 
 #[tokio::test]
 async fn damage_is_found_and_named_and_old_messages_go() {
-    let dir = tempfile::tempdir().unwrap();
-    let archives = Archives::start(dir.path().to_owned()).unwrap();
+    let (dir, archives) = start();
     archives.begin(7, 0);
     archives.keep(7, &[kept(4, "a"), kept(5, "b")]);
     archives.tend(7, Some(Timestamp(5 * DAY_MS)));
@@ -147,7 +148,7 @@ async fn damage_is_found_and_named_and_old_messages_go() {
     bytes[at] ^= 1;
     std::fs::write(&file, &bytes).unwrap();
     archives.tend(7, None);
-    let lacks = archives.ask(Job::Lacks).await.unwrap();
+    let lacks = archives.ask(|files| files.lacks()).await.unwrap();
     let name = file.file_name().unwrap().to_str().unwrap().to_owned();
     assert_eq!(lacks, [(7, Lack { upto: None, damaged: vec![name] })]);
     assert!(said(&archives).await.is_err());
@@ -155,12 +156,11 @@ async fn damage_is_found_and_named_and_old_messages_go() {
 
 #[tokio::test]
 async fn a_gap_of_messages_that_are_too_old_stays_closed() {
-    let dir = tempfile::tempdir().unwrap();
-    let archives = Archives::start(dir.path().to_owned()).unwrap();
+    let (_dir, archives) = start();
     archives.begin(7, 5);
-    archives.ask(|done| Job::Complete { shard: 7, upto: Some(5), done }).await.unwrap();
+    archives.ask(move |files| files.complete(7, Some(5))).await.unwrap();
     archives.begin(7, 5);
-    assert_eq!(archives.ask(Job::Lacks).await.unwrap(), []);
+    assert_eq!(archives.ask(|files| files.lacks()).await.unwrap(), []);
 }
 
 #[test]
@@ -186,12 +186,11 @@ fn the_wipe_of_an_ended_room_lets_other_jobs_pass_but_no_checkpoint() {
 
 #[tokio::test]
 async fn fewer_days_delete_files_at_once_but_a_clock_that_is_ahead_deletes_none() {
-    let dir = tempfile::tempdir().unwrap();
-    let archives = Archives::start(dir.path().to_owned()).unwrap();
+    let (_dir, archives) = start();
     archives.keep(7, &[kept(4, "a"), kept(5, "b"), kept(6, "c")]);
     archives.expire(2, Timestamp(400 * DAY_MS));
     assert_eq!(said(&archives).await.unwrap(), "abc");
     archives.expire(1, Timestamp(6 * DAY_MS));
     assert_eq!(said(&archives).await.unwrap(), "bc");
-    assert_eq!(archives.ask(|reader| Job::Read { shard: 7, reader }).await.unwrap().forgotten(), 4, "it is not fetched again");
+    assert_eq!(archives.ask(|files| files.reader(7)).await.unwrap().forgotten(), 4, "it is not fetched again");
 }
