@@ -17,7 +17,7 @@ const RESERVE_PER_SHARD: usize = 3;
 /// connections to the peer ports.
 const RESERVE_EXTRA_MAX: usize = 512;
 
-/// The most descriptors that each [`Purpose`] must leave free for the next one in the enum.
+/// Each [`Purpose`] leaves up to this many descriptors free for the next, more important one.
 const HEADROOM_MAX: usize = 64;
 
 static TAKEN: AtomicUsize = AtomicUsize::new(0);

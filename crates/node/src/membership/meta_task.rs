@@ -9,15 +9,10 @@ use conclave_raft::{Applied, KeyChange, Pair, Step};
 use tokio::sync::watch;
 
 /// The values that the task publishes. `applied` counts the entries that are in `meta`, and is published after it.
+#[derive(Default)]
 pub(super) struct Published {
     pub meta: watch::Sender<Arc<Meta>>,
     pub applied: watch::Sender<u64>,
-}
-
-impl Published {
-    pub fn new() -> Published {
-        Published { meta: watch::Sender::new(Arc::new(Meta::default())), applied: watch::Sender::new(0) }
-    }
 }
 
 /// Runs until the group is stopped. `Err` names the log entry or stored state that this version cannot read. The node must then

@@ -50,7 +50,6 @@ use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
-use tonic::service::Routes;
 use tracing::warn;
 
 pub use creation::{init, prepare};
@@ -61,7 +60,8 @@ pub use settings::{ClusterSettings, ClusterTiming, member};
 pub use startup::raft_dir;
 pub use token::{JoinToken, join};
 
-pub use registration::{is_address, says_removed};
+pub use conclave_config::is_host_and_port as is_address;
+pub use registration::says_removed;
 
 use identity::StoredIdentity;
 
@@ -76,6 +76,9 @@ const FAREWELL_MAX: Duration = Duration::from_secs(1);
 /// Called with each replica of a shard that is started here: the number of the shard, its group, and the steps that the group
 /// applies.
 pub type OnReplica = Box<dyn Fn(u16, Group, Applied) + Send + Sync>;
+
+/// Called with a description of what a starting node waits for.
+pub type OnWait<'a> = &'a (dyn Fn(String) + Send + Sync);
 
 /// Called with a shard, the voter that is to be removed from it, and the voters that stay. `true` allows the removal.
 pub(crate) type RemovalGuard = Box<dyn for<'a> Fn(&'a RaftNode, u16, NodeId, &'a [NodeId]) -> BoxFuture<'a, bool> + Send + Sync>;
@@ -125,15 +128,6 @@ impl Cluster {
     /// From now on, the leader of a shard removes a reachable voter only if `guard` allows it.
     pub(crate) fn guard_removals(&self, guard: RemovalGuard) {
         let _ = self.0.removal_guard.set(guard);
-    }
-
-    /// Starts the node as a member of its cluster. A directory without an identity joins through the seeds, or else becomes the
-    /// first node of a new cluster.
-    ///
-    /// Returns when this node is registered. That needs a majority; the node waits for one without a timeout, and logs what it
-    /// waits for. `on_replica` is called for each replica of a shard as it starts. `services` are served on the peer connections.
-    pub async fn start(settings: ClusterSettings, services: Routes, on_replica: OnReplica) -> Result<Cluster, ClusterError> {
-        startup::start(settings, services, on_replica).await
     }
 
     /// The registered incarnation of this node. It changes when the node was declared dead and has registered again.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_raft::PeerState;
+use conclave_raft::{PeerState, PeerStatus};
 use tokio::time::{Instant, sleep_until};
 use tracing::warn;
 
@@ -80,15 +80,8 @@ async fn remember(inner: &Inner, before: &BTreeMap<u32, String>, now: &BTreeMap<
 pub(super) async fn watch_refusals(inner: Arc<Inner>) {
     let mut since: Option<Instant> = None;
     loop {
-        let peers = inner.raft.peers();
-        let refusals: Vec<_> = peers
-            .iter()
-            .map(|peer| match &peer.state {
-                PeerState::Refused(why) => Some(why),
-                _ => None,
-            })
-            .collect();
-        let all: Option<Vec<_>> = refusals.into_iter().collect();
+        let refusal = |peer: PeerStatus| if let PeerState::Refused(why) = peer.state { Some(why) } else { None };
+        let all: Option<Vec<_>> = inner.raft.peers().into_iter().map(refusal).collect();
         match all.as_deref() {
             Some([why, ..]) if since.get_or_insert_with(Instant::now).elapsed() > REFUSED_MAX => {
                 return inner.fail(format!("all other nodes of the cluster reject this node's connections: {why}"));

@@ -13,7 +13,7 @@ use super::authority::Authority;
 use super::error::{ClusterError, IdentityError, InviteError, MetaError};
 use super::identity::{NodeRecord, StoredIdentity};
 use super::requests::{ask, decided};
-use super::{ASK_MAX, Cluster, Inner, JoinToken};
+use super::{ASK_MAX, Cluster, Inner, JoinToken, OnWait, is_address};
 
 /// The reason that a removed node logs before it exits.
 const REMOVED: &str = "this node was removed from its cluster; you can shut it down and delete its directory";
@@ -40,7 +40,7 @@ pub(super) fn awaited(raft: &conclave_raft::RaftNode) -> String {
 ///
 /// # Errors
 /// The cluster refuses this node.
-pub(super) async fn register(inner: &Inner, waits: &(dyn Fn(String) + Send + Sync)) -> Result<Incarnation, ClusterError> {
+pub(super) async fn register(inner: &Inner, waits: OnWait<'_>) -> Result<Incarnation, ClusterError> {
     let request = request(inner);
     let (count, done) = loop {
         waits(awaited(&inner.raft));
@@ -144,9 +144,4 @@ pub(super) fn certify(inner: &Inner, node: u32, address: String) -> Result<JoinT
     let ca = inner.identity.ca.clone();
     let identity = StoredIdentity { record, ca, certificate: certified.certificate, key: certified.key };
     Ok(JoinToken::new(identity, address))
-}
-
-/// Whether the text has the form `host:port`.
-pub fn is_address(text: &str) -> bool {
-    conclave_config::is_host_and_port(text)
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_raft::{Applied, Group, GroupId, GroupStartError, Leader, NodeId};
+use conclave_raft::{Applied, Group, GroupId, GroupStartError, Leader, NodeId, RaftNode};
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 
@@ -56,29 +56,31 @@ async fn start(inner: &Arc<Inner>, shard: u16) -> Result<(), GroupStartError> {
     if inner.raft.group(group_of(shard)).is_some() {
         return Ok(());
     }
-    let (group, applied) = made_or_started(inner, shard).await?;
+    // Only the node that meta names as the `maker` creates the group.
+    let meta = inner.meta();
+    let new = meta.placement(shard).filter(|placement| placement.maker == Some(inner.node) && placement.voters.is_empty());
+    let (group, applied) = start_group(&inner.raft, group_of(shard), new.map(|new| &new.target[..])).await?;
     info!(name: "replica_placed", shard, "started a replica of this shard");
     inner.spawn(leader_duties::govern(inner.clone(), group.clone(), Some(shard)));
     (inner.on_replica)(shard, group, applied);
     Ok(())
 }
 
-/// Starts the local replica of a shard's group. The one node that meta names as its `maker` creates the group first, and adds the
-/// other nodes.
-async fn made_or_started(inner: &Inner, shard: u16) -> Result<(Group, Applied), GroupStartError> {
-    let meta = inner.meta();
-    let group = group_of(shard);
-    if let Some(placement) =
-        meta.placement(shard).filter(|placement| placement.maker == Some(inner.node) && placement.voters.is_empty())
-    {
-        let voters: Vec<NodeId> = placement.target.iter().map(|node| raft_id(*node)).collect();
-        match inner.raft.create(group, &voters).await {
+/// Starts the local replica of a group. With `voters`, it creates the group first.
+pub(super) async fn start_group(
+    raft: &RaftNode,
+    id: GroupId,
+    voters: Option<&[u32]>,
+) -> Result<(Group, Applied), GroupStartError> {
+    if let Some(voters) = voters {
+        let voters: Vec<NodeId> = voters.iter().copied().map(raft_id).collect();
+        match raft.create(id, &voters).await {
             // This node created the group in an earlier run.
             Err(GroupStartError::Exists(_)) => {}
             made => return made,
         }
     }
-    inner.raft.start(group).await
+    raft.start(id).await
 }
 
 /// Stops a replica and deletes its data, if the group has removed it.

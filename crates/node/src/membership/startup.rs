@@ -7,8 +7,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 use conclave_accounts::Secret;
 use conclave_cluster::Incarnation;
 use conclave_cluster::meta::{Authority, Liveness, MetaRequest, NewNode, Newcomer};
-use conclave_raft::{Applied, Group, GroupStartError, Sizes};
-use tokio::net::TcpListener;
+use conclave_raft::{Applied, Sizes};
 use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -22,51 +21,40 @@ use super::creation::FIRST;
 use super::error::{ClusterError, IdentityError, MetaError};
 use super::identity::{self, Founding, StoredIdentity};
 use super::join::{self, Door};
-use super::liveness;
 use super::meta_task::{self, Published};
 use super::requests::decided;
 use super::{
-    ASK_MAX, Cluster, ClusterSettings, Inner, META, OnReplica, introductions, invitations, leader_duties, peers, raft_id,
-    registration, replicas, succession, watches,
+    ASK_MAX, Cluster, ClusterSettings, Inner, META, OnReplica, OnWait, introductions, invitations, leader_duties, liveness,
+    peers, raft_id, registration, replicas, succession, watches,
 };
 use crate::seed;
 use conclave_config::Entering;
 
 impl Cluster {
-    /// Like [`Cluster::start`], but calls `waits` with a description of what this node waits for. The first call comes once the
-    /// node has opened its files and listens; further calls follow every few seconds.
+    /// Starts the node as a member of its cluster. A directory without an identity joins through the seeds, or else becomes the
+    /// first node of a new cluster. `on_replica` is called for each replica of a shard as it starts. `services` are served on the
+    /// peer connections.
+    ///
+    /// Returns when this node is registered. That needs a majority, for which the node waits without a timeout. It calls `waits`
+    /// once it has opened its files and listens, and then every few seconds.
     pub async fn start_telling(
         settings: ClusterSettings,
         services: Routes,
         on_replica: OnReplica,
-        waits: &(dyn Fn(String) + Send + Sync),
+        waits: OnWait<'_>,
     ) -> Result<Cluster, ClusterError> {
-        open_anew(settings, services, on_replica, waits).await
-    }
-}
-
-pub(super) async fn start(settings: ClusterSettings, services: Routes, on_replica: OnReplica) -> Result<Cluster, ClusterError> {
-    open_anew(settings, services, on_replica, &|_| {}).await
-}
-
-/// Opens the node. If it joined through a seed but its invitation expired before it registered, deletes its identity, so that the
-/// next start joins again.
-async fn open_anew(
-    settings: ClusterSettings,
-    services: Routes,
-    on_replica: OnReplica,
-    waits: &(dyn Fn(String) + Send + Sync),
-) -> Result<Cluster, ClusterError> {
-    let dir = settings.dir.clone();
-    match open(settings, services, on_replica, waits).await {
-        Err(error) if registration::says_removed(&error.to_string()) && identity::give_up(&dir)? => {
-            Err(ClusterError::Failed(format!(
-                "this node's invitation expired before it reached a majority of the other nodes at their `peer_advertise`; its \
-                 identity in {} was deleted, and at its next start it joins as a new node",
-                dir.display()
-            )))
+        let dir = settings.dir.clone();
+        match open(settings, services, on_replica, waits).await {
+            // The node joined through a seed, but its invitation expired before it registered.
+            Err(error) if registration::says_removed(&error.to_string()) && identity::give_up(&dir)? => {
+                Err(ClusterError::Failed(format!(
+                    "this node's invitation expired before it reached a majority of the other nodes at their `peer_advertise`; \
+                     its identity in {} was deleted, and at its next start it joins as a new node",
+                    dir.display()
+                )))
+            }
+            opened => opened,
         }
-        opened => opened,
     }
 }
 
@@ -74,7 +62,7 @@ async fn open(
     settings: ClusterSettings,
     services: Routes,
     on_replica: OnReplica,
-    waits: &(dyn Fn(String) + Send + Sync),
+    waits: OnWait<'_>,
 ) -> Result<Cluster, ClusterError> {
     let stop = CancellationToken::new();
     // If the start fails or is cancelled, dropping this guard closes the listener for joining nodes.
@@ -91,8 +79,10 @@ async fn open(
     if let Some(door) = &door {
         door.belongs_to(&identity.record.cluster, &settings);
     }
-    let listener = listen(&settings, &identity).await?;
-    let listening = listener.local_addr().map_err(|cause| ClusterError::Listen(asked_for(&settings, &identity), cause))?;
+    let address = asked_for(&settings, &identity);
+    let failed = |cause| ClusterError::Listen(address, cause);
+    let listener = crate::listeners::listen(address, false).await.map_err(failed)?;
+    let listening = listener.local_addr().map_err(failed)?;
     let advertised = advertised(&settings, &identity, listening)?;
     info!(node = identity.record.node, "listening for other nodes on {listening}; advertising {advertised}");
     let service = Service::default();
@@ -102,15 +92,17 @@ async fn open(
     raft.set_peers(peers, None);
     let founding = identity::founding(&settings.dir)?;
     waits(registration::awaited(&raft));
+    // The first node creates the meta group; its leader adds the other nodes later.
+    let voters = founding.is_some().then_some(&[FIRST][..]);
     // If the local state of meta is lost, starting the group waits for other nodes.
     let (meta_group, steps) = tokio::select! {
-        started = meta_group(&raft, founding.is_some()) => started?,
+        started = replicas::start_group(&raft, META, voters) => started?,
         reason = raft.failed() => {
             raft.shutdown().await;
             return Err(ClusterError::Failed(reason));
         }
     };
-    let published = Published::new();
+    let published = Published::default();
     let inner = Arc::new(Inner {
         node: identity.record.node,
         told: watch::Sender::new(identity.record.peers.clone()),
@@ -158,11 +150,7 @@ async fn open(
 }
 
 /// A directory without an identity becomes a node of the cluster that its seeds belong to, or the first node of a new cluster.
-async fn new_identity(
-    settings: &ClusterSettings,
-    new: Newcomer,
-    waits: &(dyn Fn(String) + Send + Sync),
-) -> Result<StoredIdentity, ClusterError> {
+async fn new_identity(settings: &ClusterSettings, new: Newcomer, waits: OnWait<'_>) -> Result<StoredIdentity, ClusterError> {
     identity::check_free(&settings.dir)?;
     match settings.entering.as_ref().filter(|entering| !entering.seeds.is_empty()) {
         Some(Entering { never: true, .. }) => return Err(ClusterError::NeverEnters(settings.dir.clone())),
@@ -183,11 +171,6 @@ fn asked_for(settings: &ClusterSettings, identity: &StoredIdentity) -> SocketAdd
         Err(_) => Some(SocketAddr::new(Ipv6Addr::UNSPECIFIED.into(), address.rsplit_once(':')?.1.parse().ok()?)),
     });
     settings.peer_listen.or(told).unwrap_or_else(|| SocketAddr::new(Ipv4Addr::LOCALHOST.into(), 0))
-}
-
-async fn listen(settings: &ClusterSettings, identity: &StoredIdentity) -> Result<TcpListener, ClusterError> {
-    let address = asked_for(settings, identity);
-    crate::listeners::listen(address, false).await.map_err(|cause| ClusterError::Listen(address, cause))
 }
 
 fn advertised(settings: &ClusterSettings, identity: &StoredIdentity, listening: SocketAddr) -> Result<String, ClusterError> {
@@ -215,18 +198,6 @@ fn raft_settings(settings: &ClusterSettings, identity: &StoredIdentity) -> concl
     }
 }
 
-/// Starts the meta group. The first node (`founds`) creates it; its leader adds the other nodes later.
-async fn meta_group(raft: &conclave_raft::RaftNode, founds: bool) -> Result<(Group, Applied), GroupStartError> {
-    if founds {
-        match raft.create(META, &[raft_id(FIRST)]).await {
-            // This node created the group in an earlier run, and stopped before the cluster was initialized.
-            Err(GroupStartError::Exists(_)) => {}
-            made => return made,
-        }
-    }
-    raft.start(META).await
-}
-
 /// Spawns the tasks that run even before the node is registered.
 fn run(inner: &Arc<Inner>, steps: Applied, published: Published) {
     let of_meta = inner.clone();
@@ -252,11 +223,7 @@ fn run(inner: &Arc<Inner>, steps: Applied, published: Published) {
 }
 
 /// Initializes the cluster if this is its first node, and registers the node. Then spawns the tasks that need a registered node.
-async fn registered(
-    inner: &Arc<Inner>,
-    founding: Option<Founding>,
-    waits: &(dyn Fn(String) + Send + Sync),
-) -> Result<(), ClusterError> {
+async fn registered(inner: &Arc<Inner>, founding: Option<Founding>, waits: OnWait<'_>) -> Result<(), ClusterError> {
     let registering = async {
         if let Some(founding) = founding {
             begin(inner, founding).await?;

@@ -15,7 +15,7 @@ use loopback_cluster::{LoopbackCluster, SHARDS};
 pub(crate) use loopback_cluster::{settings_of, take};
 
 /// The request by which a node of this number would register.
-fn registration(node: u32) -> MetaRequest {
+pub(crate) fn registration(node: u32) -> MetaRequest {
     MetaRequest::Register {
         node,
         peer: "127.0.0.1:1".to_owned(),
@@ -44,9 +44,7 @@ async fn a_node_alone_is_a_cluster_and_stays_the_same_one() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn three_nodes_share_the_work_and_outlive_the_leader_of_meta() {
-    let mut cluster = LoopbackCluster::prepared(3);
-    cluster.start_all().await;
-    cluster.settled(&[1, 2, 3]).await;
+    let mut cluster = LoopbackCluster::running(3).await;
     // Any node can be asked, and all nodes hear of the invitation.
     for node in [1, 2, 3] {
         let address = format!("127.0.0.1:{}", 60_000 + node);
@@ -165,9 +163,7 @@ async fn a_node_that_was_away_lets_in_one_that_came_meanwhile_also_where_nobody_
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_was_away_and_moved_finds_the_leader_that_came_meanwhile() {
-    let mut cluster = LoopbackCluster::prepared(3);
-    cluster.start_all().await;
-    cluster.settled(&[1, 2, 3]).await;
+    let mut cluster = LoopbackCluster::running(3).await;
     cluster.kill(3).await;
     cluster.join(4).await;
     cluster.node(2).ask(MetaRequest::Remove { node: 1 }).await.unwrap();
@@ -199,9 +195,7 @@ async fn a_node_that_was_taken_for_dead_by_mistake_is_another_one_from_then_on()
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_minority_decides_nothing_and_says_so_and_goes_on_with_the_others() {
-    let mut cluster = LoopbackCluster::prepared(2);
-    cluster.start_all().await;
-    cluster.settled(&[1, 2]).await;
+    let mut cluster = LoopbackCluster::running(2).await;
     cluster.until("both vote in meta", || cluster.vote_in_meta(1).len() == 2).await;
     cluster.kill(2).await;
     let drain = MetaRequest::Drain { node: 2 };
@@ -217,9 +211,7 @@ async fn a_minority_decides_nothing_and_says_so_and_goes_on_with_the_others() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn leadership_that_is_handed_over_is_led_by_others() {
-    let mut cluster = LoopbackCluster::prepared(3);
-    cluster.start_all().await;
-    cluster.settled(&[1, 2, 3]).await;
+    let mut cluster = LoopbackCluster::running(3).await;
     let activation = |shard| cluster.node(1).group(shard).map(|group| group.leader().now());
     let before: Vec<_> = (0..SHARDS).map(activation).collect();
     assert!(before.iter().any(|leader| matches!(leader, Some(Leader::Us(_)))), "{before:?}");

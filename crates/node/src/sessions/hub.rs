@@ -150,16 +150,20 @@ impl Hub {
         answer
     }
 
-    pub(crate) fn put(&self, shard: u16, asked: PendingRequest) {
+    pub(crate) fn put(&self, shard: u16, request: PendingRequest) {
+        self.send(shard, EdgeCommand::Request(request));
+    }
+
+    fn send(&self, shard: u16, command: EdgeCommand) {
         if let Some(edge) = self.edges.get(usize::from(shard)) {
             // The send fails only if the edge task has ended, which happens only when the process exits.
-            let _ = edge.send(EdgeCommand::Request(asked));
+            let _ = edge.send(command);
         }
     }
 
     /// Makes the edge of `shard` drop the pending requests of a session that has moved to another node.
     pub(crate) fn let_go(&self, shard: u16, session: u64) {
-        self.edges.get(usize::from(shard)).inspect(|edge| drop(edge.send(EdgeCommand::LetGo(session))));
+        self.send(shard, EdgeCommand::LetGo(session));
     }
 
     /// The grace period: how long the seats of a crashed or stopped node are kept for their clients.
@@ -190,10 +194,7 @@ impl Hub {
     pub async fn end_service(&self, shards: impl IntoIterator<Item = u16>) {
         let tell = |shard: u16| {
             let (told, is_told) = oneshot::channel();
-            if let Some(edge) = self.edges.get(usize::from(shard)) {
-                // The send fails only if the edge task has ended, which happens only when the process exits.
-                let _ = edge.send(EdgeCommand::ServiceEnds(told));
-            }
+            self.send(shard, EdgeCommand::ServiceEnds(told));
             is_told
         };
         join_all(shards.into_iter().map(tell).collect::<Vec<_>>()).await;
@@ -224,27 +225,22 @@ impl Hub {
     async fn pages(&self, of_shard: &RoomQuery) -> Result<Vec<RoomPage>, Vec<u16>> {
         // Below that feature level a home can only list all its rooms, so this node cuts the page itself.
         let has_pages = self.service().feature_level >= PAGES_SINCE;
-        let pages = self.ask_all(
-            || if has_pages { RequestKind::RoomPage(of_shard.clone()) } else { RequestKind::Listings },
-            |verdict| match verdict {
-                Verdict::RoomPage(page) => Some(vec![page]),
-                Verdict::Listings(rooms) => Some(vec![of_shard.page_of(rooms)]),
-                _ => None,
-            },
-        );
-        pages.await
+        let request = || if has_pages { RequestKind::RoomPage(of_shard.clone()) } else { RequestKind::Listings };
+        let pages = |verdict| match verdict {
+            Verdict::RoomPage(page) => Some(vec![page]),
+            Verdict::Listings(rooms) => Some(vec![of_shard.page_of(rooms)]),
+            _ => None,
+        };
+        self.ask_all(request, pages).await
     }
 
     /// All rooms, sorted by JID, for administrators. The error lists the unreachable shards.
     pub async fn rooms(&self) -> Result<Vec<RoomLine>, Vec<u16>> {
-        let rooms = self.ask_all(
-            || RequestKind::Rooms(None),
-            |verdict| match verdict {
-                Verdict::Rooms(rooms) => Some(rooms),
-                _ => None,
-            },
-        );
-        let mut all = rooms.await?;
+        let rooms = |verdict| match verdict {
+            Verdict::Rooms(rooms) => Some(rooms),
+            _ => None,
+        };
+        let mut all = self.ask_all(|| RequestKind::Rooms(None), rooms).await?;
         all.sort_by(|one, other| one.jid.cmp(&other.jid));
         Ok(all)
     }

@@ -28,8 +28,7 @@ impl Pace {
 #[derive(Clone, Debug)]
 pub struct Meter {
     pace: Pace,
-    /// When the session would have finished sending its stanzas so far at the sustained rate. Messages without a text are
-    /// excluded.
+    /// The leaky bucket for all stanzas except messages without a text, stored as the time when it will be empty.
     level: Instant,
     /// Like `level`, for messages without a text, such as chat states.
     signals: Instant,

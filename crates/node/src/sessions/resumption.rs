@@ -49,7 +49,7 @@ pub(crate) enum Mode {
 }
 
 /// Collects the changes of resumable sessions that are not yet replicated to the standby, and makes batches of them.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct JournalWriter {
     /// Edges hold this lock for reading while they deliver a frame, so that no batch contains only a part of a frame.
     moment: RwLock<()>,
@@ -71,19 +71,8 @@ pub struct JournalWriter {
 
 impl JournalWriter {
     pub fn new(shards: u16) -> Arc<JournalWriter> {
-        Arc::new(JournalWriter {
-            moment: RwLock::new(()),
-            positions: (0..shards).map(|_| AtomicU64::new(0)).collect(),
-            touched: Mutex::default(),
-            sessions: AtomicUsize::new(0),
-            mode: AtomicU8::new(Mode::Alone as u8),
-            is_urgent: AtomicBool::new(false),
-            urgent: Notify::new(),
-            made: AtomicU64::new(0),
-            confirmed: watch::Sender::new(0),
-            waits_since: Mutex::default(),
-            closed: CancellationToken::new(),
-        })
+        let positions = (0..shards).map(|_| AtomicU64::new(0)).collect();
+        Arc::new(JournalWriter { positions, mode: AtomicU8::new(Mode::Alone as u8), ..JournalWriter::default() })
     }
 
     /// Changes made under this guard go into one batch.
@@ -166,7 +155,7 @@ impl JournalWriter {
         positions.filter(|(shard, position)| told.get(shard).copied().unwrap_or(0) != *position)
     }
 
-    /// Makes the next batch: of the changed sessions, or, for a new standby, of every resumable session in the table `all`.
+    /// Makes the next batch from the changed sessions. For a new standby, pass `all` to include every resumable session.
     fn batch(&self, told: &BTreeMap<u16, u64>, all: Option<&SessionTable>) -> (Batch, Vec<Mark>) {
         let _still = self.standstill();
         self.is_urgent.store(false, Ordering::SeqCst);

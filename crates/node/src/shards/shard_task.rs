@@ -134,8 +134,7 @@ struct ShardTask {
     driver: ReplicaDriver<Leadership>,
     rooms_max: usize,
     proposals: Proposals,
-    /// The leadership under which the driver was home at the last check, if it was. The task compares it to log each new
-    /// activation.
+    /// The driver's leadership at the last check. The task logs an activation when that changes.
     leadership: Option<Leadership>,
     streams: EdgeStreams,
     barrier: Option<BarrierRound>,

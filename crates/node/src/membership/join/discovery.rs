@@ -9,9 +9,10 @@ use tokio::time::{sleep, timeout};
 use tracing::info;
 
 use super::secret::Secrets;
-use super::{from_wire, handshake, to_wire, wire};
+use super::wire::{self, answer::Answer, question::Question};
+use super::{from_wire, handshake, to_wire};
 use crate::membership::error::{ClusterError, JoinError};
-use crate::membership::{ClusterSettings, identity, init, token};
+use crate::membership::{ClusterSettings, OnWait, identity, init, token};
 use conclave_config::Entering;
 
 /// The pause before the seeds are asked again.
@@ -28,7 +29,7 @@ pub(in crate::membership) async fn seek(
     settings: &ClusterSettings,
     entering: &Entering,
     me: Newcomer,
-    waits: &(dyn Fn(String) + Send + Sync),
+    waits: OnWait<'_>,
 ) -> Result<(), ClusterError> {
     let forming = Forming { me, cluster: entering.cluster.clone() };
     let mut said = String::new();
@@ -65,37 +66,32 @@ pub(in crate::membership) async fn seek(
 }
 
 async fn who(seed: &str, secrets: &Secrets) -> SeedReply {
-    let question = wire::question::Question::Who(wire::Nothing {});
-    match timeout(ANSWER_MAX, ask(seed, secrets, question)).await {
-        Ok(Ok(wire::answer::Answer::New(new))) => SeedReply::New(from_wire(new)),
-        Ok(Ok(wire::answer::Answer::Member(wire::Member { cluster, domain, service_domain }))) => {
+    match ask(seed, secrets, Question::Who(wire::Nothing {}), ANSWER_MAX).await {
+        Ok(Answer::New(new)) => SeedReply::New(from_wire(new)),
+        Ok(Answer::Member(wire::Member { cluster, domain, service_domain })) => {
             SeedReply::Member { cluster, domain, service_domain }
         }
-        Ok(Ok(_)) => SeedReply::Nothing("unexpected response".to_owned()),
-        Ok(Err(why)) => SeedReply::Nothing(why),
-        Err(_) => SeedReply::Nothing("request timed out".to_owned()),
+        Ok(_) => SeedReply::Nothing("unexpected response".to_owned()),
+        Err(why) => SeedReply::Nothing(why),
     }
 }
 
 /// Asks a seed to admit this node. Returns the join token, or the reason why the seed gave none.
 async fn enter(seed: &str, secrets: &Secrets, me: &Newcomer) -> Result<String, String> {
-    let question = wire::question::Question::Enter(to_wire(me));
-    match timeout(ENTER_MAX, ask(seed, secrets, question)).await {
-        Ok(Ok(wire::answer::Answer::Token(token))) => Ok(token),
-        Ok(Ok(wire::answer::Answer::Wait(why))) | Ok(Err(why)) => Err(why),
-        Ok(Ok(_)) => Err("unexpected response".to_owned()),
-        Err(_) => Err("request timed out".to_owned()),
+    match ask(seed, secrets, Question::Enter(to_wire(me)), ENTER_MAX).await? {
+        Answer::Token(token) => Ok(token),
+        Answer::Wait(why) => Err(why),
+        _ => Err("unexpected response".to_owned()),
     }
 }
 
-pub(super) async fn ask(
-    seed: &str,
-    secrets: &Secrets,
-    question: wire::question::Question,
-) -> Result<wire::answer::Answer, String> {
-    let mut stream = handshake::call(seed, secrets).await?;
-    let asked = handshake::write(&mut stream, &wire::Question { question: Some(question) }).await;
-    asked.map_err(|cause| cause.to_string())?;
-    let wire::Answer { answer } = handshake::read(&mut stream).await.map_err(|cause| cause.to_string())?;
-    answer.ok_or_else(|| "cannot decode the response; the seed runs a different version".to_owned())
+pub(super) async fn ask(seed: &str, secrets: &Secrets, question: Question, limit: Duration) -> Result<Answer, String> {
+    let exchange = async {
+        let mut stream = handshake::call(seed, secrets).await?;
+        let asked = handshake::write(&mut stream, &wire::Question { question: Some(question) }).await;
+        asked.map_err(|cause| cause.to_string())?;
+        let wire::Answer { answer } = handshake::read(&mut stream).await.map_err(|cause| cause.to_string())?;
+        answer.ok_or_else(|| "cannot decode the response; the seed runs a different version".to_owned())
+    };
+    timeout(limit, exchange).await.map_err(|_| "request timed out")?
 }

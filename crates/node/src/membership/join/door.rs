@@ -21,8 +21,8 @@ use super::{Absences, from_wire, handshake, to_wire, wire};
 use crate::listeners::listen;
 use crate::locks::Locked;
 use crate::membership::error::ClusterError;
-use crate::membership::registration::{certify, is_address};
-use crate::membership::{Cluster, ClusterSettings, Inner, registration};
+use crate::membership::registration::certify;
+use crate::membership::{Cluster, ClusterSettings, Inner, is_address, registration};
 
 /// The limits on concurrent connections: in total, and per IP address. New nodes are few, and ask once a second.
 const CONNECTIONS_MAX: usize = 64;

@@ -11,7 +11,6 @@ use std::time::Duration;
 
 use conclave_raft::PeerState;
 use futures_util::future::join_all;
-use tokio::time::timeout;
 use tracing::debug;
 
 use super::discovery::{ANSWER_MAX, ask};
@@ -72,11 +71,10 @@ async fn ask_seeds(inner: &Inner) -> BTreeSet<(u32, String)> {
     let asked = entering.seeds.iter().map(|seed| async move {
         let caller = Some(wire::NodeAt { node: inner.node, peer: inner.advertised.clone() });
         let question = Question::Locate(wire::Locate { cluster: inner.identity.record.cluster.clone(), caller });
-        let why = match timeout(ANSWER_MAX, ask(seed, secrets, question)).await {
-            Ok(Ok(Answer::Located(located))) => return located.nodes,
-            Ok(Ok(Answer::Wait(why)) | Err(why)) => why,
-            Ok(Ok(_)) => "unexpected response".to_owned(),
-            Err(_) => "request timed out".to_owned(),
+        let why = match ask(seed, secrets, question, ANSWER_MAX).await {
+            Ok(Answer::Located(located)) => return located.nodes,
+            Ok(Answer::Wait(why)) | Err(why) => why,
+            Ok(_) => "unexpected response".to_owned(),
         };
         debug!(seed, "could not ask a seed for the addresses of the other nodes: {why}");
         Vec::new()

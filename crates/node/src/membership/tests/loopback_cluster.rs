@@ -98,6 +98,14 @@ impl LoopbackCluster {
         cluster
     }
 
+    /// Starts the nodes from 1 to `nodes`, and waits until they have settled.
+    pub async fn running(nodes: u32) -> LoopbackCluster {
+        let mut cluster = LoopbackCluster::prepared(nodes);
+        cluster.start_all().await;
+        cluster.settled(&Vec::from_iter(1..=nodes)).await;
+        cluster
+    }
+
     /// An address with a port that is free now, known before the node starts.
     pub(super) fn free_address(&self) -> SocketAddr {
         free_port(self.host).unwrap().local_addr().unwrap()
@@ -140,7 +148,7 @@ impl LoopbackCluster {
 
     /// Does not keep the started node in `nodes`.
     pub async fn try_start(&self, node: u32) -> Result<Cluster, ClusterError> {
-        let starting = Cluster::start(self.settings(node), Routes::default(), Box::new(take));
+        let starting = Cluster::start_telling(self.settings(node), Routes::default(), Box::new(take), &|_| {});
         self.within("the node starts, or says why not", starting).await
     }
 
@@ -161,7 +169,7 @@ impl LoopbackCluster {
 
     /// Starts a node in the background.
     pub fn starting(&self, node: u32) -> JoinHandle<Result<Cluster, ClusterError>> {
-        tokio::spawn(Cluster::start(self.settings(node), Routes::default(), Box::new(take)))
+        tokio::spawn(Cluster::start_telling(self.settings(node), Routes::default(), Box::new(take), &|_| {}))
     }
 
     pub async fn started(&mut self, node: u32, starting: JoinHandle<Result<Cluster, ClusterError>>) {

@@ -47,7 +47,7 @@ pub struct Parking {
     holders: Mutex<HashMap<u64, Holder>>,
 }
 
-/// The channel that asks the session's last claimant to hand it over, and since when the session is parked, if it is.
+/// A channel to request the session from its last claimant, and the time when it was parked (`None` if it is not parked).
 type Holder = (oneshot::Sender<Successor>, Option<Instant>);
 
 /// The channel by which the next claimant receives the session.

@@ -14,9 +14,8 @@ use super::ack_counter::{Numbered, Turn};
 use super::handle::SessionHandle;
 use crate::sessions::hub::Hub;
 
-/// How long after the grace period this node vacates the seats that no node has taken over. The new holder may crash before it
-/// has moved all seats, and a third node then needs time to move them. The margin is needed because the grace period begins only
-/// when meta has noticed the crash.
+/// This node waits for the grace period plus this margin, then vacates the seats that have not moved. If the new holder crashes
+/// during the move, a third node needs that time to finish it. The margin covers the time that meta needs to notice the crash.
 const LEFT_BEYOND_GRACE: Duration = Duration::from_secs(10);
 
 /// Removes a moved session from this node, and drops its pending requests. A second call does nothing.

@@ -93,8 +93,7 @@ impl SessionHandle {
         changed
     }
 
-    /// Marks the session as changed, and has the next batch sent at once, because the client waits for the standby's
-    /// confirmation.
+    /// Marks the session as changed, and triggers the next batch at once: the client is waiting for the standby.
     pub fn touch(self: &Arc<Self>) {
         self.touch_lightly();
         self.kept.get().inspect(|kept| kept.journal.hurry());

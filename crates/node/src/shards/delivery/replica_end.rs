@@ -13,7 +13,7 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::body::Body;
 use tonic::codegen::http;
-use tonic::server::{Grpc, NamedService, StreamingService};
+use tonic::server::{Grpc, NamedService};
 use tonic::{Request, Response, Status, Streaming};
 use tracing::debug;
 
@@ -113,19 +113,7 @@ impl tower::Service<http::Request<Body>> for DeliveryService {
                 return Ok(Status::unimplemented("unknown method").into_http());
             }
             let mut grpc = Grpc::new(BytesCodec).max_decoding_message_size(MESSAGE_BYTES_MAX);
-            Ok(grpc.streaming(SubscribeCall(service), request).await)
+            Ok(grpc.streaming(tower::service_fn(move |request| service.clone().subscribe(request)), request).await)
         })
-    }
-}
-
-struct SubscribeCall(DeliveryService);
-
-impl StreamingService<Bytes> for SubscribeCall {
-    type Response = Bytes;
-    type ResponseStream = ToEdges;
-    type Future = Pin<Box<dyn Future<Output = Result<Response<ToEdges>, Status>> + Send>>;
-
-    fn call(&mut self, request: Request<Streaming<Bytes>>) -> Self::Future {
-        Box::pin(self.0.clone().subscribe(request))
     }
 }

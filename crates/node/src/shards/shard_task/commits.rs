@@ -14,15 +14,8 @@ const STEPS_AT_ONCE: usize = 256;
 impl ShardTask {
     /// Applies `first`, and up to `STEPS_AT_ONCE` further steps that are already waiting.
     pub(super) fn follow(&mut self, first: Step, applied: &mut Applied) {
-        let mut next = Some(first);
-        for _ in 0..STEPS_AT_ONCE {
-            let Some(step) = next else { break };
-            self.step(step);
-            next = applied.try_next();
-        }
-        if let Some(step) = next {
-            self.step(step);
-        }
+        self.step(first);
+        std::iter::from_fn(|| applied.try_next()).take(STEPS_AT_ONCE).for_each(|step| self.step(step));
         self.count_rooms(self.driver.replica().shard().room_count());
     }
 

@@ -188,11 +188,12 @@ mod tests {
     use conclave_accounts::Secret;
     use conclave_archive::Archive;
     use conclave_cluster::Shard;
-    use conclave_cluster::meta::{Authority, FEATURE_LEVEL, MetaRequest, NewNode};
+    use conclave_cluster::meta::{Authority, MetaRequest, NewNode};
     use conclave_raft::{NodeId, Restoring};
 
     use super::super::{BackupReader, BackupSection, Contents};
     use super::*;
+    use crate::membership::tests::registration;
     use crate::storage::archives::tests::{kept, retracted};
 
     /// Meta of a cluster with one node and two shards.
@@ -207,16 +208,7 @@ mod tests {
             nodes: vec![NewNode { node: 7, peer: String::new() }],
             service: Default::default(),
         };
-        let register = MetaRequest::Register {
-            node: 7,
-            peer: String::new(),
-            version: String::new(),
-            clients: Vec::new(),
-            http: None,
-            feature_level: FEATURE_LEVEL,
-            service: Default::default(),
-        };
-        for request in [begin, register] {
+        for request in [begin, registration(7)] {
             let (changes, _) = meta.decide(&request).unwrap();
             changes.iter().for_each(|change| meta.apply(change));
         }

@@ -78,7 +78,7 @@ async fn a_seed_passes_on_only_the_addresses_of_its_own_peers() {
     let is_passed_on = async |secrets: &Secrets, cluster: &str, node, address: &str| {
         let caller = wire::NodeAt { node, peer: address.to_owned() };
         let question = Question::Locate(wire::Locate { cluster: cluster.to_owned(), caller: Some(caller.clone()) });
-        matches!(ask(&seed, secrets, question).await, Ok(Answer::Located(located)) if located.nodes.contains(&caller))
+        matches!(ask(&seed, secrets, question, LIMIT).await, Ok(Answer::Located(located)) if located.nodes.contains(&caller))
     };
     assert!(!is_passed_on(&wrong, &ours, peer, "127.0.0.1:2").await);
     assert!(!is_passed_on(&right, "another", peer, "127.0.0.1:2").await);

@@ -106,7 +106,7 @@ async fn start(root: &std::path::Path, other: Other) -> [Cluster; 2] {
         let (dir, advertised) = dirs[node].clone();
         let (peer_listen, peer_advertise, timing) = (Some(listen[node]), Some(advertised), ClusterTiming::default());
         let settings = ClusterSettings { peer_listen, peer_advertise, timing, ..settings_of(dir) };
-        Cluster::start(settings, services, Box::new(take)).await.unwrap()
+        Cluster::start_telling(settings, services, Box::new(take), &|_| {}).await.unwrap()
     };
     let standby = Routes::new(KeeperServer::new(other).max_decoding_message_size(MESSAGE_BYTES_MAX));
     let (one, two) = tokio::join!(start(0, Routes::default()), start(1, standby));
