@@ -31,10 +31,11 @@ use futures_util::FutureExt;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep_until, timeout};
+use tokio_rustls::server::TlsStream;
+use tokio_util::either::Either;
 use tracing::debug;
 
 use crate::client::RemoteEnd;
-use crate::io::Io;
 use crate::router;
 use handshake::accept_tls;
 use refusals::{ping_unanswered, resumed_elsewhere, session_ended, stranger_ended};
@@ -46,6 +47,9 @@ pub use terms::{Entrance, LookUp, Terms};
 
 /// Timeout for writing the stream machine's own output, such as stream features and SASL replies.
 const WRITE_MAX: Duration = Duration::from_secs(10);
+
+/// A client's socket, in plaintext or with TLS. The latter is boxed, so that an idle plaintext connection stays small.
+type Io = Either<TcpStream, Box<TlsStream<TcpStream>>>;
 
 pub async fn serve(tcp: TcpStream, client: impl Into<RemoteEnd>, terms: Arc<Terms>) {
     let client: RemoteEnd = client.into();
@@ -426,7 +430,7 @@ impl Connection {
 
     /// Performs the TLS handshake after STARTTLS, and returns the connection with the encrypted socket.
     async fn start_tls(self) -> io::Result<Connection> {
-        let (Io::Plain(tcp), Some(tls)) = (self.io, &self.terms.tls) else {
+        let (Io::Left(tcp), Some(tls)) = (self.io, &self.terms.tls) else {
             // Unreachable: the stream machine offers STARTTLS only once, and only if there is a certificate.
             return Err(io::ErrorKind::Unsupported.into());
         };
@@ -439,14 +443,7 @@ impl Connection {
 
     async fn write_outgoing(&mut self) -> io::Result<Option<StreamError>> {
         let Some(OpenSession { requests, outflow, .. }) = &mut self.session else { return Ok(None) };
-        write_outgoing(
-            &mut self.io,
-            self.stream.framing(),
-            requests.handle(),
-            outflow,
-            self.managed.as_deref_mut(),
-            &self.terms.shutdown,
-        )
-        .await
+        let (framing, managed) = (self.stream.framing(), self.managed.as_deref_mut());
+        write_outgoing(&mut self.io, framing, requests.handle(), outflow, managed, &self.terms.shutdown).await
     }
 }

@@ -6,7 +6,6 @@
 pub mod client;
 pub mod clients;
 pub mod connection;
-mod io;
 pub mod listener;
 pub mod logins;
 pub mod proxy_protocol;

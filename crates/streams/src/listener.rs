@@ -47,7 +47,10 @@ pub async fn accept(
             Ok((tcp, peer)) => admit(tcp, peer, &door, &connections),
             Err(error) => {
                 warn!(name: "accept_failed", %error, "could not accept a client connection; retrying");
-                pause_if_exhausted(&error).await;
+                // These two errors concern only one connection, so the next `accept` needs no pause.
+                if !matches!(error.kind(), io::ErrorKind::ConnectionAborted | io::ErrorKind::ConnectionReset) {
+                    tokio::time::sleep(ACCEPT_PAUSE).await;
+                }
             }
         }
     }
@@ -98,12 +101,5 @@ impl Door {
     fn turn_away(&self, tcp: TcpStream, client: RemoteEnd, why: TurnedAway) {
         let max = if why == TurnedAway::AddressMax { self.places.per_address_max } else { self.places.max };
         self.farewells.without_place(tcp, client.peer(), (why, max), &self.terms);
-    }
-}
-
-async fn pause_if_exhausted(error: &io::Error) {
-    // These two errors concern only one connection, so the next `accept` needs no pause.
-    if !matches!(error.kind(), io::ErrorKind::ConnectionAborted | io::ErrorKind::ConnectionReset) {
-        tokio::time::sleep(ACCEPT_PAUSE).await;
     }
 }

@@ -1,5 +1,4 @@
-//! An IQ waits until the session's queue has space for its answer (I24). Later stanzas wait behind it, and the connection keeps
-//! writing.
+//! An IQ waits until the session's queue has space for its answer (I24). Later stanzas wait too; the connection keeps writing.
 //!
 //! Without stream management the connection reads nothing meanwhile, so TCP makes the client wait. With it, the space also
 //! depends on acknowledgements, which arrive after the IQ. So the connection reads ahead, and handles them out of order.

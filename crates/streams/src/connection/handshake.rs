@@ -11,8 +11,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
-use super::{Entrance, Terms};
-use crate::io::Io;
+use super::{Entrance, Io, Terms};
 use crate::tls::Acceptor;
 use crate::web;
 
@@ -31,7 +30,7 @@ pub(crate) async fn begin(tcp: TcpStream, deadline: Instant, terms: &Terms, out:
             let (io, binding) = accept_tls(tcp, &acceptor, deadline, terms).await?;
             (io, Some(binding))
         }
-        _ => (Io::Plain(tcp), None),
+        _ => (Io::Left(tcp), None),
     };
     Ok((io, Stream::new(terms.stream.clone(), seed::fresh(), binding).with_brake().idle_after(idle_seconds(terms))))
 }
@@ -52,7 +51,7 @@ async fn upgrade(
     let acceptor = terms.tls.as_ref().filter(|_| first == [TLS_HANDSHAKE]).map(|tls| tls.borrow().starttls.clone());
     let (mut io, binding) = match acceptor {
         Some(acceptor) => accept_tls(tcp, &acceptor, deadline, terms).await.map(|(io, binding)| (io, Some(binding)))?,
-        None => (Io::Plain(tcp), None),
+        None => (Io::Left(tcp), None),
     };
     // Browsers cannot use channel binding, but other clients can. Behind a proxy the binding is empty, because the client's TLS
     // ends at the proxy.
@@ -109,5 +108,5 @@ pub(super) async fn accept_tls(
         }
     })?;
     let binding = acceptor.binding(tls.get_ref().1);
-    Ok((Io::Tls(Box::new(tls)), binding))
+    Ok((Io::Right(Box::new(tls)), binding))
 }

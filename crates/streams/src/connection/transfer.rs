@@ -18,10 +18,10 @@ use tokio::io::{AsyncRead, ReadBuf};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
+use super::Io;
 use super::close::{FAREWELL_MAX, SLOW_FAREWELL_MAX};
 use super::refusals::session_ended;
 use super::stream_management::{Managed, is_claimed};
-use crate::io::Io;
 
 /// The most bytes in one read. The buffer is on the stack, so that an idle connection holds none.
 const READ_BYTES_MAX: usize = 16 * 1024;
