@@ -7,7 +7,7 @@ pub mod driver;
 use std::sync::Arc;
 
 use conclave_muc::archive::{Archived, Revision};
-use conclave_muc::{Context, Listing, Service};
+use conclave_muc::{Context, Service};
 use conclave_xmpp::{BareJid, Encoded, StanzaError, Timestamp};
 
 use crate::clocks;
@@ -220,8 +220,7 @@ impl Replica {
         {
             return Subscription::Missing;
         }
-        // An edge that is astray may find the entry that removes its occupants among the frames that it gets now. Then no second
-        // removal is needed.
+        // The frames for an astray edge may already include the removal of its occupants. The home must not log it again.
         let hears = |frames: &Vec<Arc<Frame>>| frames.iter().any(|frame| frame.unseated == Some(edge));
         let is_lost = match &missed {
             Some((_, frames)) => subscribe.astray && !hears(frames),
@@ -358,11 +357,6 @@ impl Replica {
     /// The shard as committed.
     pub fn shard(&self) -> &Shard {
         &self.shard
-    }
-
-    /// The public rooms.
-    pub fn listings(&self) -> Vec<Listing> {
-        self.shard.listings()
     }
 
     /// One room, or all rooms, as administrators see them.

@@ -25,7 +25,7 @@ pub fn floor(before: u64) -> u64 {
     STANZAS + (before << 16)
 }
 
-/// The number of a stanza that follows `before` earlier stanzas. The next number is free for a second request to the same shard.
+/// The number of a stanza that follows `before` earlier stanzas. It is even; a second request to the same shard adds 1.
 ///
 /// Some clients do not resend their unacknowledged stanzas. The number includes a hash of `to` and `id`, so that their next
 /// stanza is not mistaken for a duplicate.

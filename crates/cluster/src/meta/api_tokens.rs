@@ -143,22 +143,13 @@ impl Meta {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::meta::{Authority, MetaRequest, NewNode, Secret};
+    use crate::meta::MetaRequest;
 
     const NOW: u64 = 1_800_000_000;
 
     fn begun() -> Meta {
         let mut meta = Meta::default();
-        let begin = MetaRequest::Begin {
-            cluster: "c".to_owned(),
-            shards: 8,
-            wait_for: 1,
-            secret: Secret([7; 32]),
-            authority: Authority { certificate: "certificate".to_owned(), key: "key".to_owned() },
-            nodes: vec![NewNode { node: 1, peer: "h1:1".to_owned() }],
-            service: BTreeMap::new(),
-        };
-        ask(&mut meta, &begin).unwrap();
+        ask(&mut meta, &crate::meta::tests::begin(1, 1)).unwrap();
         meta
     }
 

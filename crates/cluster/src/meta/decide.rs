@@ -65,7 +65,7 @@ impl Meta {
         let (cluster, shards, wait_for) = (cluster.clone(), (*shards).max(1), (*wait_for).max(1));
         let mut changes = vec![
             MetaChange::Begin { cluster, shards, wait_for, authority: authority.clone() },
-            MetaChange::secret(secret.clone()),
+            MetaChange::Account(AccountChange::Begin(secret.clone())),
             // The cluster starts at the founder's feature level. A node with an older version is refused when it registers.
             MetaChange::FeatureLevel(FEATURE_LEVEL),
         ];

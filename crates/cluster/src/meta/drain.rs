@@ -52,16 +52,12 @@ impl StopWishes {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::cluster_of;
-    use super::super::{EndReason, MetaRequest};
+    use super::super::MetaRequest;
+    use super::super::tests::{self, cluster_of, end};
     use super::*;
-    use crate::incarnation::Incarnation;
 
     fn ask(meta: &mut Meta, node: u32, is_safe: bool, leaving: &[u32]) -> Result<(), MetaRefusal> {
-        let request = MetaRequest::DrainWhenSafe { node, is_safe, leaving: leaving.to_vec() };
-        let (changes, _) = meta.decide(&request)?;
-        changes.iter().for_each(|change| meta.apply(change));
-        Ok(())
+        tests::ask(meta, MetaRequest::DrainWhenSafe { node, is_safe, leaving: leaving.to_vec() }).map(drop)
     }
 
     #[test]
@@ -77,9 +73,7 @@ mod tests {
     #[test]
     fn nobody_goes_while_another_node_is_down() {
         let mut meta = cluster_of(3);
-        let incarnation = Incarnation { node: 3, number: 1 };
-        let (changes, _) = meta.decide(&MetaRequest::End { incarnation, why: EndReason::Silent }).unwrap();
-        changes.iter().for_each(|change| meta.apply(change));
+        tests::ask(&mut meta, end(3, 1)).unwrap();
         assert_eq!(ask(&mut meta, 1, true, &[1]), Err(MetaRefusal::Away { node: 1, away: vec![3] }));
     }
 

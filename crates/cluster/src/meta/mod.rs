@@ -29,7 +29,7 @@ mod tests;
 use std::collections::BTreeMap;
 use std::fmt;
 
-use conclave_accounts::{AccountChange, Accounts, Secret};
+use conclave_accounts::{AccountChange, Accounts};
 use conclave_xmpp::BareJid;
 
 use crate::incarnation::Incarnation;
@@ -239,12 +239,5 @@ impl Meta {
 impl fmt::Debug for Authority {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Authority")
-    }
-}
-
-impl MetaChange {
-    /// The change that initialises the accounts with the service's secret.
-    pub(crate) fn secret(secret: Secret) -> MetaChange {
-        MetaChange::Account(AccountChange::Begin(secret))
     }
 }

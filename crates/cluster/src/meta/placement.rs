@@ -39,17 +39,17 @@ impl Meta {
     /// join or are removed. A voter keeps its vote while it is down.
     pub fn meta_voters(&self) -> Vec<u32> {
         // A log from an old version may not record the voters.
-        if self.meta_voters.is_empty() { self.chosen() } else { self.meta_voters.clone() }
+        if self.meta_voters.is_empty() { self.best_meta_voters() } else { self.meta_voters.clone() }
     }
 
     /// The change that updates the meta voters; `None` if they are already right.
     pub(super) fn choose_meta_voters(&self) -> Option<MetaChange> {
-        let chosen = self.chosen();
+        let chosen = self.best_meta_voters();
         (chosen != self.meta_voters).then_some(MetaChange::MetaVoters(chosen))
     }
 
     /// Chooses the voters. Current voters that remain members come first, then live nodes, then the lowest ids.
-    fn chosen(&self) -> Vec<u32> {
+    fn best_meta_voters(&self) -> Vec<u32> {
         let members = self.nodes.iter().filter(|(_, entry)| entry.holds_replicas());
         let mut members: Vec<_> = members.map(|(node, entry)| (self.meta_voters.contains(node), entry.lives, *node)).collect();
         members.sort_by_key(|(votes, lives, node)| (Reverse(*votes), Reverse(*lives), *node));
@@ -100,12 +100,8 @@ impl Targets {
 
     /// Moves one replica from the fullest node to the emptiest. Returns false if there is nothing to move.
     fn even_out(&mut self) -> bool {
-        let Some((full, most)) = self.load.iter().max_by_key(|(_, load)| **load).map(|(node, load)| (*node, *load)) else {
-            return false;
-        };
-        let Some((empty, least)) = self.load.iter().min_by_key(|(_, load)| **load).map(|(node, load)| (*node, *load)) else {
-            return false;
-        };
+        let Some((&full, &most)) = self.load.iter().max_by_key(|(_, load)| **load) else { return false };
+        let Some((&empty, &least)) = self.load.iter().min_by_key(|(_, load)| **load) else { return false };
         if most <= least + 1 {
             return false;
         }

@@ -1,7 +1,7 @@
 //! The register of nodes.
 
 /// The entry of a node in the register.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct NodeEntry {
     /// Where other nodes reach it, `host:port`.
     pub peer: String,
@@ -30,9 +30,10 @@ pub struct NodeEntry {
 }
 
 /// The membership state of a node.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum NodeState {
     /// It has an id and a certificate, but has never registered.
+    #[default]
     Invited,
     /// It belongs to the cluster, whether it runs or not.
     Member,
@@ -43,20 +44,7 @@ pub enum NodeState {
 impl NodeEntry {
     /// The entry of an invited node whose invitation never expires.
     pub fn invited(peer: String) -> NodeEntry {
-        NodeEntry {
-            peer,
-            state: NodeState::Invited,
-            incarnation: 0,
-            lives: false,
-            drained: false,
-            draining: false,
-            version: String::new(),
-            clients: Vec::new(),
-            http: None,
-            runs_out: false,
-            feature_level: 0,
-            succeeds: None,
-        }
+        NodeEntry { peer, ..NodeEntry::default() }
     }
 
     /// Whether the node may have replicas.

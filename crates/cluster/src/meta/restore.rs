@@ -144,8 +144,8 @@ mod tests {
     use conclave_muc::Origin;
     use conclave_xmpp::{FullJid, Session};
 
-    use super::super::tests::cluster_of;
-    use super::super::{FEATURE_LEVEL, MetaDone, MetaRequest, NodeState};
+    use super::super::tests::{cluster_of, register};
+    use super::super::{MetaDone, MetaRequest, NodeState};
     use super::*;
     use crate::shard::entry::{ShardChange, ShardEntry};
 
@@ -171,16 +171,7 @@ mod tests {
         assert_eq!((node, meta.last_node(), meta.cluster(), meta.last_backup()), (6, 6, "new", Some(77)));
         assert_eq!((meta.service(), meta.feature_level()), (old.service(), old.feature_level()));
         assert!(meta.accounts().changes().eq(old.accounts().changes()));
-        let register = MetaRequest::Register {
-            node,
-            peer: "h:2".to_owned(),
-            version: String::new(),
-            clients: Vec::new(),
-            http: None,
-            feature_level: FEATURE_LEVEL,
-            service: Default::default(),
-        };
-        let (changes, done) = meta.decide(&register).unwrap();
+        let (changes, done) = meta.decide(&register(node)).unwrap();
         changes.iter().for_each(|change| meta.apply(change));
         assert_eq!(done, MetaDone::Registered(Incarnation { node, number: 1 }));
         assert!(lives.iter().all(|life| meta.incarnations().has_ended(*life)), "seats of old nodes have to end");

@@ -27,26 +27,16 @@ impl Meta {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::cluster_of;
-    use super::super::{EndReason, Meta, MetaChange, MetaRequest};
+    use super::super::tests::{ask, cluster_of, end};
+    use super::super::{MetaChange, MetaRequest};
     use super::NodeEntry;
-    use crate::incarnation::Incarnation;
-
-    fn change(meta: &mut Meta, request: &MetaRequest) {
-        let (changes, _) = meta.decide(request).unwrap();
-        changes.iter().for_each(|change| meta.apply(change));
-    }
-
-    fn end(meta: &mut Meta, node: u32) {
-        change(meta, &MetaRequest::End { incarnation: Incarnation { node, number: 1 }, why: EndReason::Silent });
-    }
 
     #[test]
     fn a_node_succeeds_the_absent_one_whose_address_it_was_invited_to() {
         let mut meta = cluster_of(3);
         let peer = meta.nodes()[&2].peer.clone();
-        end(&mut meta, 2);
-        change(&mut meta, &MetaRequest::Invite { peer: peer.clone() });
+        ask(&mut meta, end(2, 1)).unwrap();
+        ask(&mut meta, MetaRequest::Invite { peer: peer.clone() }).unwrap();
         assert_eq!(meta.nodes()[&4].succeeds, Some(2));
         assert_eq!(meta.succeeded(), None, "the new node has not come");
         let came = NodeEntry { state: super::NodeState::Member, incarnation: 1, lives: true, ..meta.nodes()[&4].clone() };
@@ -56,7 +46,7 @@ mod tests {
         other.apply(&MetaChange::Node(2, moved));
         assert_eq!(other.succeeded(), None, "the old node had come back at another address");
         assert_eq!(meta.succeeded(), Some(2));
-        change(&mut meta, &MetaRequest::Remove { node: 2 });
+        ask(&mut meta, MetaRequest::Remove { node: 2 }).unwrap();
         assert_eq!(meta.succeeded(), None);
     }
 
@@ -64,7 +54,7 @@ mod tests {
     fn machines_that_exchange_their_addresses_succeed_nobody() {
         let mut meta = cluster_of(3);
         let moved = NodeEntry { peer: meta.nodes()[&1].peer.clone(), ..meta.nodes()[&3].clone() };
-        end(&mut meta, 1);
+        ask(&mut meta, end(1, 1)).unwrap();
         meta.apply(&MetaChange::Node(3, moved));
         assert_eq!(meta.succeeded(), None);
     }

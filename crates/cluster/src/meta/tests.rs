@@ -3,14 +3,14 @@ mod deleted_accounts;
 mod feature_levels;
 mod histories;
 
-use conclave_accounts::AccountRequest;
+use conclave_accounts::{AccountRequest, Secret};
 use conclave_xmpp::{BareJid, Credentials};
 use proptest::prelude::*;
 
 use super::*;
 use crate::wire;
 
-fn begin(wait_for: u32, nodes: u32) -> MetaRequest {
+pub(super) fn begin(wait_for: u32, nodes: u32) -> MetaRequest {
     MetaRequest::Begin {
         cluster: "c".to_owned(),
         shards: 8,
@@ -26,7 +26,11 @@ fn settings(pairs: &[(&str, &str)]) -> ServiceSettings {
     pairs.iter().map(|(key, value)| ((*key).to_owned(), (*value).to_owned())).collect()
 }
 
-fn register(node: u32) -> MetaRequest {
+pub(super) fn end(node: u32, number: u32) -> MetaRequest {
+    MetaRequest::End { incarnation: Incarnation { node, number }, why: EndReason::Silent }
+}
+
+pub(super) fn register(node: u32) -> MetaRequest {
     register_at(node, FEATURE_LEVEL)
 }
 
@@ -39,7 +43,7 @@ fn register_at(node: u32, feature_level: u32) -> MetaRequest {
 
 /// Decides a request and applies the changes. Also checks that requests, outcomes, entries and records survive encoding and
 /// decoding.
-fn ask(meta: &mut Meta, request: MetaRequest) -> Result<MetaDone, MetaRefusal> {
+pub(super) fn ask(meta: &mut Meta, request: MetaRequest) -> Result<MetaDone, MetaRefusal> {
     assert_eq!(wire::meta::decode_request(&wire::meta::encode_request(&request)).unwrap(), request);
     let (before, mut stored) = (meta.clone(), StoredMeta::of(meta.clone()));
     let outcome = meta.decide(&request).map(|(changes, done)| {
@@ -70,11 +74,16 @@ pub(super) fn cluster_of(nodes: u32) -> Meta {
     let mut meta = Meta::default();
     ask(&mut meta, begin(nodes, nodes)).unwrap();
     (1..=nodes).for_each(|node| drop(ask(&mut meta, register(node)).unwrap()));
-    for shard in 0..8 {
-        let voters = meta.placement(shard).unwrap().target.clone();
-        ask(&mut meta, MetaRequest::Made { shard, voters }).unwrap();
-    }
+    follow_all(&mut meta);
     meta
+}
+
+/// Gives every group the voters that it should have.
+fn follow_all(meta: &mut Meta) {
+    for shard in 0..meta.shards() {
+        let voters = meta.placement(shard).unwrap().target.clone();
+        ask(meta, MetaRequest::Made { shard, voters }).unwrap();
+    }
 }
 
 #[test]

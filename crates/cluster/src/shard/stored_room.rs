@@ -5,9 +5,8 @@ use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use conclave_muc::effect::GroupchatMessage;
 use conclave_muc::versions::Versions;
-use conclave_muc::{Affiliate, Hat, Moderated, Occupant, Remembered, Room, RoomState, RoomTombstone, Subject, VCard};
+use conclave_muc::{Affiliate, Hat, Moderated, Occupant, Remembered, Room, RoomState, Subject, VCard};
 use conclave_xmpp::{BareJid, Nick};
 use sha2::{Digest, Sha256};
 
@@ -44,8 +43,9 @@ pub(crate) fn changes_among(
     affiliates: Option<&BTreeSet<BareJid>>,
 ) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
     let Some(jid) = before.or(after).map(Room::jid) else { return Vec::new() };
-    let mut difference = Difference { jid, prefix: prefix(jid), changes: Vec::new() };
-    difference.of_tombstones(before.and_then(Room::tombstone), after.and_then(Room::tombstone));
+    let mut difference = Difference { prefix: prefix(jid), changes: Vec::new() };
+    let tombstones = [before, after].map(|room| room?.tombstone());
+    difference.of_part(TOMBSTONE, tombstones, |tombstone| room::encode_room_tombstone(jid, tombstone));
     let (before, after) = (before.and_then(Room::state), after.and_then(Room::state));
     difference.of_heads(before.as_ref(), after.as_ref());
     difference.of_subjects(before.as_ref(), after.as_ref());
@@ -78,23 +78,15 @@ pub fn read<'a>(records: impl Iterator<Item = (&'a [u8], &'a [u8])>) -> Result<B
     rooms.into_values().map(Parts::room).collect()
 }
 
-struct Difference<'a> {
-    jid: &'a BareJid,
+struct Difference {
     prefix: Vec<u8>,
     changes: Vec<(Vec<u8>, Option<Vec<u8>>)>,
 }
 
-impl Difference<'_> {
+impl Difference {
     fn put(&mut self, part: &str, name: &str, value: Option<Vec<u8>>) {
         let key = [&self.prefix, part.as_bytes(), named(name).as_bytes()].concat();
         self.changes.push((key, value));
-    }
-
-    fn of_tombstones(&mut self, before: Option<&Arc<RoomTombstone>>, after: Option<&Arc<RoomTombstone>>) {
-        if before.map(Arc::as_ptr) != after.map(Arc::as_ptr) {
-            let jid = self.jid;
-            self.put(TOMBSTONE, "", after.map(|tombstone| room::encode_room_tombstone(jid, tombstone)));
-        }
     }
 
     fn of_heads(&mut self, before: Option<&RoomState>, after: Option<&RoomState>) {
@@ -147,26 +139,23 @@ impl Difference<'_> {
         if before.zip(after).is_some_and(|(before, after)| before.occupants.ptr_eq(&after.occupants)) {
             return;
         }
-        let all = |state: Option<&RoomState>| state.map(|state| state.occupants.clone()).unwrap_or_default();
-        let (before, after) = (all(before), all(after));
-        for (nick, occupant) in differing(before.iter(), after.iter()) {
+        let [before, after] = [before, after].map(|state| state.into_iter().flat_map(|state| state.occupants.iter()));
+        for (nick, occupant) in differing(before, after) {
             self.put(OCCUPANT, nick.as_str(), occupant.map(|occupant| room::encode_occupant(occupant)));
         }
     }
 
     /// The history is sorted by stanza id, as `differing` requires: an id starts with the log index in a fixed number of digits.
     fn of_histories(&mut self, before: Option<&RoomState>, after: Option<&RoomState>) {
-        let all = |state: Option<&RoomState>| state.map(|state| state.history.clone()).unwrap_or_default();
-        let (before, after) = (all(before), all(after));
-        let id = |message: &Arc<GroupchatMessage>| message.stanza_id.clone();
-        let before = before.iter().map(|message| (id(message), message));
-        for (id, message) in differing(before, after.iter().map(|message| (id(message), message))) {
-            self.put(HISTORY, &id, message.map(|message| room::encode_message(message)));
+        let all = [before, after].map(|state| state.into_iter().flat_map(|state| state.history.iter()));
+        let [before, after] = all.map(|history| history.map(|message| (&message.stanza_id, message)));
+        for (id, message) in differing(before, after) {
+            self.put(HISTORY, id, message.map(|message| room::encode_message(message)));
         }
     }
 
     /// Compares a part that a room has at most once.
-    fn of_part<T>(&mut self, part: &str, [before, after]: [Option<&Arc<T>>; 2], encode: fn(&T) -> Vec<u8>) {
+    fn of_part<T>(&mut self, part: &str, [before, after]: [Option<&Arc<T>>; 2], encode: impl Fn(&T) -> Vec<u8>) {
         if before.map(Arc::as_ptr) != after.map(Arc::as_ptr) {
             self.put(part, "", after.map(|after| encode(after)));
         }
@@ -176,9 +165,8 @@ impl Difference<'_> {
         if before.zip(after).is_some_and(|(before, after)| before.hats.ptr_eq(&after.hats)) {
             return;
         }
-        let all = |state: Option<&RoomState>| state.map(|state| state.hats.clone()).unwrap_or_default();
-        let (before, after) = (all(before), all(after));
-        for (uri, hat) in differing(before.iter(), after.iter()) {
+        let [before, after] = [before, after].map(|state| state.into_iter().flat_map(|state| state.hats.iter()));
+        for (uri, hat) in differing(before, after) {
             self.put(HAT, uri, hat.map(|hat| room::encode_hat(uri, hat)));
         }
     }
@@ -194,11 +182,9 @@ impl Difference<'_> {
 
     /// The ids sort like the moderations' numbers, so they are in the order that `differing` requires.
     fn of_moderations(&mut self, before: Option<&RoomState>, after: Option<&RoomState>) {
-        let all = |state: Option<&RoomState>| state.map(|state| state.moderated.clone()).unwrap_or_default();
-        let (before, after) = (all(before), all(after));
-        let id = |moderated: &Arc<Moderated>| moderated.id();
-        let before = before.iter().map(|moderated| (id(moderated), moderated));
-        for (id, moderated) in differing(before, after.iter().map(|moderated| (id(moderated), moderated))) {
+        let all = [before, after].map(|state| state.into_iter().flat_map(|state| state.moderated.iter()));
+        let [before, after] = all.map(|all| all.map(|moderated| (moderated.id(), moderated)));
+        for (id, moderated) in differing(before, after) {
             self.put(MODERATED, &id, moderated.map(|moderated| room::encode_moderated(moderated)));
         }
     }
@@ -313,22 +299,10 @@ impl<'a> Parts<'a> {
             return Ok((jid.clone(), Room::with_tombstone(jid, tombstone.into())));
         }
         let head = room::decode_head(self.head.ok_or_else(|| Undecodable::lacks("the room header"))?)?;
-        let jid = head.jid;
+        let jid = head.jid.clone();
         let message = |bytes: &[u8]| room::decode_message(bytes, &jid).map(Arc::new);
         let state = RoomState {
-            config: Arc::new(head.config),
-            locked: head.locked,
-            locked_until: head.locked_until,
-            occupant_key: head.occupant_key,
-            announced: head.announced.into_iter().map(Into::into).collect(),
-            used: head.used,
-            archive: head.archive,
-            invite_tokens: Arc::new(head.invite_tokens),
             invitations: self.invitations,
-            created: head.created,
-            creator: head.creator,
-            speakers: head.speakers.into_iter().collect(),
-            muted: head.muted.into_iter().collect(),
             moderated: self.moderated.into_values().collect(),
             affiliates: self.affiliates.into_iter().collect(),
             occupants: self.occupants.into_iter().collect(),
@@ -337,7 +311,7 @@ impl<'a> Parts<'a> {
             vcard: self.vcard.map(Arc::new),
             versions: self.versions.map(Arc::new),
             hats: self.hats.into_iter().collect(),
-            jid: jid.clone(),
+            ..head
         };
         Ok((jid, Room::from(state)))
     }

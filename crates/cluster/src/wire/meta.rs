@@ -9,15 +9,12 @@ use crate::meta::{
     ApiRight, ApiToken, Authority, Deletion, EndReason, FEATURE_LEVEL_FIRST, Meta, MetaChange, MetaDone, MetaRefusal,
     MetaRequest, NewNode, NodeEntry, NodeState, Placement, ServiceSettings,
 };
-use crate::wire::Undecodable;
-use crate::wire::accounts;
+use crate::wire::{Decoded, Undecodable, accounts};
 
 #[allow(missing_docs, clippy::all)]
 mod proto {
     include!(concat!(env!("OUT_DIR"), "/conclave.meta.v1.rs"));
 }
-
-type Decoded<T> = Result<T, Undecodable>;
 
 /// Encodes an entry for the log.
 pub fn encode_entry(changes: &[MetaChange]) -> Vec<u8> {

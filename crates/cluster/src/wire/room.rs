@@ -6,39 +6,21 @@ use conclave_muc::versions::{
     AffiliationVersions, Follows, ListVersion, PresenceChange, PresenceVersions, Reaffiliated, Versions,
 };
 use conclave_muc::{
-    Actor, Affiliate, Affiliation, ClockTime, Expiry, Granted, Hat, KeptArchive, Moderated, Muted, Occupant, Role, RoomConfig,
-    RoomState, RoomTombstone, Seat, SlowedSender, Subject, VCard,
+    Actor, Affiliate, Affiliation, ClockTime, Expiry, Granted, Hat, KeptArchive, Moderated, Muted, Occupant, Role, RoomState,
+    RoomTombstone, Seat, SlowedSender, Subject, VCard,
 };
 use conclave_xmpp::{Attachment, BareJid, Fragment, FullJid, Nick, Session, Timestamp};
 use prost::Message;
 
-use crate::wire::Undecodable;
 use crate::wire::log::{self, decode_config, decode_token, encode_config, encode_token};
+use crate::wire::{Decoded, Undecodable};
 
 #[allow(missing_docs)]
 mod proto {
     include!(concat!(env!("OUT_DIR"), "/conclave.room.v1.rs"));
 }
 
-type Decoded<T> = Result<T, Undecodable>;
-
-/// A room's header record, which has its singleton fields.
-pub(crate) struct Head {
-    pub jid: BareJid,
-    pub config: RoomConfig,
-    pub locked: Option<Timestamp>,
-    pub locked_until: Option<Timestamp>,
-    pub occupant_key: [u8; 32],
-    pub announced: Vec<String>,
-    pub used: Option<Timestamp>,
-    pub archive: Option<u64>,
-    pub invite_tokens: Vec<InviteToken>,
-    pub created: Option<Timestamp>,
-    pub creator: Option<BareJid>,
-    pub speakers: Vec<SlowedSender>,
-    pub muted: Vec<(BareJid, Muted)>,
-}
-
+/// Encodes a room's header record, which has its singleton fields.
 pub(crate) fn encode_head(state: &RoomState) -> Vec<u8> {
     proto::Head {
         jid: state.jid.to_string(),
@@ -58,26 +40,33 @@ pub(crate) fn encode_head(state: &RoomState) -> Vec<u8> {
     .encode_to_vec()
 }
 
-pub(crate) fn decode_head(bytes: &[u8]) -> Decoded<Head> {
+/// Decodes a room's header record. The parts that have records of their own are left empty.
+pub(crate) fn decode_head(bytes: &[u8]) -> Decoded<RoomState> {
     let head = proto::Head::decode(bytes).map_err(Undecodable::garbled)?;
-    Ok(Head {
+    let speaker = |one: proto::Speaker| SlowedSender { id: one.id.into(), spoke: ClockTime(one.spoke_ms) };
+    Ok(RoomState {
         jid: BareJid::from_stored(&head.jid),
-        config: decode_config(Message::decode(&head.config[..]).map_err(Undecodable::garbled)?)?,
+        config: decode_config(Message::decode(&head.config[..]).map_err(Undecodable::garbled)?)?.into(),
         locked: head.locked_ms.map(Timestamp),
         locked_until: head.locked_until_ms.map(Timestamp),
         occupant_key: read_key(head.occupant_key)?,
-        announced: head.announced,
+        announced: head.announced.into_iter().map(Into::into).collect(),
         used: head.used_ms.map(Timestamp),
         archive: head.archive,
-        invite_tokens: head.invite_tokens.iter().map(|token| read_token(token)).collect::<Decoded<_>>()?,
+        invite_tokens: head.invite_tokens.iter().map(|token| read_token(token)).collect::<Decoded<Vec<_>>>()?.into(),
         created: head.created_ms.map(Timestamp),
         creator: head.creator.as_deref().map(BareJid::from_stored),
         muted: head.muted.into_iter().map(read_muted).collect::<Decoded<_>>()?,
-        speakers: head
-            .speakers
-            .into_iter()
-            .map(|one| SlowedSender { id: one.id.into(), spoke: ClockTime(one.spoke_ms) })
-            .collect(),
+        speakers: head.speakers.into_iter().map(speaker).collect(),
+        invitations: Default::default(),
+        moderated: Default::default(),
+        affiliates: Default::default(),
+        occupants: Default::default(),
+        subject: None,
+        history: Default::default(),
+        vcard: None,
+        versions: None,
+        hats: Default::default(),
     })
 }
 

@@ -4,10 +4,6 @@ use expect_test::expect;
 
 use super::*;
 
-fn end(node: u32, number: u32) -> MetaRequest {
-    MetaRequest::End { incarnation: Incarnation { node, number }, why: EndReason::Silent }
-}
-
 fn made(shard: u16, voters: &[u32]) -> MetaRequest {
     MetaRequest::Made { shard, voters: voters.to_vec() }
 }
@@ -151,10 +147,7 @@ fn who_votes_on_meta_changes_only_when_it_must() {
         ask(&mut meta, request.clone()).unwrap();
         assert_eq!(meta.meta_voters(), voters, "{request:?}");
     }
-    (0..8).for_each(|shard| {
-        let voters = meta.placement(shard).unwrap().target.clone();
-        drop(ask(&mut meta, made(shard, &voters)).unwrap());
-    });
+    follow_all(&mut meta);
     ask(&mut meta, MetaRequest::Remove { node: 4 }).unwrap();
     assert_eq!(meta.meta_voters(), [1, 3, 5], "node 2 does not run");
 }

@@ -40,10 +40,7 @@ fn requests(meta: &Meta, asked: &Asked) -> Vec<MetaRequest> {
     match asked {
         Asked::Invite => vec![MetaRequest::Invite { peer: "h:1".to_owned() }],
         Asked::Register(node) => vec![register(*node)],
-        Asked::End(node) => {
-            let number = meta.nodes().get(node).map_or(0, |entry| entry.incarnation);
-            vec![MetaRequest::End { incarnation: Incarnation { node: *node, number }, why: EndReason::Silent }]
-        }
+        Asked::End(node) => vec![end(*node, meta.nodes().get(node).map_or(0, |entry| entry.incarnation))],
         Asked::Drain(node) => vec![MetaRequest::Drain { node: *node }],
         Asked::Remove(node) => vec![MetaRequest::Remove { node: *node }],
         Asked::Follow(shard) => follow(*shard).into_iter().collect(),
@@ -66,13 +63,6 @@ fn settled(nodes: u32, shards: u16) -> Meta {
     (1..=nodes).for_each(|node| drop(ask(&mut meta, register(node)).unwrap()));
     follow_all(&mut meta);
     meta
-}
-
-fn follow_all(meta: &mut Meta) {
-    for shard in 0..meta.shards() {
-        let voters = meta.placement(shard).unwrap().target.clone();
-        ask(meta, MetaRequest::Made { shard, voters }).unwrap();
-    }
 }
 
 fn members(meta: &Meta) -> BTreeSet<u32> {
@@ -175,8 +165,7 @@ fn homes_move_little_when_a_node_goes_or_comes() {
         let before = whole.preferred_homes();
         for node in 1..=nodes {
             let mut meta = whole.clone();
-            let incarnation = Incarnation { node, number: 1 };
-            ask(&mut meta, MetaRequest::End { incarnation, why: EndReason::Silent }).unwrap();
+            ask(&mut meta, end(node, 1)).unwrap();
             let had = before.values().filter(|home| **home == node).count();
             let others = moved(&before, &meta.preferred_homes()) - had;
             assert!(others <= 3, "node {node} of {nodes}, {shards} shards: {others} that it did not have moved");
