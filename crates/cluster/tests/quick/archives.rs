@@ -61,15 +61,14 @@ fn a_home_begins_another_activation_when_the_feature_level_rises() {
 }
 
 fn set(payload: Element) -> Element {
-    Element::new("iq", ns::CLIENT).with("to", "r@c").with("type", "set").with("id", "q").with_child(payload)
+    iq("set", "q", payload)
 }
 
 #[test]
 fn a_question_comes_after_all_that_is_in_flight() {
     let mut bench = Bench::new();
     let question = || set(Element::new("query", ns::MAM));
-    let ban = Element::new("item", ns::MUC_ADMIN).with("jid", "bob@h").with("affiliation", "outcast");
-    let ban = set(Element::new("query", ns::MUC_ADMIN).with_child(ban));
+    let ban = admin([item("bob@h", "outcast")]);
     for (who, stanza) in
         [("ann", join("Ann")), ("ann", open()), ("ann", say("one")), ("bob", question()), ("ann", ban), ("bob", question())]
     {
@@ -84,10 +83,7 @@ fn a_question_comes_after_all_that_is_in_flight() {
 fn a_new_home_does_not_archive_what_was_said_off_the_record() {
     let mut bench = Bench::new();
     let archiving = |value| configure("muc#roomconfig_enablearchiving", value);
-    for stanza in [join("Ann"), archiving("0"), say("psst"), archiving("1")] {
-        bench.ask("ann", stanza);
-        bench.commit_all();
-    }
+    bench.ask_each("ann", [join("Ann"), archiving("0"), say("psst"), archiving("1")]);
     bench.begin_again(0);
     assert!(bench.kept().is_empty());
 }
@@ -97,10 +93,7 @@ fn an_archive_that_was_kept_goes_with_the_tombstone() {
     let mut bench = Bench::new();
     let destroy = set(Element::new("query", ns::MUC_OWNER).with_child(Element::new("destroy", ns::MUC_OWNER)));
     let [persistent, keep] = ["muc#roomconfig_persistentroom", "muc#roomconfig_keeparchive"].map(|var| configure(var, "1"));
-    for stanza in [join("Ann"), persistent, keep, say("one"), destroy] {
-        bench.ask("ann", stanza);
-        bench.commit_all();
-    }
+    bench.ask_each("ann", [join("Ann"), persistent, keep, say("one"), destroy]);
     for (days, messages) in [(30, 1), (2, 0)] {
         bench.begin_again(days * 86_400_000);
         assert_eq!(bench.kept().len(), messages);
@@ -110,15 +103,12 @@ fn an_archive_that_was_kept_goes_with_the_tombstone() {
 #[test]
 fn a_retraction_finds_a_correction_in_flight_and_keeps_its_place() {
     let mut bench = Bench::new();
-    for stanza in [join("Ann"), configure("muc#roomconfig_historylength", "0"), say("one").with("id", "1")] {
-        bench.ask("ann", stanza);
-        bench.commit_all();
-    }
+    bench.ask_each("ann", [join("Ann"), configure("muc#roomconfig_historylength", "0"), say("one").with("id", "1")]);
     let id = bench.kept()[0].message.stanza_id.clone();
     let correction = say("uno").with_child(Element::new("replace", ns::CORRECT).with("id", "1"));
     let retraction = say("retracted").with_child(Element::new("retract", ns::RETRACT).with("id", &id));
     [correction, retraction, say("two")].into_iter().for_each(|stanza| drop(bench.ask("ann", stanza)));
-    assert_eq!(bench.log.len(), 1, "her next message waits behind the retraction");
+    assert_eq!(bench.log.len(), 1, "her next message waits for the retraction");
     bench.ask("bob", join("Bob"));
     assert_eq!(bench.log.len(), 2, "others do not");
     bench.commit_all();
@@ -143,13 +133,10 @@ fn the_history_of_a_quiet_room_expires_with_the_archive() {
 }
 
 /// Ann asks by way of an edge. Her room has two messages. The home's answer is the bench's last frame.
-fn asked(ask: impl FnOnce(&Bench) -> RequestKind) -> (Bench, Edge<Session>, Request) {
+fn asked(ask: RequestKind) -> (Bench, Edge<Session>, Request) {
     let (mut bench, mut edge) = (Bench::new(), Edge::new(HERE.node));
-    for stanza in [join("Ann"), open(), say("one"), say("two")] {
-        bench.ask("ann", stanza);
-        bench.commit_all();
-    }
-    let request = Request { session: session("ann"), generation: 0, number: 100, floor: 100, ask: ask(&bench) };
+    bench.ask_each("ann", [join("Ann"), open(), say("one"), say("two")]);
+    let request = Request { session: session("ann"), generation: 0, number: 100, floor: 100, ask };
     edge.joined(Some(1), bench.index, false, 1, &mut Vec::new());
     edge.ask(request.clone(), 0, &mut Vec::new());
     bench.repeat(&request);
@@ -157,11 +144,7 @@ fn asked(ask: impl FnOnce(&Bench) -> RequestKind) -> (Bench, Edge<Session>, Requ
     (bench, edge, request)
 }
 
-fn of_room(iq: Element) -> impl FnOnce(&Bench) -> RequestKind {
-    |bench| RequestKind::Room(bench.room.clone(), Stanza::from_element(iq).unwrap())
-}
-
-fn of_nobody(_: &Bench) -> RequestKind {
+fn to_nobody() -> RequestKind {
     RequestKind::User(Jid::parse("nobody@h/1").unwrap(), Stanza::from_element(ping()).unwrap())
 }
 
@@ -185,11 +168,11 @@ fn assert_only(replies: &[String], text: &str) {
 fn a_crowded_session_gets_its_page_whole_and_the_error_from_a_user_who_is_not_there() {
     finds("page-torn", || {
         let table = RecordedSessions { is_crowded: true, ..RecordedSessions::default() };
-        let (bench, mut edge, _) = asked(of_room(page()));
+        let (bench, mut edge, _) = asked(to_room(page()));
         let page = replies(&bench, &mut edge, &table);
         assert!(matches!(&page[..], [one, two, end] if one.contains("one") && two.contains("two") && end.contains("<fin")));
         assert!(page.iter().all(|stanza| stanza.starts_with("Stanza(")), "no part of it goes back: {page:?}");
-        let (bench, mut edge, _) = asked(of_nobody);
+        let (bench, mut edge, _) = asked(to_nobody());
         assert_only(&replies(&bench, &mut edge, &table), "<service-unavailable");
     });
 }
@@ -199,7 +182,7 @@ fn a_reply_for_which_there_is_no_room_becomes_one_error_unless_it_tells_of_a_cha
     let form = set(Element::new("query", ns::MUC_OWNER)).with("type", "get");
     let change = configure("muc#roomconfig_persistentroom", "1");
     for (iq, expected) in [(page(), "type='wait'"), (form, "type='wait'"), (change, "type='result'")] {
-        let (bench, mut edge, _) = asked(of_room(iq));
+        let (bench, mut edge, _) = asked(to_room(iq));
         assert_only(&replies(&bench, &mut edge, &RecordedSessions { is_full: true, ..RecordedSessions::default() }), expected);
     }
 }
@@ -207,7 +190,7 @@ fn a_reply_for_which_there_is_no_room_becomes_one_error_unless_it_tells_of_a_cha
 #[test]
 fn a_request_that_has_timed_out_gets_no_second_reply() {
     let change = configure("muc#roomconfig_persistentroom", "1");
-    for (bench, mut edge, _) in [asked(of_room(page())), asked(of_room(ping())), asked(of_room(change)), asked(of_nobody)] {
+    for (bench, mut edge, _) in [asked(to_room(page())), asked(to_room(ping())), asked(to_room(change)), asked(to_nobody())] {
         let table = RecordedSessions::default();
         edge.tick(PATIENCE_MS, &table, &mut Vec::new());
         assert_only(&replies(&bench, &mut edge, &table), "type='wait'");
@@ -216,7 +199,7 @@ fn a_request_that_has_timed_out_gets_no_second_reply() {
 
 #[test]
 fn a_request_whose_result_was_in_a_lost_frame_gets_an_error() {
-    let (mut bench, mut edge, request) = asked(of_room(configure("muc#roomconfig_persistentroom", "1")));
+    let (mut bench, mut edge, request) = asked(to_room(configure("muc#roomconfig_persistentroom", "1")));
     bench.begin_again(0);
     edge.joined(Some(2), bench.index, true, 1, &mut Vec::new());
     bench.repeat(&request);
@@ -229,7 +212,7 @@ fn a_disk_that_hangs_holds_a_retraction_up_for_seconds_only() {
     [join("Ann"), open(), say("one")].into_iter().for_each(|stanza| drop(bench.ask("ann", stanza)));
     bench.commit_all();
     let retract = Element::new("retract", ns::RETRACT).with("id", &bench.kept()[0].message.stanza_id);
-    let ask = of_room(say("retracted").with_child(retract))(&bench);
+    let ask = to_room(say("retracted").with_child(retract));
     // Nobody makes the lookup.
     let request = Request { session: session("ann"), generation: 0, number: 100, floor: 100, ask };
     bench.replica.request(HERE, &request, &bench.context, &mut Vec::new());

@@ -12,7 +12,7 @@ use conclave_cluster::wire::delivery::ToEdge;
 use conclave_muc::{Budgets, Holdings, Service};
 use conclave_xmpp::{BareJid, Element, ns};
 
-use crate::bench::{Bench, HERE, configure, join, open};
+use crate::bench::{Bench, HERE, admin, configure, item, join, open};
 use crate::released_log::releases;
 
 /// Seats may take 4,000 bytes, and affiliations as much.
@@ -45,10 +45,7 @@ fn passes(bench: &mut Bench, who: &str, room: &str, stanza: Element) -> bool {
 }
 
 fn affiliate(affiliation: &str, names: impl IntoIterator<Item = String>) -> Element {
-    let item =
-        |name: String| Element::new("item", ns::MUC_ADMIN).with("jid", &format!("{name}@h")).with("affiliation", affiliation);
-    let query = Element::new("query", ns::MUC_ADMIN).with_children(names.into_iter().map(item));
-    Element::new("iq", ns::CLIENT).with("to", "r@c").with("type", "set").with("id", "a").with_child(query)
+    admin(names.into_iter().map(|name| item(&format!("{name}@h"), affiliation)))
 }
 
 fn presence(status_bytes: usize) -> Element {

@@ -14,7 +14,7 @@ use conclave_xmpp::{Attachment, FullJid, Jid, Session, Stanza, Timestamp};
 
 use crate::samples::{bare, changes, changes_of_level_3, changes_of_level_4, changes_of_level_6, session};
 
-fn entry(change: ShardChange) -> ShardEntry {
+pub fn entry(change: ShardChange) -> ShardEntry {
     ShardEntry {
         time: Timestamp(1_700_000_000_123),
         clock: ClockTime(123),

@@ -11,18 +11,13 @@ fn ann() -> BareJid {
 }
 
 fn tick(bench: &mut Bench, now: u64) -> Vec<String> {
-    let mut out = Vec::new();
-    bench.replica.tick(now, Timestamp(2_000_000), &mut out);
-    bench.sort(out)
+    bench.run(|replica, out| replica.tick(now, Timestamp(2_000_000), out))
 }
 
 #[test]
 fn a_deleted_owner_loses_affiliation_and_seat_and_meta_is_told_when_that_is_committed() {
     let mut bench = Bench::new();
-    bench.ask("ann", join("Ann"));
-    bench.ask("ann", open());
-    bench.ask("bob", join("Bob"));
-    bench.commit_all();
+    bench.ask_together([("ann", join("Ann")), ("ann", open()), ("bob", join("Bob"))]);
     bench.replica.note_deleted_accounts(vec![DeletedAccount { account: ann(), number: 1, here: true }]);
     assert_eq!(tick(&mut bench, 1000), Vec::<String>::new());
     assert_eq!(bench.log.len(), 1);
@@ -45,10 +40,7 @@ fn a_deleted_owner_loses_affiliation_and_seat_and_meta_is_told_when_that_is_comm
 #[test]
 fn the_next_home_goes_on_with_it() {
     let mut bench = Bench::new();
-    bench.ask("ann", join("Ann"));
-    bench.ask("ann", open());
-    bench.ask("bob", join("Bob"));
-    bench.commit_all();
+    bench.ask_together([("ann", join("Ann")), ("ann", open()), ("bob", join("Bob"))]);
     bench.replica.note_deleted_accounts(vec![DeletedAccount { account: ann(), number: 1, here: true }]);
     tick(&mut bench, 1000);
     bench.log.clear();

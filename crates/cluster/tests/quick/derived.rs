@@ -9,7 +9,7 @@ use conclave_xmpp::result_set::{PageAnchor, PageRequest};
 use conclave_xmpp::{Element, ns};
 use proptest::prelude::*;
 
-use crate::bench::{Bench, HERE, configure, join, open};
+use crate::bench::{Bench, HERE, admin, checkpoint, configure, item, join, open};
 
 const ROOMS: [&str; 3] = ["p@c", "q@c", "r@c"];
 const PEOPLE: [&str; 2] = ["ann", "bob"];
@@ -21,9 +21,7 @@ fn stanzas() -> impl Strategy<Value = Element> {
     all.extend(["0", "1"].map(|value| configure("muc#roomconfig_publicroom", value)));
     all.extend(["Garden", ""].map(|name| configure("muc#roomconfig_roomname", name)));
     for (jid, affiliation) in [("x@h", "member"), ("x@h", "outcast"), ("x@h", "none"), ("y@h", "admin"), ("bob@h", "outcast")] {
-        let item = Element::new("item", ns::MUC_ADMIN).with("jid", jid).with("affiliation", affiliation);
-        let query = Element::new("query", ns::MUC_ADMIN).with_child(item);
-        all.push(Element::new("iq", ns::CLIENT).with("to", "r@c").with("type", "set").with("id", "a").with_child(query));
+        all.push(admin([item(jid, affiliation)]));
     }
     prop::sample::select(all)
 }
@@ -54,12 +52,7 @@ proptest! {
             bench.commit_all();
             check_lists(bench.replica.shard());
             if step % every == 0 {
-                for (key, value) in bench.replica.changes() {
-                    match value {
-                        Some(value) => store.insert(key, value),
-                        None => store.remove(&key),
-                    };
-                }
+                checkpoint(&mut store, bench.replica.changes());
                 prop_assert_eq!(&store, &bench.replica.freeze().collect());
                 check_lists(&Shard::read(None, &store.iter().collect::<Vec<_>>()).unwrap());
             }

@@ -5,32 +5,25 @@ use conclave_cluster::home::HomeSettings;
 use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_xmpp::{Element, Timestamp, ns};
 
-use crate::bench::{Bench, configure, join, open, say};
+use crate::bench::{Bench, admin, configure, item, join, open, say};
 
 /// The beginning of the bench's time, in milliseconds.
 const BEGIN: u64 = 1_000_000;
 
 fn ban_for_ten_seconds(jid: &str) -> Element {
     let ends = Element::new("ends", ns::MODERATION).with("after", "10");
-    let item = Element::new("item", ns::MUC_ADMIN).with("jid", jid).with("affiliation", "outcast").with_child(ends);
-    let query = Element::new("query", ns::MUC_ADMIN).with_child(item);
-    Element::new("iq", ns::CLIENT).with("to", "r@c").with("type", "set").with("id", "b").with_child(query)
+    admin([item(jid, "outcast").with_child(ends)])
 }
 
 /// How many entries are in flight when the node has run for this many milliseconds. Its calendar is wrong by `wrong`.
 fn proposed_after(bench: &mut Bench, now: u64, wrong: u64) -> usize {
-    let mut out = Vec::new();
-    bench.replica.tick(now, Timestamp(BEGIN + now + wrong), &mut out);
-    bench.sort(out);
+    bench.run(|replica, out| replica.tick(now, Timestamp(BEGIN + now + wrong), out));
     bench.log.len()
 }
 
 fn banned() -> Bench {
     let mut bench = Bench::new();
-    for stanza in [join("Ann"), open(), ban_for_ten_seconds("bob@h")] {
-        bench.ask("ann", stanza);
-        bench.commit_all();
-    }
+    bench.ask_each("ann", [join("Ann"), open(), ban_for_ten_seconds("bob@h")]);
     bench
 }
 
@@ -61,10 +54,11 @@ fn a_home_with_a_wrong_calendar_ends_no_ban_too_early() {
 #[test]
 fn time_goes_on_after_a_home_whose_calendar_was_ahead() {
     let mut bench = Bench::new();
-    bench.ask("ann", join("Ann"));
-    bench.ask("ann", configure("muc#roomconfig_slow_mode_duration", "20"));
-    bench.ask("bob", join("Bob"));
-    bench.commit_all();
+    bench.ask_together([
+        ("ann", join("Ann")),
+        ("ann", configure("muc#roomconfig_slow_mode_duration", "20")),
+        ("bob", join("Bob")),
+    ]);
     bench.begin_again(HOUR);
     bench.ask("bob", say("by a calendar that is ahead"));
     bench.commit_all();

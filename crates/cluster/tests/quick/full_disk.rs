@@ -19,10 +19,7 @@ fn only_what_adds_data_has_to_wait() {
     };
     let destroy = "<iq type='set' id='d' to='r@c'><query xmlns='http://jabber.org/protocol/muc#owner'><destroy/></query></iq>";
     let mut bench = Bench::new();
-    for stanza in [join("Ann"), open()] {
-        bench.ask("ann", stanza);
-    }
-    bench.commit_all();
+    bench.ask_together([("ann", join("Ann")), ("ann", open())]);
     bench.context.disk_full = true;
     for (who, stanza, waits) in [
         ("ann", say("more"), true),
@@ -52,10 +49,7 @@ fn only_what_adds_data_has_to_wait() {
 #[test]
 fn a_message_is_retracted_once_and_without_a_long_text() {
     let mut bench = Bench::new();
-    for stanza in [join("Ann"), open(), say("oops")] {
-        bench.ask("ann", stanza);
-    }
-    bench.commit_all();
+    bench.ask_together([("ann", join("Ann")), ("ann", open()), ("ann", say("oops"))]);
     bench.context.disk_full = true;
     let id = bench.kept()[0].message.stanza_id.clone();
     let padding = "padding".repeat(200);

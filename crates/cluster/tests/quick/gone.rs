@@ -4,28 +4,15 @@ use conclave_cluster::Shard;
 use conclave_xmpp::{Element, ns};
 
 use crate::bench;
-use crate::bench::{Bench, join, open, say};
+use crate::bench::{Bench, checkpoint, configure, iq, join, open, say};
 
 const MONTH_MS: u64 = 31 * 24 * 3_600_000;
-
-fn owner(payload: Element) -> Element {
-    let query = Element::new("query", ns::MUC_OWNER).with_child(payload);
-    Element::new("iq", ns::CLIENT).with("to", "r@c").with("type", "set").with("id", "o").with_child(query)
-}
-
-fn persistent() -> Element {
-    let value = Element::new("value", ns::DATA).with_text("1");
-    let field = Element::new("field", ns::DATA).with("var", "muc#roomconfig_persistentroom").with_child(value);
-    owner(Element::new("x", ns::DATA).with("type", "submit").with_child(field))
-}
 
 /// A home whose only room was persistent and has been destroyed.
 fn destroyed(level: u32) -> Bench {
     let mut bench = Bench::at_level(level);
-    for stanza in [join("Ann"), persistent(), owner(Element::new("destroy", ns::MUC_OWNER))] {
-        bench.ask("ann", stanza);
-        bench.commit_all();
-    }
+    let destroy = Element::new("query", ns::MUC_OWNER).with_child(Element::new("destroy", ns::MUC_OWNER));
+    bench.ask_each("ann", [join("Ann"), configure("muc#roomconfig_persistentroom", "1"), iq("set", "o", destroy)]);
     bench
 }
 
@@ -58,16 +45,8 @@ fn the_record_goes_when_its_time_is_over() {
     assert_eq!(keys(&bench), ["room/r@c\0grave"]);
     bench.begin_again(10);
     assert_eq!(keys(&bench), Vec::<String>::new());
-    for (key, value) in bench.replica.changes() {
-        match value {
-            Some(value) => drop(stored.insert(key, value)),
-            None => drop(stored.remove(&key)),
-        }
-    }
-    assert_eq!(
-        stored.into_iter().collect::<Vec<_>>(),
-        bench.replica.freeze().collect::<std::collections::BTreeMap<_, _>>().into_iter().collect::<Vec<_>>()
-    );
+    checkpoint(&mut stored, bench.replica.changes());
+    assert_eq!(stored, bench.replica.freeze().collect());
 }
 
 #[test]
@@ -76,10 +55,7 @@ fn a_room_that_is_made_there_again_has_no_tombstone() {
     let mut service = conclave_muc::Service::clone(&bench.context.service);
     service.admins = vec![bench::session("ann").jid.to_bare()];
     bench.context.service = service.into();
-    for stanza in [join("Ann"), open(), say("here again")] {
-        bench.ask("ann", stanza);
-    }
-    bench.commit_all();
+    bench.ask_together([("ann", join("Ann")), ("ann", open()), ("ann", say("here again"))]);
     assert_eq!(bench.replica.shard().room_count(), 1);
     assert!(!keys(&bench).iter().any(|key| key.ends_with("grave")), "{:?}", keys(&bench));
 }

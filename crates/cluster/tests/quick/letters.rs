@@ -1,13 +1,13 @@
 //! Letters of a room to accounts leave when the change that they belong to is committed, and are written again if the home dies.
 
-use conclave_cluster::delivery::request::{Request, RequestKind};
+use conclave_cluster::delivery::request::Request;
 use conclave_cluster::delivery::{EncodedFrame, SharedFrame};
 use conclave_cluster::home::HomeOutput;
 use conclave_cluster::wire::delivery::ToEdge;
-use conclave_xmpp::{Element, Stanza, ns};
+use conclave_xmpp::{Element, ns};
 
 use crate::bench;
-use crate::bench::{Bench, HERE, configure, join, open, say, session};
+use crate::bench::{Bench, HERE, configure, join, open, request, say, to_room};
 
 fn invite(to: &str) -> Element {
     through_the_room("invite", to)
@@ -21,10 +21,7 @@ fn through_the_room(name: &'static str, to: &str) -> Element {
 /// Ann's room, which may be for members only.
 fn room(members_only: &str) -> Bench {
     let mut bench = Bench::new();
-    bench.ask("ann", join("Ann"));
-    bench.ask("ann", open());
-    bench.ask("ann", configure("muc#roomconfig_membersonly", members_only));
-    bench.commit_all();
+    bench.ask_together([("ann", join("Ann")), ("ann", open()), ("ann", configure("muc#roomconfig_membersonly", members_only))]);
     bench
 }
 
@@ -35,13 +32,7 @@ fn letters(sent: &[String]) -> usize {
 #[test]
 fn an_invitation_follows_the_membership_that_it_brings() {
     let mut bench = room("1");
-    let request = Request {
-        session: session("ann"),
-        generation: 0,
-        number: 50,
-        floor: 50,
-        ask: RequestKind::Room(bench.room.clone(), Stanza::from_element(invite("gus@h")).unwrap()),
-    };
+    let request = request("ann", 50, to_room(invite("gus@h")));
     assert!(bench.repeat(&request).is_empty(), "not before the membership is committed");
     assert!(bench.repeat(&request).is_empty());
     assert_eq!(bench.log.len(), 1, "a repeat changes nothing while the first one is under way");
@@ -56,14 +47,12 @@ fn an_invitation_follows_the_membership_that_it_brings() {
 #[test]
 fn the_next_home_knows_an_invitation_and_answers_its_retry_with_one_letter() {
     let mut bench = room("0");
-    let ask = RequestKind::Room(bench.room.clone(), Stanza::from_element(invite("gus@h")).unwrap());
-    let request = Request { session: session("ann"), generation: 0, number: 50, floor: 50, ask };
+    let request = request("ann", 50, to_room(invite("gus@h")));
     assert!(bench.repeat(&request).is_empty(), "not before the room remembers the invitation");
     assert_eq!(letters(&bench.commit_all()), 1);
     assert!(bench.repeat(&request).is_empty(), "the answer is on its way");
     // The answer was lost with the home, and a later request of the session is in the log.
-    let ask = RequestKind::Room(bench.room.clone(), Stanza::from_element(say("hi")).unwrap());
-    bench.repeat(&Request { number: 51, ask, ..request.clone() });
+    bench.repeat(&Request { number: 51, ask: to_room(say("hi")), ..request.clone() });
     bench.commit_all();
     bench.begin_again(10);
     let sent = bench.repeat(&request);
@@ -78,14 +67,8 @@ fn the_letter_travels_in_the_answer() {
     // The room remembers this invitation already, so the answer waits for no entry.
     bench.ask("ann", invite("gus@h"));
     bench.commit_all();
-    let ask = RequestKind::Room(bench.room.clone(), Stanza::from_element(invite("gus@h")).unwrap());
     let mut out = Vec::new();
-    bench.replica.request(
-        HERE,
-        &Request { session: session("ann"), generation: 0, number: 50, floor: 50, ask },
-        &bench.context,
-        &mut out,
-    );
+    bench.replica.request(HERE, &request("ann", 50, to_room(invite("gus@h"))), &bench.context, &mut out);
     bench.replica.barrier_ended(true, &mut out);
     let [HomeOutput::Barrier, HomeOutput::Frame(frame)] = &out[..] else { panic!("{out:?}") };
     assert_eq!(letters(&bench::sent(frame)), 1);
@@ -99,11 +82,7 @@ fn invitations_are_paced_like_messages() {
     // In a members-only room, each of them brings a membership.
     for members_only in ["0", "1"] {
         let mut bench = room(members_only);
-        let mut invited = |name: &str| {
-            let mut sent = bench.ask("ann", invite(name));
-            sent.extend(bench.commit_all());
-            sent
-        };
+        let mut invited = |name: &str| [bench.ask("ann", invite(name)), bench.commit_all()].concat();
         let sent: Vec<String> = ["gus@h", "hal@h", "ida@h"].into_iter().flat_map(&mut invited).collect();
         assert_eq!(letters(&sent), 3, "{sent:?}");
         let sent = invited("jan@h");

@@ -3,13 +3,14 @@
 
 use conclave_accounts::{AccountRequest, Secret};
 use conclave_cluster::meta::{ApiToken, Authority, Meta, MetaChange, MetaRequest, NewNode};
-use conclave_cluster::shard::entry::{ShardChange, ShardEntry};
+use conclave_cluster::shard::entry::ShardChange;
 use conclave_cluster::wire::log::encode;
 use conclave_cluster::wire::meta::encode_entry;
-use conclave_muc::{ClockTime, Origin};
-use conclave_xmpp::{Attachment, Credentials, Timestamp};
+use conclave_muc::Origin;
+use conclave_xmpp::{Attachment, Credentials};
 
 use crate::bench::{Bench, join, open, say};
+use crate::codec::entry;
 use crate::samples::{bare, changes, session};
 use crate::wire::Released;
 
@@ -22,17 +23,7 @@ fn entries_of_an_earlier_level_have_no_field_that_came_later() {
     for &(level, ref released) in Released::all() {
         for change in changes() {
             let change = ShardChange::Room { room: bare("r@c"), origin: Some(origin.clone()), change };
-            let entry = ShardEntry {
-                time: Timestamp(5),
-                clock: ClockTime(4),
-                epoch: 5,
-                number: 7,
-                acknowledged: 6,
-                notes_use: true,
-                archives: true,
-                resumes: true,
-                change,
-            };
+            let entry = entry(change);
             assert_eq!(released.unknown(".conclave.log.v1.Entry", &encode(&entry, level)), NONE, "level {level}: {entry:?}");
         }
     }
@@ -135,17 +126,7 @@ fn meta_writes_nothing_that_programs_of_the_cluster_s_level_do_not_know() {
 fn entries_of_a_later_level_have_fields_that_an_earlier_one_does_not_know() {
     let [(_, level_1), (_, level_2), ..] = Released::all() else { panic!("levels 1 and 2 are released") };
     let change = ShardChange::Room { room: bare("r@c"), origin: None, change: changes().remove(0) };
-    let entry = ShardEntry {
-        time: Timestamp(5),
-        clock: ClockTime(4),
-        epoch: 5,
-        number: 7,
-        acknowledged: 6,
-        notes_use: true,
-        archives: true,
-        resumes: true,
-        change,
-    };
+    let entry = entry(change);
     let unknown = level_1.unknown(".conclave.log.v1.Entry", &encode(&entry, 2));
     assert_eq!(unknown, [".conclave.log.v1.Seat has no field 4", ".conclave.log.v1.Creation has no field 3"]);
     let unknown = unknown_to_meta(3, level_2);

@@ -1,9 +1,8 @@
 //! Edges with several incarnations, and edges that have missed frames for good. Every session with a seat gets what is said in
 //! the room, and no session without one does.
 
-use std::cell::RefCell;
-
 use conclave_accounts::SessionRequest;
+use conclave_cluster::Incarnation;
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::{Request, RequestKind};
 use conclave_cluster::delivery::{EncodedFrame, RoomEvent, Views};
@@ -11,19 +10,15 @@ use conclave_cluster::edge::Edge;
 use conclave_cluster::home::HomeOutput;
 use conclave_cluster::replica::Subscription;
 use conclave_cluster::wire::delivery::Subscribe;
-use conclave_cluster::{Incarnation, Sessions};
 use conclave_muc::{Audience, SeatChange};
-use conclave_xmpp::{Attachment, BareJid, Encoded, FullJid, Nick, Session, Stanza, StanzaName, StanzaWriter, Timestamp};
+use conclave_xmpp::{Attachment, BareJid, FullJid, Nick, Session, StanzaName, StanzaWriter};
 
 use crate::bench;
-use crate::bench::{Bench, join, open, say, session};
+use crate::bench::table::RecordedSessions;
+use crate::bench::{Bench, join, open, say, session, to_room};
 
 const FIRST: Incarnation = Incarnation { node: 2, number: 1 };
 const SECOND: Incarnation = Incarnation { node: 2, number: 2 };
-
-fn enter(nick: &str) -> RequestKind {
-    RequestKind::Room(BareJid::parse("r@c").unwrap(), Stanza::from_element(join(nick)).unwrap())
-}
 
 fn subscribe(edge: Incarnation, after: u64, lives: &[u32]) -> Subscribe {
     let (lives, after) = (lives.to_vec(), Some(after));
@@ -34,9 +29,7 @@ fn subscribe(edge: Incarnation, after: u64, lives: &[u32]) -> Subscribe {
 fn with_a_seat_in_flight() -> Bench {
     let mut bench = Bench::new();
     bench.living(&[(1, 1), (2, 1)]);
-    bench.ask("ann", join("Ann"));
-    bench.ask("ann", open());
-    bench.commit_all();
+    bench.ask_together([("ann", join("Ann")), ("ann", open())]);
     bench.ask_by(FIRST, "bob", "r@c", join("Bob"));
     bench
 }
@@ -75,7 +68,7 @@ fn who_comes_back_from_an_edge_that_ends_takes_its_seat_and_no_other() {
     bench.commit_all();
     assert_eq!(seat_of_bob(&bench), Some((FIRST.attachment(), true)));
     let other = Session { jid: FullJid::parse("bob@h/other").unwrap(), id: 9 };
-    bench.put_by(bench::HERE, other.clone(), enter("Bob"));
+    bench.put_by(bench::HERE, other.clone(), to_room(join("Bob")));
     bench.commit_all();
     let seats = bench.replica.shard().room(&bench.room).unwrap().seats().map(|(_, seat)| seat.session.clone());
     assert_eq!(seats.filter(|seat| *seat != session("ann")).collect::<Vec<_>>(), [other]);
@@ -175,21 +168,13 @@ fn a_nick_is_free_when_its_seat_expires_in_a_room_that_is_never_quiet() {
     assert!(sent.last().is_some_and(|sent| sent.contains("<subject")), "he is let in: {sent:#?}");
 }
 
-/// Makes the replica lose its frames. A state that is read from the store has none.
-fn forget(bench: &mut Bench) {
-    let (records, mut out) = (bench.replica.freeze().collect::<Vec<_>>(), Vec::new());
-    bench.replica.restore(Some(bench.index), &records).unwrap();
-    bench.replica.begin(bench::HERE, Timestamp(0), &mut out);
-    bench.sort(out);
-    bench.commit_all();
-}
-
 #[test]
 fn an_edge_begins_anew_once_however_often_it_subscribes() {
     let mut bench = with_a_seat_in_flight();
     bench.commit_all();
     let had = bench.index - 1;
-    forget(&mut bench);
+    bench.restart();
+    bench.commit_all();
     let mut out = Vec::new();
     let joined = bench.replica.subscribe(FIRST, &subscribe(FIRST, had, &[1]), &mut out);
     let Subscription::Joined { from, reset: true, .. } = joined else { panic!("{joined:?}") };
@@ -206,32 +191,6 @@ fn an_edge_begins_anew_once_however_often_it_subscribes() {
     bench.sort(out);
     assert!(bench.log.is_empty(), "it is among the frames that it is given");
     assert_eq!(bench.ask("ann", say("on")).len(), 0);
-}
-
-/// The stanzas that sessions were sent, in their order.
-#[derive(Default)]
-struct Table(RefCell<Vec<String>>, RefCell<Vec<String>>);
-
-impl Sessions for Table {
-    type Handle = String;
-
-    fn find(&self, session: &Session) -> Option<String> {
-        Some(session.jid.to_string())
-    }
-
-    fn send(&self, to: &String, stanza: &Encoded) {
-        self.0.borrow_mut().push(String::from_utf8(stanza.for_receiver(to)).unwrap());
-    }
-
-    fn send_whole(&self, _: &String, _: &[u8]) -> bool {
-        true
-    }
-
-    fn replaced(&self, _: &String) {}
-
-    fn seated(&self, session: &String, _: &BareJid, sits: bool) {
-        self.1.borrow_mut().push(format!("{session} {sits}"));
-    }
 }
 
 fn taken(who: &str) -> RoomEvent {
@@ -256,8 +215,8 @@ fn frame(index: u64, parts: Vec<RoomEvent>) -> EncodedFrame {
 
 #[test]
 fn who_is_to_hear_that_it_is_out_hears_nothing_before() {
-    let (table, mut out) = (Table::default(), Vec::new());
-    let mut edge: Edge<String> = Edge::new(2);
+    let (table, mut out) = (RecordedSessions::default(), Vec::new());
+    let mut edge = Edge::new(2);
     edge.joined(Some(1), 0, false, 1, &mut out);
     edge.deliver(0, &frame(1, vec![taken("bob"), said("before")]), &table, &mut out).unwrap();
     // The edge has missed frames. A later one seats Bob again, because his edge has moved to its next incarnation.
@@ -265,22 +224,22 @@ fn who_is_to_hear_that_it_is_out_hears_nothing_before() {
     edge.deliver(50, &frame(51, vec![taken("bob"), taken("cid"), said("after")]), &table, &mut out).unwrap();
     let unseated = EncodedFrame { unseated: Some(FIRST), ..frame(52, Vec::new()) };
     edge.deliver(51, &unseated, &table, &mut out).unwrap();
-    let sent = table.0.take();
+    let sent: Vec<_> = table.sent.take().iter().map(|(to, stanza)| format!("{} {stanza:?}", to.jid)).collect();
     assert_eq!(sent.len(), 3, "{sent:#?}");
     assert!(sent[0].contains("bob@h") && sent[0].contains("before"), "{}", sent[0]);
     assert!(sent[1].contains("cid@h") && sent[1].contains("after"), "{}", sent[1]);
     assert!(sent[2].contains("bob@h") && sent[2].contains("333") && sent[2].contains("110"), "{}", sent[2]);
-    assert_eq!(table.1.take(), ["bob@h/1 true", "bob@h/1 false", "cid@h/1 true"], "a lost seat counts against no limit");
+    assert_eq!(table.seats.take(), ["bob@h/1 true", "bob@h/1 false", "cid@h/1 true"], "a lost seat counts against no limit");
     assert!(!edge.is_astray());
 }
 
 #[test]
 fn what_came_by_way_of_another_replica_does_not_come_again() {
-    let (table, mut out) = (Table::default(), Vec::new());
-    let mut edge: Edge<String> = Edge::new(2);
+    let (table, mut out) = (RecordedSessions::default(), Vec::new());
+    let mut edge = Edge::new(2);
     edge.joined(Some(1), 0, false, 1, &mut out);
     edge.deliver(0, &frame(60, vec![taken("bob"), said("once")]), &table, &mut out).unwrap();
     edge.joined(Some(9), 50, true, 1, &mut out);
     edge.deliver(50, &frame(60, vec![taken("cid"), said("once")]), &table, &mut out).unwrap();
-    assert_eq!(table.0.take().len(), 1);
+    assert_eq!(table.texts().len(), 1);
 }

@@ -2,18 +2,7 @@
 
 use conclave_xmpp::{Element, ns};
 
-use crate::bench::{Bench, join, open};
-
-fn ban(jid: &str) -> Element {
-    let item = Element::new("item", ns::MUC_ADMIN).with("jid", jid).with("affiliation", "outcast");
-    let query = Element::new("query", ns::MUC_ADMIN).with_child(item);
-    Element::new("iq", ns::CLIENT).with("to", "r@c").with("type", "set").with("id", "b").with_child(query)
-}
-
-fn read() -> Element {
-    let list = Element::new("moderations", ns::MODERATION);
-    Element::new("iq", ns::CLIENT).with("to", "r@c").with("type", "get").with("id", "l").with_child(list)
-}
+use crate::bench::{Bench, admin, iq, item, join, open};
 
 /// The ids in the answer that is among these stanzas.
 fn ids(sent: &[String]) -> Vec<String> {
@@ -23,11 +12,10 @@ fn ids(sent: &[String]) -> Vec<String> {
 
 #[test]
 fn a_change_has_its_id_before_it_is_committed() {
+    let ban = |jid| admin([item(jid, "outcast")]);
+    let read = || iq("get", "l", Element::new("moderations", ns::MODERATION));
     let mut bench = Bench::new();
-    for stanza in [join("Ann"), open(), ban("bob@h")] {
-        bench.ask("ann", stanza);
-        bench.commit_all();
-    }
+    bench.ask_each("ann", [join("Ann"), open(), ban("bob@h")]);
     bench.ask("ann", ban("eve@h"));
     bench.ask("ann", ban("gus@h"));
     bench.ask("ann", read());

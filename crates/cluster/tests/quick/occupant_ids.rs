@@ -31,10 +31,7 @@ fn fail_over(bench: &mut Bench) {
 #[test]
 fn an_account_keeps_its_occupant_id_when_the_room_has_another_home() {
     let mut bench = Bench::new();
-    bench.ask("ann", join("Ann"));
-    bench.ask("ann", open());
-    bench.ask("bob", join("Bob"));
-    let sent = bench.commit_all();
+    let sent = bench.ask_together([("ann", join("Ann")), ("ann", open()), ("bob", join("Bob"))]);
     let (ann, bob) = (id_of("Ann", &sent), id_of("Bob", &sent));
     assert!(ann != bob && bob.len() == 32, "{ann} {bob}");
 

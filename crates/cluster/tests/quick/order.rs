@@ -10,16 +10,14 @@ use conclave_cluster::{Incarnation, Lives};
 use conclave_xmpp::{Element, FullJid, Jid, Session, Stanza, Timestamp, ns};
 
 use crate::bench;
-use crate::bench::{Bench, HERE, join, open, ping, say, session};
+use crate::bench::{Bench, HERE, join, open, ping, request, say, session, to_room};
 
 #[test]
 fn a_repeat_of_what_is_logged_or_in_flight_is_not_logged_again() {
     let mut bench = Bench::new();
     bench.ask("ann", join("Ann"));
     bench.commit();
-    let message = Stanza::from_element(say("once")).unwrap();
-    let ask = RequestKind::Room(bench.room.clone(), message);
-    let request = Request { session: session("ann"), generation: 0, number: 50, floor: 50, ask };
+    let request = request("ann", 50, to_room(say("once")));
     bench.repeat(&request);
     bench.repeat(&request);
     assert_eq!(bench.log.len(), 1);
@@ -27,10 +25,7 @@ fn a_repeat_of_what_is_logged_or_in_flight_is_not_logged_again() {
     bench.repeat(&request);
     assert!(bench.log.is_empty());
     // The next home recognises the repeat, too.
-    let (records, mut out) = (bench.replica.freeze().collect::<Vec<_>>(), Vec::new());
-    bench.replica.restore(Some(bench.index), &records).unwrap();
-    bench.replica.begin(HERE, Timestamp(0), &mut out);
-    bench.sort(out);
+    bench.restart();
     bench.commit();
     bench.repeat(&request);
     assert!(bench.log.is_empty());
@@ -41,9 +36,7 @@ fn an_entry_of_another_epoch_is_void() {
     let mut bench = Bench::new();
     bench.ask("ann", join("Ann"));
     let late = bench.log.pop_front().unwrap();
-    let mut out = Vec::new();
-    bench.replica.begin(HERE, Timestamp(0), &mut out);
-    bench.sort(out);
+    bench.run(|replica, out| replica.begin(HERE, Timestamp(0), out));
     bench.commit();
     bench.log.push_back(late);
     assert!(bench.commit().is_empty());
@@ -64,10 +57,7 @@ fn an_entry_after_one_that_the_log_refused_is_void_and_ends_the_activation() {
     assert!(bench.commit().is_empty(), "he is not in the room");
     assert!(!bench.replica.is_home());
     // The next activation works again, even on a replica that begins with stored records.
-    let (records, mut out) = (bench.replica.freeze().collect::<Vec<_>>(), Vec::new());
-    bench.replica.restore(Some(bench.index), &records).unwrap();
-    bench.replica.begin(HERE, Timestamp(0), &mut out);
-    bench.sort(out);
+    bench.restart();
     bench.commit();
     bench.ask("ann", say("again"));
     assert_eq!(bench.commit().len(), 1);
@@ -106,13 +96,9 @@ fn what_nobody_asks_for_has_the_time_at_which_it_happens() {
     let mut bench = Bench::new();
     bench.ask("ann", join("Ann"));
     bench.commit();
-    let mut out = Vec::new();
-    bench.replica.living(Lives::new([(Incarnation { number: 2, ..HERE }, true)], 1), &mut out);
-    bench.sort(out);
+    bench.run(|replica, out| replica.living(Lives::new([(Incarnation { number: 2, ..HERE }, true)], 1), out));
     bench.commit();
-    let mut out = Vec::new();
-    bench.replica.tick(1500, Timestamp(1_005_000), &mut out);
-    bench.sort(out);
+    bench.run(|replica, out| replica.tick(1500, Timestamp(1_005_000), out));
     assert_eq!(decode(bench.log.front().expect("the seat is vacated")).unwrap().time, Timestamp(1_005_000));
 }
 
@@ -167,8 +153,7 @@ fn a_leave_that_is_repeated_does_not_undo_what_came_after_it() {
     let mut bench = Bench::new();
     bench.ask("ann", join("Ann"));
     bench.commit();
-    let gone =
-        Request { session: session("ann"), generation: 0, number: 20, floor: 20, ask: RequestKind::LeaveRooms(Vec::new()) };
+    let gone = request("ann", 20, RequestKind::LeaveRooms(Vec::new()));
     bench.repeat(&gone);
     bench.commit();
     bench.number = 20;
@@ -201,13 +186,7 @@ fn a_stanza_from_user_to_user_is_logged_once_and_who_is_typing_is_not() {
     bench.index += 1;
     let directs = out.iter().filter_map(|output| match output {
         HomeOutput::Frame(frame) => Some(frame.direct.clone()),
-        HomeOutput::Propose(_)
-        | HomeOutput::Barrier
-        | HomeOutput::Bounce(_)
-        | HomeOutput::Letter(_)
-        | HomeOutput::Cleared(..)
-        | HomeOutput::Read(_)
-        | HomeOutput::LookUp(_) => None,
+        _ => None,
     });
     let bytes = b"<message to='bob@h/1' from='ann@h/1' type='chat'><body>psst</body></message>".to_vec();
     assert_eq!(directs.flatten().collect::<Vec<_>>(), [Direct::Stanza { session: session("bob"), node: 1, bytes }]);
@@ -232,9 +211,7 @@ fn a_home_goes_by_another_setting_from_the_moment_in_which_it_is_told() {
     bench.replica.set(HomeSettings { grace_ms: 1000, sessions_per_account_max: 2, feature_level: FEATURE_LEVEL });
     assert_eq!(bind(&mut bench, 23), 2);
     // The next home on this node uses the setting, too.
-    let mut out = Vec::new();
-    bench.replica.begin(HERE, Timestamp(1_000_000), &mut out);
-    bench.sort(out);
+    bench.run(|replica, out| replica.begin(HERE, Timestamp(1_000_000), out));
     bench.commit_all();
     assert_eq!(bind(&mut bench, 24), 0, "two sessions are enough");
 }
@@ -266,10 +243,7 @@ fn an_entry_that_cannot_be_read_is_never_skipped() {
 fn a_probe_leaves_no_ghost() {
     bench::finds("probe-overtaken", || {
         let mut bench = Bench::new();
-        for (who, stanza) in [("ann", join("Ann")), ("ann", open()), ("bob", join("Bob"))] {
-            bench.ask(who, stanza);
-        }
-        bench.commit_all();
+        bench.ask_together([("ann", join("Ann")), ("ann", open()), ("bob", join("Bob"))]);
         let mut sent = bench.ask("ann", Element::new("presence", ns::CLIENT).with("to", "r@c/Bob").with("type", "probe"));
         sent.extend(bench.leave("bob"));
         sent.extend(bench.commit_all());

@@ -2,7 +2,7 @@
 
 use conclave_xmpp::{Element, ns};
 
-use crate::bench::{Bench, configure, join, say};
+use crate::bench::{Bench, admin, configure, item, join, say};
 
 /// Ann owns the room, and Bob is in it.
 fn room() -> Bench {
@@ -26,9 +26,7 @@ fn taken(bench: &mut Bench, who: &str, stanza: &Element) -> usize {
 }
 
 fn make_member(bench: &mut Bench, jid: &str, nick: &str) {
-    let item = Element::new("item", ns::MUC_ADMIN).with("jid", jid).with("nick", nick).with("affiliation", "member");
-    let iq = Element::new("iq", ns::CLIENT).with("id", "m").with("type", "set").with("to", "r@c");
-    assert!(passes(bench, "ann", iq.with_child(Element::new("query", ns::MUC_ADMIN).with_child(item))));
+    assert!(passes(bench, "ann", admin([item(jid, "member").with("nick", nick)])));
 }
 
 fn through_the_room(name: &'static str, receivers: &[&str]) -> Element {
@@ -94,16 +92,11 @@ fn a_decline_costs_whether_the_inviter_is_there_or_not() {
 #[test]
 fn a_granted_request_for_voice_does_not_count_against_the_next() {
     use conclave_xmpp::stanza_text::element;
-    let role = |role: &str| {
-        let item = format!("<query xmlns='http://jabber.org/protocol/muc#admin'><item nick='Bob' role='{role}'/></query>");
-        element(format!("<iq type='set' id='r' to='r@c'>{item}</iq>").as_bytes()).unwrap()
-    };
+    let role = |role| admin([Element::new("item", ns::MUC_ADMIN).with("nick", "Bob").with("role", role)]);
     let request = "<message to='r@c'><x xmlns='jabber:x:data' type='submit'><field var='FORM_TYPE'>\
         <value>http://jabber.org/protocol/muc#request</value></field><field var='muc#role'><value>participant</value></field></x></message>";
     let mut bench = Bench::new();
-    for (who, stanza) in
-        [("ann", join("Ann")), ("ann", crate::bench::configure("muc#roomconfig_moderatedroom", "1")), ("bob", join("Bob"))]
-    {
+    for (who, stanza) in [("ann", join("Ann")), ("ann", configure("muc#roomconfig_moderatedroom", "1")), ("bob", join("Bob"))] {
         bench.ask(who, stanza);
     }
     let passes = |bench: &mut Bench| {

@@ -46,69 +46,28 @@ fn pure_crates_use_what_is_allowed_and_nothing_else() {
     }
 }
 
-/// Which of our crates each of our crates may use; tests may use more.
+/// Which of our crates each of our crates may use, without the prefix `conclave-`; tests may use more.
 const ARROWS: &[(&str, &[&str])] = &[
     (
         "cluster-tests",
-        &[
-            "conclave-accounts",
-            "conclave-client",
-            "conclave-cluster",
-            "conclave-config",
-            "conclave-muc",
-            "conclave-node",
-            "conclave-preload",
-            "conclave-raft",
-            "conclave-scansion",
-            "conclave-server",
-            "conclave-testkit",
-            "conclave-xmpp",
-        ],
+        &["accounts", "client", "cluster", "config", "muc", "node", "preload", "raft", "scansion", "server", "testkit", "xmpp"],
     ),
     ("conclave-xmpp", &[]),
-    ("conclave-muc", &["conclave-xmpp"]),
-    ("conclave-accounts", &["conclave-xmpp"]),
-    ("conclave-cluster", &["conclave-accounts", "conclave-muc", "conclave-xmpp"]),
-    ("conclave-config", &["conclave-cluster", "conclave-muc", "conclave-xmpp"]),
+    ("conclave-muc", &["xmpp"]),
+    ("conclave-accounts", &["xmpp"]),
+    ("conclave-cluster", &["accounts", "muc", "xmpp"]),
+    ("conclave-config", &["cluster", "muc", "xmpp"]),
     ("conclave-preload", &[]),
     ("conclave-testkit", &[]),
     ("conclave-segments", &[]),
     ("conclave-archive", &[]),
-    ("conclave-raft", &["conclave-segments"]),
-    ("conclave-client", &["conclave-xmpp"]),
-    ("conclave-load", &["conclave-accounts", "conclave-client", "conclave-cluster", "conclave-xmpp"]),
-    ("conclave-scansion", &["conclave-client", "conclave-xmpp"]),
-    (
-        "conclave-node",
-        &[
-            "conclave-accounts",
-            "conclave-archive",
-            "conclave-cluster",
-            "conclave-config",
-            "conclave-muc",
-            "conclave-raft",
-            "conclave-segments",
-            "conclave-xmpp",
-        ],
-    ),
-    (
-        "conclave-streams",
-        &["conclave-accounts", "conclave-cluster", "conclave-config", "conclave-muc", "conclave-node", "conclave-xmpp"],
-    ),
-    (
-        "conclave-server",
-        &[
-            "conclave-accounts",
-            "conclave-client",
-            "conclave-cluster",
-            "conclave-config",
-            "conclave-muc",
-            "conclave-node",
-            "conclave-raft",
-            "conclave-streams",
-            "conclave-xmpp",
-        ],
-    ),
+    ("conclave-raft", &["segments"]),
+    ("conclave-client", &["xmpp"]),
+    ("conclave-load", &["accounts", "client", "cluster", "xmpp"]),
+    ("conclave-scansion", &["client", "xmpp"]),
+    ("conclave-node", &["accounts", "archive", "cluster", "config", "muc", "raft", "segments", "xmpp"]),
+    ("conclave-streams", &["accounts", "cluster", "config", "muc", "node", "xmpp"]),
+    ("conclave-server", &["accounts", "client", "cluster", "config", "muc", "node", "raft", "streams", "xmpp"]),
 ];
 
 #[test]
@@ -117,7 +76,7 @@ fn arrows_point_one_way() {
     assert_eq!(ours.len(), ARROWS.len(), "every crate of ours has its arrows here");
     for (name, allowed) in ARROWS {
         let used = ours[*name].iter().filter(|used| ours.contains_key(*used));
-        let unknown: Vec<_> = used.filter(|used| !allowed.contains(&used.as_str())).collect();
+        let unknown: Vec<_> = used.filter(|used| !allowed.contains(&used.trim_start_matches("conclave-"))).collect();
         assert!(unknown.is_empty(), "{name} uses {unknown:?}");
     }
 }

@@ -17,16 +17,14 @@ use proptest::prelude::*;
 
 use crate::bench;
 use crate::bench::table::RecordedSessions;
-use crate::bench::{Bench, HERE, configure, join, open, say, session};
+use crate::bench::{Bench, HERE, admin, configure, join, open, say, session};
 
 const THERE: Incarnation = Incarnation { node: 2, number: 1 };
 const PEOPLE: [&str; 3] = ["ann", "bob", "dora"];
 const NICKS: [&str; 3] = ["A", "B", "C"];
 
 fn role(nick: &str, role: &str) -> Element {
-    let item = Element::new("item", ns::MUC_ADMIN).with("nick", nick).with("role", role);
-    let query = Element::new("query", ns::MUC_ADMIN).with_child(item);
-    Element::new("iq", ns::CLIENT).with("to", "r@c").with("type", "set").with("id", "r").with_child(query)
+    admin([Element::new("item", ns::MUC_ADMIN).with("nick", nick).with("role", role)])
 }
 
 /// Stanzas that change who sits where, and who sees what.
@@ -46,9 +44,7 @@ fn with_an_open_room() -> Bench {
     let mut bench = Bench::new();
     bench.context.service = Arc::new(Service { occupants_max: 10, history_max: 3, ..Service::default() });
     bench.living(&[(1, 1), (2, 1)]);
-    bench.ask("ann", join("A"));
-    bench.ask("ann", open());
-    bench.commit_all();
+    bench.ask_together([("ann", join("A")), ("ann", open())]);
     bench
 }
 

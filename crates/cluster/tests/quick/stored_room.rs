@@ -6,9 +6,11 @@ use std::sync::Arc;
 
 use conclave_cluster::shard::stored_room::{changes, read, records};
 use conclave_muc::{Change, ClockTime, Context, Entry, Origin, Outcome, RequestBody, Room, RoomRequest, Service};
-use conclave_xmpp::parser::{NAMESPACES_MAX, Parser, ParserLimits, XmlEvent};
 use conclave_xmpp::{Attachment, BareJid, FullJid, Session, Stanza, Timestamp};
 use proptest::prelude::*;
+
+use crate::bench::checkpoint;
+use crate::samples::bare;
 
 type Records = BTreeMap<Vec<u8>, Vec<u8>>;
 
@@ -17,10 +19,6 @@ const JOIN: &str = "<x xmlns='http://jabber.org/protocol/muc'/>";
 const JOIN_WITH_VERSIONS: &str = "<x xmlns='http://jabber.org/protocol/muc'><mav xmlns='urn:xmpp:muc:affiliations:1'/>\
                                   <version xmlns='urn:xmpp:muc-presence-versioning:0' ver=''/></x>";
 const ENDS: &str = "<ends xmlns='urn:conclave:moderation:1' after='1'/>";
-
-fn bare(text: &str) -> BareJid {
-    BareJid::parse(text).unwrap()
-}
 
 /// A room, and its records, which are changed step by step. Before each step, a second room is read from the records, and must do
 /// the same.
@@ -103,23 +101,7 @@ fn service() -> Arc<Service> {
 }
 
 fn parse(stanza: &str) -> Stanza {
-    let limits = ParserLimits {
-        stanza_bytes_max: 100_000,
-        depth_max: 50,
-        attributes_max: 50,
-        namespaces_max: NAMESPACES_MAX,
-        stream_bytes_max: None,
-    };
-    let mut parser = Parser::new(limits);
-    parser.push(b"<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' version='1.0'>");
-    parser.push(stanza.as_bytes());
-    loop {
-        match parser.next().unwrap() {
-            Some(XmlEvent::Element(element)) => return Stanza::from_element(element).unwrap(),
-            Some(_) => {}
-            None => panic!("incomplete: {stanza}"),
-        }
-    }
+    Stanza::from_text(stanza.as_bytes()).unwrap()
 }
 
 fn form(namespace: &str, form: &str, fields: &str) -> String {
@@ -320,12 +302,7 @@ proptest! {
         play(&mut kept, steps[..cut].to_vec());
         let (before, mut stored) = (kept.room.clone(), kept.records.clone());
         play(&mut kept, steps[cut..].to_vec());
-        for (key, value) in changes(Some(&before), Some(&kept.room)) {
-            match value {
-                Some(value) => drop(stored.insert(key, value)),
-                None => drop(stored.remove(&key)),
-            }
-        }
+        checkpoint(&mut stored, changes(Some(&before), Some(&kept.room)));
         prop_assert_eq!(stored, kept.records);
     }
 

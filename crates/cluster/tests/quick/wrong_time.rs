@@ -11,10 +11,7 @@ fn a_year_ahead(level: u32) -> (Bench, Timestamp) {
     let mut bench = Bench::at_level(level);
     let right = bench.context.now;
     bench.context.now = right.plus(YEAR);
-    for stanza in [join("Ann"), open()] {
-        bench.ask("ann", stanza);
-    }
-    bench.commit_all();
+    bench.ask_together([("ann", join("Ann")), ("ann", open())]);
     bench.context.now = right;
     (bench, right)
 }
@@ -32,9 +29,7 @@ fn only_a_rewind_takes_the_time_back() {
     assert_eq!(date_of_a_message(&mut bench), right.plus(YEAR));
 
     assert!(bench.replica.may_rewind(right));
-    let mut out = Vec::new();
-    bench.replica.activate(HERE, right, true, &mut out);
-    bench.sort(out);
+    bench.run(|replica, out| replica.activate(HERE, right, true, out));
     bench.commit_all();
     assert_eq!(date_of_a_message(&mut bench), right);
     assert!(!bench.replica.may_rewind(right));

@@ -4,7 +4,7 @@
 
 pub mod table;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use conclave_cluster::delivery::EncodedFrame;
@@ -69,10 +69,8 @@ impl Bench {
             last_frame: EncodedFrame::default(),
             kept: Vec::new(),
         };
-        let mut out = Vec::new();
-        bench.replica.living(Lives::new([(HERE, true)], 1), &mut out);
-        bench.replica.begin(HERE, Timestamp(1_000_000), &mut out);
-        bench.sort(out);
+        bench.run(|replica, out| replica.living(Lives::new([(HERE, true)], 1), out));
+        bench.run(|replica, out| replica.begin(HERE, Timestamp(1_000_000), out));
         bench.commit();
         bench
     }
@@ -83,15 +81,27 @@ impl Bench {
         self.put(who, ask)
     }
 
+    /// Sends the stanzas to the room, and commits after each one.
+    pub fn ask_each(&mut self, who: &str, stanzas: impl IntoIterator<Item = Element>) {
+        for stanza in stanzas {
+            self.ask(who, stanza);
+            self.commit_all();
+        }
+    }
+
+    /// Sends the stanzas to the room, and commits after the last one.
+    pub fn ask_together<'a>(&mut self, stanzas: impl IntoIterator<Item = (&'a str, Element)>) -> Vec<String> {
+        stanzas.into_iter().for_each(|(who, stanza)| drop(self.ask(who, stanza)));
+        self.commit_all()
+    }
+
     /// The session leaves all rooms.
     pub fn leave(&mut self, who: &str) -> Vec<String> {
         self.put(who, RequestKind::LeaveRooms(Vec::new()))
     }
 
     pub fn put(&mut self, who: &str, ask: RequestKind) -> Vec<String> {
-        self.number += 1;
-        let request = Request { session: session(who), generation: 0, number: self.number, floor: self.number, ask };
-        self.repeat(&request)
+        self.put_by(HERE, session(who), ask)
     }
 
     /// Like `ask`, for any room, and from a session on another edge.
@@ -112,16 +122,12 @@ impl Bench {
     /// Meta tells the replica which incarnations live.
     pub fn living(&mut self, lives: &[(u32, u32)]) {
         let newest = lives.iter().map(|(node, number)| (Incarnation { node: *node, number: *number }, true));
-        let mut out = Vec::new();
-        self.replica.living(Lives::new(newest, 9), &mut out);
-        self.sort(out);
+        self.run(|replica, out| replica.living(Lives::new(newest, 9), out));
     }
 
     /// The home's clock moves on until every grace that has begun so far is over.
     pub fn after_grace(&mut self) {
-        let mut out = Vec::new();
-        self.replica.tick(5000, Timestamp(1_005_000), &mut out);
-        self.sort(out);
+        self.run(|replica, out| replica.tick(5000, Timestamp(1_005_000), out));
     }
 
     /// The activation ends, and another one begins `later` milliseconds later.
@@ -164,6 +170,20 @@ impl Bench {
         self.sort(out)
     }
 
+    /// Calls the replica, and sorts its outputs.
+    pub fn run(&mut self, call: impl FnOnce(&mut Replica, &mut Vec<HomeOutput>)) -> Vec<String> {
+        let mut out = Vec::new();
+        call(&mut self.replica, &mut out);
+        self.sort(out)
+    }
+
+    /// Reads the replica's state back from its records, which drops its frames, and proposes an activation.
+    pub fn restart(&mut self) {
+        let records: Vec<_> = self.replica.freeze().collect();
+        self.replica.restore(Some(self.index), &records).unwrap();
+        self.run(|replica, out| replica.begin(HERE, Timestamp(0), out));
+    }
+
     /// Sorts the outputs of the replica: keeps proposals, passes every barrier at once, and returns the rest as text.
     pub fn sort(&mut self, out: Vec<HomeOutput>) -> Vec<String> {
         let mut delivered = Vec::new();
@@ -179,23 +199,15 @@ impl Bench {
                 HomeOutput::Read(reading) => {
                     let Ok(answer) = archive::answer(&reading.query, &InMemory(self.kept()));
                     delivered.extend(answer.iter().map(|stanza| format!("read: {stanza:?}")));
-                    let mut out = Vec::new();
-                    self.replica.was_read(reading, Ok(answer), &mut out);
-                    delivered.extend(self.sort(out));
+                    delivered.extend(self.run(|replica, out| replica.was_read(reading, Ok(answer), out)));
                 }
                 HomeOutput::LookUp(asked) => {
                     let Ok(revisions) = archive::look_up(&asked.lookup, &InMemory(self.kept()));
-                    let mut out = Vec::new();
-                    self.replica.looked_up(&asked, revisions, &mut out);
-                    delivered.extend(self.sort(out));
+                    delivered.extend(self.run(|replica, out| replica.looked_up(&asked, revisions, out)));
                 }
                 HomeOutput::Letter(letter) => delivered.push(format!("letter: {}", told(&letter))),
                 HomeOutput::Bounce(bounce) => delivered.push(format!("returned: {}", String::from_utf8_lossy(&bounce.stanza))),
-                HomeOutput::Barrier => {
-                    let mut out = Vec::new();
-                    self.replica.barrier_ended(true, &mut out);
-                    delivered.extend(self.sort(out));
-                }
+                HomeOutput::Barrier => delivered.extend(self.run(|replica, out| replica.barrier_ended(true, out))),
             }
         }
         delivered
@@ -226,9 +238,38 @@ pub fn configure(var: &str, value: &str) -> Element {
 }
 
 fn submit(x: Element) -> Element {
-    let x = x.with("type", "submit");
-    let query = Element::new("query", ns::MUC_OWNER).with_child(x);
-    Element::new("iq", ns::CLIENT).with("to", "r@c").with("type", "set").with("id", "o").with_child(query)
+    iq("set", "o", Element::new("query", ns::MUC_OWNER).with_child(x.with("type", "submit")))
+}
+
+pub fn iq(kind: &str, id: &str, payload: Element) -> Element {
+    Element::new("iq", ns::CLIENT).with("to", "r@c").with("type", kind).with("id", id).with_child(payload)
+}
+
+pub fn admin(items: impl IntoIterator<Item = Element>) -> Element {
+    iq("set", "a", Element::new("query", ns::MUC_ADMIN).with_children(items))
+}
+
+pub fn item(jid: &str, affiliation: &str) -> Element {
+    Element::new("item", ns::MUC_ADMIN).with("jid", jid).with("affiliation", affiliation)
+}
+
+pub fn to_room(stanza: Element) -> RequestKind {
+    RequestKind::Room(BareJid::parse("r@c").unwrap(), Stanza::from_element(stanza).unwrap())
+}
+
+/// A request of a session whose earlier requests are all answered.
+pub fn request(who: &str, number: u64, ask: RequestKind) -> Request {
+    Request { session: session(who), generation: 0, number, floor: number, ask }
+}
+
+/// Applies the changes of a checkpoint to a store.
+pub fn checkpoint(store: &mut BTreeMap<Vec<u8>, Vec<u8>>, changes: Vec<(Vec<u8>, Option<Vec<u8>>)>) {
+    for (key, value) in changes {
+        match value {
+            Some(value) => store.insert(key, value),
+            None => store.remove(&key),
+        };
+    }
 }
 
 pub fn session(who: &str) -> Session {
@@ -265,6 +306,5 @@ pub fn say(text: &str) -> Element {
 }
 
 pub fn ping() -> Element {
-    let ping = Element::new("ping", ns::PING);
-    Element::new("iq", ns::CLIENT).with("to", "r@c").with("type", "get").with("id", "p").with_child(ping)
+    iq("get", "p", Element::new("ping", ns::PING))
 }

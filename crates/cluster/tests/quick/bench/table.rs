@@ -4,12 +4,14 @@ use std::cell::RefCell;
 
 use conclave_cluster::Sessions;
 use conclave_xmpp::backlog::{Amount, Outgoing};
-use conclave_xmpp::{Encoded, Session};
+use conclave_xmpp::{BareJid, Encoded, Session};
 
 #[derive(Default)]
 pub struct RecordedSessions {
     /// The stanzas that the edge has sent, each with its session.
     pub sent: RefCell<Vec<(Session, Outgoing)>>,
+    /// Each seat that the edge has reported: the session's JID, and whether it sits.
+    pub seats: RefCell<Vec<String>>,
     /// The node has no session.
     pub is_empty: bool,
     /// The sessions take no stanzas of other users.
@@ -43,6 +45,10 @@ impl Sessions for RecordedSessions {
 
     fn takes_reply(&self, _: &Session, _: Amount) -> bool {
         !self.is_full
+    }
+
+    fn seated(&self, session: &Session, _: &BareJid, sits: bool) {
+        self.seats.borrow_mut().push(format!("{} {sits}", session.jid));
     }
 
     fn replaced(&self, _: &Session) {}

@@ -24,16 +24,18 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use conclave_cluster::delivery::RoomEvent;
-use conclave_cluster::delivery::request::{Request, RequestKind};
-use conclave_cluster::edge::driver::{self, EdgeDriver};
+use conclave_cluster::delivery::request::Request;
+use conclave_cluster::edge::driver::{EdgeDriver, EdgeDriverOutput};
 use conclave_cluster::home::HomeSettings;
 use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_cluster::replica::driver::{KnownLeader, Moment, ReplicaDriver, ReplicaDriverOutput, TICK};
 use conclave_cluster::wire::delivery::{ToEdge, ToHome};
 use conclave_cluster::{Incarnation, Lives, Sessions};
 use conclave_muc::Service;
-use conclave_xmpp::{BareJid, Element, Encoded, FullJid, Session, Stanza, Timestamp, ns};
+use conclave_xmpp::{Element, Encoded, FullJid, Session, Timestamp, ns};
 use expect_test::expect_file;
+
+use crate::bench::{join, say, to_room};
 
 /// All lines of the transcript so far.
 type Lines = Rc<RefCell<String>>;
@@ -78,6 +80,7 @@ enum Word {
     End,
 }
 
+#[derive(Default)]
 struct Play {
     lines: Lines,
     now: u64,
@@ -109,17 +112,7 @@ fn every_play_is_as_it_was() {
 
 impl Play {
     fn of(text: &str) -> String {
-        let mut play = Play {
-            lines: Lines::default(),
-            now: 0,
-            nodes: BTreeMap::new(),
-            term: 0,
-            proposed: VecDeque::new(),
-            committed: 0,
-            under_way: VecDeque::new(),
-            streams: BTreeMap::new(),
-            people: BTreeMap::new(),
-        };
+        let mut play = Play::default();
         for line in text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#')) {
             play.say(&format!("> {line}"));
             let words: Vec<&str> = line.split(' ').collect();
@@ -143,18 +136,8 @@ impl Play {
                 self.nodes.get_mut(&node).unwrap().edge.sessions.here.insert(id, session.clone());
                 self.people.insert((*who).to_owned(), (node, session, 1));
             }
-            [who, "enters", nick] => {
-                self.ask(
-                    who,
-                    Element::new("presence", ns::CLIENT)
-                        .with("to", &format!("r@c/{nick}"))
-                        .with_child(Element::new("x", ns::MUC)),
-                );
-            }
-            [who, "says", text @ ..] => {
-                let body = Element::new("body", ns::CLIENT).with_text(&text.join(" "));
-                self.ask(who, Element::new("message", ns::CLIENT).with("to", "r@c").with("type", "groupchat").with_child(body));
-            }
+            [who, "enters", nick] => self.ask(who, join(nick)),
+            [who, "says", text @ ..] => self.ask(who, say(&text.join(" "))),
             [who, "leaves"] => {
                 self.ask(who, Element::new("presence", ns::CLIENT).with("to", "r@c/any").with("type", "unavailable"));
             }
@@ -195,8 +178,7 @@ impl Play {
 
     fn ask(&mut self, who: &str, stanza: Element) {
         let (node, session, number) = self.people.get_mut(who).expect("somebody of this name is here");
-        let ask = RequestKind::Room(BareJid::parse("r@c").unwrap(), Stanza::from_element(stanza).unwrap());
-        let request = Request { session: session.clone(), generation: 0, number: *number, floor: *number, ask };
+        let request = Request { session: session.clone(), generation: 0, number: *number, floor: *number, ask: to_room(stanza) };
         *number += 1;
         self.nodes.get_mut(node).unwrap().edge.ask(request, self.now);
         self.settle();
@@ -266,34 +248,34 @@ impl Play {
         }
         let Some(output) = edge.next_output() else { return false };
         match output {
-            driver::EdgeDriverOutput::Open { link, node: to, subscribe } => {
+            EdgeDriverOutput::Open { link, node: to, subscribe } => {
                 self.say(&format!("  edge {node} opens a stream to node {to}: {}", told::subscribe(&subscribe)));
                 self.streams.insert((node, link), to);
                 self.under_way.push_back((node, link, to, Word::ToHome(ToHome::Subscribe(subscribe))));
             }
-            driver::EdgeDriverOutput::Say { link, word } => {
+            EdgeDriverOutput::Say { link, word } => {
                 if let Some(to) = self.streams.get(&(node, link)).copied() {
                     self.say(&format!("  edge {node} to node {to}: {}", told::to_home(&word)));
                     self.under_way.push_back((node, link, to, Word::ToHome(word)));
                 }
             }
-            driver::EdgeDriverOutput::Close(link) => {
+            EdgeDriverOutput::Close(link) => {
                 if let Some(to) = self.streams.remove(&(node, link)) {
                     self.nodes.get_mut(&to).unwrap().replica.left(stream(node, link));
                 }
             }
-            driver::EdgeDriverOutput::Home(home) => self.say(&format!(
+            EdgeDriverOutput::Home(home) => self.say(&format!(
                 "  edge {node} has {}",
                 home.map_or("no home".to_owned(), |home| format!("its home on node {home}"))
             )),
-            driver::EdgeDriverOutput::Answered { session, number, verdict } => {
+            EdgeDriverOutput::Answered { session, number, verdict } => {
                 self.say(&format!("  edge {node}: request {number} of session {session}: {verdict:?}"))
             }
-            driver::EdgeDriverOutput::Bounce(bounce) => {
+            EdgeDriverOutput::Bounce(bounce) => {
                 self.say(&format!("  edge {node} sends back {}", String::from_utf8_lossy(&bounce.stanza)))
             }
-            driver::EdgeDriverOutput::Hole(hole) => self.say(&format!("  edge {node} lacks frames: {hole:?}")),
-            driver::EdgeDriverOutput::Missed => self.say(&format!("  edge {node} has missed frames for good")),
+            EdgeDriverOutput::Hole(hole) => self.say(&format!("  edge {node} lacks frames: {hole:?}")),
+            EdgeDriverOutput::Missed => self.say(&format!("  edge {node} has missed frames for good")),
         }
         true
     }
