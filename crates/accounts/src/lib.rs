@@ -9,10 +9,11 @@
 
 pub mod byte_rate;
 pub mod credentials;
+pub mod features;
 pub mod own;
 pub mod rooms;
 pub mod sessions;
-pub mod vcard;
 
 pub use credentials::{Account, AccountChange, AccountRefusal, AccountRequest, Accounts, Secret};
+pub use features::vcard;
 pub use sessions::{BoundSession, BoundSessions, Replaced, Resumption, SessionChange, SessionRefusal, SessionRequest};

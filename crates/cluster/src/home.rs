@@ -5,6 +5,7 @@
 //! still the home. Each room therefore has a single order of events.
 
 mod absent;
+mod accounts;
 mod ahead;
 mod archive_queries;
 mod barrier;
@@ -29,7 +30,6 @@ mod requests;
 mod resumption;
 mod shared_whispers;
 mod unlogged_answers;
-mod vcards;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! A session's requests to the homes, in the order in which its client sent the stanzas.
 
+mod accounts;
 mod park_notice;
-mod vcards;
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;

@@ -1,0 +1,3 @@
+//! The features of an account, one file each.
+
+pub mod vcard;
