@@ -1,3 +1,33 @@
-//! The features of an account, one file each.
+//! The features of an account that keep data, one file each. The router, the home and discovery all read [`FEATURES`].
 
 pub mod vcard;
+
+use conclave_xmpp::{Iq, Stanza, StanzaError};
+
+use crate::{AccountData, AccountIq, AccountOutcome};
+
+/// All features.
+pub const FEATURES: &[AccountFeature] = &[vcard::FEATURE];
+
+/// A kind of IQ that the home of an account answers.
+pub struct AccountFeature {
+    /// The name of the IQ's payload.
+    pub element: &'static str,
+    /// The namespace of the payload. The server announces it in its disco#info.
+    pub namespace: &'static str,
+    /// The first feature level that has the feature.
+    pub since_level: u32,
+    pub(crate) decide: fn(&AccountData, &AccountIq) -> Result<AccountOutcome, StanzaError>,
+}
+
+impl AccountFeature {
+    /// The stanza as an IQ, if it is a request of this feature.
+    pub fn request<'a>(&self, stanza: &'a Stanza) -> Option<&'a Iq> {
+        let Stanza::Iq(iq) = stanza else { return None };
+        self.handles(iq).then_some(iq)
+    }
+
+    pub(crate) fn handles(&self, iq: &Iq) -> bool {
+        iq.is_request() && iq.payload().is_some_and(|payload| payload.is(self.element, self.namespace))
+    }
+}

@@ -1,4 +1,4 @@
-//! The accounts of the service: who may log in, which sessions are bound, and which session receives a stanza (RFC 6121).
+//! The accounts of the service: logins, bound sessions, which session receives a stanza (RFC 6121), and stored data.
 //!
 //! As with rooms, each request is decided once, the log stores the decision, and every replica applies it. This crate has no
 //! clock, no I/O and no randomness.
@@ -9,11 +9,13 @@
 
 pub mod byte_rate;
 pub mod credentials;
+mod data;
 pub mod features;
 pub mod own;
 pub mod rooms;
 pub mod sessions;
 
 pub use credentials::{Account, AccountChange, AccountRefusal, AccountRequest, Accounts, Secret};
+pub use data::{AccountData, AccountIq, AccountOutcome, DataChange};
 pub use features::vcard;
 pub use sessions::{BoundSession, BoundSessions, Replaced, Resumption, SessionChange, SessionRefusal, SessionRequest};

@@ -11,15 +11,15 @@ mod tests;
 
 use std::collections::BTreeSet;
 
-use conclave_xmpp::{Attachment, BareJid, Fragment, FullJid, Session};
+use conclave_xmpp::{Attachment, BareJid, FullJid, Session};
 use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 
-use crate::vcard::VCards;
+use crate::{AccountData, DataChange};
 
 pub use presences::Unannounced;
 pub use receivers::relayed;
 
-/// The committed sessions of one shard's accounts. Clones are cheap, because they share unchanged data.
+/// The sessions and the data of one shard's accounts. Clones are cheap, because they share unchanged data.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct BoundSessions {
     /// By account and full JID. An account without sessions has no entry.
@@ -27,8 +27,8 @@ pub struct BoundSessions {
     /// The bound full JIDs of each attachment. An attachment without sessions has no entry.
     attached: RedBlackTreeMapSync<Attachment, RedBlackTreeSetSync<FullJid>>,
     len: usize,
-    /// The vCards of the shard's accounts. They outlive the sessions that set them.
-    vcards: VCards,
+    /// An account without data has no entry.
+    data: RedBlackTreeMapSync<BareJid, AccountData>,
     /// The lowest valid generation of each account name that was ever deleted. The map covers the accounts of all shards, because
     /// any account can join any room.
     generations: RedBlackTreeMapSync<BareJid, u64>,
@@ -155,13 +155,8 @@ pub enum SessionChange {
         /// The next account of that name has this generation or a higher one.
         generation: u64,
     },
-    /// Replaces or removes an account's vCard. Since feature level 4.
-    VCard {
-        /// The account.
-        account: BareJid,
-        /// The `<vCard/>` element; `None` removes it.
-        vcard: Option<Fragment>,
-    },
+    /// Changes the data of an account. Since feature level 4.
+    Data(BareJid, DataChange),
 }
 
 /// Why a request is refused.
@@ -292,10 +287,10 @@ impl BoundSessions {
                 }
             }
             SessionChange::Deleted { account, generation } => self.generations.insert_mut(account.clone(), *generation),
-            SessionChange::VCard { account, vcard: Some(vcard) } => self.vcards.insert_mut(account.clone(), vcard.clone()),
-            SessionChange::VCard { account, vcard: None } => {
-                self.vcards.remove_mut(account);
-            }
+            SessionChange::Data(account, change) => match self.data(account).apply(change) {
+                data if data == AccountData::default() => _ = self.data.remove_mut(account),
+                data => self.data.insert_mut(account.clone(), data),
+            },
         }
         Vec::new()
     }
@@ -313,9 +308,21 @@ impl BoundSessions {
         &self.generations
     }
 
-    /// The vCards of the accounts.
-    pub fn vcards(&self) -> &VCards {
-        &self.vcards
+    /// The data of an account; empty if it has stored nothing or does not exist.
+    pub fn data(&self, account: &BareJid) -> AccountData {
+        self.data.get(account).cloned().unwrap_or_default()
+    }
+
+    /// The changes that turn the data of all accounts into that of `target`.
+    pub fn data_changes_to(&self, target: &BoundSessions) -> Vec<(BareJid, DataChange)> {
+        if self.data.ptr_eq(&target.data) {
+            return Vec::new();
+        }
+        // Compare pointers: comparing the contents would read every avatar in the shard whenever one vCard changes.
+        let put = target.data.iter().filter(|(account, new)| !self.data.get(*account).is_some_and(|old| std::ptr::eq(old, *new)));
+        let gone = self.data.iter().filter(|(account, _)| !target.data.contains_key(*account));
+        let changes = |account| self.data(account).changes_to(&target.data(account));
+        gone.chain(put).flat_map(|(account, _)| changes(account).into_iter().map(|change| (account.clone(), change))).collect()
     }
 
     /// The session that holds a full JID.

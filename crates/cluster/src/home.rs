@@ -34,6 +34,7 @@ mod unlogged_answers;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
+use conclave_accounts::DataChange;
 use conclave_muc::archive::Revision;
 use conclave_muc::room_pace::RoomPace;
 use conclave_muc::voice_pace::VoicePace;
@@ -302,9 +303,13 @@ impl Home {
             }
             RequestKind::User(to, stanza) => self.ask_user(shard, to, stanza, asking, context.now, out),
             RequestKind::Session(asked) => self.ask_session(shard, asked, asking, context.now, out),
-            RequestKind::VCardOf(account) => self.tell(asking, Verdict::VCard(self.vcard_of(shard, account)), out),
-            RequestKind::SetVCard(Some(_)) if context.disk_full => self.tell(asking, Verdict::Declined, out),
-            RequestKind::SetVCard(vcard) => self.set_vcard(shard, vcard.clone(), asking, out),
+            RequestKind::Account(iq) => self.ask_account(shard, iq, asking, context, out),
+            RequestKind::VCardOf(account) => {
+                self.tell(asking, Verdict::VCard(self.ahead.sessions(shard).data(account).vcard), out)
+            }
+            RequestKind::SetVCard(vcard) => {
+                self.log_data(shard, (&request.session.jid.to_bare(), DataChange::VCard(vcard.clone())), asking, context, out)
+            }
             RequestKind::Resume(resume) => self.resume(shard, *resume, asking, out),
             RequestKind::EdgeEnds => self.edge_ends(shard, asking, out),
             RequestKind::Unreadable => self.tell(asking, Verdict::Unreadable, out),

@@ -6,14 +6,13 @@ mod tests;
 
 use std::sync::Arc;
 
-use conclave_accounts::{own, vcard};
+use conclave_accounts::features::FEATURES;
+use conclave_accounts::{AccountIq, own};
 use conclave_muc::Service;
 use conclave_muc::discovery::commands::{self, CommandCaller, CommandPlan};
 use conclave_muc::discovery::{self, ServiceReply};
 use conclave_muc::listing::RoomQuery;
-use conclave_xmpp::{
-    BareJid, Condition, Element, Encoded, FullJid, Iq, Jid, Presence, PresenceKind, Stanza, StanzaError, Timestamp,
-};
+use conclave_xmpp::{BareJid, Condition, Element, Encoded, FullJid, Jid, Presence, PresenceKind, Stanza, StanzaError, Timestamp};
 
 /// The authenticated sender of a stanza.
 #[derive(Clone, Copy, Debug)]
@@ -46,8 +45,8 @@ pub enum Destination {
     Room(BareJid, Stanza),
     /// Send the stanza to the home of the account that this address belongs to.
     User(Jid, Stanza),
-    /// Get or set the vCard of this account.
-    VCard(BareJid, Iq),
+    /// Send the IQ to the home of the account, which answers it from the account's data.
+    Account(AccountIq),
     /// Broadcast the origin's presence to the sessions of its account.
     Broadcast {
         /// A presence without `to`.
@@ -66,11 +65,11 @@ pub enum Destination {
 /// Routes one stanza.
 pub fn route(origin: StanzaOrigin, stanza: Stanza, context: &RoutingContext) -> Destination {
     let StanzaOrigin::Client(sender) = origin;
-    if let Some(iq) = vcard::request(&stanza)
-        && (context.service)().feature_level >= vcard::SINCE_LEVEL
+    if let Some((feature, iq)) = FEATURES.iter().find_map(|feature| Some((feature, feature.request(&stanza)?)))
+        && (context.service)().feature_level >= feature.since_level
         && let Some(account) = account_at(iq.head.to.as_ref(), sender, context)
     {
-        return Destination::VCard(account, iq.clone());
+        return Destination::Account(AccountIq { account, sender: sender.clone(), iq: iq.clone() });
     }
     let Some(to) = &stanza.head().to else { return to_own_account(sender, stanza) };
     if to.domain() == context.service_domain.domain() {
@@ -82,7 +81,7 @@ pub fn route(origin: StanzaOrigin, stanza: Stanza, context: &RoutingContext) -> 
     }
     if to.local().is_none() {
         let service = (context.service)();
-        return Destination::Reply(domain::answer(&stanza, context.service_domain, &service.contacts, (context.now)()));
+        return Destination::Reply(domain::answer(&stanza, context.service_domain, &service, (context.now)()));
     }
     if let (Stanza::Iq(iq), None) = (&stanza, to.resource()) {
         if to.to_bare() == sender.to_bare() {

@@ -23,7 +23,7 @@ pub async fn route(requests: &mut Requests, stanza: Stanza, rooms_max: usize) {
         Destination::Reply(answer) => requests.reply(answer),
         Destination::Room(room, stanza) => requests.ask_room(room, stanza, rooms_max).await,
         Destination::User(to, stanza) => requests.ask_user(to, stanza).await,
-        Destination::VCard(account, iq) => Box::pin(requests.ask_vcard(account, iq)).await,
+        Destination::Account(request) => Box::pin(requests.ask_account(request)).await,
         Destination::Broadcast { presence, priority, leave_rooms } => {
             Box::pin(requests.broadcast(presence, priority)).await;
             if let Some(payloads) = leave_rooms {

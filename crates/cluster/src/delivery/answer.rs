@@ -43,12 +43,14 @@ pub enum Verdict {
     Found(Vec<FoundRoom>),
     /// Bound sessions.
     Sessions(Vec<BoundAt>),
+    /// The result or error of an IQ to an account, if nothing was logged.
+    AccountReply(Encoded),
     /// The vCard of an account, if it has one.
     VCard(Option<Fragment>),
     /// The request is for the vCard of an occupant, so the node must fetch it from this account. The node must not reveal the
     /// account to the client.
     AskAccount(BareJid),
-    /// The home has not changed the vCard. The client may try again.
+    /// The home has not changed the account's data. The client may try again.
     Declined,
     /// Letters of the room, which the requester's node must deliver to their receivers.
     Letters(Vec<Letter>),

@@ -1,6 +1,6 @@
 //! Requests of sessions, which an edge passes on to a home.
 
-use conclave_accounts::sessions::SessionRequest;
+use conclave_accounts::{AccountIq, SessionRequest};
 use conclave_muc::{RequestBody, RoomQuery};
 use conclave_xmpp::{BareJid, Element, Fragment, FullJid, Jid, Presence, PresenceKind, Session, Stanza, ns};
 
@@ -50,9 +50,11 @@ pub enum RequestKind {
     /// An administrator ends these sessions. Their clients may log in again. The request is not logged, so a session may survive
     /// if its node is unreachable.
     EndSessions(Vec<Session>),
-    /// The vCard of an account. Since feature level 4.
+    /// An IQ that the server answers for an account. Since feature level 8.
+    Account(Box<AccountIq>),
+    /// The vCard of an account. Used in place of [`RequestKind::Account`] at feature levels 4 to 7.
     VCardOf(BareJid),
-    /// Replaces the vCard of the session's account; `None` deletes it. The node has validated the content. Since feature level 4.
+    /// Replaces or deletes the vCard of the session's account, at feature levels 4 to 7. The node has validated the content.
     SetVCard(Option<Fragment>),
     /// Moves the session to the requesting node. Since feature level 5.
     Resume(Resume),
@@ -95,7 +97,7 @@ pub struct WhichSessions {
 }
 
 impl RequestKind {
-    /// The stanza of the request, if its sender waits for an answer to it.
+    /// The stanza of the request, if the edge must answer it with an error when the request fails.
     pub fn stanza(&self) -> Option<&Stanza> {
         match self {
             RequestKind::Room(_, stanza) | RequestKind::User(_, stanza) => Some(stanza),
@@ -108,6 +110,7 @@ impl RequestKind {
             | RequestKind::Rooms(_)
             | RequestKind::Search(_)
             | RequestKind::Sessions(_)
+            | RequestKind::Account(_)
             | RequestKind::VCardOf(_)
             | RequestKind::SetVCard(_)
             | RequestKind::Resume(_)

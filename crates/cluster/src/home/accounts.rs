@@ -1,19 +1,51 @@
-//! The vCards of accounts. The account's home logs its vCard. For a request to an occupant, the room's home names the account.
+//! IQs to accounts. The account's home decides them. For an IQ to an occupant, the room's home first names the account.
 
-use conclave_accounts::{SessionChange, vcard};
-use conclave_muc::{Context, Origin};
-use conclave_xmpp::{BareJid, Fragment, Session, Stanza};
+use conclave_accounts::{AccountIq, AccountOutcome, DataChange, SessionChange, vcard};
+use conclave_muc::Context;
+use conclave_xmpp::{BareJid, Session, Stanza};
 
-use super::requests::Asking;
+use super::requests::{Asking, origin};
 use super::{Home, HomeOutput};
 use crate::delivery::answer::Verdict;
 use crate::shard::Shard;
-use crate::shard::entry::ShardChange;
 
 impl Home {
-    /// The vCard of an account, with all entries in flight applied.
-    pub(super) fn vcard_of(&self, shard: &Shard, account: &BareJid) -> Option<Fragment> {
-        self.ahead.sessions(shard).vcards().get(account).cloned()
+    pub(super) fn ask_account(
+        &mut self,
+        shard: &Shard,
+        request: &AccountIq,
+        asking: Asking<'_>,
+        context: &Context,
+        out: &mut Vec<HomeOutput>,
+    ) {
+        let reply = match self.ahead.sessions(shard).data(&request.account).decide(request) {
+            Ok(AccountOutcome::Log(change)) => return self.log_data(shard, (&request.account, change), asking, context, out),
+            Ok(AccountOutcome::Reply(result)) => Some(result),
+            Err(error) => Stanza::Iq(request.iq.clone()).error_reply(&error),
+        };
+        self.tell(asking, reply.map_or(Verdict::Unreadable, Verdict::AccountReply), out);
+    }
+
+    pub(super) fn log_data(
+        &mut self,
+        shard: &Shard,
+        (account, change): (&BareJid, DataChange),
+        asking: Asking<'_>,
+        context: &Context,
+        out: &mut Vec<HomeOutput>,
+    ) {
+        if context.disk_full && !change.is_removal() {
+            return self.tell(asking, Verdict::Declined, out);
+        }
+        let data = self.ahead.sessions(shard).data(account);
+        // Many clients send the same data after each login.
+        if data.clone().apply(&change) == data {
+            return self.done(asking, out);
+        }
+        let may_log = self.has_account_data() && !self.is_overtaken(shard, asking.request);
+        if !(may_log && self.change_sessions(shard, Some(origin(asking)), SessionChange::Data(account.clone(), change), out)) {
+            self.tell(asking, Verdict::Declined, out);
+        }
     }
 
     /// If a stanza asks for an occupant's vCard, that occupant's account; `None` if the room handles the stanza itself.
@@ -24,40 +56,12 @@ impl Home {
         asker: &Session,
         context: &Context,
     ) -> Option<BareJid> {
-        let iq = vcard::request(stanza).filter(|_| self.settings.feature_level >= vcard::SINCE_LEVEL)?;
+        let iq = vcard::FEATURE.request(stanza).filter(|_| self.has_account_data())?;
         self.speculative_room(shard, room).account_asked(iq, asker, context)
     }
 
-    pub(super) fn set_vcard(&mut self, shard: &Shard, vcard: Option<Fragment>, asking: Asking<'_>, out: &mut Vec<HomeOutput>) {
-        let Asking { request, at: attachment } = asking;
-        let account = request.session.jid.to_bare();
-        // Many clients send the same vCard after each login.
-        if self.vcard_of(shard, &account) == vcard {
-            return self.done(asking, out);
-        }
-        let (session, number, floor) = (request.session.clone(), request.number, request.floor);
-        let origin = Origin { session, attachment, number, floor, iq: None, presence: None };
-        let may_log = self.settings.feature_level >= vcard::SINCE_LEVEL && !self.is_overtaken(shard, request);
-        if !(may_log && self.change_vcard(shard, account, vcard, Some(origin), out)) {
-            self.tell(asking, Verdict::Declined, out);
-        }
-    }
-
-    /// Proposes a new vCard, or its deletion. Returns false if the entry is too long and was not proposed.
-    pub(super) fn change_vcard(
-        &mut self,
-        shard: &Shard,
-        account: BareJid,
-        vcard: Option<Fragment>,
-        origin: Option<Origin>,
-        out: &mut Vec<HomeOutput>,
-    ) -> bool {
-        let request = origin.as_ref().map(|origin| (origin.session.id, origin.number));
-        let change = SessionChange::VCard { account, vcard };
-        let proposed = self.propose(ShardChange::Session { origin, change: change.clone() }, request, out);
-        if proposed {
-            self.ahead.change_sessions(shard, &change);
-        }
-        proposed
+    /// The vCard was the first data of accounts. The router checks the levels of later features.
+    fn has_account_data(&self) -> bool {
+        self.settings.feature_level >= vcard::FEATURE.since_level
     }
 }

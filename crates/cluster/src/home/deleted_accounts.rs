@@ -1,9 +1,9 @@
-//! Removes the sessions and vCard of a deleted account, and its affiliations, nicks and seats in this shard's rooms. The home
+//! Removes the sessions and data of a deleted account, and its affiliations, nicks and seats in this shard's rooms. The home
 //! then reports to meta. Once all homes have reported, a new account may take the name.
 
 use std::collections::BTreeMap;
 
-use conclave_accounts::{SessionChange, SessionRequest};
+use conclave_accounts::{AccountData, SessionChange, SessionRequest};
 use conclave_muc::Room;
 use conclave_xmpp::{BareJid, Condition, Iq, IqKind, Message, MessageKind, Stanza, StanzaError};
 
@@ -15,7 +15,6 @@ use crate::home::barrier::Unlogged;
 use crate::incarnation::Incarnation;
 use crate::meta::{DeletedAccount, GENERATIONS_SINCE_LEVEL};
 use crate::shard::Shard;
-use crate::shard::entry::ShardChange;
 
 /// The home repeats its report to meta after this many milliseconds, because a report may be lost.
 const TELL_AGAIN_MS: u64 = 2_000;
@@ -77,7 +76,7 @@ impl Home {
                 );
                 self.refuse(room, stanza, asking, &error, out);
             }
-            RequestKind::SetVCard(_) => self.tell(asking, Verdict::Declined, out),
+            RequestKind::Account(_) | RequestKind::SetVCard(_) => self.tell(asking, Verdict::Declined, out),
             _ => self.done(asking, out),
         }
         true
@@ -98,9 +97,11 @@ impl Home {
             if !is_cleared && !self.has_room() {
                 continue;
             }
-            if !is_cleared && self.vcard_of(shard, &account).is_some() {
-                // The report to meta waits until this entry is committed.
-                self.change_vcard(shard, account.clone(), None, None, out);
+            if !is_cleared {
+                // The report to meta waits until these entries are committed.
+                for change in self.ahead.sessions(shard).data(&account).changes_to(&AccountData::default()) {
+                    self.change_sessions(shard, None, SessionChange::Data(account.clone(), change), out);
+                }
             }
             let knows = |room: &&Room| room.forgetting(&account).is_some();
             let rooms = shard.rooms.values().chain(self.ahead.rooms()).filter(|_| !is_cleared);
@@ -135,8 +136,7 @@ impl Home {
             changes.push(SessionChange::Deleted { account: account.clone(), generation: next });
         }
         for change in changes {
-            self.propose(ShardChange::Session { origin: None, change: change.clone() }, None, out);
-            self.ahead.change_sessions(shard, &change);
+            self.change_sessions(shard, None, change, out);
         }
     }
 }

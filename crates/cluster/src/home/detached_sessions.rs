@@ -9,7 +9,6 @@ use crate::delivery::frame::{Direct, Frame};
 use crate::edge::{Bounce, Undelivered};
 use crate::planted::{self, Bug};
 use crate::shard::Shard;
-use crate::shard::entry::ShardChange;
 
 /// A session in its grace period.
 #[derive(Debug)]
@@ -38,8 +37,7 @@ impl Home {
             match self.ahead.sessions(shard).get(session) {
                 Some(present) if *present == bound => {
                     let change = SessionChange::Unbound { session: session.clone() };
-                    self.propose(ShardChange::Session { origin: None, change: change.clone() }, None, out);
-                    self.ahead.change_sessions(shard, &change);
+                    self.change_sessions(shard, None, change, out);
                 }
                 // A newer session has taken the resource.
                 None if shard.repeats.holder(session.id).map(|holder| holder.moves) <= moves => {}

@@ -13,6 +13,22 @@ use crate::shard::entry::{ShardChange, ShardEntry};
 use crate::wire::log;
 
 impl Home {
+    /// Proposes a change of sessions or account data. Returns false if the entry is too long and was not proposed.
+    pub(super) fn change_sessions(
+        &mut self,
+        shard: &Shard,
+        origin: Option<Origin>,
+        change: SessionChange,
+        out: &mut Vec<HomeOutput>,
+    ) -> bool {
+        let request = origin.as_ref().map(|origin| (origin.session.id, origin.number));
+        let proposed = self.propose(ShardChange::Session { origin, change: change.clone() }, request, out);
+        if proposed {
+            self.ahead.change_sessions(shard, &change);
+        }
+        proposed
+    }
+
     /// Proposes a change of a room. Returns false if the entry is too long and was not proposed.
     pub(super) fn change_room(
         &mut self,

@@ -228,7 +228,7 @@ impl Home {
         now: Timestamp,
         out: &mut Vec<HomeOutput>,
     ) {
-        let Asking { request, at } = asking;
+        let at = asking.at;
         self.time = self.time.max(now);
         let asked = match asked {
             SessionRequest::Bind { session, .. } => SessionRequest::Bind { session: session.clone(), attachment: at },
@@ -241,13 +241,7 @@ impl Home {
             SessionRequest::Unbind { .. } | SessionRequest::Presence { .. } | SessionRequest::Resumable { .. } => asked.clone(),
         };
         match self.ahead.sessions(shard).decide(&asked, self.settings.sessions_per_account_max) {
-            Ok(Some(change)) => {
-                let origin = Some(origin(asking));
-                let request = Some((request.session.id, request.number));
-                if self.propose(ShardChange::Session { origin, change: change.clone() }, request, out) {
-                    self.ahead.change_sessions(shard, &change);
-                }
-            }
+            Ok(Some(change)) => _ = self.change_sessions(shard, Some(origin(asking)), change, out),
             Ok(None) => self.done(asking, out),
             Err(SessionRefusal::TooMany) => self.tell(asking, Verdict::TooManySessions, out),
             Err(SessionRefusal::Behind(id)) => self.tell(asking, Verdict::Behind(id), out),
@@ -261,8 +255,7 @@ impl Home {
         // A detached session has no node to ask, so the home unbinds it here.
         for waiting in bound.clone().filter(|bound| bound.is_detached()) {
             let change = SessionChange::Unbound { session: waiting.session.clone() };
-            self.propose(ShardChange::Session { origin: None, change: change.clone() }, None, out);
-            self.ahead.change_sessions(shard, &change);
+            self.change_sessions(shard, None, change, out);
         }
         let told = bound.map(|bound| (Direct::Ended(bound.session.clone()), bound.attachment)).collect();
         self.tell_directly(told, asking, out);
@@ -337,7 +330,7 @@ pub(super) fn direct(session: Session, at: Attachment, bytes: Vec<u8>) -> Direct
     Direct::Stanza { session, node: Incarnation::of(at).node, bytes }
 }
 
-fn origin(Asking { request, at }: Asking<'_>) -> Origin {
+pub(super) fn origin(Asking { request, at }: Asking<'_>) -> Origin {
     let (iq, presence) = match request.ask.stanza() {
         Some(Stanza::Iq(iq)) => (iq.head.id.clone(), None),
         Some(Stanza::Presence(presence)) => (None, presence.head.id.clone()),

@@ -11,7 +11,7 @@ pub const FEATURE_LEVEL_FIRST: u32 = 1;
 
 /// The highest level that this version supports. Version 0.1.0 was first released with level 1. A new kind of record, or a new
 /// field, belongs to the level after the last release, and is written only in clusters that have reached that level.
-pub const FEATURE_LEVEL: u32 = 7;
+pub const FEATURE_LEVEL: u32 = 8;
 
 impl Meta {
     /// The cluster's level, which all nodes support. Nodes write only records of this level or lower.

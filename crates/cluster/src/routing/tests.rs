@@ -1,3 +1,6 @@
+use conclave_accounts::vcard;
+use conclave_xmpp::Iq;
+
 use super::*;
 
 const VCARD: &str = "<vCard xmlns='vcard-temp'/>";
@@ -15,8 +18,8 @@ type Row = (&'static str, &'static str, &'static str, &'static str);
 /// The sender is ann@host/desk, a service admin.
 const ROWS: &[Row] = &[
     // vCards
-    ("iq set", "", VCARD, "vcard ann@host"),
-    ("iq get", "bob@host", VCARD, "vcard bob@host"),
+    ("iq set", "", VCARD, "account ann@host"),
+    ("iq get", "bob@host", VCARD, "account bob@host"),
     ("iq get", "bob@host/desk", VCARD, "user bob@host/desk"),
     ("iq get", "host", VCARD, "reply service-unavailable"),
     ("iq get", "hall@rooms", VCARD, "room hall@rooms"),
@@ -45,6 +48,7 @@ const ROWS: &[Row] = &[
     ("presence", "rooms", "", "drop"),
     // The server
     ("iq get", "host", INFO, "reply Conclave"),
+    ("iq get", "host", INFO, "reply vcard-temp"),
     ("iq get", "host", ITEMS, "reply rooms"),
     ("iq get", "host", NODE, "reply item-not-found"),
     ("iq get", "host", PING, "reply result"),
@@ -65,7 +69,7 @@ const ROWS_BEFORE_VCARDS: &[Row] =
 
 #[test]
 fn each_stanza_has_the_destination_of_its_row() {
-    for (feature_level, rows) in [(vcard::SINCE_LEVEL, ROWS), (vcard::SINCE_LEVEL - 1, ROWS_BEFORE_VCARDS)] {
+    for (feature_level, rows) in [(vcard::FEATURE.since_level, ROWS), (vcard::FEATURE.since_level - 1, ROWS_BEFORE_VCARDS)] {
         for &(head, to, payload, expected) in rows {
             let found = describe(route_from_ann(stanza(head, to, payload), feature_level));
             let fits = match (expected.strip_prefix("reply "), found.strip_prefix("reply ")) {
@@ -82,7 +86,7 @@ fn each_stanza_has_the_destination_of_its_row() {
 fn a_request_to_the_server_needs_a_payload() {
     let Stanza::Iq(iq) = stanza("iq result", "host", "") else { unreachable!() };
     let empty = Stanza::Iq(Iq { kind: conclave_xmpp::IqKind::Get, ..iq });
-    assert!(describe(route_from_ann(empty, vcard::SINCE_LEVEL)).contains("bad-request"));
+    assert!(describe(route_from_ann(empty, vcard::FEATURE.since_level)).contains("bad-request"));
 }
 
 fn stanza(head: &str, to: &str, payload: &str) -> Stanza {
@@ -111,7 +115,7 @@ fn describe(destination: Destination) -> String {
         Destination::Reply(Some(reply)) => format!("reply {}", String::from_utf8(reply.for_receiver("ann@host/desk")).unwrap()),
         Destination::Room(room, _) => format!("room {room}"),
         Destination::User(to, _) => format!("user {to}"),
-        Destination::VCard(account, _) => format!("vcard {account}"),
+        Destination::Account(AccountIq { account, .. }) => format!("account {account}"),
         Destination::Broadcast { priority, leave_rooms, .. } => {
             format!("broadcast {priority:?}, leave {:?}", leave_rooms.map(|payloads| payloads.len()))
         }

@@ -1,17 +1,13 @@
-//! Bound sessions, vCards and generations as records of the state store. Their keys contain a hash of the JID, because a JID may
-//! exceed the maximum key length.
+//! Bound sessions, the data of accounts, and generations as records of the state store.
 
-use conclave_accounts::vcard::VCards;
-use conclave_accounts::{BoundSession, BoundSessions, SessionChange};
-use conclave_xmpp::{BareJid, Fragment, FullJid};
+use conclave_accounts::{BoundSession, BoundSessions, DataChange, SessionChange};
+use conclave_xmpp::{BareJid, FullJid};
 use sha2::{Digest, Sha256};
 
 use crate::wire::{Undecodable, sessions};
 
-/// The keys of sessions begin with this. The hash follows.
 const PREFIX: &[u8] = b"session/";
 
-/// The key prefix of vCards.
 const VCARD_PREFIX: &[u8] = b"vcard/";
 
 /// The key prefix of the generations of deleted accounts' names.
@@ -19,18 +15,14 @@ pub(crate) const GENERATION_PREFIX: &[u8] = b"generation/";
 
 /// All records. Each one is encoded when the caller takes it.
 pub fn records(all: &BoundSessions) -> impl Iterator<Item = (Vec<u8>, Vec<u8>)> + Send + use<> {
-    let vcards: Vec<_> = all.vcards().iter().map(|(account, vcard)| (account.clone(), vcard.clone())).collect();
-    let vcards = vcards.into_iter().map(|(account, vcard)| (vcard_key(&account), sessions::encode_vcard(&account, &vcard)));
+    let data = BoundSessions::default().data_changes_to(all).into_iter().map(|(account, change)| data_record(&account, &change));
     let generations: Vec<_> = all.generations().iter().map(generation_record).collect();
     let all: Vec<BoundSession> = all.iter().cloned().collect();
-    all.into_iter().map(|bound| (key(&bound.session.jid), sessions::encode_bound(&bound))).chain(vcards).chain(generations)
+    all.into_iter().map(|bound| (key(&bound.session.jid), sessions::encode_bound(&bound))).chain(data).chain(generations)
 }
 
 fn generation_record((account, generation): (&BareJid, &u64)) -> (Vec<u8>, Vec<u8>) {
-    (
-        [GENERATION_PREFIX, &Sha256::digest(account.as_str().as_bytes())].concat(),
-        sessions::encode_generation(account, *generation),
-    )
+    (hashed_key(GENERATION_PREFIX, account.as_str()), sessions::encode_generation(account, *generation))
 }
 
 /// The records that differ between two states; `None` marks a deleted record. Accounts that both states share in memory are
@@ -44,21 +36,20 @@ pub fn changes(before: &BoundSessions, after: &BoundSessions) -> Vec<(Vec<u8>, O
     let raised =
         (!had.ptr_eq(has)).then(|| has.iter()).into_iter().flatten().filter(|(account, new)| had.get(*account) != Some(new));
     let raised = raised.map(generation_record).map(|(key, value)| (key, Some(value)));
-    gone.chain(put).chain(vcard_changes(before.vcards(), after.vcards())).chain(raised).collect()
+    let data = before.data_changes_to(after).into_iter().map(|(account, change)| {
+        let (key, value) = data_record(&account, &change);
+        (key, (!change.is_removal()).then_some(value))
+    });
+    gone.chain(put).chain(data).chain(raised).collect()
 }
 
-fn vcard_changes(before: &VCards, after: &VCards) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
-    if before.ptr_eq(after) {
-        return Vec::new();
+fn data_record(account: &BareJid, change: &DataChange) -> (Vec<u8>, Vec<u8>) {
+    match change {
+        DataChange::VCard(vcard) => (hashed_key(VCARD_PREFIX, account.as_str()), sessions::encode_vcard(account, vcard.as_ref())),
     }
-    // Compare pointers: comparing the contents would read every avatar in the shard whenever one vCard changes.
-    let is_shared = |old: &Fragment, new: &Fragment| std::ptr::eq(old.as_str(), new.as_str());
-    let put = after.iter().filter(|(account, new)| !before.get(*account).is_some_and(|old| is_shared(old, new)));
-    let put = put.map(|(account, vcard)| (vcard_key(account), Some(sessions::encode_vcard(account, vcard))));
-    before.keys().filter(|account| !after.contains_key(*account)).map(|account| (vcard_key(account), None)).chain(put).collect()
 }
 
-/// Reads the bound sessions, vCards and generations from a shard's records. Other records are skipped.
+/// Reads the bound sessions, account data and generations from a shard's records. Other records are skipped.
 pub fn read<'a>(records: impl IntoIterator<Item = (&'a [u8], &'a [u8])>) -> Result<BoundSessions, Undecodable> {
     let mut all = BoundSessions::default();
     for (key, value) in records {
@@ -75,11 +66,12 @@ pub fn read<'a>(records: impl IntoIterator<Item = (&'a [u8], &'a [u8])>) -> Resu
 }
 
 fn key(jid: &FullJid) -> Vec<u8> {
-    [PREFIX, &Sha256::digest(jid.as_str().as_bytes())].concat()
+    hashed_key(PREFIX, jid.as_str())
 }
 
-fn vcard_key(account: &BareJid) -> Vec<u8> {
-    [VCARD_PREFIX, &Sha256::digest(account.as_str().as_bytes())].concat()
+/// Keys contain a hash, because a JID may exceed the maximum key length.
+fn hashed_key(prefix: &[u8], jid: &str) -> Vec<u8> {
+    [prefix, &Sha256::digest(jid.as_bytes())].concat()
 }
 
 #[cfg(test)]

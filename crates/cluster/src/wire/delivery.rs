@@ -7,7 +7,7 @@ mod parts;
 
 use std::sync::Arc;
 
-use conclave_accounts::sessions::SessionRequest;
+use conclave_accounts::{AccountIq, SessionRequest};
 use conclave_xmpp::{
     Attachment, BareJid, Fragment, FullJid, Jid, Presence, PresenceKind, Session, Stanza, StanzaName, Timestamp,
 };
@@ -19,6 +19,7 @@ use crate::delivery::request::{Request, RequestKind, Resume, Search, WhichSessio
 use crate::delivery::{EncodedFrame, RoomEvent, SharedFrame};
 use crate::incarnation::Incarnation;
 use crate::wire::Undecodable;
+use crate::wire::sessions::to_priority;
 use answers::{decode_answer, encode_answer};
 use parts::{decode_event, encode_event};
 
@@ -269,6 +270,7 @@ fn encode_request(request: &Request) -> proto::Request {
         }
         RequestKind::EdgeEnds => To::EdgeEnds(proto::Nothing {}),
         RequestKind::Listings => To::Listings(proto::Nothing {}),
+        RequestKind::Account(request) => To::Account(encode_account_iq(request)),
         RequestKind::VCardOf(account) => To::VcardOf(account.to_string()),
         RequestKind::SetVCard(vcard) => To::SetVcard(card(vcard.as_ref())),
         RequestKind::RoomPage(query) => To::RoomPage(listings::encode_query(query)),
@@ -315,12 +317,12 @@ fn decode_ask(ask: proto::request::Ask, session: &Session) -> Decoded<RequestKin
         From::Gone(text) => RequestKind::LeaveRooms(stanza(&text)?.payloads().to_vec()),
         From::Bind(_) => RequestKind::Session(SessionRequest::Bind { session: session.clone(), attachment: at }),
         From::Rebind(said) => {
-            let (session, priority) = (session.clone(), priority(said)?);
+            let (session, priority) = (session.clone(), to_priority(said.priority)?);
             RequestKind::Session(SessionRequest::Rebind { session, attachment: at, priority })
         }
         From::Unbind(_) => RequestKind::Session(SessionRequest::Unbind { session: session.clone() }),
         From::Priority(said) => {
-            RequestKind::Session(SessionRequest::Presence { session: session.clone(), priority: priority(said)? })
+            RequestKind::Session(SessionRequest::Presence { session: session.clone(), priority: to_priority(said.priority)? })
         }
         From::Resumable(proto::Resumable { moves, shards }) => {
             RequestKind::Session(SessionRequest::Resumable { session: session.clone(), moves, shards })
@@ -330,6 +332,7 @@ fn decode_ask(ask: proto::request::Ask, session: &Session) -> Decoded<RequestKin
         }
         From::EdgeEnds(_) => RequestKind::EdgeEnds,
         From::Listings(_) => RequestKind::Listings,
+        From::Account(request) => RequestKind::Account(Box::new(decode_account_iq(&request)?)),
         From::VcardOf(account) => RequestKind::VCardOf(BareJid::from_stored(&account)),
         From::SetVcard(card) => RequestKind::SetVCard(card.xml.as_deref().map(Fragment::from_stored)),
         From::RoomPage(query) => RequestKind::RoomPage(listings::decode_query(query)?),
@@ -349,9 +352,16 @@ fn decode_ask(ask: proto::request::Ask, session: &Session) -> Decoded<RequestKin
     })
 }
 
-fn priority(said: proto::Priority) -> Decoded<Option<i8>> {
-    let priority = said.priority.map(i8::try_from).transpose();
-    priority.map_err(|_| Undecodable::lacks("a priority from -128 to 127"))
+fn encode_account_iq(AccountIq { account, sender, iq }: &AccountIq) -> proto::ToAccount {
+    let stanza = Stanza::Iq(iq.clone()).to_text(sender, iq.head.to.as_ref().unwrap_or(&account.clone().into()));
+    proto::ToAccount { account: account.to_string(), stanza: stanza.into(), without_to: iq.head.to.is_none() }
+}
+
+fn decode_account_iq(request: &proto::ToAccount) -> Decoded<AccountIq> {
+    let Stanza::Iq(mut iq) = stanza(&request.stanza)? else { return Err(Undecodable::lacks("an IQ")) };
+    iq.head.to.take_if(|_| request.without_to);
+    let sender = full_jid(iq.head.from.as_ref().map_or("", Jid::as_str))?;
+    Ok(AccountIq { account: BareJid::from_stored(&request.account), sender, iq })
 }
 
 fn stanza(text: &[u8]) -> Decoded<Stanza> {

@@ -1,6 +1,6 @@
 //! Bound sessions and their changes as bytes (`proto/sessions.proto`). The generated types never leave this file.
 
-use conclave_accounts::sessions::{BoundSession, Replaced, Resumption, SessionChange};
+use conclave_accounts::{BoundSession, DataChange, Replaced, Resumption, SessionChange};
 use conclave_xmpp::{Attachment, BareJid, Fragment, FullJid, Session};
 use prost::Message;
 
@@ -36,7 +36,7 @@ pub fn encode_change(change: &SessionChange) -> Vec<u8> {
         SessionChange::Deleted { account, generation } => {
             To::Deleted(proto::Generation { account: account.to_string(), number: *generation })
         }
-        SessionChange::VCard { account, vcard } => To::Vcard(from_vcard(account, vcard.as_ref())),
+        SessionChange::Data(account, DataChange::VCard(vcard)) => To::Vcard(from_vcard(account, vcard.as_ref())),
         SessionChange::Resumable { session, moves, shards } => {
             To::Resumable(proto::Resumable { session: Some(from_session(session)), moves: *moves, shards: *shards })
         }
@@ -95,8 +95,8 @@ pub(crate) fn decode_bound(bytes: &[u8]) -> Decoded<BoundSession> {
 }
 
 /// Encodes a vCard for the state store.
-pub(crate) fn encode_vcard(account: &BareJid, vcard: &Fragment) -> Vec<u8> {
-    from_vcard(account, Some(vcard)).encode_to_vec()
+pub(crate) fn encode_vcard(account: &BareJid, vcard: Option<&Fragment>) -> Vec<u8> {
+    from_vcard(account, vcard).encode_to_vec()
 }
 
 /// Decodes a stored vCard into the change that restores it.
@@ -120,7 +120,7 @@ fn from_vcard(account: &BareJid, vcard: Option<&Fragment>) -> proto::Card {
 }
 
 fn to_vcard(card: &proto::Card) -> SessionChange {
-    SessionChange::VCard { account: BareJid::from_stored(&card.account), vcard: card.xml.as_deref().map(Fragment::from_stored) }
+    SessionChange::Data(BareJid::from_stored(&card.account), DataChange::VCard(card.xml.as_deref().map(Fragment::from_stored)))
 }
 
 fn from_session(session: &Session) -> proto::Session {

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::bench;
 use crate::bench::{Bench, HERE, join, session};
+use conclave_accounts::AccountIq;
 use conclave_cluster::delivery::answer::{Answer, Verdict};
 use conclave_cluster::delivery::request::{Request, RequestKind};
 use conclave_cluster::delivery::{EncodedFrame, SharedFrame};
@@ -18,6 +19,13 @@ fn ann() -> BareJid {
 
 fn card(name: &str) -> Option<Fragment> {
     Some(Fragment::from_stored(&format!("<vCard xmlns='vcard-temp'><FN>{name}</FN></vCard>")))
+}
+
+/// An IQ with these attributes to Ann's account.
+fn to_ann(sender: &str, attributes: &str, fields: &str) -> RequestKind {
+    let text = format!("<iq id='v' {attributes}><vCard xmlns='vcard-temp'>{fields}</vCard></iq>");
+    let Ok(Stanza::Iq(iq)) = Stanza::from_text(text.as_bytes()) else { panic!("{text}") };
+    RequestKind::Account(Box::new(AccountIq { account: ann(), sender: session(sender).jid, iq }))
 }
 
 fn set(bench: &mut Bench, who: &str, vcard: Option<Fragment>) {
@@ -37,6 +45,35 @@ fn verdict(bench: &mut Bench, who: &str, number: u64, ask: RequestKind) -> Verdi
     let word = ToEdge::Frame { previous: 0, frame: SharedFrame::new(EncodedFrame { answers, ..EncodedFrame::default() }) };
     assert_eq!(ToEdge::decode(&word.encode_for(1)[..]), Ok(word));
     frame.answers[0].verdict.clone()
+}
+
+#[test]
+fn the_home_replies_from_the_address_that_was_asked() {
+    let mut bench = Bench::new();
+    bench.put("ann", to_ann("ann", "type='set'", "<FN>Ann</FN><JABBERID>ann@h</JABBERID>"));
+    bench.commit_all();
+    let rows = [
+        ("ann", "type='get'", "JABBERID", "from="),
+        ("bob", "type='get' to='ann@h'", "from='ann@h'", "error"),
+        ("bob", "type='get' to='r@c/Ann'", "<FN>Ann", "ann@h"),
+        ("bob", "type='set' to='ann@h'", "forbidden", "result"),
+    ];
+    for (number, (who, attributes, has, lacks)) in (9..).zip(rows) {
+        let Verdict::AccountReply(reply) = verdict(&mut bench, who, number, to_ann(who, attributes, "")) else { panic!() };
+        let reply = String::from_utf8_lossy(&reply.rest);
+        assert!(reply.contains(has) && !reply.contains(lacks), "{attributes}: {reply}");
+    }
+}
+
+#[test]
+fn a_full_disk_admits_only_the_removal_of_a_vcard() {
+    let mut bench = Bench::new();
+    set(&mut bench, "ann", card("Ann"));
+    bench.context.disk_full = true;
+    bench.put("ann", to_ann("ann", "type='set'", ""));
+    bench.commit_all();
+    assert_eq!(verdict(&mut bench, "ann", 9, to_ann("ann", "type='set'", "<FN>A</FN>")), Verdict::Declined);
+    assert_eq!(verdict(&mut bench, "bob", 1, RequestKind::VCardOf(ann())), Verdict::VCard(None));
 }
 
 #[test]
@@ -81,6 +118,7 @@ fn a_deleted_account_loses_its_vcard_before_its_name_is_free() {
     assert!(bench.sort(out).is_empty());
     assert_eq!(bench.commit_all(), ["cleared: ann@h"]);
     assert_eq!(verdict(&mut bench, "ann", 9, RequestKind::SetVCard(card("Back"))), Verdict::Declined);
+    assert_eq!(verdict(&mut bench, "ann", 10, to_ann("ann", "type='set'", "<FN>Back</FN>")), Verdict::Declined);
     assert_eq!(verdict(&mut bench, "bob", 1, RequestKind::VCardOf(ann())), Verdict::VCard(None));
 }
 

@@ -90,8 +90,10 @@ impl Requests {
     /// Sends a stanza to a room or its occupants. The home's answer, if any, arrives in the session's queue. A join is refused if
     /// the session is already in `rooms_max` rooms.
     pub async fn ask_room(&mut self, room: BareJid, stanza: Stanza, rooms_max: usize) {
-        if let Some(iq) = vcard::request(&stanza).filter(|iq| iq.head.to.as_ref().is_some_and(|to| to.resource().is_some())) {
-            return self.ask_vcard_through(room, iq.clone()).await;
+        if let Some(iq) =
+            vcard::FEATURE.request(&stanza).filter(|iq| iq.head.to.as_ref().is_some_and(|to| to.resource().is_some()))
+        {
+            return self.ask_account_through(room, iq.clone()).await;
         }
         let enters = rooms::may_enter(&stanza);
         if enters && let Err(error) = self.admit(&room, rooms_max).await {

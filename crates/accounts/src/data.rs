@@ -1,0 +1,85 @@
+//! What an account stores. As in a room, `decide` has all rules and changes nothing, and `apply` has no rules.
+
+use conclave_xmpp::{BareJid, Condition, Encoded, Fragment, FullJid, Iq, StanzaError};
+
+use crate::features::FEATURES;
+
+/// The data of one account. It outlives the account's sessions. Clones must be cheap, because the home makes one per request.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct AccountData {
+    /// The `<vCard/>` element.
+    pub vcard: Option<Fragment>,
+}
+
+/// An IQ request that the server answers on behalf of an account (RFC 6120 §10.5.3).
+#[derive(Clone, PartialEq, Debug)]
+pub struct AccountIq {
+    /// The account, which may not exist.
+    pub account: BareJid,
+    /// The authenticated sender.
+    pub sender: FullJid,
+    /// The IQ as the client addressed it: to the account, without `to`, or to the account's nick in a room.
+    pub iq: Iq,
+}
+
+/// The decision about a valid request.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum AccountOutcome {
+    /// Send this result, and change nothing.
+    Reply(Encoded),
+    /// Log the change, and then send an empty result.
+    Log(DataChange),
+}
+
+/// A logged change. Each one replaces or removes one record of the state store.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum DataChange {
+    /// The new `<vCard/>` element; `None` removes it. Since feature level 4.
+    VCard(Option<Fragment>),
+}
+
+impl AccountData {
+    /// Decides a request by the rules of its feature.
+    pub fn decide(&self, request: &AccountIq) -> Result<AccountOutcome, StanzaError> {
+        let feature = FEATURES.iter().find(|feature| feature.handles(&request.iq));
+        feature.map_or(Err(StanzaError::new(Condition::ServiceUnavailable)), |feature| (feature.decide)(self, request))
+    }
+
+    /// Returns the data with a change applied.
+    #[must_use]
+    pub fn apply(mut self, change: &DataChange) -> AccountData {
+        match change {
+            DataChange::VCard(vcard) => self.vcard.clone_from(vcard),
+        }
+        self
+    }
+
+    /// The changes that turn this data into `target`. Checkpoints, snapshots and the deletion of an account derive from them.
+    pub fn changes_to(&self, target: &AccountData) -> Vec<DataChange> {
+        let AccountData { vcard } = target;
+        Vec::from_iter((self.vcard != *vcard).then(|| DataChange::VCard(vcard.clone())))
+    }
+}
+
+impl AccountIq {
+    /// The first feature level at which homes understand this request.
+    pub const SINCE_LEVEL: u32 = 8;
+
+    /// Whether the sender addressed a nick in a room. The reply must then not reveal the account's JID.
+    pub(crate) fn is_through_room(&self) -> bool {
+        self.iq.head.to.as_ref().is_some_and(|to| to.resource().is_some())
+    }
+
+    pub(crate) fn is_from_owner(&self) -> bool {
+        self.sender.to_bare() == self.account && !self.is_through_room()
+    }
+}
+
+impl DataChange {
+    /// Whether the change removes its record. A full disk admits only such changes.
+    pub fn is_removal(&self) -> bool {
+        match self {
+            DataChange::VCard(vcard) => vcard.is_none(),
+        }
+    }
+}
