@@ -38,16 +38,16 @@ use conclave_accounts::DataChange;
 use conclave_muc::archive::Revision;
 use conclave_muc::room_pace::RoomPace;
 use conclave_muc::voice_pace::VoicePace;
-use conclave_muc::{Change, ClockTime, Context, Effect, Letter, Room};
+use conclave_muc::{Change, ClockTime, Context, Letter, Room};
 use conclave_xmpp::{Attachment, BareJid, Session, Timestamp};
 
-use crate::delivery::answer::{Answer, Verdict};
+use crate::delivery::answer::Verdict;
 use crate::delivery::frame::Frame;
 use crate::delivery::request::{Request, RequestKind};
 use crate::edge::Bounce;
 use crate::home::ahead::Ahead;
-use crate::home::barrier::{Barrier, Unlogged};
-use crate::home::questions::{RelayedIqs, Settled};
+use crate::home::barrier::Barrier;
+use crate::home::questions::RelayedIqs;
 use crate::home::unlogged_answers::UnloggedAnswers;
 use crate::incarnation::Incarnation;
 use crate::journal;
@@ -460,91 +460,4 @@ impl Home {
         let ahead = self.ahead.room(room).filter(|_| !planted::is(Bug::JudgedByCommitted));
         ahead.map_or_else(|| shard.at(room), |ahead| ahead.clone().knowing(shard.sessions.generations()))
     }
-
-    fn push_soft(
-        &mut self,
-        room: BareJid,
-        effects: Vec<Effect>,
-        answers: Vec<(Answer, Attachment)>,
-        asker: Option<(Session, Attachment)>,
-    ) {
-        let unlogged = Unlogged { room: Some((room, effects)), answers, asker, ..Unlogged::default() };
-        self.barrier.push(unlogged, self.ahead.proposed());
-    }
-
-    /// Answers the requests whose relayed IQs are complete. The edge drops the answer if the request already has one.
-    fn settle(&mut self, settled: impl IntoIterator<Item = Settled>, out: &mut Vec<HomeOutput>) {
-        for Settled { asker, at, number, reply } in settled {
-            let answer = Answer { session: asker.id, number, verdict: reply.map_or(Verdict::Done, Verdict::Reply) };
-            let unlogged = Unlogged { answers: vec![(answer, at)], ..Unlogged::default() };
-            self.barrier.push(unlogged, self.ahead.proposed());
-        }
-        self.begin_barrier(out);
-    }
-
-    /// Starts the grace period of all seats that were detached at index `from` or later.
-    fn begin_graces<'a>(&mut self, shard: &Shard, rooms: impl Iterator<Item = &'a BareJid>, from: u64, now: u64) {
-        if planted::is(Bug::DetachEndless) {
-            return;
-        }
-        let until = now + self.settings.grace_ms;
-        for jid in rooms {
-            let Some(room) = shard.rooms.get(jid) else { continue };
-            for detached in room.detached().filter(|detached| detached.since >= from) {
-                let at = shard.seating.get(jid).and_then(|seats| seats.get(&detached.session));
-                at.into_iter().for_each(|at| self.absent.gone(Incarnation::of(*at).node));
-                self.grace.begin(grace::DetachedSeat {
-                    until,
-                    room: jid.clone(),
-                    session: detached.session,
-                    since: detached.since,
-                });
-            }
-        }
-    }
-
-    fn begin_barrier(&mut self, out: &mut Vec<HomeOutput>) {
-        if self.barrier.begin(self.ahead.proposed()) {
-            out.push(HomeOutput::Barrier);
-        }
-    }
-
-    fn release(&mut self, shard: &Shard, out: &mut Vec<HomeOutput>) {
-        while let Some(mut unlogged) = self.barrier.pop(self.ahead.committed()) {
-            out.extend(unlogged.cleared.take().map(|(account, number)| HomeOutput::Cleared(account, number)));
-            out.extend(unlogged.reading.take().map(|reading| HomeOutput::Read(reading.of_committed(shard))));
-            out.extend(unlogged.looking_up.take().map(|asked| HomeOutput::LookUp(asked.of_committed(shard))));
-            out.extend(std::mem::take(&mut unlogged.letters).into_iter().map(Box::new).map(HomeOutput::Letter));
-            if let (Some((session, after)), Some((answer, _))) = (unlogged.catching_up.take(), unlogged.answers.first_mut()) {
-                answer.verdict = resumption::caught_up(shard, &session, after);
-            }
-            for (answer, at) in &unlogged.answers {
-                self.answered.note(Incarnation::of(*at).node, answer.session, answer.number);
-            }
-            let frame = soft_frame(shard, unlogged);
-            if !frame.nodes.is_empty() {
-                out.push(HomeOutput::Frame(Arc::new(frame)));
-            }
-        }
-        self.begin_barrier(out);
-    }
-}
-
-/// Builds the frame for the room's current occupants, who may differ from those at the time of the decision.
-fn soft_frame(shard: &Shard, unlogged: Unlogged) -> Frame {
-    let mut frame = Frame::default();
-    if let Some((room, effects)) = unlogged.room {
-        let seats = shard.seating.get(&room);
-        let asker = unlogged.asker.as_ref().map(|(session, at)| (session, *at));
-        frame.add_soft(room, effects, seats, asker);
-    }
-    for (direct, attachment) in unlogged.direct {
-        frame.concern(attachment);
-        frame.direct.push(direct);
-    }
-    for (answer, attachment) in unlogged.answers {
-        frame.answers.push(answer);
-        frame.concern(attachment);
-    }
-    frame
 }

@@ -4,15 +4,19 @@
 //! covers all items queued before it.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 use conclave_muc::{Effect, Letter, What};
 use conclave_xmpp::{Attachment, BareJid, Session};
 
-use crate::delivery::answer::Answer;
-use crate::delivery::frame::Direct;
+use super::{Home, HomeOutput, resumption};
+use crate::delivery::answer::{Answer, Verdict};
+use crate::delivery::frame::{Direct, Frame};
 use crate::home::archive_queries::Reading;
 use crate::home::lookups::LookingUp;
+use crate::home::questions::Settled;
 use crate::planted::{self, Bug};
+use crate::shard::Shard;
 
 /// Output that is not logged. The home releases it once it has proof that it still leads.
 #[derive(Debug, Default)]
@@ -113,6 +117,74 @@ impl Barrier {
     pub fn len(&self) -> usize {
         self.waiting.len()
     }
+}
+
+impl Home {
+    pub(super) fn push_soft(
+        &mut self,
+        room: BareJid,
+        effects: Vec<Effect>,
+        answers: Vec<(Answer, Attachment)>,
+        asker: Option<(Session, Attachment)>,
+    ) {
+        let unlogged = Unlogged { room: Some((room, effects)), answers, asker, ..Unlogged::default() };
+        self.barrier.push(unlogged, self.ahead.proposed());
+    }
+
+    /// Answers the requests whose relayed IQs are complete. The edge drops the answer if the request already has one.
+    pub(super) fn settle(&mut self, settled: impl IntoIterator<Item = Settled>, out: &mut Vec<HomeOutput>) {
+        for Settled { asker, at, number, reply } in settled {
+            let answer = Answer { session: asker.id, number, verdict: reply.map_or(Verdict::Done, Verdict::Reply) };
+            let unlogged = Unlogged { answers: vec![(answer, at)], ..Unlogged::default() };
+            self.barrier.push(unlogged, self.ahead.proposed());
+        }
+        self.begin_barrier(out);
+    }
+
+    pub(super) fn begin_barrier(&mut self, out: &mut Vec<HomeOutput>) {
+        if self.barrier.begin(self.ahead.proposed()) {
+            out.push(HomeOutput::Barrier);
+        }
+    }
+
+    pub(super) fn release(&mut self, shard: &Shard, out: &mut Vec<HomeOutput>) {
+        while let Some(mut unlogged) = self.barrier.pop(self.ahead.committed()) {
+            out.extend(unlogged.cleared.take().map(|(account, number)| HomeOutput::Cleared(account, number)));
+            out.extend(unlogged.reading.take().map(|reading| HomeOutput::Read(reading.of_committed(shard))));
+            out.extend(unlogged.looking_up.take().map(|asked| HomeOutput::LookUp(asked.of_committed(shard))));
+            out.extend(std::mem::take(&mut unlogged.letters).into_iter().map(Box::new).map(HomeOutput::Letter));
+            if let (Some((session, after)), Some((answer, _))) = (unlogged.catching_up.take(), unlogged.answers.first_mut()) {
+                answer.verdict = resumption::caught_up(shard, &session, after);
+            }
+            for (answer, at) in &unlogged.answers {
+                self.answered.note(at.node(), answer.session, answer.number);
+            }
+            let frame = soft_frame(shard, unlogged);
+            if !frame.nodes.is_empty() {
+                out.push(HomeOutput::Frame(Arc::new(frame)));
+            }
+        }
+        self.begin_barrier(out);
+    }
+}
+
+/// Builds the frame for the room's current occupants, who may differ from those at the time of the decision.
+fn soft_frame(shard: &Shard, unlogged: Unlogged) -> Frame {
+    let mut frame = Frame::default();
+    if let Some((room, effects)) = unlogged.room {
+        let seats = shard.seating.get(&room);
+        let asker = unlogged.asker.as_ref().map(|(session, at)| (session, *at));
+        frame.add_soft(room, effects, seats, asker);
+    }
+    for (direct, attachment) in unlogged.direct {
+        frame.concern(attachment);
+        frame.direct.push(direct);
+    }
+    for (answer, attachment) in unlogged.answers {
+        frame.answers.push(answer);
+        frame.concern(attachment);
+    }
+    frame
 }
 
 #[cfg(test)]

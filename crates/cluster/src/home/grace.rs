@@ -4,6 +4,10 @@ use std::collections::VecDeque;
 
 use conclave_xmpp::{BareJid, Session};
 
+use super::Home;
+use crate::planted::{self, Bug};
+use crate::shard::Shard;
+
 /// The detached seats, in the order in which their grace periods began. Times are the home's monotonic milliseconds.
 #[derive(Debug, Default)]
 pub struct Grace {
@@ -18,6 +22,24 @@ pub struct DetachedSeat {
     pub session: Session,
     /// The index of the entry that detached it.
     pub since: u64,
+}
+
+impl Home {
+    /// Starts the grace period of all seats that were detached at index `from` or later.
+    pub(super) fn begin_graces<'a>(&mut self, shard: &Shard, rooms: impl Iterator<Item = &'a BareJid>, from: u64, now: u64) {
+        if planted::is(Bug::DetachEndless) {
+            return;
+        }
+        let until = now + self.settings.grace_ms;
+        for jid in rooms {
+            let Some(room) = shard.rooms.get(jid) else { continue };
+            for detached in room.detached().filter(|detached| detached.since >= from) {
+                let at = shard.seating.get(jid).and_then(|seats| seats.get(&detached.session));
+                at.into_iter().for_each(|at| self.absent.gone(at.node()));
+                self.grace.begin(DetachedSeat { until, room: jid.clone(), session: detached.session, since: detached.since });
+            }
+        }
+    }
 }
 
 impl Grace {
