@@ -9,9 +9,8 @@ use clap::{Args, Parser, Subcommand};
 use crate::arena::faults::Class;
 use crate::arena::runner::upgrade::scenarios::hold_on_two_versions;
 use crate::arena::runner::{self, Order, Programs, Row, SAFETY, nodes_for, upgrade_and_judge};
-use crate::released;
-use crate::simulation;
 use crate::traffic::Profile;
+use crate::{released, simulation};
 
 /// Injects node, disk and network faults into a cluster under client traffic, and checks that its invariants hold.
 #[derive(Parser, Debug)]
@@ -122,8 +121,7 @@ struct SimulateArguments {
 pub fn chaos() -> ExitCode {
     let all_passed = match Chaos::parse().command {
         Command::Run(arguments) => run(&arguments),
-        Command::Soak(arguments) => {
-            let SoakArguments { long, seed, abreast, common } = arguments;
+        Command::Soak(SoakArguments { long, seed, abreast, common }) => {
             runner::soak(long, seed, abreast, &common.programs(), &common.dir)
         }
         Command::Upgrade(arguments) => said(upgrade(&arguments)),
@@ -181,12 +179,9 @@ fn list() {
 
 impl Common {
     fn programs(&self) -> Programs {
-        Programs { tested: self.program(), released: self.old.clone() }
-    }
-
-    fn program(&self) -> PathBuf {
         let beside = || std::env::current_exe().ok().map(|path| path.with_file_name("conclave-under-test"));
-        self.program.clone().or_else(beside).unwrap_or_else(|| "conclave-under-test".into())
+        let tested = self.program.clone().or_else(beside).unwrap_or_else(|| "conclave-under-test".into());
+        Programs { tested, released: self.old.clone() }
     }
 }
 

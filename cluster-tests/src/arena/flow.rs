@@ -1,7 +1,6 @@
 //! A flow is one direction between two ends, for all connections there: how bytes pass now, and what has happened to them.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -24,7 +23,7 @@ pub struct Flow {
     /// When the slow wire is free again.
     free_at: Mutex<Option<Instant>>,
     dice: Mutex<Dice>,
-    counts: [AtomicU64; 4],
+    counts: Mutex<Counts>,
 }
 
 /// How often the connections of a flow were told to break, and how often they were stranded. Each connection keeps the numbers
@@ -111,8 +110,7 @@ impl Flow {
     }
 
     pub fn counts(&self) -> Counts {
-        let [passed, held, delayed, reset] = self.counts.each_ref().map(|count| count.load(Ordering::Relaxed));
-        Counts { passed, held, delayed, reset }
+        *lock(&self.counts)
     }
 
     fn change<T>(&self, change: impl FnOnce(&mut BTreeMap<u32, Passage>) -> T) {
@@ -131,22 +129,18 @@ impl Flow {
     pub(super) fn came(&self, bytes: usize, told: Told) {
         let passage = *self.passage.borrow();
         if passage.held || self.told().strands != told.strands {
-            self.count(1, bytes);
+            lock(&self.counts).held += bytes as u64;
         } else if passage.delay + passage.jitter > Duration::ZERO || passage.bytes_per_second > 0 {
-            self.count(2, bytes);
+            lock(&self.counts).delayed += bytes as u64;
         }
     }
 
     pub(super) fn arrived(&self, bytes: usize) {
-        self.count(0, bytes);
+        lock(&self.counts).passed += bytes as u64;
     }
 
     pub(super) fn was_reset(&self) {
-        self.count(3, 1);
-    }
-
-    fn count(&self, which: usize, much: usize) {
-        self.counts[which].fetch_add(much as u64, Ordering::Relaxed);
+        lock(&self.counts).reset += 1;
     }
 
     /// Waits until bytes that came at this time may arrive.

@@ -23,8 +23,8 @@ impl Arena {
     pub fn start(ground: Ground) -> Result<Arena, String> {
         let dir = tempfile::tempdir().map_err(|error| format!("cannot make a directory for the cluster: {error}"))?;
         let said = ground.said.unwrap_or_else(|| dir.path().to_owned());
-        let other = ground.other.map(|other| Program::new(other, ground.settings.clone()));
-        let program = Program::new(ground.program, ground.settings);
+        let other = ground.other.map(|path| Program { path, settings: ground.settings.clone() });
+        let program = Program { path: ground.program, settings: ground.settings };
         let (nodes, doors, deaths) = (Mutex::default(), Doors::default(), Mutex::default());
         let arena = Arena { nodes, net: Net::new(dir.path())?, program, other, doors, deaths, said, dir };
         // The library of the tests founds clusters of several nodes as the newest program does. A released program must do that
@@ -49,20 +49,18 @@ impl Arena {
         let entered = entrance.clone();
         self.net.serve(place.clients, move |_| Some(entered.enter()));
         let (base, orders) = (Base::under(&place.dir)?, Orders::default());
-        lock(&self.nodes).insert(
-            node,
-            Node {
-                place,
-                process: None,
-                runs_other: false,
-                entrance,
-                base,
-                orders,
-                started: false,
-                exit_code: None,
-                gone: false,
-            },
-        );
+        let new = Node {
+            place,
+            process: None,
+            runs_other: false,
+            entrance,
+            base,
+            orders,
+            started: false,
+            exit_code: None,
+            gone: false,
+        };
+        lock(&self.nodes).insert(node, new);
         Ok(())
     }
 

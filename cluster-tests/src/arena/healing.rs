@@ -37,12 +37,8 @@ impl Arena {
 
     /// As [`Arena::await_whole`], while faults go on: nodes may be killed meanwhile and come back, or leave the cluster.
     pub fn await_whole_again(&self, limit: Duration) -> Result<(), String> {
-        self.await_health(
-            limit,
-            |node| {
-                if self.nodes().contains(&node) { Err(format!("node {node} does not run")) } else { Ok(Ok(())) }
-            },
-        )
+        let absent = |node| if self.nodes().contains(&node) { Err(format!("node {node} does not run")) } else { Ok(Ok(())) };
+        self.await_health(limit, absent)
     }
 
     /// Waits for the health of all nodes that run now. `absent` judges a node that ends meanwhile.

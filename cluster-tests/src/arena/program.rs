@@ -12,15 +12,11 @@ const PASSWORD: &str = "password";
 /// The program, and the variables in the environment of all its nodes.
 #[derive(Clone)]
 pub(super) struct Program {
-    path: String,
-    settings: Vec<(String, String)>,
+    pub path: String,
+    pub settings: Vec<(String, String)>,
 }
 
 impl Program {
-    pub fn new(path: String, settings: Vec<(String, String)>) -> Program {
-        Program { path, settings }
-    }
-
     /// A command of the program, without the variables of this process's environment that the program would take for settings.
     fn command(&self) -> Command {
         let mut command = Command::new(&self.path);

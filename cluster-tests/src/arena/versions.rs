@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use conclave_server::admin::cluster::{ClusterStatus, NodeStands};
+use conclave_server::admin::cluster::{ClusterStatus, NodeLine, NodeStands};
 
 use super::program::Program;
 use super::{Arena, Node};
@@ -63,8 +63,6 @@ pub fn versions(status: &ClusterStatus) -> BTreeSet<ProgramVersion> {
 
 /// The versions of all nodes, for people: `node 1: 0.1.0, level 2; node 2: 0.1.0, level 3`.
 pub fn told(status: &ClusterStatus) -> String {
-    let line = |line: &conclave_server::admin::cluster::NodeLine| {
-        format!("node {}: {}, level {}", line.node, line.version, line.feature_level)
-    };
+    let line = |line: &NodeLine| format!("node {}: {}, level {}", line.node, line.version, line.feature_level);
     status.nodes.iter().map(line).collect::<Vec<_>>().join("; ")
 }

@@ -30,6 +30,13 @@ pub(super) fn one(scene: Scene<'_>, dice: &mut Dice) -> Result<u32, String> {
     if awake.is_empty() { Err("no node is left".to_owned()) } else { Ok(*dice.pick(&awake)) }
 }
 
+/// The [`home`] or any [`one`] node, with equal chances, and a phrase that names the home.
+pub(super) fn home_or_any(scene: Scene<'_>, dice: &mut Dice) -> Result<(u32, String), String> {
+    let (home, why) = home(scene, dice)?;
+    let any = one(scene, dice)?;
+    Ok((*dice.pick(&[home, any]), format!("{why} is node {home}")))
+}
+
 /// The same items in a random order.
 pub(super) fn shuffled<T>(mut items: Vec<T>, dice: &mut Dice) -> Vec<T> {
     for left in (1..items.len()).rev() {

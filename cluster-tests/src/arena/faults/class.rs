@@ -8,85 +8,6 @@ use super::fault::Fault;
 use super::{clients, clocks, disks, greedy, lives, losses, members, versions, volumes, wires};
 use crate::dice::Dice;
 
-/// A class of faults.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub enum Class {
-    /// SIGKILL to the home of a room.
-    KillHome,
-    /// SIGKILL to a node that is not the home of that room.
-    KillFollower,
-    /// SIGKILL to two nodes at once.
-    KillTwo,
-    /// SIGKILL to all nodes at once.
-    KillAll,
-    /// SIGSTOP, and SIGCONT later.
-    Freeze,
-    /// SIGKILL again and again, also while the node starts.
-    RestartLoop,
-    /// SIGTERM.
-    Sigterm,
-    /// The command `drain`. Afterwards the node is started again.
-    Drain,
-    /// The nodes are on two sides that do not hear each other.
-    Partition,
-    /// The home of a room is cut off from all other nodes.
-    IsolateHome,
-    /// Some nodes do not hear the home of a room, or the home does not hear them.
-    OneWayCut,
-    /// The nodes are on two sides that do not hear each other, and one node hears both sides.
-    Bridge,
-    /// Each node hears two neighbours and no other node.
-    Ring,
-    /// Bytes arrive late, between one node and the others or between all nodes.
-    Delay,
-    /// Connections between nodes are reset in the middle of a frame, again and again.
-    Resets,
-    /// Connections between nodes carry nothing any more, and nobody closes them. New connections are whole.
-    HalfOpen,
-    /// Few bytes a second pass, between one node and the others or between all nodes.
-    SlowLink,
-    /// Connections of a node's clients are reset, again and again.
-    ClientResets,
-    /// Connections of a node's clients carry nothing any more, and nobody closes them.
-    ClientHalfOpen,
-    /// Few bytes a second pass between a node and each of its clients.
-    ClientSlow,
-    /// The disk of a node is full.
-    DiskFull,
-    /// Syncs fail. The node must end, because it cannot know what is on its disk.
-    FsyncFailure,
-    /// A node that starts cannot read its log or its state.
-    ReadError,
-    /// The power of a node fails, and what was not synced is lost.
-    PowerLossOne,
-    /// The power of all nodes fails at once.
-    PowerLossAll,
-    /// A node has lost its log and its state. It must not serve again under its number.
-    WipedDisk,
-    /// A node is started on an old copy of its disk. It must not serve from that copy.
-    OldBackup,
-    /// A node joins the cluster, then one is removed.
-    Grow,
-    /// A node is removed from the cluster, then one joins.
-    Shrink,
-    /// A node joins while another one is cut off.
-    GrowWhileCut,
-    /// Syncs of a node are slow.
-    SlowFsync,
-    /// The clock of a node jumps, and later jumps back.
-    ClockJump,
-    /// The clock of a node is too fast or too slow.
-    ClockDrift,
-    /// A node comes back with another version of the program.
-    OtherVersion,
-    /// The clock of a node is a year off.
-    ClockYear,
-    /// One account makes rooms and sends long messages at all nodes, as fast as it can, and beyond its budgets.
-    GreedyAccount,
-    /// Another program fills the volume of every node, far below its reserve. No node may end.
-    DiskFills,
-}
-
 /// Faults of one lane come one after the other. Faults of different lanes come at the same time.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) enum Lane {
@@ -113,63 +34,103 @@ struct Traits {
     lasts: RangeInclusive<u64>,
 }
 
-const fn traits(class: Class, name: &'static str, lane: Lane, nodes_min: usize, lasts: RangeInclusive<u64>) -> Traits {
-    Traits { class, name, lane, nodes_min, lasts }
+/// Defines [`Class`] and its [`Traits`] from rows of the form `Variant: name, lane, nodes_min, lasts;`.
+macro_rules! classes {
+    ($($(#[$doc:meta])* $class:ident: $name:literal, $lane:ident, $nodes_min:literal, $lasts:expr;)*) => {
+        /// A class of faults.
+        #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+        pub enum Class {
+            $($(#[$doc])* $class,)*
+        }
+
+        impl Class {
+            pub const ALL: [Class; TRAITS.len()] = [$(Class::$class),*];
+        }
+
+        const TRAITS: &[Traits] =
+            &[$(Traits { class: Class::$class, name: $name, lane: Lane::$lane, nodes_min: $nodes_min, lasts: $lasts }),*];
+    };
 }
 
-/// A node counts as dead after 5 s of silence. Faults that are shorter and faults that are longer test different things, so both
-/// occur.
-const TRAITS: [Traits; 37] = [
-    traits(Class::KillHome, "kill_home", Lane::Lives, 2, 200..=6000),
-    traits(Class::KillFollower, "kill_follower", Lane::Lives, 2, 200..=6000),
-    traits(Class::KillTwo, "kill_two", Lane::Lives, 3, 200..=6000),
-    traits(Class::KillAll, "kill_all", Lane::Lives, 1, 0..=2000),
-    traits(Class::Freeze, "freeze", Lane::Lives, 1, 200..=10_000),
-    traits(Class::RestartLoop, "restart_loop", Lane::Lives, 1, 3000..=8000),
-    traits(Class::Sigterm, "sigterm", Lane::Lives, 2, 200..=4000),
-    traits(Class::Drain, "drain", Lane::Lives, 2, 1000..=5000),
-    traits(Class::Partition, "partition", Lane::Wires, 2, 1000..=10_000),
-    traits(Class::IsolateHome, "isolate_home", Lane::Wires, 2, 1000..=10_000),
-    traits(Class::OneWayCut, "one_way_cut", Lane::Wires, 2, 1000..=10_000),
-    traits(Class::Bridge, "bridge", Lane::Wires, 3, 1000..=10_000),
-    traits(Class::Ring, "ring", Lane::Wires, 4, 1000..=10_000),
-    traits(Class::Delay, "delay", Lane::Wires, 2, 1000..=8000),
-    traits(Class::Resets, "resets", Lane::Wires, 2, 1000..=6000),
-    traits(Class::HalfOpen, "half_open", Lane::Wires, 2, 1000..=10_000),
-    traits(Class::SlowLink, "slow_link", Lane::Wires, 2, 1000..=8000),
-    traits(Class::ClientResets, "client_resets", Lane::Clients, 1, 500..=4000),
-    traits(Class::ClientHalfOpen, "client_half_open", Lane::Clients, 1, 1000..=8000),
-    traits(Class::ClientSlow, "client_slow", Lane::Clients, 1, 1000..=6000),
-    traits(Class::DiskFull, "disk_full", Lane::Lives, 1, 1000..=6000),
-    traits(Class::FsyncFailure, "fsync_failure", Lane::Lives, 1, 500..=3000),
-    traits(Class::ReadError, "read_error", Lane::Lives, 1, 500..=3000),
-    traits(Class::PowerLossOne, "power_loss_one", Lane::Lives, 1, 200..=5000),
-    traits(Class::PowerLossAll, "power_loss_all", Lane::Lives, 1, 0..=2000),
-    traits(Class::WipedDisk, "wiped_disk", Lane::Lives, 3, 500..=3000),
-    traits(Class::OldBackup, "old_backup", Lane::Lives, 3, 500..=3000),
-    traits(Class::Grow, "grow", Lane::Members, 2, 500..=3000),
-    traits(Class::Shrink, "shrink", Lane::Members, 3, 500..=3000),
-    traits(Class::GrowWhileCut, "grow_while_cut", Lane::Members, 3, 1000..=5000),
-    traits(Class::SlowFsync, "slow_fsync", Lane::Ground, 1, 1000..=10_000),
-    traits(Class::ClockJump, "clock_jump", Lane::Ground, 1, 1000..=10_000),
-    traits(Class::ClockDrift, "clock_drift", Lane::Ground, 1, 2000..=10_000),
-    // With two nodes, the second change would leave both with the same version.
-    traits(Class::OtherVersion, "other_version", Lane::Lives, 3, 1000..=6000),
-    traits(Class::ClockYear, "clock_year", Lane::Ground, 1, 2000..=10_000),
-    traits(Class::GreedyAccount, "greedy_account", Lane::Clients, 1, 2000..=10_000),
-    traits(Class::DiskFills, "disk_fills", Lane::Lives, 1, 2000..=8000),
-];
+// A node counts as dead after 5 s of silence. Shorter and longer faults test different things, so both occur.
+classes! {
+    /// SIGKILL to the home of a room.
+    KillHome: "kill_home", Lives, 2, 200..=6000;
+    /// SIGKILL to a node that is not the home of that room.
+    KillFollower: "kill_follower", Lives, 2, 200..=6000;
+    /// SIGKILL to two nodes at once.
+    KillTwo: "kill_two", Lives, 3, 200..=6000;
+    /// SIGKILL to all nodes at once.
+    KillAll: "kill_all", Lives, 1, 0..=2000;
+    /// SIGSTOP, and SIGCONT later.
+    Freeze: "freeze", Lives, 1, 200..=10_000;
+    /// SIGKILL again and again, also while the node starts.
+    RestartLoop: "restart_loop", Lives, 1, 3000..=8000;
+    /// SIGTERM.
+    Sigterm: "sigterm", Lives, 2, 200..=4000;
+    /// The command `drain`. Afterwards the node is started again.
+    Drain: "drain", Lives, 2, 1000..=5000;
+    /// The nodes are on two sides that do not hear each other.
+    Partition: "partition", Wires, 2, 1000..=10_000;
+    /// The home of a room is cut off from all other nodes.
+    IsolateHome: "isolate_home", Wires, 2, 1000..=10_000;
+    /// Some nodes do not hear the home of a room, or the home does not hear them.
+    OneWayCut: "one_way_cut", Wires, 2, 1000..=10_000;
+    /// The nodes are on two sides that do not hear each other, and one node hears both sides.
+    Bridge: "bridge", Wires, 3, 1000..=10_000;
+    /// Each node hears two neighbours and no other node.
+    Ring: "ring", Wires, 4, 1000..=10_000;
+    /// Bytes arrive late, between one node and the others or between all nodes.
+    Delay: "delay", Wires, 2, 1000..=8000;
+    /// Connections between nodes are reset in the middle of a frame, again and again.
+    Resets: "resets", Wires, 2, 1000..=6000;
+    /// Connections between nodes carry nothing any more, and nobody closes them. New connections are whole.
+    HalfOpen: "half_open", Wires, 2, 1000..=10_000;
+    /// Few bytes a second pass, between one node and the others or between all nodes.
+    SlowLink: "slow_link", Wires, 2, 1000..=8000;
+    /// Connections of a node's clients are reset, again and again.
+    ClientResets: "client_resets", Clients, 1, 500..=4000;
+    /// Connections of a node's clients carry nothing any more, and nobody closes them.
+    ClientHalfOpen: "client_half_open", Clients, 1, 1000..=8000;
+    /// Few bytes a second pass between a node and each of its clients.
+    ClientSlow: "client_slow", Clients, 1, 1000..=6000;
+    /// The disk of a node is full.
+    DiskFull: "disk_full", Lives, 1, 1000..=6000;
+    /// Syncs fail. The node must end, because it cannot know what is on its disk.
+    FsyncFailure: "fsync_failure", Lives, 1, 500..=3000;
+    /// A node that starts cannot read its log or its state.
+    ReadError: "read_error", Lives, 1, 500..=3000;
+    /// The power of a node fails, and what was not synced is lost.
+    PowerLossOne: "power_loss_one", Lives, 1, 200..=5000;
+    /// The power of all nodes fails at once.
+    PowerLossAll: "power_loss_all", Lives, 1, 0..=2000;
+    /// A node has lost its log and its state. It must not serve again under its number.
+    WipedDisk: "wiped_disk", Lives, 3, 500..=3000;
+    /// A node is started on an old copy of its disk. It must not serve from that copy.
+    OldBackup: "old_backup", Lives, 3, 500..=3000;
+    /// A node joins the cluster, then one is removed.
+    Grow: "grow", Members, 2, 500..=3000;
+    /// A node is removed from the cluster, then one joins.
+    Shrink: "shrink", Members, 3, 500..=3000;
+    /// A node joins while another one is cut off.
+    GrowWhileCut: "grow_while_cut", Members, 3, 1000..=5000;
+    /// Syncs of a node are slow.
+    SlowFsync: "slow_fsync", Ground, 1, 1000..=10_000;
+    /// The clock of a node jumps, and later jumps back.
+    ClockJump: "clock_jump", Ground, 1, 1000..=10_000;
+    /// The clock of a node is too fast or too slow.
+    ClockDrift: "clock_drift", Ground, 1, 2000..=10_000;
+    /// A node comes back with another version of the program. Of two nodes, both would have the same one after two changes.
+    OtherVersion: "other_version", Lives, 3, 1000..=6000;
+    /// The clock of a node is a year off.
+    ClockYear: "clock_year", Ground, 1, 2000..=10_000;
+    /// One account makes rooms and sends long messages at all nodes, as fast as it can, and beyond its budgets.
+    GreedyAccount: "greedy_account", Clients, 1, 2000..=10_000;
+    /// Another program fills the volume of every node, far below its reserve. No node may end.
+    DiskFills: "disk_fills", Lives, 1, 2000..=8000;
+}
 
 impl Class {
-    pub const ALL: [Class; TRAITS.len()] = {
-        let (mut all, mut at) = ([Class::KillHome; TRAITS.len()], 0);
-        while at < all.len() {
-            all[at] = TRAITS[at].class;
-            at += 1;
-        }
-        all
-    };
-
     /// Whether the class needs a released program besides the program under test.
     pub fn needs_two_versions(self) -> bool {
         self == Class::OtherVersion
@@ -217,19 +178,9 @@ impl Class {
     /// Whether the class can spare some nodes and the wires between them. The other classes need more than one victim, or hit
     /// clients.
     pub fn can_spare(self) -> bool {
-        !matches!(
-            self,
-            Class::KillFollower
-                | Class::KillTwo
-                | Class::KillAll
-                | Class::PowerLossAll
-                | Class::DiskFills
-                | Class::Ring
-                | Class::ClientResets
-                | Class::ClientHalfOpen
-                | Class::ClientSlow
-                | Class::GreedyAccount
-        )
+        let hits_several =
+            [Class::KillFollower, Class::KillTwo, Class::KillAll, Class::PowerLossAll, Class::DiskFills, Class::Ring];
+        !hits_several.contains(&self) && self.lane() != Lane::Clients
     }
 
     /// Whether the class breaks wires between nodes.

@@ -1,6 +1,6 @@
 //! Faults of the nodes' wall clocks.
 
-use super::choosing::{home, one};
+use super::choosing::home_or_any;
 use super::class::Class;
 use super::fault::{Fault, Scene};
 use crate::dice::Dice;
@@ -27,19 +27,16 @@ struct Wrong {
 
 impl Fault for Wrong {
     fn choose(&mut self, scene: Scene<'_>) -> Result<String, String> {
-        let (home, why) = home(scene, &mut self.dice)?;
-        let any = one(scene, &mut self.dice)?;
-        self.victim = *self.dice.pick(&[home, any]);
+        let (victim, where_home) = home_or_any(scene, &mut self.dice)?;
+        self.victim = victim;
         let sign = *self.dice.pick(&[1, -1]);
-        if self.class == Class::ClockDrift {
-            self.drift_ppm = sign * *self.dice.pick(&DRIFTS_PPM);
-        } else if self.class == Class::ClockYear {
-            self.ahead_ms = sign * YEAR_MS;
-        } else {
-            self.ahead_ms = sign * *self.dice.pick(&JUMPS_MS);
+        match self.class {
+            Class::ClockDrift => self.drift_ppm = sign * *self.dice.pick(&DRIFTS_PPM),
+            Class::ClockYear => self.ahead_ms = sign * YEAR_MS,
+            _ => self.ahead_ms = sign * *self.dice.pick(&JUMPS_MS),
         }
         let (ahead, drift) = (self.ahead_ms, self.drift_ppm);
-        Ok(format!("the clock of node {} is {ahead} ms ahead and drifts by {drift} ppm; {why} is node {home}", self.victim))
+        Ok(format!("the clock of node {} is {ahead} ms ahead and drifts by {drift} ppm; {where_home}", self.victim))
     }
 
     fn node(&self) -> u32 {

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use super::choosing::{home, one, other_victims, shuffled};
+use super::choosing::{home, home_or_any, other_victims, shuffled};
 use super::class::Class;
 use super::fault::{BACK_MAX, Fault, Scene};
 use crate::dice::Dice;
@@ -62,19 +62,14 @@ impl Failing {
 
 impl Fault for Failing {
     fn choose(&mut self, scene: Scene<'_>) -> Result<String, String> {
-        let (home, why) = home(scene, &mut self.dice)?;
-        let any = one(scene, &mut self.dice)?;
-        self.victim = *self.dice.pick(&[home, any]);
+        let (victim, where_home) = home_or_any(scene, &mut self.dice)?;
+        self.victim = victim;
         (self.escalated, self.which) = (self.dice.below(3) == 0, self.dice.below(READS.len()));
-        Ok(format!("{} at node {}; {why} is node {home}", self.order(), self.victim))
+        Ok(format!("{} at node {}; {where_home}", self.order(), self.victim))
     }
 
     fn node(&self) -> u32 {
         self.victim
-    }
-
-    fn held(&self) -> Vec<u32> {
-        vec![self.victim]
     }
 
     fn begin(&mut self, scene: Scene<'_>) -> Result<(), String> {
@@ -138,10 +133,10 @@ struct Slow {
 
 impl Fault for Slow {
     fn choose(&mut self, scene: Scene<'_>) -> Result<String, String> {
-        let (home, why) = home(scene, &mut self.dice)?;
-        let any = one(scene, &mut self.dice)?;
-        (self.victim, self.ms) = (*self.dice.pick(&[home, any]), *self.dice.pick(&SLOW_MS));
-        Ok(format!("each sync of node {} takes {} ms more; {why} is node {home}", self.victim, self.ms))
+        let (victim, where_home) = home_or_any(scene, &mut self.dice)?;
+        self.victim = victim;
+        self.ms = *self.dice.pick(&SLOW_MS);
+        Ok(format!("each sync of node {} takes {} ms more; {where_home}", self.victim, self.ms))
     }
 
     fn node(&self) -> u32 {

@@ -33,9 +33,9 @@ pub(super) trait Fault: Send {
     }
 
     /// The nodes that the fault holds from its choice to its end. Meanwhile no other fault may kill them, add them or remove
-    /// them.
+    /// them. Only faults of lives and of members hold nodes.
     fn held(&self) -> Vec<u32> {
-        Vec::new()
+        vec![self.node()]
     }
 
     /// Begins the fault.

@@ -71,16 +71,12 @@ impl Injector<'_> {
         for planned in lane {
             let is_late = start.elapsed() > planned.at + LATE_MAX;
             if played.insert(planned.class) || !is_late {
-                self.play(planned, start, claims, troubles);
+                std::thread::sleep(planned.at.saturating_sub(start.elapsed()).max(PAUSE_MIN));
+                let mut fault = planned.class.fault(planned.number, Dice::new(planned.seed));
+                if let Err(trouble) = self.suffer(planned, &mut *fault, claims) {
+                    lock(troubles).push(format!("{} (no. {}): {trouble}", planned.class, planned.number));
+                }
             }
-        }
-    }
-
-    fn play(&self, planned: &Planned, start: Instant, claims: &Claims, troubles: &Mutex<Vec<String>>) {
-        std::thread::sleep(planned.at.saturating_sub(start.elapsed()).max(PAUSE_MIN));
-        let mut fault = planned.class.fault(planned.number, Dice::new(planned.seed));
-        if let Err(trouble) = self.suffer(planned, &mut *fault, claims) {
-            lock(troubles).push(format!("{} (no. {}): {trouble}", planned.class, planned.number));
         }
     }
 

@@ -4,13 +4,11 @@ use std::time::{Duration, Instant};
 
 use conclave_server::admin::cluster::{ClusterStatus, NodeLine, NodeStands};
 
-use super::choosing::{home, one, other_victims, shuffled};
+use super::choosing::{home, home_or_any, one, other_victims, shuffled};
 use super::class::Class;
 use super::fault::{BACK_MAX, Fault, Scene};
+use crate::arena::versions::END_MAX;
 use crate::dice::Dice;
-
-/// How long a node may take to end after it is told to. It hands over first, for 2 s at most, and lets its streams end.
-const END_MAX: Duration = Duration::from_secs(30);
 
 /// The fault is felt after this many deaths.
 const LOOPS_MIN: usize = 3;
@@ -110,10 +108,6 @@ impl Fault for Freeze {
         self.victim
     }
 
-    fn held(&self) -> Vec<u32> {
-        vec![self.victim]
-    }
-
     fn begin(&mut self, scene: Scene<'_>) -> Result<(), String> {
         scene.arena.freeze(self.victim)
     }
@@ -144,23 +138,16 @@ impl Fault for RestartLoop {
         self.victim
     }
 
-    fn held(&self) -> Vec<u32> {
-        vec![self.victim]
-    }
-
     fn begin(&mut self, scene: Scene<'_>) -> Result<(), String> {
         scene.arena.kill(self.victim)?;
         scene.arena.begin(self.victim)?;
-        self.deaths = 1;
+        self.deaths += 1;
         self.next = Instant::now() + Duration::from_millis(*self.dice.pick(&LOOP_MS));
         Ok(())
     }
 
     fn go_on(&mut self, scene: Scene<'_>) -> Result<(), String> {
-        if Instant::now() < self.next {
-            return Ok(());
-        }
-        self.begin_again(scene)
+        if Instant::now() < self.next { Ok(()) } else { self.begin(scene) }
     }
 
     fn felt(&mut self, _scene: Scene<'_>) -> Option<String> {
@@ -173,15 +160,6 @@ impl Fault for RestartLoop {
     }
 }
 
-impl RestartLoop {
-    fn begin_again(&mut self, scene: Scene<'_>) -> Result<(), String> {
-        let deaths = self.deaths;
-        self.begin(scene)?;
-        self.deaths = deaths + 1;
-        Ok(())
-    }
-}
-
 struct Sigterm {
     dice: Dice,
     victim: u32,
@@ -189,18 +167,13 @@ struct Sigterm {
 
 impl Fault for Sigterm {
     fn choose(&mut self, scene: Scene<'_>) -> Result<String, String> {
-        let (home, why) = home(scene, &mut self.dice)?;
-        let any = one(scene, &mut self.dice)?;
-        self.victim = *self.dice.pick(&[home, any]);
-        Ok(format!("SIGTERM to node {}; {why} is node {home}", self.victim))
+        let (victim, where_home) = home_or_any(scene, &mut self.dice)?;
+        self.victim = victim;
+        Ok(format!("SIGTERM to node {}; {where_home}", self.victim))
     }
 
     fn node(&self) -> u32 {
         self.victim
-    }
-
-    fn held(&self) -> Vec<u32> {
-        vec![self.victim]
     }
 
     fn begin(&mut self, scene: Scene<'_>) -> Result<(), String> {
@@ -225,18 +198,13 @@ struct Drain {
 
 impl Fault for Drain {
     fn choose(&mut self, scene: Scene<'_>) -> Result<String, String> {
-        let (home, why) = home(scene, &mut self.dice)?;
-        let any = one(scene, &mut self.dice)?;
-        self.victim = *self.dice.pick(&[home, any]);
-        Ok(format!("node {} is drained; {why} is node {home}", self.victim))
+        let (victim, where_home) = home_or_any(scene, &mut self.dice)?;
+        self.victim = victim;
+        Ok(format!("node {} is drained; {where_home}", self.victim))
     }
 
     fn node(&self) -> u32 {
         self.victim
-    }
-
-    fn held(&self) -> Vec<u32> {
-        vec![self.victim]
     }
 
     fn begin(&mut self, scene: Scene<'_>) -> Result<(), String> {

@@ -60,9 +60,7 @@ impl Schedule {
         }
         Ok(Schedule { planned })
     }
-}
 
-impl Schedule {
     /// The same schedule, but faults that break wires between nodes last no longer than `most`. So no request waits so long for
     /// its answer that it is refused.
     pub fn with_wires_broken_at_most(mut self, most: Duration) -> Schedule {
@@ -99,8 +97,7 @@ fn lasts(class: Class, dice: &mut Dice) -> Duration {
 }
 
 fn between(least: u64, most: u64, dice: &mut Dice) -> Duration {
-    let span = usize::try_from(most - least + 1).unwrap_or(usize::MAX);
-    Duration::from_millis(least + dice.below(span) as u64)
+    Duration::from_millis(least + dice.below(most - least + 1))
 }
 
 #[cfg(test)]

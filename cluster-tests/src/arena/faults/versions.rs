@@ -42,10 +42,6 @@ impl Fault for OtherVersion {
         self.victim
     }
 
-    fn held(&self) -> Vec<u32> {
-        vec![self.victim]
-    }
-
     fn begin(&mut self, scene: Scene<'_>) -> Result<(), String> {
         let lines = scene.arena.status().map(|status| status.nodes).unwrap_or_default();
         self.lives_before = lines.iter().find(|line| line.node == self.victim).map_or(0, |line| line.incarnation);

@@ -91,8 +91,7 @@ impl Fault for Lain {
     }
 
     fn felt(&mut self, scene: Scene<'_>) -> Option<String> {
-        let now = counts(scene, &self.ways);
-        let (held, delayed) = (now.held - self.before.held, now.delayed - self.before.delayed);
+        let Counts { held, delayed, .. } = counts(scene, &self.ways).since(self.before);
         if self.passage.held {
             (held > 0).then(|| format!("{held} bytes were held back"))
         } else {
@@ -102,8 +101,7 @@ impl Fault for Lain {
 
     fn end(&mut self, scene: Scene<'_>) -> Result<String, String> {
         scene.arena.net().lift(self.number);
-        let now = counts(scene, &self.ways);
-        let (held, delayed) = (now.held - self.before.held, now.delayed - self.before.delayed);
+        let Counts { held, delayed, .. } = counts(scene, &self.ways).since(self.before);
         let anew = self.anew.as_ref().map(|what| format!("; the last choice was: {what}")).unwrap_or_default();
         Ok(format!("whole; {held} bytes were held back, {delayed} late{anew}"))
     }

@@ -32,11 +32,10 @@ use self::samples::Sampling;
 use self::stalls::Stalls;
 use crate::arena::faults::{Class, Injector, Schedule};
 use crate::arena::{Arena, Ground};
-use crate::judge::Judgement;
 use crate::judge::history::{Event, Phase};
 use crate::judge::journal::reading;
-use crate::judge::report;
 use crate::judge::run_dir::{Finding, Plan, Run, write_lines};
+use crate::judge::{Judgement, report};
 use crate::traffic::recorder::Recorder;
 use crate::traffic::{Manner, Traffic};
 
@@ -82,29 +81,16 @@ pub const CHECKPOINTED: Duration = Duration::from_secs(12);
 /// whether all passed.
 pub fn run_and_judge(order: &Order, programs: &Programs, dir: &Path) -> bool {
     println!("{order}");
-    match run(order, programs, dir, |_| Ok(())) {
-        Ok(dir) => judge(&dir).is_some_and(|row| row.passed()),
-        Err(error) => {
-            eprintln!("the run could not take place: {error}");
-            false
-        }
-    }
+    let ran = run(order, programs, dir, |_| Ok(())).inspect_err(|error| eprintln!("the run could not take place: {error}"));
+    ran.is_ok_and(|dir| judge(&dir).is_some_and(|row| row.passed()))
 }
 
 /// Judges the run in a directory, prints the judgement, and writes `verdicts.json` and `report.html`. Returns none if there is no
 /// run.
 pub fn judge(dir: &Path) -> Option<Row> {
-    match judged(dir) {
-        Ok((row, judgement)) => {
-            print!("{judgement}");
-            println!("{}", dir.display());
-            Some(row)
-        }
-        Err(error) => {
-            eprintln!("{error}");
-            None
-        }
-    }
+    let (row, judgement) = judged(dir).inspect_err(|error| eprintln!("{error}")).ok()?;
+    println!("{judgement}{}", dir.display());
+    Some(row)
 }
 
 fn judged(dir: &Path) -> Result<(Row, Judgement), String> {
@@ -142,15 +128,13 @@ pub(crate) fn run(
     };
     let stalls = Stalls::begin(recorder.clone(), arena.dir()).map_err(io)?;
     let runtime = Runtime::new().map_err(io)?;
-    let mut findings = Findings::default();
+    let mut findings = Vec::new();
     let lived = runtime.block_on(live(order, has_archives, &arena, &recorder, &mut findings));
-    lived.unwrap_or_else(|why| findings.add(why));
+    findings.extend(lived.err());
     // Some tasks of clients may still wait for something. Nothing comes any more.
     runtime.shutdown_timeout(Duration::from_secs(1));
     stalls.end();
-    findings.all.extend(
-        arena.deaths().into_iter().map(|death| Finding { what: format!("node {} ended by itself: {}", death.node, death.how) }),
-    );
+    findings.extend(arena.deaths().iter().map(|death| format!("node {} ended by itself: {}", death.node, death.how)));
     for node in arena.up() {
         // A node that has a bug may end by itself just now.
         arena.kill(node).or_else(|error| if arena.up().contains(&node) { Err(error) } else { Ok(()) })?;
@@ -158,28 +142,12 @@ pub(crate) fn run(
     let written = |error: crate::judge::run_dir::NoRun| error.to_string();
     write_lines(&dir.join("samples.jsonl"), &sampling.end()).map_err(written)?;
     let logs = reading::read(&arena.nodes().into_iter().map(|node| (node, arena.node_dir(node))).collect::<BTreeMap<_, _>>());
-    findings.all.extend(logs.lacking.into_iter().map(|what| Finding { what }));
+    let findings: Vec<Finding> = findings.into_iter().chain(logs.lacking).map(|what| Finding { what }).collect();
     write_lines(&dir.join("journal.jsonl"), &logs.journal).map_err(written)?;
     write_lines(&dir.join("replicas.jsonl"), &logs.replicas).map_err(written)?;
-    write_lines(&dir.join("findings.jsonl"), &findings.all).map_err(written)?;
+    write_lines(&dir.join("findings.jsonl"), &findings).map_err(written)?;
     look(&arena)?;
     Ok(dir)
-}
-
-/// What the runner itself saw go wrong.
-#[derive(Default)]
-struct Findings {
-    all: Vec<Finding>,
-}
-
-impl Findings {
-    fn add(&mut self, what: String) {
-        self.all.push(Finding { what });
-    }
-
-    fn note(&mut self, result: Result<(), String>) {
-        result.unwrap_or_else(|what| self.add(what));
-    }
 }
 
 /// Plays all phases. An error ends the run early.
@@ -188,7 +156,7 @@ async fn live(
     has_archives: bool,
     arena: &Arc<Arena>,
     recorder: &Recorder,
-    findings: &mut Findings,
+    findings: &mut Vec<String>,
 ) -> Result<(), String> {
     let phase = watch::Sender::new(Phase::Setting);
     let enter = |next: Phase| {
@@ -205,7 +173,7 @@ async fn live(
     enter(Phase::Safety);
     let (ordered, on, recorded, rooms) = (order.clone(), arena.clone(), recorder.clone(), traffic.rooms());
     let disturbed = spawn_blocking(move || disturb(&ordered, &on, &recorded, &rooms));
-    findings.note(disturbed.await.map_err(|error| error.to_string())?);
+    findings.extend(disturbed.await.map_err(|error| error.to_string())?.err());
 
     enter(Phase::Heal);
     let on = arena.clone();
@@ -214,18 +182,18 @@ async fn live(
 
     enter(Phase::Liveness);
     let least = tokio::time::sleep(PROVING_MIN);
-    findings.note(traffic.proved(PROVED_MAX).await);
+    findings.extend(traffic.proved(PROVED_MAX).await.err());
     least.await;
 
     enter(Phase::Looking);
-    findings.note(traffic.quiet(QUIET_MAX).await);
-    findings.note(traffic.look().await);
+    findings.extend(traffic.quiet(QUIET_MAX).await.err());
+    findings.extend(traffic.look().await.err());
     let (on, recorded, rooms) = (arena.clone(), recorder.clone(), traffic.rooms());
     let counted = spawn_blocking(move || counting::count(&on, &recorded, &rooms));
-    findings.note(counted.await.map_err(|error| error.to_string())?);
+    findings.extend(counted.await.map_err(|error| error.to_string())?.err());
 
     enter(Phase::Over);
-    findings.note(traffic.ended(QUIET_MAX).await);
+    findings.extend(traffic.ended(QUIET_MAX).await.err());
     tokio::time::sleep(CHECKPOINTED).await;
     Ok(())
 }
@@ -266,12 +234,7 @@ fn plan(order: &Order, programs: &Programs, has_archives: bool) -> Result<Plan, 
         seed: order.seed,
         traffic: order.traffic.name().to_owned(),
         faults: order.faults.iter().map(|class: &Class| class.name().to_owned()).collect(),
-        promises: order
-            .promises()
-            .iter()
-            .filter(|promise| has_archives || **promise != "I8")
-            .map(|promise| (*promise).to_owned())
-            .collect(),
+        promises: order.promises().into_iter().filter(|promise| has_archives || *promise != "I8").map(str::to_owned).collect(),
         nodes: order.nodes,
         safety_ms: milliseconds(order.safety),
         liveness_ms: milliseconds(PROVED_MAX),

@@ -72,9 +72,7 @@ impl Order {
         let nodes = nodes_for(&faults);
         Order { seed, traffic, faults, nodes, upgrades: 0, safety: SAFETY, planted: None }
     }
-}
 
-impl Order {
     /// Whether the run needs a released program besides the program under test.
     pub fn needs_two_versions(&self) -> bool {
         self.upgrades > 0 || self.faults.iter().any(|class| class.needs_two_versions())
@@ -105,16 +103,11 @@ impl Order {
 impl std::fmt::Display for Order {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let faults: Vec<&str> = self.faults.iter().map(|class| class.name()).collect();
+        let (seed, traffic) = (self.seed, self.traffic.name());
         if self.upgrades > 0 {
-            return write!(
-                f,
-                "seed {}: {} while all nodes change their program {} times",
-                self.seed,
-                self.traffic.name(),
-                self.upgrades
-            );
+            return write!(f, "seed {seed}: {traffic} while all nodes change their program {} times", self.upgrades);
         }
-        write!(f, "seed {}: {} under {} for {} s", self.seed, self.traffic.name(), faults.join(", "), self.safety.as_secs())?;
+        write!(f, "seed {seed}: {traffic} under {} for {} s", faults.join(", "), self.safety.as_secs())?;
         self.planted.iter().try_for_each(|bug| write!(f, ", with the bug {bug}"))
     }
 }

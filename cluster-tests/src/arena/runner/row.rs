@@ -14,7 +14,7 @@ use crate::judge::{Judgement, PROMISES, RunJudgement};
 const ALL_TESTED_IN: usize = 100;
 
 /// The result of one run.
-#[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
 pub struct Row {
     pub seed: u64,
     /// What the clients did.
@@ -95,25 +95,22 @@ impl Row {
             faults: order.faults.iter().map(|class| class.name().to_owned()).collect(),
             outcome: RunJudgement::Inconclusive.word().to_owned(),
             red: vec![why],
-            operations: 0,
-            sent: 0,
-            acknowledged: 0,
-            delivered: 0,
-            lost: 0,
-            doubled: 0,
-            out_of_order: 0,
-            resumptions: [0; 3],
-            tested: Vec::new(),
+            ..Row::default()
         }
+    }
+
+    /// The runs of each class of faults, and then all runs. A run counts for each of its classes.
+    pub fn by_class(rows: &[Row]) -> impl Iterator<Item = (&str, Vec<&Row>)> {
+        let mut classes: BTreeMap<&str, Vec<&Row>> = BTreeMap::new();
+        for row in rows {
+            row.faults.iter().for_each(|class| classes.entry(class).or_default().push(row));
+        }
+        classes.into_iter().chain([("all runs", rows.iter().collect())])
     }
 }
 
 /// For each class of faults, the number of runs and operations, and the verdicts. Then the sums over all runs.
 pub fn table(rows: &[Row]) -> String {
-    let mut classes: BTreeMap<&str, Vec<&Row>> = BTreeMap::new();
-    for row in rows {
-        row.faults.iter().for_each(|class| classes.entry(class).or_default().push(row));
-    }
     let count = |rows: &[&Row], outcome: RunJudgement| rows.iter().filter(|row| row.outcome == outcome.word()).count();
     let line = |name: &str, rows: &[&Row]| {
         let operations: usize = rows.iter().map(|row| row.operations).sum();
@@ -123,11 +120,10 @@ pub fn table(rows: &[Row]) -> String {
     };
     let mut text =
         format!("{:<18} {:>5} {:>11} {:>6} {:>5} {:>13}\n", "FAULT", "RUNS", "OPERATIONS", "PASS", "FAIL", "INCONCLUSIVE");
-    for (class, rows) in &classes {
+    for (class, rows) in Row::by_class(rows) {
         // Writing to a string does not fail.
-        let _ = writeln!(text, "{}", line(class, rows));
+        let _ = writeln!(text, "{}", line(class, &rows));
     }
-    let _ = writeln!(text, "{}", line("all runs", &rows.iter().collect::<Vec<_>>()));
     let sum = |of: fn(&Row) -> usize| rows.iter().map(of).sum::<usize>();
     let _ = writeln!(
         text,

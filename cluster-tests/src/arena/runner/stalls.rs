@@ -37,7 +37,7 @@ impl Stalls {
                 }
                 beat(&mut file, &path);
                 if due.elapsed() > STALL_MIN {
-                    recorder.record("machine", 0, "", stalled(&recorder, due));
+                    recorder.record("machine", 0, "", Event::Stalled { since: recorder.time_of(due) });
                 }
             }
         });
@@ -56,9 +56,4 @@ impl Stalls {
 fn beat(file: &mut File, path: &Path) {
     let written = file.rewind().and_then(|()| file.write_all(b".")).and_then(|()| file.sync_all());
     written.unwrap_or_else(|error| panic!("{}: {error}", path.display()));
-}
-
-fn stalled(recorder: &Recorder, due: Instant) -> Event {
-    let since = due.saturating_duration_since(recorder.start());
-    Event::Stalled { since: u64::try_from(since.as_micros()).unwrap_or(u64::MAX) }
 }

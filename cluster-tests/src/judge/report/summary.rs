@@ -1,26 +1,10 @@
 //! The results of many runs, by classes of faults.
 
-use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use super::html::{count, document, text};
 use crate::arena::runner::Row;
 use crate::judge::RunJudgement;
-
-const HEADS: [&str; 12] = [
-    "Fault",
-    "Runs",
-    "Operations",
-    "Passed",
-    "Failed",
-    "Inconclusive",
-    "Sent",
-    "Acknowledged",
-    "Delivered",
-    "Lost",
-    "Doubled",
-    "Out of order",
-];
 
 /// `soak.html`: a row for each class of faults, a row for all runs, and then each run that is red.
 pub fn summary(rows: &[Row]) -> String {
@@ -41,36 +25,33 @@ pub fn summary(rows: &[Row]) -> String {
     document(&format!("Many runs: {says}"), &body)
 }
 
-/// A run counts for each of its classes.
 fn classes(rows: &[Row]) -> String {
-    let mut classes: BTreeMap<&str, Vec<&Row>> = BTreeMap::new();
-    for row in rows {
-        row.faults.iter().for_each(|class| classes.entry(class).or_default().push(row));
-    }
-    let heads = HEADS.map(|head| format!("<th{}>{head}</th>", if head == HEADS[0] { "" } else { " class='n'" })).concat();
-    let lines = classes.iter().map(|(class, rows)| line(class, rows));
-    let all: Vec<&Row> = rows.iter().collect();
-    let lines: String = lines.chain([line("all runs", &all)]).collect();
-    format!("<table><tr>{heads}</tr>{lines}</table>")
+    let heads = columns(&[]).map(|(head, _)| format!("<th class='n'>{head}</th>")).concat();
+    let lines: String = Row::by_class(rows).map(|(class, rows)| line(class, &rows)).collect();
+    format!("<table><tr><th>Fault</th>{heads}</tr>{lines}</table>")
+}
+
+/// The head of each column, and its number for these runs.
+fn columns(rows: &[&Row]) -> [(&'static str, usize); 11] {
+    let sum = |of: fn(&Row) -> usize| rows.iter().map(|row| of(row)).sum::<usize>();
+    let of = |outcome: RunJudgement| rows.iter().filter(|row| row.outcome == outcome.word()).count();
+    [
+        ("Runs", rows.len()),
+        ("Operations", sum(|row| row.operations)),
+        ("Passed", of(RunJudgement::Pass)),
+        ("Failed", of(RunJudgement::Fail)),
+        ("Inconclusive", of(RunJudgement::Inconclusive)),
+        ("Sent", sum(|row| row.sent)),
+        ("Acknowledged", sum(|row| row.acknowledged)),
+        ("Delivered", sum(|row| row.delivered)),
+        ("Lost", sum(|row| row.lost)),
+        ("Doubled", sum(|row| row.doubled)),
+        ("Out of order", sum(|row| row.out_of_order)),
+    ]
 }
 
 fn line(name: &str, rows: &[&Row]) -> String {
-    let sum = |of: fn(&Row) -> usize| rows.iter().map(|row| of(row)).sum::<usize>();
-    let of = |outcome: RunJudgement| rows.iter().filter(|row| row.outcome == outcome.word()).count();
-    let numbers = [
-        rows.len(),
-        sum(|row| row.operations),
-        of(RunJudgement::Pass),
-        of(RunJudgement::Fail),
-        of(RunJudgement::Inconclusive),
-        sum(|row| row.sent),
-        sum(|row| row.acknowledged),
-        sum(|row| row.delivered),
-        sum(|row| row.lost),
-        sum(|row| row.doubled),
-        sum(|row| row.out_of_order),
-    ];
-    let cells = numbers.map(|number| format!("<td class='n'>{}</td>", count(number))).concat();
+    let cells = columns(rows).map(|(_, number)| format!("<td class='n'>{}</td>", count(number))).concat();
     format!("<tr><td class='w'>{}</td>{cells}</tr>", text(name))
 }
 

@@ -39,21 +39,14 @@ const PAUSE: Duration = Duration::from_secs(1);
 pub fn upgrade_and_judge(seed: u64, rounds: u32, programs: &Programs, dir: &Path) -> bool {
     let order = Order { traffic: Profile::Chat, faults: vec![Class::Drain], nodes: 3, upgrades: rounds, ..Order::of(seed) };
     let passed = run_and_judge(&order, programs, dir);
-    match Run::read(&dir.join(order.name())) {
-        Ok(run) => {
-            print!("{}", table::table(&run.history));
-            let too_long = table::too_long(&run.history);
-            if let Some(complaint) = &too_long {
-                println!("{complaint}");
-            }
-            let is_restart = programs.released.as_ref() == Some(&programs.tested);
-            passed && table::seen_leaving(&run.history) == 0 && (is_restart || too_long.is_none())
-        }
-        Err(error) => {
-            eprintln!("{error}");
-            false
-        }
+    let Ok(run) = Run::read(&dir.join(order.name())).inspect_err(|error| eprintln!("{error}")) else { return false };
+    print!("{}", table::table(&run.history));
+    let too_long = table::too_long(&run.history);
+    if let Some(complaint) = &too_long {
+        println!("{complaint}");
     }
+    let is_restart = programs.released.as_ref() == Some(&programs.tested);
+    passed && table::seen_leaving(&run.history) == 0 && (is_restart || too_long.is_none())
 }
 
 /// Upgrades all nodes so many times, and then raises the feature level, if all nodes speak a higher one by then.

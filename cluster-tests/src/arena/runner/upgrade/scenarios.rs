@@ -66,14 +66,9 @@ pub(crate) fn play_all(arena: &Arena, rotation: usize, scripts: &[PathBuf]) -> R
     let targets = Targets::parse(&doors.join(",")).map_err(|error| error.to_string())?.rotated(rotation);
     let options = Options { targets, timeout: LIMIT, exact: true, extra_dir: Some(spec().join("extra")), ..Options::default() };
     let runtime = Runtime::new().map_err(|error| error.to_string())?;
-    runtime.block_on(play(scripts, &options))
-}
-
-/// Returns how many scenarios failed.
-async fn play(scripts: &[PathBuf], options: &Options) -> Result<usize, String> {
     let mut failed = 0;
     for script in scripts {
-        let outcome = play_file(script, options).await.map_err(|error| error.to_string())?;
+        let outcome = runtime.block_on(play_file(script, &options)).map_err(|error| error.to_string())?;
         if !outcome.passed() {
             println!("{outcome}");
             failed += 1;
