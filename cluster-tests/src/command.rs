@@ -149,7 +149,7 @@ fn run(arguments: &RunArguments) -> bool {
 }
 
 /// Prints an error, which fails the program.
-fn said(done: Result<bool, String>) -> bool {
+pub(crate) fn said(done: Result<bool, String>) -> bool {
     done.unwrap_or_else(|why| {
         eprintln!("{why}");
         false

@@ -82,21 +82,11 @@ pub fn main() -> ExitCode {
         PLAYS.iter().for_each(|play| println!("{:<18} {}", play.name, play.about));
         return ExitCode::SUCCESS;
     }
-    let plays = match chosen(&arguments.plays) {
-        Ok(plays) => plays,
-        Err(why) => return complain(&why),
-    };
-    let Some(outside) = &arguments.outside else { return namespace::enter() };
-    match play_all(&plays, outside, &arguments) {
-        Ok(true) => ExitCode::SUCCESS,
-        Ok(false) => ExitCode::FAILURE,
-        Err(why) => complain(&why),
-    }
-}
-
-fn complain(why: &str) -> ExitCode {
-    eprintln!("{why}");
-    ExitCode::FAILURE
+    let played = chosen(&arguments.plays).and_then(|plays| match &arguments.outside {
+        Some(outside) => play_all(&plays, outside, &arguments),
+        None => Err(namespace::enter()),
+    });
+    if crate::command::said(played) { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
 fn chosen(names: &[String]) -> Result<Vec<&'static Play>, String> {

@@ -69,11 +69,8 @@ pub async fn settle(talk: &mut Talkers) -> Result<PlayFigures, String> {
     let history = talk.recorder.history();
     let committed = Committed::shown_to(WITNESS, &history, &room);
     let verdicts = crate::CHECKERS.map(|(promise, check)| (promise, check(&history, &committed)));
-    let broken: Vec<String> = verdicts
-        .iter()
-        .filter(|(_, verdict)| !verdict.passed())
-        .map(|(promise, verdict)| format!("{promise}: {verdict}"))
-        .collect();
+    let broken = verdicts.iter().filter(|(_, verdict)| !verdict.passed());
+    let broken: Vec<String> = broken.map(|(promise, verdict)| format!("{promise}: {verdict}")).collect();
     if broken.is_empty() { Ok(account) } else { Err(broken.join("\n")) }
 }
 

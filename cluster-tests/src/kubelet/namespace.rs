@@ -1,8 +1,9 @@
 //! The outer namespace. The player starts itself again in it, as its root, so it needs no rights on the machine. It has a network
 //! of its own without a way out, and when the player ends, the kernel ends every process in it.
 
+use std::convert::Infallible;
 use std::os::unix::process::CommandExt;
-use std::process::{Command, ExitCode, Stdio};
+use std::process::{Command, Stdio};
 
 use super::shell::run;
 
@@ -21,36 +22,29 @@ ip addr add \"$1/16\" dev pods
 ip link set pods up
 ";
 
-/// Replaces this process by the player in the outer namespace. Returns only if that fails.
-pub fn enter() -> ExitCode {
-    let outside = match network() {
-        Ok(network) => network,
-        Err(why) => return complain(&why),
-    };
-    let isolated = ["--user", "--map-root-user", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"];
-    // `unshare` says little when it is refused, so it is tried first.
-    let tried = Command::new("unshare").args(isolated).arg("true").stdin(Stdio::null()).output();
-    match tried {
-        Ok(output) if output.status.success() => {}
-        Ok(output) => return complain(String::from_utf8_lossy(&output.stderr).trim()),
-        Err(error) => return complain(&format!("`unshare` of util-linux: {error}")),
-    }
-    let player = match std::env::current_exe() {
-        Ok(player) => player,
-        Err(error) => return complain(&error.to_string()),
-    };
-    let mut command = Command::new("unshare");
-    command.args(isolated).arg(player).arg(OUTSIDE).arg(outside).args(std::env::args_os().skip(1));
-    complain(&command.exec().to_string())
-}
-
-fn complain(why: &str) -> ExitCode {
-    eprintln!(
+/// Replaces this process by the player in the outer namespace. Returns only if that fails, with the reason.
+pub fn enter() -> String {
+    let Err(why) = exec_isolated();
+    format!(
         "the player needs namespaces for users, networks, mounts and processes, and this machine refuses them: {why}\n\
          In a container they need `--privileged`; elsewhere see the sysctls `user.max_user_namespaces` and \
          `kernel.apparmor_restrict_unprivileged_userns`."
-    );
-    ExitCode::FAILURE
+    )
+}
+
+fn exec_isolated() -> Result<Infallible, String> {
+    let outside = network()?;
+    let isolated = ["--user", "--map-root-user", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"];
+    // `unshare` says little when it is refused, so it is tried first.
+    let tried = Command::new("unshare").args(isolated).arg("true").stdin(Stdio::null()).output();
+    let tried = tried.map_err(|error| format!("`unshare` of util-linux: {error}"))?;
+    if !tried.status.success() {
+        return Err(String::from_utf8_lossy(&tried.stderr).trim().to_owned());
+    }
+    let player = std::env::current_exe().map_err(|error| error.to_string())?;
+    let mut command = Command::new("unshare");
+    command.args(isolated).arg(player).arg(OUTSIDE).arg(outside).args(std::env::args_os().skip(1));
+    Err(command.exec().to_string())
 }
 
 /// Builds the network, after a check that this process is in a namespace of its own.

@@ -221,12 +221,10 @@ impl ContainerSpec {
     pub fn port(&self, port: &PortOf) -> Result<u16, String> {
         match port {
             PortOf::Number(number) => Ok(*number),
-            PortOf::Name(name) => self.port_named(name),
+            PortOf::Name(name) => {
+                let named = self.ports.iter().find(|port| port.name == *name);
+                named.map(|port| port.container_port).ok_or_else(|| format!("the container has no port with the name {name}"))
+            }
         }
-    }
-
-    fn port_named(&self, name: &str) -> Result<u16, String> {
-        let named = self.ports.iter().find(|port| port.name == name);
-        named.map(|port| port.container_port).ok_or_else(|| format!("the container has no port with the name {name}"))
     }
 }

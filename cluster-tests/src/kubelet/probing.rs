@@ -49,10 +49,8 @@ impl Probing {
 
     /// Asks once. Returns the verdict, and what this answer said.
     pub async fn ask(&mut self) -> (bool, String) {
-        let answer = match timeout(self.timeout, get(self.address, &self.path)).await {
-            Ok(answer) => answer,
-            Err(_) => Err("no answer in time".to_owned()),
-        };
+        let answer =
+            timeout(self.timeout, get(self.address, &self.path)).await.unwrap_or_else(|_| Err("no answer in time".to_owned()));
         self.verdict.heard(answer.is_ok());
         (self.verdict.is_good, answer.unwrap_or_else(|why| why))
     }

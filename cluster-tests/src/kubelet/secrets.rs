@@ -12,7 +12,7 @@ pub fn dir(name: &str) -> PathBuf {
     Path::new(DIR).join(name)
 }
 
-/// Writes the files of a secret.
+/// Writes the files of a secret. Running pods see them at once; a real kubelet takes up to a minute or two.
 pub fn put(name: &str, files: &[(&str, &str)]) -> Result<(), String> {
     write(&dir(name), files).map_err(|error| format!("the secret {name}: {error}"))
 }

@@ -3,7 +3,7 @@
 
 use std::net::Ipv4Addr;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use rustix::net::sockopt;
@@ -18,6 +18,7 @@ use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
 use super::namespace::HOST;
+use crate::arena::flow::lock;
 
 /// How long a pod may take to accept a connection.
 const ACCEPT_MAX: Duration = Duration::from_secs(3);
@@ -59,20 +60,20 @@ impl ClientService {
 
     /// Clients trust this certificate from now on.
     pub fn trust(&self, certificate: &CertificateDer<'static>) -> Result<(), String> {
-        let added = held(&self.trusted).add(certificate.clone());
+        let added = lock(&self.trusted).add(certificate.clone());
         added.map_err(|error| format!("the certificate: {error}"))
     }
 
     /// The certificate that a pod has shown last.
     pub fn shown(&self) -> Vec<u8> {
-        held(&self.shown).clone()
+        lock(&self.shown).clone()
     }
 
     fn connector(&self) -> std::io::Result<TlsConnector> {
         let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
             .with_safe_default_protocol_versions()
             .map_err(std::io::Error::other)?
-            .with_root_certificates(held(&self.trusted).clone())
+            .with_root_certificates(lock(&self.trusted).clone())
             .with_no_client_auth();
         Ok(TlsConnector::from(Arc::new(config)))
     }
@@ -87,7 +88,7 @@ impl ClientService {
         let name = ServerName::try_from("localhost").map_err(std::io::Error::other)?;
         let stream = self.connector()?.connect(name, stream).await?;
         let certificate = stream.get_ref().1.peer_certificates().and_then(|chain| chain.first());
-        *held(&self.shown) = certificate.map(|first| first.to_vec()).unwrap_or_default();
+        *lock(&self.shown) = certificate.map(|first| first.to_vec()).unwrap_or_default();
         Ok(stream)
     }
 }
@@ -112,8 +113,4 @@ async fn join(client: TcpStream, server: TlsStream<TcpStream>) {
         () = down => {}
         () = up => {}
     }
-}
-
-fn held<T>(lock: &Mutex<T>) -> MutexGuard<'_, T> {
-    lock.lock().unwrap_or_else(PoisonError::into_inner)
 }

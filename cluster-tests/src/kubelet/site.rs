@@ -21,7 +21,6 @@ use super::names::{self, Names};
 use super::network::PodNetwork;
 use super::objects::ContainerSpec;
 use super::pod::{Pod, PodOrder};
-use super::secrets;
 
 /// How often the controller looks.
 const LOOK: Duration = Duration::from_millis(100);
@@ -108,11 +107,6 @@ impl Site {
     pub fn set_names(&self, are_there: bool) {
         self.diary.note(if are_there { "the headless service is back" } else { "the headless service is deleted" });
         self.state().has_names = are_there;
-    }
-
-    /// Changes a secret. Running pods see it at once; a kubelet takes up to a minute or two.
-    pub fn put_secret(&self, name: &str, files: &[(&str, &str)]) -> Result<(), String> {
-        secrets::put(name, files)
     }
 
     /// The pod with this number, if there is one.

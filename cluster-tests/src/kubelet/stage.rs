@@ -16,6 +16,7 @@ use super::account::{PlayFigures, settle};
 use super::container::said;
 use super::objects::PortOf;
 use super::pod::Pod;
+use super::secrets;
 use super::service::ClientService;
 use super::site::{Site, SiteOptions};
 use super::talk::{ROOM, Talkers};
@@ -60,7 +61,7 @@ impl PlayStage {
         let service = ClientService::open(site.endpoints.subscribe(), port).await?;
         let stage = PlayStage { site, service, talk: None, findings: Vec::new(), may_restart: false, cluster: None };
         stage.new_certificate()?;
-        stage.site.put_secret("conclave-cluster", &[("secret", SECRET)])?;
+        secrets::put("conclave-cluster", &[("secret", SECRET)])?;
         Ok(stage)
     }
 
@@ -70,7 +71,7 @@ impl PlayStage {
             generate_simple_self_signed(["localhost".to_owned(), SERVICE.to_owned()]).map_err(|error| error.to_string())?;
         let (certificate, key) = (made.cert.pem(), made.signing_key.serialize_pem());
         self.service.trust(made.cert.der())?;
-        self.site.put_secret("conclave-tls", &[("tls.crt", &certificate), ("tls.key", &key)])?;
+        secrets::put("conclave-tls", &[("tls.crt", &certificate), ("tls.key", &key)])?;
         Ok(made.cert.der().clone())
     }
 

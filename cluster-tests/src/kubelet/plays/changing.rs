@@ -8,6 +8,7 @@ use tokio::time::sleep;
 use crate::judge::history::Event;
 use crate::kubelet::account::PlayFigures;
 use crate::kubelet::pod::PodOrder;
+use crate::kubelet::secrets;
 use crate::kubelet::stage::{HEALTHY_MAX, PlayStage, SECRET};
 use crate::traffic::client::Client;
 
@@ -118,7 +119,7 @@ pub async fn certificate(stage: &mut PlayStage) -> Result<PlayFigures, String> {
 pub async fn secret(stage: &mut PlayStage) -> Result<PlayFigures, String> {
     stage.start().await?;
     for (replicas, text) in [(4, format!("{NEXT_SECRET}\n{SECRET}\n")), (5, format!("{NEXT_SECRET}\n"))] {
-        stage.site.put_secret("conclave-cluster", &[("secret", &text)])?;
+        secrets::put("conclave-cluster", &[("secret", &text)])?;
         stage.site.want(|wanted| wanted.replicas = replicas);
         stage.healthy().await?;
     }

@@ -13,16 +13,15 @@ use crate::kubelet::stage::PlayStage;
 const WATCHED: Duration = Duration::from_secs(90);
 
 pub async fn restart(stage: &mut PlayStage) -> Result<PlayFigures, String> {
-    stage.start().await?;
     all(stage, PodOrder::Delete).await
 }
 
 pub async fn power(stage: &mut PlayStage) -> Result<PlayFigures, String> {
-    stage.start().await?;
     all(stage, PodOrder::Lose).await
 }
 
 async fn all(stage: &mut PlayStage, order: PodOrder) -> Result<PlayFigures, String> {
+    stage.start().await?;
     let (began, pods) = (Instant::now(), stage.site.pods());
     pods.iter().for_each(|pod| pod.order(order));
     stage.gone(&pods).await?;
@@ -32,20 +31,17 @@ async fn all(stage: &mut PlayStage, order: PodOrder) -> Result<PlayFigures, Stri
 }
 
 pub async fn machine(stage: &mut PlayStage) -> Result<PlayFigures, String> {
-    stage.start().await?;
-    let home = stage.home().await?;
-    lose(stage, &[home], false).await?;
-    back(stage).await
+    lose_home(stage, false).await
 }
 
 pub async fn volume(stage: &mut PlayStage) -> Result<PlayFigures, String> {
-    stage.start().await?;
-    let home = stage.home().await?;
-    lose(stage, &[home], true).await?;
-    back(stage).await
+    lose_home(stage, true).await
 }
 
-async fn back(stage: &mut PlayStage) -> Result<PlayFigures, String> {
+async fn lose_home(stage: &mut PlayStage, with_volume: bool) -> Result<PlayFigures, String> {
+    stage.start().await?;
+    let home = stage.home().await?;
+    lose(stage, &[home], with_volume).await?;
     let began = Instant::now();
     let status = stage.healthy().await?;
     stage.findings.push(format!("healthy again after {:.1} s", began.elapsed().as_secs_f32()));
