@@ -32,8 +32,7 @@ impl SimulatedCrowd {
             world.send(member, stanzas::join(ROOM, &format!("C{number}"), None));
             members.push(member);
         }
-        let all = members.clone();
-        let entered = world.run_until(5000, |world| all.iter().all(|member| world.clients[*member].is_in(ROOM)));
+        let entered = world.run_until(5000, |world| members.iter().all(|member| world.clients[*member].is_in(ROOM)));
         assert!(entered, "not everybody gets in");
         SimulatedCrowd { members, said: 0, restless: false }
     }
@@ -95,25 +94,22 @@ impl World {
     /// Ends every fault. Panics if what is under way does not end in time.
     pub fn settle(&mut self) {
         self.heal();
-        let answered = |world: &World| world.clients.iter().all(|client| !client.connected || client.pending.is_empty());
-        let quiet = self.run_until(QUIET_MAX, |world| world.is_quiet() && answered(world));
-        assert!(
-            quiet,
-            "I13: something is not answered, or not everywhere, {QUIET_MAX} ms after the last fault: {}",
-            self.unrest()
-        );
+        self.await_quiet("fault");
         // Detached sessions need their whole grace, and the register needs time to reach every node.
         self.run(8000);
-        let quiet = self.run_until(QUIET_MAX, |world| world.is_quiet() && answered(world));
-        assert!(
-            quiet,
-            "I13: something is not answered, or not everywhere, {QUIET_MAX} ms after the last grace: {}",
-            self.unrest()
-        );
+        self.await_quiet("grace");
     }
 
-    /// Checks what must hold at the end of a trial, after any faults.
-    pub fn check(&mut self) {
+    fn await_quiet(&mut self, cause: &str) {
+        let answered = |world: &World| world.clients.iter().all(|client| !client.connected || client.pending.is_empty());
+        if !self.run_until(QUIET_MAX, |world| world.is_quiet() && answered(world)) {
+            panic!("I13: something is not answered, or not everywhere, {QUIET_MAX} ms after the last {cause}: {}", self.unrest());
+        }
+    }
+
+    /// Settles, and checks what must hold at the end of a trial.
+    pub fn settle_and_check(&mut self) {
+        self.settle();
         for node in self.replica_nodes() {
             self.checkpoint(node);
         }
@@ -125,14 +121,11 @@ impl World {
             wrong.extend(overtaken.iter().map(|number| format!("I1: {}: request {number} is answered too late", client.label())));
             let seat = oracle.seats.get(ROOM).and_then(|seats| seats.get(client.session.jid.as_str()));
             let sits = seat.is_some_and(|(id, _)| *id == client.session.id);
-            if client.is_in(ROOM) != sits {
-                wrong.push(format!(
-                    "I13: {} believes: in the room? {}; the room says {sits}",
-                    client.label(),
-                    client.is_in(ROOM)
-                ));
+            let believes = client.is_in(ROOM);
+            if believes != sits {
+                wrong.push(format!("I13: {} believes: in the room? {believes}; the room says {sits}", client.label()));
             }
-            if let Some(stay) = client.stays.get(ROOM).filter(|_| client.is_in(ROOM) && sits)
+            if let Some(stay) = client.stays.get(ROOM).filter(|_| believes && sits)
                 && stay.roster != oracle.nicks(ROOM)
             {
                 wrong.push(format!("I13: {} sees {:?}, but there are {:?}", client.label(), stay.roster, oracle.nicks(ROOM)));

@@ -20,6 +20,8 @@ pub struct Table {
     pub bound: BTreeMap<u64, Bound>,
 }
 
+/// The way to a session.
+#[derive(Clone)]
 pub struct Bound {
     pub session: Session,
     pub inbox: Rc<RefCell<Vec<Vec<u8>>>>,
@@ -27,33 +29,23 @@ pub struct Bound {
     pub replaced: Rc<RefCell<bool>>,
 }
 
-/// The way to a session.
-#[derive(Clone)]
-pub struct Handle {
-    to: String,
-    inbox: Rc<RefCell<Vec<Vec<u8>>>>,
-    replaced: Rc<RefCell<bool>>,
-}
-
 impl Sessions for Table {
-    type Handle = Handle;
+    type Handle = Bound;
 
-    fn find(&self, session: &Session) -> Option<Handle> {
-        let bound = self.bound.get(&session.id).filter(|bound| bound.session == *session)?;
-        let to = bound.session.jid.as_str().to_owned();
-        Some(Handle { to, inbox: bound.inbox.clone(), replaced: bound.replaced.clone() })
+    fn find(&self, session: &Session) -> Option<Bound> {
+        self.bound.get(&session.id).filter(|bound| bound.session == *session).cloned()
     }
 
-    fn send(&self, to: &Handle, stanza: &Encoded) {
-        to.inbox.borrow_mut().push(stanza.for_receiver(&to.to));
+    fn send(&self, to: &Bound, stanza: &Encoded) {
+        to.inbox.borrow_mut().push(stanza.for_receiver(to.session.jid.as_str()));
     }
 
-    fn send_whole(&self, to: &Handle, bytes: &[u8]) -> bool {
+    fn send_whole(&self, to: &Bound, bytes: &[u8]) -> bool {
         to.inbox.borrow_mut().push(bytes.to_vec());
         true
     }
 
-    fn replaced(&self, session: &Handle) {
+    fn replaced(&self, session: &Bound) {
         *session.replaced.borrow_mut() = true;
     }
 }

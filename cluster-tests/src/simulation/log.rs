@@ -69,12 +69,9 @@ impl Log {
 
     /// Commits the oldest proposal. Returns whether there was one.
     pub fn commit(&mut self) -> bool {
-        let entry = self.queue.pop_front();
-        let some = entry.is_some();
-        if let Some(entry) = entry {
-            self.push(Some(entry));
-        }
-        some
+        let Some(entry) = self.queue.pop_front() else { return false };
+        self.push(Some(entry));
+        true
     }
 
     /// Commits a late proposal of a former term, if there is one.

@@ -51,8 +51,8 @@ pub struct Link {
     pub edge: Incarnation,
     /// The node of the replica.
     pub replica: u32,
-    words: VecDeque<Word>,
-    said: VecDeque<Said>,
+    words: VecDeque<Word<ToHome>>,
+    said: VecDeque<Word<ToEdge>>,
     words_at: u64,
     said_at: u64,
     /// Whether the edge still listens.
@@ -64,16 +64,10 @@ pub struct Link {
     broken: bool,
 }
 
+/// A message in a stream. It is encoded only if it goes to another node.
 #[derive(Debug)]
-enum Word {
-    Here(Box<ToHome>),
-    There(Vec<u8>),
-    End,
-}
-
-#[derive(Debug)]
-enum Said {
-    Here(Box<ToEdge>),
+enum Word<T> {
+    Here(Box<T>),
     There(Vec<u8>),
     End,
 }
@@ -175,7 +169,7 @@ impl SimulatedNet {
             return false;
         }
         let node = link.edge.node;
-        let said = if node == link.replica { Said::Here(Box::new(said.clone())) } else { Said::There(said.encode_for(node)) };
+        let said = if node == link.replica { Word::Here(Box::new(said.clone())) } else { Word::There(said.encode_for(node)) };
         self.push_said(id, said);
         true
     }
@@ -197,7 +191,7 @@ impl SimulatedNet {
         let Some(link) = self.links.get_mut(&id).filter(|link| link.replica_open) else { return };
         link.replica_open = false;
         link.words.clear();
-        self.push_said(id, Said::End);
+        self.push_said(id, Word::End);
     }
 
     /// Breaks a stream. The words in it are lost, and both ends learn that it has ended.
@@ -266,46 +260,34 @@ impl SimulatedNet {
 
     /// The next word of an edge, if it has arrived. `None` instead of a word is the end of the stream.
     pub fn take_word(&mut self, id: u64) -> Option<(Incarnation, u32, Option<ToHome>)> {
-        let cuts = &self.cuts;
         let link = self.links.get_mut(&id)?;
-        if !link.replica_open || cuts.contains(&(link.edge.node, link.replica)) {
+        if !link.replica_open || self.cuts.contains(&(link.edge.node, link.replica)) {
             return None;
         }
-        let (edge, replica) = (link.edge, link.replica);
-        match link.words.pop_front()? {
-            Word::Here(word) => Some((edge, replica, Some(*word))),
-            Word::There(bytes) => {
-                let word = ToHome::decode(&bytes).unwrap_or_else(|error| panic!("a word of an edge: {error}"));
-                Some((edge, replica, Some(word)))
-            }
-            Word::End => {
-                link.replica_open = false;
-                Some((edge, replica, None))
-            }
-        }
+        let word = match link.words.pop_front()? {
+            Word::Here(word) => Some(*word),
+            Word::There(bytes) => Some(ToHome::decode(&bytes).unwrap_or_else(|error| panic!("a word of an edge: {error}"))),
+            Word::End => None,
+        };
+        link.replica_open = word.is_some();
+        Some((link.edge, link.replica, word))
     }
 
     /// The next word of a replica, if it has arrived. `None` instead of a word is the end of the stream.
     pub fn take_said(&mut self, id: u64) -> Option<(Incarnation, Option<ToEdge>)> {
-        let cuts = &self.cuts;
         let link = self.links.get_mut(&id)?;
-        if !link.edge_open || cuts.contains(&(link.replica, link.edge.node)) {
+        if !link.edge_open || self.cuts.contains(&(link.replica, link.edge.node)) {
             return None;
         }
-        let edge = link.edge;
-        let said = link.said.pop_front()?;
-        match said {
-            Said::Here(said) => Some((edge, Some(*said))),
-            Said::There(bytes) => {
-                let said =
-                    ToEdge::decode(bytes::Bytes::from(bytes)).unwrap_or_else(|error| panic!("a word of a replica: {error}"));
-                Some((edge, Some(said)))
+        let word = match link.said.pop_front()? {
+            Word::Here(word) => Some(*word),
+            Word::There(bytes) => {
+                Some(ToEdge::decode(bytes::Bytes::from(bytes)).unwrap_or_else(|error| panic!("a word of a replica: {error}")))
             }
-            Said::End => {
-                link.edge_open = false;
-                Some((edge, None))
-            }
-        }
+            Word::End => None,
+        };
+        link.edge_open = word.is_some();
+        Some((link.edge, word))
     }
 
     /// Forgets streams that are closed at both ends.
@@ -313,7 +295,7 @@ impl SimulatedNet {
         self.links.retain(|_, link| link.edge_open || link.replica_open);
     }
 
-    fn push_word(&mut self, id: u64, word: Word) {
+    fn push_word(&mut self, id: u64, word: Word<ToHome>) {
         let latency = self.settings.latency_max;
         let Some(local) = self.links.get(&id).map(|link| link.edge.node == link.replica) else { return };
         let at = self.now + if local { self.up_to(1) } else { 1 + self.up_to(latency) };
@@ -327,7 +309,7 @@ impl SimulatedNet {
         }
     }
 
-    fn push_said(&mut self, id: u64, said: Said) {
+    fn push_said(&mut self, id: u64, said: Word<ToEdge>) {
         let latency = self.settings.latency_max;
         let Some(local) = self.links.get(&id).map(|link| link.edge.node == link.replica) else { return };
         let at = self.now + if local { self.up_to(1) } else { 1 + self.up_to(latency) };

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use conclave_cluster::edge::Bounce;
 use conclave_cluster::home::HomeSettings;
 use conclave_cluster::replica::driver::{KnownLeader, Moment, ReplicaDriver, ReplicaDriverOutput};
 use conclave_cluster::wire::delivery::ToHome;
@@ -25,8 +24,6 @@ pub struct ReplicaTask {
     pub store: Store,
     /// The first round of this process. It tells the barriers of this process from those of one that died.
     first_round: u64,
-    /// Stanzas between users that go back to their senders.
-    pub bounced: Vec<Bounce>,
     /// Its clock is fast by this time, in milliseconds.
     skew: u64,
 }
@@ -36,7 +33,7 @@ impl ReplicaTask {
     pub fn start(node: u32, home: HomeSettings, service: Arc<Service>, store: Store, skew: u64, now: u64) -> ReplicaTask {
         let mut driver = ReplicaDriver::new(Incarnation { node, number: 0 }, home, service, now);
         driver.restore(store.index, &store.pairs()).unwrap_or_else(|error| panic!("node {node} reads its store: {error}"));
-        ReplicaTask { node, driver, store, first_round: now << 20, bounced: Vec::new(), skew }
+        ReplicaTask { node, driver, store, first_round: now << 20, skew }
     }
 
     pub fn replica(&self) -> &Replica {
@@ -64,6 +61,11 @@ impl ReplicaTask {
         self.store.take(self.driver.changes(), self.driver.replica().shard().applied());
     }
 
+    /// The whole state, with the archives.
+    pub fn snapshot(&self) -> Store {
+        Store { archives: self.store.archives.clone(), ..Store::frozen(self.replica()) }
+    }
+
     /// Replaces the state of the replica with another one.
     pub fn install(&mut self, store: Store, net: &mut SimulatedNet, log: &mut Log) {
         self.driver.restore(store.index, &store.pairs()).unwrap_or_else(|error| panic!("a state: {error}"));
@@ -72,12 +74,8 @@ impl ReplicaTask {
     }
 
     /// Tells the replica the leader, and its term.
-    pub fn note_leader(&mut self, leader: Option<(u32, u64)>, net: &mut SimulatedNet, log: &mut Log) {
-        let leader = match leader {
-            Some((node, term)) if node == self.node => KnownLeader::Us(term),
-            Some((node, _)) => KnownLeader::Other(node),
-            None => KnownLeader::Nobody,
-        };
+    pub fn note_leader(&mut self, (node, term): (u32, u64), net: &mut SimulatedNet, log: &mut Log) {
+        let leader = if node == self.node { KnownLeader::Us(term) } else { KnownLeader::Other(node) };
         self.driver.note_leader(leader, self.at(net));
         self.carry_out(net, log);
     }
@@ -132,7 +130,6 @@ impl ReplicaTask {
                     }
                 }
                 ReplicaDriverOutput::Close(link) => net.close_by_replica(link),
-                ReplicaDriverOutput::Bounce(bounce) => self.bounced.push(bounce),
                 ReplicaDriverOutput::Read(reading) => {
                     let stanzas = self.store.read(&reading.query);
                     self.driver.was_read(reading, Ok(stanzas), self.at(net));
@@ -142,7 +139,7 @@ impl ReplicaTask {
                     self.driver.looked_up(&asked, revisions, self.at(net));
                 }
                 // The simulation has no accounts.
-                ReplicaDriverOutput::Letter(_) | ReplicaDriverOutput::Cleared(..) => {}
+                ReplicaDriverOutput::Bounce(_) | ReplicaDriverOutput::Letter(_) | ReplicaDriverOutput::Cleared(..) => {}
             }
         }
     }

@@ -14,7 +14,7 @@ pub struct Store {
     pub index: Option<u64>,
     pub records: BTreeMap<Vec<u8>, Vec<u8>>,
     /// The messages of each archive.
-    archives: BTreeMap<u64, Vec<ArchivedMessage>>,
+    pub archives: BTreeMap<u64, Vec<ArchivedMessage>>,
 }
 
 impl Store {
@@ -32,11 +32,6 @@ impl Store {
     /// The whole state of a replica, without the archives.
     pub fn frozen(replica: &Replica) -> Store {
         Store { index: Some(replica.shard().applied()), records: replica.freeze().collect(), archives: BTreeMap::new() }
-    }
-
-    /// The same state with the archives of this store.
-    pub fn with_archives_of(self, other: &Store) -> Store {
-        Store { archives: other.archives.clone(), ..self }
     }
 
     /// Takes what the newest entry adds to the archives, and what it removes from them.

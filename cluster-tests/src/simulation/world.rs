@@ -179,6 +179,12 @@ impl World {
         self.net.now = until;
     }
 
+    /// Lets a random time pass, of at most this many milliseconds.
+    pub fn run_up_to(&mut self, max: u64) {
+        let pause = self.up_to(max);
+        self.run(pause);
+    }
+
     /// Lets time pass until `is_so` is true, for at most this many milliseconds. Returns whether it is.
     pub fn run_until(&mut self, milliseconds: u64, mut is_so: impl FnMut(&World) -> bool) -> bool {
         let until = self.net.now + milliseconds;
@@ -198,10 +204,8 @@ impl World {
         let World { net, log, nodes, .. } = self;
         match event {
             AgendaEvent::ToReplica(link) => {
-                if let Some((edge, replica, word)) = net.take_word(link)
-                    && let Some(task) = nodes.get_mut(&replica).filter(|node| node.alive).and_then(|node| node.replica.as_mut())
-                {
-                    task.hear(link, edge, word, net, log);
+                if let Some((edge, replica, word)) = net.take_word(link) {
+                    self.with_replica(replica, |task, net, log| task.hear(link, edge, word, net, log));
                 }
             }
             AgendaEvent::ToEdge(link) => {
@@ -338,7 +342,7 @@ impl World {
         let World { net, log, nodes, .. } = self;
         let Some(node) = nodes.get_mut(&id).filter(|node| node.alive) else { return };
         if let Some(task) = node.replica.as_mut() {
-            task.note_leader(Some(leads), net, log);
+            task.note_leader(leads, net, log);
             node.edge.note_leader(Some(leader), net);
         }
     }

@@ -9,7 +9,7 @@ use cluster_tests::judge::{Judgement, RunJudgement, judge};
 use cluster_tests::planted::{PLANTED, Planted, Proof};
 use cluster_tests::simulation::Trial;
 use cluster_tests::traffic::Profile;
-use cluster_tests::traffic::simulated::{Story, play};
+use cluster_tests::traffic::simulated::play;
 use conclave_cluster::shard::repeats::Repeats;
 use conclave_muc::Origin;
 use conclave_node::planted;
@@ -191,7 +191,7 @@ fn is_broken(promise: &str, why: &str) -> bool {
 }
 
 fn judge_finds(name: &str, profile: Profile, first: u64, promise: &str) {
-    let judged = |seed: u64| -> Judgement { judge(&play(&Story::of(profile, seed))) };
+    let judged = |seed: u64| -> Judgement { judge(&play(profile, seed)) };
     let finds = |seed: &u64| matches!(with(name, || judged(*seed)).verdict(promise), Some(InvariantVerdict::Fail(_)));
     let seed = (first..first + SEEDS).find(finds).unwrap_or_else(|| panic!("no seed finds {promise} broken"));
     say(name, first, seed);

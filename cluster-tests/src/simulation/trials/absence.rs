@@ -2,10 +2,10 @@
 
 use conclave_xmpp::{Element, ns};
 
-use super::with_light_faults;
-use crate::judge::history::Event;
+use super::{nobody_has_left, with_light_faults};
+use crate::simulation::SimulatedFault::{Break, DeclareDead, Move};
 use crate::simulation::stanzas::{self, ROOM};
-use crate::simulation::{Chaos, SimulatedFault, World, WorldSettings};
+use crate::simulation::{Chaos, World, WorldSettings};
 
 /// I14: the occupants of a node that died leave once, when their grace is over. I15: they do not leave if they come back in time.
 pub fn an_edge_dies_and_its_occupants_leave_once_or_come_back_unseen(seed: u64) {
@@ -35,13 +35,10 @@ pub fn an_edge_dies_and_its_occupants_leave_once_or_come_back_unseen(seed: u64) 
         world.restart(node);
     }
     world.run(12_000);
-    world.settle();
-    world.check();
+    world.settle_and_check();
     for watcher in watchers {
-        let (left, came) = (
-            world.clients[watcher].count(|stanza| leaves(stanza, &nick)),
-            world.clients[watcher].count(|stanza| comes(stanza, &nick)),
-        );
+        let left = world.clients[watcher].count(|stanza| leaves(stanza, &nick));
+        let came = world.clients[watcher].count(|stanza| comes(stanza, &nick));
         assert_eq!(left, usize::from(!comes_back), "I14: times that {} sees it leave", world.clients[watcher].label());
         assert_eq!(came, 1, "I15: times that {} sees it come", world.clients[watcher].label());
     }
@@ -68,12 +65,10 @@ pub fn a_node_that_ends_on_purpose_says_so_first_and_its_clients_come_back_unsee
     let again = world.connect_as(&format!("c{ending}"), "another", elsewhere);
     world.send(again, stanzas::join(ROOM, &nick, None));
     assert!(world.run_until(4000, |world| world.clients[again].is_in(ROOM)), "it does not get in again");
-    let noticed = world.up_to(1500);
-    world.run(noticed);
+    world.run_up_to(1500);
     world.declare_dead(node);
     world.run(12_000);
-    world.settle();
-    world.check();
+    world.settle_and_check();
     for watcher in [crowd.members[0], watcher] {
         let seen = world.clients[watcher].count(|stanza| leaves(stanza, &nick));
         assert_eq!(seen, 0, "I15: times that {} sees it leave", world.clients[watcher].label());
@@ -87,15 +82,12 @@ pub fn a_node_that_ends_on_purpose_says_so_first_and_its_clients_come_back_unsee
 pub fn a_node_that_is_taken_for_dead_by_mistake_goes_on_without_a_gap(seed: u64) {
     let settings = WorldSettings { grace_ms: 10_000, ..WorldSettings::default() };
     let (mut world, mut crowd) = World::with_crowd(seed, settings, 4);
-    let mut chaos =
-        Chaos::of(&[SimulatedFault::DeclareDead, SimulatedFault::DeclareDead, SimulatedFault::Move, SimulatedFault::Break]);
+    let mut chaos = Chaos::of(&[DeclareDead, DeclareDead, Move, Break]);
     crowd.talk(&mut world, 4000, &mut chaos);
     // This is longer than any grace, and nobody may lose a seat whose connection is there.
     world.run(15_000);
-    world.settle();
-    world.check();
-    let left = world.history.lines.iter().find(|line| matches!(line.event, Event::Left { .. }));
-    assert_eq!(left, None, "I15: nobody has a reason to leave");
+    world.settle_and_check();
+    nobody_has_left(&world);
 }
 
 fn leaves(stanza: &Element, nick: &str) -> bool {

@@ -3,19 +3,12 @@
 use conclave_xmpp::{Element, ns};
 
 use super::{is_result, with_light_faults};
+use crate::simulation::SimulatedFault::{Break, Cut, DeclareDead, Install, Lag, Move, Stall};
 use crate::simulation::stanzas::{self, ROOM};
 use crate::simulation::{Chaos, SimulatedFault, World, WorldSettings};
 
 /// Faults that end no session.
-const FAULTS: [SimulatedFault; 7] = [
-    SimulatedFault::Move,
-    SimulatedFault::Cut,
-    SimulatedFault::Break,
-    SimulatedFault::Stall,
-    SimulatedFault::Lag,
-    SimulatedFault::Install,
-    SimulatedFault::DeclareDead,
-];
+const FAULTS: [SimulatedFault; 7] = [Move, Cut, Break, Stall, Lag, Install, DeclareDead];
 
 /// Tests the invariant I19.
 pub fn a_private_message_reaches_its_occupant_alone(seed: u64) {
@@ -31,11 +24,9 @@ pub fn a_private_message_reaches_its_occupant_alone(seed: u64) {
         if number % 5 == 0 {
             chaos.strike(&mut world);
         }
-        let pause = world.up_to(60);
-        world.run(pause);
+        world.run_up_to(60);
     }
-    world.settle();
-    world.check();
+    world.settle_and_check();
     for (id, from, to) in said {
         let heard = |member: usize| {
             let is_it = |stanza: &Element| stanza.attribute("id") == Some(&id) && stanza.attribute("type") == Some("chat");
@@ -67,11 +58,9 @@ pub fn answers_come_in_the_order_of_what_was_asked(seed: u64) {
         if number % 10 == 9 {
             with_light_faults(&mut world);
         }
-        let pause = world.up_to(8);
-        world.run(pause);
+        world.run_up_to(8);
     }
-    world.settle();
-    world.check();
+    world.settle_and_check();
 }
 
 /// I16, I18: a home that was deposed and does not know it answers nothing.
@@ -103,6 +92,5 @@ pub fn a_deposed_home_answers_nothing(seed: u64) {
         world.cut(other, 2, false);
     }
     world.lag(2, false);
-    world.settle();
-    world.check();
+    world.settle_and_check();
 }

@@ -2,7 +2,6 @@
 
 mod absence;
 mod answers;
-mod people;
 mod reach;
 mod rivals;
 mod talk;
@@ -13,6 +12,9 @@ use std::panic::{UnwindSafe, catch_unwind};
 use conclave_xmpp::{Element, ns};
 
 use super::{Chaos, SimulatedFault, World, WorldSettings};
+use crate::judge::history::Event;
+use crate::judge::{RunJudgement, judge};
+use crate::traffic::{Profile, simulated};
 
 #[derive(Clone, Copy, Debug)]
 pub struct Trial {
@@ -32,81 +34,50 @@ pub struct FailedSeed {
     pub why: String,
 }
 
+/// A trial with the name of its function.
+macro_rules! trial {
+    ($module:ident::$play:ident, $seeds:literal) => {
+        Trial { name: stringify!($play), seeds: $seeds, play: $module::$play }
+    };
+}
+
 pub const TRIALS: &[Trial] = &[
-    trial(
-        "a_crowd_talks_while_the_home_changes_and_streams_break",
-        100,
-        talk::a_crowd_talks_while_the_home_changes_and_streams_break,
-    ),
-    trial("a_crowd_talks_while_everything_goes_wrong", 100, talk::a_crowd_talks_while_everything_goes_wrong),
-    trial("a_crowd_talks_on_one_node_and_on_five", 100, talk::a_crowd_talks_on_one_node_and_on_five),
-    trial(
-        "replicas_agree_byte_by_byte_whatever_they_were_restored_from",
-        100,
-        talk::replicas_agree_byte_by_byte_whatever_they_were_restored_from,
-    ),
-    trial("of_two_that_want_a_nick_one_gets_it", 100, rivals::of_two_that_want_a_nick_one_gets_it),
-    trial("of_two_that_make_a_room_one_does", 100, rivals::of_two_that_make_a_room_one_does),
-    trial(
-        "whoever_is_banned_says_nothing_and_hears_nothing_from_then_on",
-        100,
-        rivals::whoever_is_banned_says_nothing_and_hears_nothing_from_then_on,
-    ),
-    trial(
-        "whoever_enters_behind_a_change_of_the_password_knew_the_new_one",
-        100,
-        rivals::whoever_enters_behind_a_change_of_the_password_knew_the_new_one,
-    ),
-    trial(
-        "an_edge_dies_and_its_occupants_leave_once_or_come_back_unseen",
-        100,
-        absence::an_edge_dies_and_its_occupants_leave_once_or_come_back_unseen,
-    ),
-    trial(
-        "a_node_that_ends_on_purpose_says_so_first_and_its_clients_come_back_unseen",
-        100,
-        absence::a_node_that_ends_on_purpose_says_so_first_and_its_clients_come_back_unseen,
-    ),
-    trial(
-        "a_node_that_is_taken_for_dead_by_mistake_goes_on_without_a_gap",
-        100,
-        absence::a_node_that_is_taken_for_dead_by_mistake_goes_on_without_a_gap,
-    ),
-    trial(
-        "an_edge_that_is_cut_off_from_the_home_alone_hears_by_way_of_another_replica",
-        100,
-        reach::an_edge_that_is_cut_off_from_the_home_alone_hears_by_way_of_another_replica,
-    ),
-    trial("what_a_new_home_lacks_comes_from_another_replica", 100, reach::what_a_new_home_lacks_comes_from_another_replica),
-    trial("an_edge_that_missed_frames_for_good_is_told_so", 100, reach::an_edge_that_missed_frames_for_good_is_told_so),
-    trial(
-        "whoever_lost_the_seat_while_its_node_was_taken_for_dead_is_told_so",
-        100,
-        reach::whoever_lost_the_seat_while_its_node_was_taken_for_dead_is_told_so,
-    ),
-    trial("messages_from_user_to_user_arrive_once_and_in_order", 300, users::messages_from_user_to_user_arrive_once_and_in_order),
-    trial("a_question_between_occupants_is_answered_once", 300, users::a_question_between_occupants_is_answered_once),
-    trial(
-        "a_session_of_a_node_that_was_taken_for_dead_is_bound_again_unless_there_is_a_newer_one",
-        300,
-        users::a_session_of_a_node_that_was_taken_for_dead_is_bound_again_unless_there_is_a_newer_one,
-    ),
-    trial("a_private_message_reaches_its_occupant_alone", 100, answers::a_private_message_reaches_its_occupant_alone),
-    trial("answers_come_in_the_order_of_what_was_asked", 100, answers::answers_come_in_the_order_of_what_was_asked),
-    trial("a_deposed_home_answers_nothing", 100, answers::a_deposed_home_answers_nothing),
-    trial("people_chat", 5, people::people_chat),
-    trial("people_churn", 5, people::people_churn),
-    trial("people_moderation", 5, people::people_moderation),
-    trial("people_rooms", 5, people::people_rooms),
-    trial("people_nicks", 5, people::people_nicks),
-    trial("people_presence", 5, people::people_presence),
-    trial("people_reconnect_storm", 5, people::people_reconnect_storm),
-    trial("people_whispers", 5, people::people_whispers),
-    trial("people_mixed", 5, people::people_mixed),
+    trial!(talk::a_crowd_talks_while_the_home_changes_and_streams_break, 100),
+    trial!(talk::a_crowd_talks_while_everything_goes_wrong, 100),
+    trial!(talk::a_crowd_talks_on_one_node_and_on_five, 100),
+    trial!(talk::replicas_agree_byte_by_byte_whatever_they_were_restored_from, 100),
+    trial!(rivals::of_two_that_want_a_nick_one_gets_it, 100),
+    trial!(rivals::of_two_that_make_a_room_one_does, 100),
+    trial!(rivals::whoever_is_banned_says_nothing_and_hears_nothing_from_then_on, 100),
+    trial!(rivals::whoever_enters_behind_a_change_of_the_password_knew_the_new_one, 100),
+    trial!(absence::an_edge_dies_and_its_occupants_leave_once_or_come_back_unseen, 100),
+    trial!(absence::a_node_that_ends_on_purpose_says_so_first_and_its_clients_come_back_unseen, 100),
+    trial!(absence::a_node_that_is_taken_for_dead_by_mistake_goes_on_without_a_gap, 100),
+    trial!(reach::an_edge_that_is_cut_off_from_the_home_alone_hears_by_way_of_another_replica, 100),
+    trial!(reach::what_a_new_home_lacks_comes_from_another_replica, 100),
+    trial!(reach::an_edge_that_missed_frames_for_good_is_told_so, 100),
+    trial!(reach::whoever_lost_the_seat_while_its_node_was_taken_for_dead_is_told_so, 100),
+    trial!(users::messages_from_user_to_user_arrive_once_and_in_order, 300),
+    trial!(users::a_question_between_occupants_is_answered_once, 300),
+    trial!(users::a_session_of_a_node_that_was_taken_for_dead_is_bound_again_unless_there_is_a_newer_one, 300),
+    trial!(answers::a_private_message_reaches_its_occupant_alone, 100),
+    trial!(answers::answers_come_in_the_order_of_what_was_asked, 100),
+    trial!(answers::a_deposed_home_answers_nothing, 100),
+    Trial { name: "people_chat", seeds: 5, play: |seed| people(Profile::Chat, seed) },
+    Trial { name: "people_churn", seeds: 5, play: |seed| people(Profile::Churn, seed) },
+    Trial { name: "people_moderation", seeds: 5, play: |seed| people(Profile::Moderation, seed) },
+    Trial { name: "people_rooms", seeds: 5, play: |seed| people(Profile::Rooms, seed) },
+    Trial { name: "people_nicks", seeds: 5, play: |seed| people(Profile::Nicks, seed) },
+    Trial { name: "people_presence", seeds: 5, play: |seed| people(Profile::Presence, seed) },
+    Trial { name: "people_reconnect_storm", seeds: 5, play: |seed| people(Profile::ReconnectStorm, seed) },
+    Trial { name: "people_whispers", seeds: 5, play: |seed| people(Profile::Whispers, seed) },
+    Trial { name: "people_mixed", seeds: 5, play: |seed| people(Profile::Mixed, seed) },
 ];
 
-const fn trial(name: &'static str, seeds: u64, play: fn(u64)) -> Trial {
-    Trial { name, seeds, play }
+/// Plays the traffic of a profile under all faults. Every invariant must hold, and those of the profile must have been tested.
+fn people(profile: Profile, seed: u64) {
+    let judgement = judge(&simulated::play(profile, seed));
+    assert!(judgement.outcome == RunJudgement::Pass, "{judgement}");
 }
 
 impl Trial {
@@ -152,9 +123,13 @@ fn with_light_faults(world: &mut World) {
     let mut chaos = Chaos::of(&LIGHT);
     for _ in 0..world.up_to(2) {
         chaos.strike(world);
-        let pause = world.up_to(30);
-        world.run(pause);
+        world.run_up_to(30);
     }
+}
+
+fn nobody_has_left(world: &World) {
+    let left = world.history.lines.iter().find(|line| matches!(line.event, Event::Left { .. }));
+    assert_eq!(left, None, "I15: nobody has a reason to leave");
 }
 
 fn is_result(stanza: &Element, id: &str) -> bool {

@@ -1,6 +1,6 @@
 //! Edges that cannot hear their home.
 
-use crate::judge::history::Event;
+use super::nobody_has_left;
 use crate::simulation::stanzas::{self, ROOM, codes};
 use crate::simulation::{SimulatedCrowd, World, WorldSettings};
 
@@ -25,25 +25,15 @@ pub fn an_edge_that_is_cut_off_from_the_home_alone_hears_by_way_of_another_repli
     assert!(world.run_until(8000, heard), "I2: it hears nothing: {}", world.unrest());
     world.cut(home, deaf, false);
     world.cut(deaf, home, false);
-    world.settle();
-    world.check();
-    assert!(
-        !world.history.lines.iter().any(|line| matches!(line.event, Event::Left { .. })),
-        "I15: nobody has a reason to leave"
-    );
+    world.settle_and_check();
+    nobody_has_left(&world);
 }
 
 /// Tests the invariants I2 and I15.
 pub fn what_a_new_home_lacks_comes_from_another_replica(seed: u64) {
     let (mut world, crowd) = World::with_crowd(seed, WorldSettings { grace_ms: 60_000, ..WorldSettings::default() }, 6);
     let (talking, deaf) = (member_on(&world, &crowd, 1), member_on(&world, &crowd, 3));
-    world.elect(1);
-    world.run(3000);
-    for other in [1, 2] {
-        world.cut(other, 3, true);
-        world.cut(3, other, true);
-    }
-    world.lag(3, true);
+    isolate_third(&mut world);
     for number in 0..10 {
         world.send(talking, stanzas::say(ROOM, &format!("m{number}")));
         world.run(50);
@@ -53,19 +43,12 @@ pub fn what_a_new_home_lacks_comes_from_another_replica(seed: u64) {
     world.reload(2);
     world.elect(2);
     world.run(3000);
-    for other in [1, 2] {
-        world.cut(other, 3, false);
-        world.cut(3, other, false);
-    }
+    cut_third(&mut world, false);
     let heard = |world: &World| world.clients[deaf].count(|stanza| stanza.attribute("id") == Some("m9")) == 1;
     assert!(world.run_until(8000, heard), "I2: it hears nothing: {}", world.unrest());
     world.lag(3, false);
-    world.settle();
-    world.check();
-    assert!(
-        !world.history.lines.iter().any(|line| matches!(line.event, Event::Left { .. })),
-        "I15: nobody has a reason to leave"
-    );
+    world.settle_and_check();
+    nobody_has_left(&world);
 }
 
 /// I15: the sessions of an edge that has missed frames for good are told that they are out.
@@ -81,13 +64,7 @@ pub fn whoever_lost_the_seat_while_its_node_was_taken_for_dead_is_told_so(seed: 
 fn told_when_all_is_forgotten(seed: u64, grace_ms: u64, taken_for_dead: bool) {
     let (mut world, crowd) = World::with_crowd(seed, WorldSettings { grace_ms, ..WorldSettings::default() }, 6);
     let (talking, deaf) = (member_on(&world, &crowd, 1), members_on(&world, &crowd, 3));
-    world.elect(1);
-    world.run(3000);
-    for other in [1, 2] {
-        world.cut(other, 3, true);
-        world.cut(3, other, true);
-    }
-    world.lag(3, true);
+    isolate_third(&mut world);
     if taken_for_dead {
         world.declare_dead(3);
     }
@@ -103,18 +80,13 @@ fn told_when_all_is_forgotten(seed: u64, grace_ms: u64, taken_for_dead: bool) {
     world.run(3000);
     world.install(3, 2);
     world.lag(3, false);
-    for other in [1, 2] {
-        world.cut(other, 3, false);
-        world.cut(3, other, false);
-    }
+    cut_third(&mut world, false);
     // Another home may take over while the edge begins again.
     if seed.is_multiple_of(2) {
-        let pause = world.up_to(600);
-        world.run(pause);
+        world.run_up_to(600);
         world.elect(1);
     }
-    world.settle();
-    world.check();
+    world.settle_and_check();
     for member in deaf {
         let told = world.clients[member].count(|stanza| codes(stanza).contains(&333) && codes(stanza).contains(&110));
         assert_eq!(told, 1, "I15: {} is told once", world.clients[member].label());
@@ -129,4 +101,19 @@ fn members_on(world: &World, crowd: &SimulatedCrowd, node: u32) -> Vec<usize> {
 
 fn member_on(world: &World, crowd: &SimulatedCrowd, node: u32) -> usize {
     members_on(world, crowd, node)[0]
+}
+
+/// Makes node 1 the home. Then node 3 gets neither frames nor entries.
+fn isolate_third(world: &mut World) {
+    world.elect(1);
+    world.run(3000);
+    cut_third(world, true);
+    world.lag(3, true);
+}
+
+fn cut_third(world: &mut World, cut: bool) {
+    for other in [1, 2] {
+        world.cut(other, 3, cut);
+        world.cut(3, other, cut);
+    }
 }

@@ -16,8 +16,7 @@ pub fn of_two_that_want_a_nick_one_gets_it(seed: u64) {
         world.send(rival, stanzas::join(ROOM, "Same", None));
         with_light_faults(&mut world);
     }
-    world.settle();
-    world.check();
+    world.settle_and_check();
     let (won, lost): (Vec<usize>, Vec<usize>) = rivals.iter().partition(|rival| world.clients[**rival].is_in(ROOM));
     assert_eq!((won.len(), lost.len()), (1, 1), "I11: how many have the nick, and how many do not");
     assert_eq!(world.clients[lost[0]].refusal().as_deref(), Some("conflict"), "I11: the other is told");
@@ -32,8 +31,7 @@ pub fn of_two_that_make_a_room_one_does(seed: u64) {
         world.send(rival, stanzas::join(ROOM, &format!("N{rival}"), None));
         with_light_faults(&mut world);
     }
-    world.settle();
-    world.check();
+    world.settle_and_check();
     let made = |rival: &usize| world.clients[*rival].count(|stanza| codes(stanza).contains(&201));
     assert_eq!(rivals.iter().map(made).sum::<usize>(), 1, "I12: times that the room is made");
     let (won, lost): (Vec<usize>, Vec<usize>) = rivals.iter().partition(|rival| world.clients[**rival].is_in(ROOM));
@@ -56,11 +54,9 @@ pub fn whoever_is_banned_says_nothing_and_hears_nothing_from_then_on(seed: u64) 
         world.send(banned, stanzas::say(ROOM, &format!("ann-{number}")));
         world.send(other, stanzas::say(ROOM, &format!("bob-{number}")));
         with_light_faults(&mut world);
-        let pause = world.up_to(20);
-        world.run(pause);
+        world.run_up_to(20);
     }
-    world.settle();
-    world.check();
+    world.settle_and_check();
     assert_eq!(world.clients[owner].count(|stanza| is_result(stanza, "ban")), 1, "I10: the owner is told once");
     let oracle = world.oracle();
     let ban =
@@ -91,11 +87,9 @@ pub fn whoever_enters_behind_a_change_of_the_password_knew_the_new_one(seed: u64
         }
         world.send(*guest, stanzas::join(ROOM, &format!("G{number}"), password(number)));
         with_light_faults(&mut world);
-        let pause = world.up_to(10);
-        world.run(pause);
+        world.run_up_to(10);
     }
-    world.settle();
-    world.check();
+    world.settle_and_check();
     assert_eq!(world.clients[owner].count(|stanza| is_result(stanza, "change")), 1);
     let oracle = world.oracle();
     let change = oracle.changes().filter(|(_, change)| matches!(change, Change::Configure(_))).map(|(index, _)| index).max();

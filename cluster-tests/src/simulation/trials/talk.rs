@@ -1,20 +1,14 @@
 //! Crowds that talk while things go wrong.
 
-use crate::simulation::{ALL, Chaos, SimulatedFault, World, WorldSettings};
+use crate::simulation::SimulatedFault::{Break, Cut, Install, KillHome, KillNode, Lag, Move, Stall};
+use crate::simulation::{ALL, Chaos, World, WorldSettings};
 
 /// I1-I4, I13-I15: in spite of the faults, messages have one order without gaps, and rosters are true in the end.
 pub fn a_crowd_talks_while_the_home_changes_and_streams_break(seed: u64) {
     let (mut world, mut crowd) = World::with_crowd(seed, WorldSettings::default(), 4);
-    let mut chaos = Chaos::of(&[
-        SimulatedFault::Move,
-        SimulatedFault::Cut,
-        SimulatedFault::Break,
-        SimulatedFault::Stall,
-        SimulatedFault::Lag,
-    ]);
+    let mut chaos = Chaos::of(&[Move, Cut, Break, Stall, Lag]);
     crowd.talk(&mut world, 4000, &mut chaos);
-    world.settle();
-    world.check();
+    world.settle_and_check();
     assert!(chaos.count > 0);
 }
 
@@ -24,8 +18,7 @@ pub fn a_crowd_talks_while_everything_goes_wrong(seed: u64) {
     crowd.restless = true;
     let mut chaos = Chaos::of(&ALL);
     crowd.talk(&mut world, 5000, &mut chaos);
-    world.settle();
-    world.check();
+    world.settle_and_check();
     assert!(chaos.count > 0);
 }
 
@@ -36,27 +29,19 @@ pub fn a_crowd_talks_on_one_node_and_on_five(seed: u64) {
     crowd.restless = true;
     let mut chaos = Chaos::of(&ALL);
     crowd.talk(&mut world, 4000, &mut chaos);
-    world.settle();
-    world.check();
+    world.settle_and_check();
 }
 
 /// Tests the invariant I21.
 pub fn replicas_agree_byte_by_byte_whatever_they_were_restored_from(seed: u64) {
     let (mut world, mut crowd) = World::with_crowd(seed, WorldSettings::default(), 3);
     crowd.restless = true;
-    let mut chaos = Chaos::of(&[
-        SimulatedFault::Move,
-        SimulatedFault::KillHome,
-        SimulatedFault::KillNode,
-        SimulatedFault::Lag,
-        SimulatedFault::Install,
-    ]);
+    let mut chaos = Chaos::of(&[Move, KillHome, KillNode, Lag, Install]);
     for _ in 0..8 {
         crowd.talk(&mut world, 400, &mut chaos);
         world.replica_nodes().into_iter().for_each(|node| world.checkpoint(node));
     }
-    world.settle();
     // This compares every earlier checkpoint with what follows from the whole log.
-    world.check();
+    world.settle_and_check();
     assert!(world.checkpoints() > 3, "nothing to compare");
 }

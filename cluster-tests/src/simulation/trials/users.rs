@@ -2,18 +2,12 @@
 
 use conclave_xmpp::{Element, ns};
 
+use crate::simulation::SimulatedFault::{Break, Cut, Install, Lag, Move, Stall};
 use crate::simulation::stanzas::{self, ROOM};
 use crate::simulation::{Chaos, SimulatedFault, World, WorldSettings};
 
 /// Faults that end no session.
-const FAULTS: [SimulatedFault; 6] = [
-    SimulatedFault::Move,
-    SimulatedFault::Cut,
-    SimulatedFault::Break,
-    SimulatedFault::Stall,
-    SimulatedFault::Lag,
-    SimulatedFault::Install,
-];
+const FAULTS: [SimulatedFault; 6] = [Move, Cut, Break, Stall, Lag, Install];
 
 /// No message is lost without an error, none comes twice, and none is out of order.
 pub fn messages_from_user_to_user_arrive_once_and_in_order(seed: u64) {
@@ -27,8 +21,7 @@ pub fn messages_from_user_to_user_arrive_once_and_in_order(seed: u64) {
         if number % 3 == 0 {
             chaos.strike(&mut world);
         }
-        let pause = world.up_to(60);
-        world.run(pause);
+        world.run_up_to(60);
     }
     world.settle();
     assert_eq!(world.bounced(), 0, "both are there");
@@ -47,7 +40,7 @@ pub fn messages_from_user_to_user_arrive_once_and_in_order(seed: u64) {
 pub fn a_question_between_occupants_is_answered_once(seed: u64) {
     let (mut world, crowd) = World::with_crowd(seed, WorldSettings { grace_ms: 60_000, ..WorldSettings::default() }, 3);
     let (asker, asked) = (crowd.members[1], crowd.members[2]);
-    let mut chaos = Chaos::of(&[SimulatedFault::Move, SimulatedFault::Break, SimulatedFault::Stall]);
+    let mut chaos = Chaos::of(&[Move, Break, Stall]);
     let mut read = 0;
     for step in 0..40 {
         if step % 4 == 0 {
@@ -56,16 +49,14 @@ pub fn a_question_between_occupants_is_answered_once(seed: u64) {
         if step % 5 == 0 {
             chaos.strike(&mut world);
         }
-        let pause = world.up_to(80);
-        world.run(pause);
+        world.run_up_to(80);
         answer(&mut world, asked, &mut read);
     }
     for _ in 0..40 {
         world.run(200);
         answer(&mut world, asked, &mut read);
     }
-    world.settle();
-    world.check();
+    world.settle_and_check();
     for step in (0..40).step_by(4) {
         let id = format!("q{step:02}");
         assert_eq!(ids(&world, asker, &id).len(), 1, "I13: answers to {id}");
@@ -79,8 +70,7 @@ pub fn a_session_of_a_node_that_was_taken_for_dead_is_bound_again_unless_there_i
     is_bound(&mut world, older);
     is_bound(&mut world, bob);
     world.declare_dead(2);
-    let pause = world.up_to(1500);
-    world.run(pause);
+    world.run_up_to(1500);
     let newer = (!seed.is_multiple_of(3)).then(|| world.connect("ann", 3));
     if let Some(newer) = newer {
         is_bound(&mut world, newer);

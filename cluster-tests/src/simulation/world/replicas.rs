@@ -44,8 +44,7 @@ impl World {
         let applied = |node: &Node| node.replica.as_ref().map(|task| task.replica().shard().applied());
         let Some(newer) = self.nodes.get(&from).filter(|node| node.alive) else { return false };
         let behind = self.nodes.get(&to).is_some_and(|node| node.alive && applied(node) < applied(newer));
-        let state = |task: &ReplicaTask| Store::frozen(task.replica()).with_archives_of(&task.store);
-        let Some(store) = newer.replica.as_ref().filter(|_| behind).map(state) else { return false };
+        let Some(store) = newer.replica.as_ref().filter(|_| behind).map(ReplicaTask::snapshot) else { return false };
         let World { net, log, nodes, .. } = self;
         if let Some(node) = nodes.get_mut(&to)
             && let Some(task) = node.replica.as_mut()
@@ -66,10 +65,7 @@ impl World {
 
     /// Restores a replica from its own state. The frames that it kept are lost.
     pub fn reload(&mut self, id: u32) {
-        self.with_replica(id, |task, net, log| {
-            let store = Store::frozen(task.replica()).with_archives_of(&task.store);
-            task.install(store, net, log);
-        });
+        self.with_replica(id, |task, net, log| task.install(task.snapshot(), net, log));
     }
 
     /// All committed entries as a journal. Their times are those of the commits, because the clocks of the nodes differ.

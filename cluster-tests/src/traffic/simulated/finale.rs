@@ -2,11 +2,12 @@
 //! work that people of the profile ever ask for. Then the looker asks about every room through every node.
 
 use super::super::look::questions;
-use super::{ARRIVAL_MAX, SeatState, Stage, TrafficKind, is_kept};
+use super::{ARRIVAL_MAX, Stage, TrafficKind};
 use crate::judge::act::{Act, ActResult};
 use crate::judge::history::{Event, Phase};
 use crate::simulation::World;
 use crate::traffic::cast::{LOOKER, Persona};
+use crate::traffic::seat::SeatState;
 use crate::traffic::simulated::person::Person;
 
 /// How long an answer may take when nothing is broken, in milliseconds of the simulation.
@@ -26,7 +27,7 @@ impl Stage {
         }
         self.until("nobody waits", ANSWER_MAX, |stage| stage.people.iter().all(Person::is_quiet));
         for room in 0..self.cast.rooms.len() {
-            if let Some(owner) = self.cast.rooms[room].owner.filter(|_| is_kept(&self.cast.rooms[room])) {
+            if let Some(owner) = self.cast.rooms[room].owner.filter(|_| self.cast.rooms[room].kind.is_kept()) {
                 let acts = self.cast.rooms[room].restoration(&self.cast);
                 self.all_succeed(owner, room, acts);
             }
@@ -102,7 +103,7 @@ impl Stage {
     pub(super) fn all_go_in(&mut self) {
         for at in 0..self.people.len() {
             for room in self.cast.parts[at].rooms.clone() {
-                if is_kept(&self.cast.rooms[room]) && self.people[at].place(room) == SeatState::Outside {
+                if self.cast.rooms[room].kind.is_kept() && self.people[at].place(room) == SeatState::Outside {
                     self.people[at].enter(room, None, &mut self.world, &mut self.scribe);
                 }
             }

@@ -8,63 +8,25 @@ mod life;
 mod person;
 mod scribe;
 
-use super::cast::{Cast, TrafficRoom};
+use super::cast::Cast;
 use super::kind::TrafficKind;
 use super::profile::Profile;
-use super::seat::SeatState;
 use crate::dice::Dice;
 use crate::judge::history::Phase;
 use crate::judge::run_dir::{Finding, Plan, Run};
-use crate::simulation::{ALL, Chaos, SimulatedFault, World, WorldSettings};
+use crate::simulation::{ALL, Chaos, World, WorldSettings};
 use person::Person;
 use scribe::Scribe;
 
 /// How long it may take until all are in their rooms when nothing is broken, in milliseconds of the simulation.
 const ARRIVAL_MAX: u64 = 20_000;
 
-/// How long faults come and go unless a story says otherwise, in milliseconds of the simulation.
+/// How long faults come and go, in milliseconds of the simulation.
 const SAFETY_MS: u64 = 4000;
 
 /// Invariants that a simulation cannot put to the test, even if the profile does. I23: a simulation has no processes whose
 /// memory, files and disks could grow.
 const BEYOND: [&str; 1] = ["I23"];
-
-/// What a play consists of.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Story {
-    /// The rooms, the people, and what they do.
-    pub profile: Profile,
-    /// The kinds of faults that may come.
-    pub faults: &'static [SimulatedFault],
-    /// How long faults come and go, in milliseconds of the simulation.
-    pub safety_ms: u64,
-    /// All chance of the play comes from this seed.
-    pub seed: u64,
-}
-
-impl Story {
-    /// A story with all kinds of faults, for a few seconds.
-    pub fn of(profile: Profile, seed: u64) -> Story {
-        Story { profile, faults: &ALL, safety_ms: SAFETY_MS, seed }
-    }
-
-    /// The plan for the judge. It names no kind of fault: the dice pick among them, so none of them must come.
-    fn plan(&self, settings: &WorldSettings) -> Plan {
-        let tested = self.profile.promises().iter().filter(|number| !BEYOND.contains(number));
-        Plan {
-            seed: self.seed,
-            traffic: self.profile.name().to_owned(),
-            faults: Vec::new(),
-            promises: tested.map(|number| (*number).to_owned()).collect(),
-            nodes: settings.nodes,
-            safety_ms: self.safety_ms,
-            liveness_ms: 0,
-            grace_ms: settings.grace_ms,
-            planted: None,
-            program: "simulation".to_owned(),
-        }
-    }
-}
 
 /// The state of a play.
 struct Stage {
@@ -76,31 +38,48 @@ struct Stage {
     findings: Vec<Finding>,
 }
 
-/// Plays a story to its end. A seed gives the same play on any machine.
+/// Plays a profile under all kinds of faults. A seed gives the same play on any machine.
 ///
 /// # Panics
 ///
 /// If the cluster does not come to rest after the faults.
-pub fn play(story: &Story) -> Run {
+pub fn play(profile: Profile, seed: u64) -> Run {
     let settings = WorldSettings { judged: true, ..WorldSettings::default() };
-    let cast = story.profile.cast();
+    let cast = profile.cast();
     let people = (0..cast.parts.len()).map(|at| Person::new(&cast, at)).collect();
     let mut stage = Stage {
         people,
         cast,
-        world: World::new(story.seed, settings.clone()),
+        world: World::new(seed, settings.clone()),
         scribe: Scribe::default(),
-        dice: Dice::new(story.seed ^ 0x0bad_cafe),
+        dice: Dice::new(seed ^ 0x0bad_cafe),
         findings: Vec::new(),
     };
     stage.set();
-    stage.endure(story);
+    stage.endure();
     stage.prove(settings.grace_ms);
     stage.end();
     let Stage { world, scribe, mut findings, .. } = stage;
     findings.extend(world.disagreements().iter().map(|what| Finding { what: what.clone() }));
-    let (plan, journal, replicas) = (story.plan(&settings), world.journal(), world.ends_of_replicas());
+    let (plan, journal, replicas) = (plan(profile, seed, &settings), world.journal(), world.ends_of_replicas());
     Run { plan, history: scribe.history(), journal, replicas, samples: Vec::new(), findings }
+}
+
+/// The plan for the judge. It names no kind of fault: the dice pick among them, so none of them must come.
+fn plan(profile: Profile, seed: u64, settings: &WorldSettings) -> Plan {
+    let tested = profile.promises().iter().filter(|number| !BEYOND.contains(number));
+    Plan {
+        seed,
+        traffic: profile.name().to_owned(),
+        faults: Vec::new(),
+        promises: tested.map(|number| (*number).to_owned()).collect(),
+        nodes: settings.nodes,
+        safety_ms: SAFETY_MS,
+        liveness_ms: 0,
+        grace_ms: settings.grace_ms,
+        planted: None,
+        program: "simulation".to_owned(),
+    }
 }
 
 impl Stage {
@@ -127,13 +106,13 @@ impl Stage {
     }
 
     /// Lets faults come and go, at least one of them.
-    fn endure(&mut self, story: &Story) {
+    fn endure(&mut self) {
         self.begin(Phase::Safety);
-        let mut chaos = Chaos::of(story.faults);
-        let until = self.world.now() + story.safety_ms;
+        let mut chaos = Chaos::of(&ALL);
+        let until = self.world.now() + SAFETY_MS;
         let mut strike_at = self.world.now() + self.dice.below(400) as u64;
-        while self.world.now() < until || (chaos.count == 0 && !chaos.faults.is_empty()) {
-            if self.world.now() >= strike_at && !chaos.faults.is_empty() {
+        while self.world.now() < until || chaos.count == 0 {
+            if self.world.now() >= strike_at {
                 chaos.strike(&mut self.world);
                 self.hear();
                 strike_at = self.world.now() + 100 + self.dice.below(1200) as u64;
@@ -202,8 +181,4 @@ impl Stage {
     fn complain(&mut self, what: String) {
         self.findings.push(Finding { what });
     }
-}
-
-fn is_kept(room: &TrafficRoom) -> bool {
-    room.kind.is_kept()
 }

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, VecDeque};
 
 use conclave_xmpp::Element;
 
-use super::is_kept;
 use super::life::Life;
 use super::scribe::Scribe;
 use crate::dice::Dice;
@@ -74,7 +73,7 @@ impl Person {
 
     /// The person's rooms that exist during the whole play: first those that it is in, then the others.
     pub fn rooms_kept(&self, cast: &Cast) -> (Vec<usize>, Vec<usize>) {
-        let rooms = self.part.rooms.iter().copied().filter(|room| is_kept(&cast.rooms[*room]));
+        let rooms = self.part.rooms.iter().copied().filter(|room| cast.rooms[*room].kind.is_kept());
         rooms.partition(|room| self.is_inside(*room))
     }
 
