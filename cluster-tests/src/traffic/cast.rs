@@ -1,6 +1,6 @@
 //! The people of a play, and their rooms.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::kind::TrafficKind;
 use crate::traffic::client::SERVICE;
@@ -86,6 +86,12 @@ impl Cast {
     /// The account of a room's owner.
     pub(super) fn owner_of(&self, room: &TrafficRoom) -> Option<&str> {
         room.owner.map(|at| self.parts[at].account.as_str())
+    }
+
+    /// The accounts of all people but that of this part, sorted.
+    pub(super) fn other_accounts(&self, at: usize) -> Vec<String> {
+        let all: BTreeSet<&String> = self.parts.iter().map(|part| &part.account).collect();
+        all.into_iter().filter(|account| **account != self.parts[at].account).cloned().collect()
     }
 }
 

@@ -112,18 +112,15 @@ mod tests {
     use super::*;
     use crate::judge::act::ActResult;
     use crate::judge::history::Phase;
-    use crate::traffic::Profile;
     use crate::traffic::recorder::Recorder;
+    use crate::traffic::{Manner, Profile};
 
     fn stage() -> Stage {
         let dir = tempfile::tempdir().expect("a directory");
         Stage {
-            has_archives: true,
-            resumes: false,
+            manner: Manner { profile: Profile::Chat, has_archives: true, resumes: false, seed: 1, rate: 12, kept: None },
             cast: Profile::Chat.cast(),
-            seed: 1,
             pause: Duration::from_secs(1),
-            kept: None,
             doors: Default::default(),
             recorder: Recorder::to(&dir.path().join("history.jsonl")).expect("a file"),
             phase: watch::channel(Phase::Setting).1,

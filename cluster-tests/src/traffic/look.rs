@@ -6,14 +6,14 @@ use std::sync::Arc;
 use tokio::task::JoinSet;
 use tokio::time::{Duration, Instant};
 
-use super::cast::{LOOKER, TrafficRoom, bare};
+use super::cast::{LOOKER, bare};
 use super::scripts::archive;
 use super::seat::{Seat, SeatState};
+use super::sends::Settled;
 use super::session::{Login, News, Session};
 use super::stage::Stage;
 use crate::judge::act::Act;
 use crate::judge::history::Event;
-use crate::traffic::recorder::Recorder;
 
 /// The most questions that are open at a time. One of them is three stanzas, and the server stops reading at 64 unanswered ones.
 const UNDER_WAY_MAX: usize = 16;
@@ -51,7 +51,7 @@ pub(super) async fn look(stage: &Arc<Stage>) -> Result<(), String> {
         looked = looked.and(one.unwrap_or_else(|error| Err(error.to_string())));
     }
     for (node, address) in stage.doors.beginning_with(1) {
-        let visited = visit_through((node, &address), &stage.cast.rooms, &stage.recorder).await;
+        let visited = visit_through((node, &address), stage).await;
         looked = looked.and(visited.map_err(|error| format!("node {node}: {error}")));
     }
     looked
@@ -60,7 +60,7 @@ pub(super) async fn look(stage: &Arc<Stage>) -> Result<(), String> {
 /// `place` is the place of the node among all `nodes`. It tells which archives are read here.
 async fn look_through(door: (u32, &str), (place, nodes): (usize, usize), stage: &Stage) -> Result<(), String> {
     let rooms = &stage.cast.rooms;
-    let mut session = open("look", door, rooms, &stage.recorder).await?;
+    let mut session = open("look", door, stage).await?;
     for (at, room) in rooms.iter().enumerate() {
         for (number, act) in questions().into_iter().filter(|act| stage.allows(act)).enumerate() {
             answered(&mut session, UNDER_WAY_MAX).await?;
@@ -70,7 +70,7 @@ async fn look_through(door: (u32, &str), (place, nodes): (usize, usize), stage: 
     }
     answered(&mut session, 0).await?;
     for (at, room) in
-        rooms.iter().enumerate().filter(|(at, room)| stage.has_archives && at % nodes == place && room.kind.is_kept())
+        rooms.iter().enumerate().filter(|(at, room)| stage.manner.has_archives && at % nodes == place && room.kind.is_kept())
     {
         read(&mut session, at, &format!("read-{}", room.local)).await?;
     }
@@ -88,9 +88,9 @@ async fn read(session: &mut Session<'_>, room: usize, name: &str) -> Result<(), 
         while session.sends.count() > 0 {
             let mut news = session.next(Instant::now() + TICK).await.map_err(|error| error.to_string())?;
             news.extend(session.expire());
-            for settled in news.into_iter().filter_map(News::settled) {
-                if let Event::Ok { answer, .. } = &settled.event {
-                    next = archive::next(&settled.act, answer);
+            for news in news {
+                if let News::Settled(Settled { act, event: Event::Ok { answer, .. }, .. }) = &news {
+                    next = archive::next(act, answer);
                 }
             }
         }
@@ -99,12 +99,12 @@ async fn read(session: &mut Session<'_>, room: usize, name: &str) -> Result<(), 
 }
 
 /// Enters all rooms that exist during the whole play, is shown their history, and leaves.
-async fn visit_through(door: (u32, &str), rooms: &[TrafficRoom], recorder: &Recorder) -> Result<(), String> {
-    let mut session = open("visit", door, rooms, recorder).await?;
+async fn visit_through(door: (u32, &str), stage: &Stage) -> Result<(), String> {
+    let mut session = open("visit", door, stage).await?;
     // The session of each node has a nick of its own, so that no two sessions want the same one.
     let nick = format!("{LOOKER}{}", door.0);
     session.seats.iter_mut().for_each(|seat| seat.nick.clone_from(&nick));
-    let kept = rooms.iter().enumerate().filter(|(_, room)| room.kind.is_kept());
+    let kept = stage.cast.rooms.iter().enumerate().filter(|(_, room)| room.kind.is_kept());
     let kept: Vec<(usize, &str)> = kept.map(|(at, room)| (at, room.local.as_str())).collect();
     let enter = Act::Enter { nick, password: None, history: Some(HISTORY_WANTED) };
     ask_in_all(&mut session, &kept, &format!("enter{}", door.0), &enter).await?;
@@ -127,15 +127,10 @@ async fn ask_in_all(session: &mut Session<'_>, rooms: &[(usize, &str)], name: &s
     answered(session, 0).await
 }
 
-async fn open<'a>(
-    what: &str,
-    door: (u32, &str),
-    rooms: &'a [TrafficRoom],
-    recorder: &'a Recorder,
-) -> Result<Session<'a>, String> {
+async fn open<'a>(what: &str, door: (u32, &str), stage: &'a Stage) -> Result<Session<'a>, String> {
     let jid = format!("{}/{what}{}", bare(LOOKER), door.0);
-    let seats = rooms.iter().map(|_| Seat::outside(LOOKER)).collect();
-    Session::open(door, &Login { jid: &jid, life: 1, resumes: false }, (rooms, seats), recorder).await
+    let seats = stage.cast.rooms.iter().map(|_| Seat::outside(LOOKER)).collect();
+    Session::open(door, &Login { jid: &jid, life: 1, resumes: false }, (&stage.cast.rooms, seats), &stage.recorder).await
 }
 
 /// Waits until no more than this many questions are open. The session gives up a question that gets no answer in time.

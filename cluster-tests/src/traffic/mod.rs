@@ -82,19 +82,7 @@ impl Traffic {
     pub fn begin(manner: Manner, doors: Doors, recorder: Recorder, phase: watch::Receiver<Phase>) -> Traffic {
         let cast = manner.profile.cast();
         let pause = Duration::from_secs_f64(cast.parts.len() as f64 / f64::from(manner.rate.max(1)));
-        let Manner { seed, kept, has_archives, resumes, .. } = manner;
-        let stage = Arc::new(Stage {
-            cast,
-            seed,
-            pause,
-            kept,
-            has_archives,
-            resumes,
-            doors,
-            recorder,
-            phase,
-            board: watch::Sender::default(),
-        });
+        let stage = Arc::new(Stage { cast, manner, pause, doors, recorder, phase, board: watch::Sender::default() });
         let people = (0..stage.cast.parts.len()).map(|at| Person::new(stage.clone(), at).play()).collect();
         Traffic { stage, people }
     }
@@ -133,9 +121,7 @@ impl Traffic {
         self.all("quiet", limit, |board| &board.quiet).await
     }
 
-    /// Asks through every node who is in each room, who has which affiliation, and how the room is configured. The sessions are
-    /// called `looker@localhost/lookNODE#1`. Then other sessions, called `looker@localhost/visitNODE#1`, enter the rooms one
-    /// after the other, to be shown what was said.
+    /// Asks about every room through every node, and then enters the rooms to be shown what was said.
     ///
     /// # Errors
     ///

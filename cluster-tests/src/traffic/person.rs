@@ -86,16 +86,11 @@ enum End {
 
 impl Person {
     pub fn new(stage: Arc<Stage>, at: usize) -> Person {
-        let part = &stage.cast.parts[at];
-        let seed = stage.seed.wrapping_mul(1_000_003).wrapping_add(at as u64);
-        let others = stage.cast.parts.iter().map(|part| part.account.clone()).filter(|account| *account != part.account);
-        let mut accounts: Vec<String> = others.collect();
-        accounts.sort();
-        accounts.dedup();
+        let seed = stage.manner.seed.wrapping_mul(1_000_003).wrapping_add(at as u64);
         Person {
             at,
             dice: Dice::new(seed),
-            accounts,
+            accounts: stage.cast.other_accounts(at),
             life: 0,
             sent: 0,
             errands: Errands::none(),
@@ -137,15 +132,12 @@ impl Person {
             if let End::Cut(_) = end {
                 self.stay_out(&mut seats);
             }
-            let over = matches!(end, End::Over);
             match end {
-                End::Close | End::Over => session.close().await,
+                End::Over => return session.close().await,
+                End::Close => session.close().await,
                 End::Forsake => session.forsake(),
                 End::Late => session.resume_late(&stage.doors).await,
                 End::Cut(_) | End::BreakOff => drop(session),
-            }
-            if over {
-                return;
             }
             node = self.rest(node).await;
         }
@@ -303,7 +295,7 @@ impl Person {
                     Act::Configure { .. } | Act::Affiliation { .. } => true,
                     _ => place == SeatState::Inside,
                 };
-                in_place && !is_busy(session, errand.room)
+                in_place && !session.sends.is_busy(errand.room)
             };
             let Some(errand) = self.errands.take_ready(&self.stage, is_ready) else { return Ok(()) };
             let send = self.ask(session, errand.room, errand.act.clone()).await?;
@@ -320,7 +312,7 @@ impl Person {
                 continue;
             }
             if self.opening.insert(at) {
-                self.errands.add(at, room.setting(&stage.cast, stage.kept), 10, true);
+                self.errands.add(at, room.setting(&stage.cast, stage.manner.kept), 10, true);
             } else if self.errands.are_done_in(at) {
                 stage.put(|board| &mut board.opened, at);
             }
@@ -351,7 +343,7 @@ impl Person {
         let stage = &self.stage;
         let free = |room: &usize| {
             let is_fresh = stage.cast.rooms[*room].kind == TrafficKind::Fresh;
-            !is_fresh && session.seats[*room].place == SeatState::Inside && !is_busy(session, *room)
+            !is_fresh && session.seats[*room].place == SeatState::Inside && !session.sends.is_busy(*room)
         };
         let rooms: Vec<usize> = rooms.filter(free).collect();
         if rooms.is_empty() || session.sends.count() >= UNDER_WAY_MAX {
@@ -415,27 +407,16 @@ impl Person {
         }
     }
 
-    /// Asks for something, and returns the name of the send. An empty text is replaced by this name.
+    /// Asks for something, and returns the name of the send.
     async fn ask(&mut self, session: &mut Session<'_>, room: usize, mut act: Act) -> Result<String, End> {
         self.sent += 1;
         let send = format!("{}-{}-{}", self.part().account, self.part().resource, self.sent);
-        if let Act::Presence { status: text } | Act::Whisper { body: text, .. } | Act::Subject { text } = &mut act
-            && text.is_empty()
-        {
-            text.clone_from(&send);
-        }
         if !self.stage.allows(&act) {
             act = Act::Ping;
         }
-        session.seats[room].name_message(&mut act);
-        let wanted = *self.dice.pick(&[0, 5, 20]);
-        if let Act::Enter { history, .. } = &mut act {
-            history.get_or_insert(wanted);
-        }
-        match session.ask(&send, room, act).await {
-            Ok(()) => Ok(send),
-            Err(error) => Err(End::Cut(error.to_string())),
-        }
+        session.seats[room].complete(&mut act, &send, &mut self.dice);
+        session.ask(&send, room, act).await.map_err(|error| End::Cut(error.to_string()))?;
+        Ok(send)
     }
 
     /// Reacts to what the session was told.
@@ -479,9 +460,4 @@ impl Person {
     fn later(&mut self, milliseconds: usize) -> Instant {
         Instant::now() + Duration::from_millis(self.dice.below(milliseconds) as u64)
     }
-}
-
-/// Whether the person is just entering the room, leaving it, or changing its nick there.
-fn is_busy(session: &Session<'_>, room: usize) -> bool {
-    session.sends.in_room(room).any(|act| matches!(act, Act::Enter { .. } | Act::Leave | Act::Rename { .. }))
 }

@@ -112,12 +112,12 @@ impl Profile {
             Profile::Churn => Cast::new(12, Restless, &[("churn1", Churn), ("churn2", Churn), ("churn3", Churn)]),
             Profile::Moderation => {
                 let rooms = [("order1", Moderation), ("order2", Moderation), ("order3", Moderation), ("order4", Moderation)];
-                Cast::new(9, Steady, &rooms).with_admins()
+                Cast::new(9, Steady, &rooms).with_ranks()
             }
             Profile::Rooms => {
                 Cast::new(9, Restless, &[("race1", Race), ("race2", Race), ("race3", Race), ("race4", Race), ("race5", Race)])
             }
-            Profile::Nicks => Cast::new(12, Steady, &[("nicks1", Nicks), ("nicks2", Nicks)]).with_members(),
+            Profile::Nicks => Cast::new(12, Steady, &[("nicks1", Nicks), ("nicks2", Nicks)]).with_ranks(),
             Profile::Presence => Cast::new(12, Steady, &[("mood1", Presence), ("mood2", Presence)]),
             Profile::SlowReaders => Cast::new(12, Sleepy, &[("slow1", Talk), ("slow2", Talk), ("slow3", Presence)]),
             Profile::BusyReaders => Cast::new(8, Greedy, &[("busy1", Talk), ("busy2", Talk)]),
@@ -133,32 +133,28 @@ impl Profile {
                     ("mood1", Presence),
                     ("masks1", Whispers),
                 ];
-                Cast::new(9, Restless, &rooms).with_admins().with_members()
+                Cast::new(9, Restless, &rooms).with_ranks()
             }
         }
     }
 }
 
 impl Cast {
-    /// In every room of the kind moderation, the account after the owner is an admin.
-    fn with_admins(mut self) -> Cast {
-        self.rank(TrafficKind::Moderation, |at, owner| (at == owner + 1).then_some("admin"));
-        self
-    }
-
-    /// In rooms of the kind nicks, all people are members, because only members may register a nick.
-    fn with_members(mut self) -> Cast {
-        self.rank(TrafficKind::Nicks, |at, owner| (at != owner).then_some("member"));
-        self
-    }
-
-    fn rank(&mut self, kind: TrafficKind, rank: impl Fn(usize, usize) -> Option<&'static str>) {
-        for room in self.rooms.iter_mut().filter(|room| room.kind == kind) {
+    /// In rooms of the kind moderation, the account after the owner is an admin. In rooms of the kind nicks, all people are
+    /// members, because only members may register a nick.
+    fn with_ranks(mut self) -> Cast {
+        let rank = |kind, at, owner: usize| match kind {
+            TrafficKind::Moderation if at == owner + 1 => Some("admin"),
+            TrafficKind::Nicks => Some("member"),
+            _ => None,
+        };
+        for room in &mut self.rooms {
             let owner = room.owner.unwrap_or_default();
             let account = self.parts[owner].account.clone();
             let others = self.parts.iter().enumerate().filter(|(_, part)| part.account != account);
-            room.ranks = others.filter_map(|(at, part)| Some((part.account.clone(), rank(at, owner)?))).collect();
+            room.ranks = others.filter_map(|(at, part)| Some((part.account.clone(), rank(room.kind, at, owner)?))).collect();
         }
+        self
     }
 }
 

@@ -6,6 +6,7 @@ use conclave_xmpp::{Element, ns};
 use tokio::time::Instant;
 
 use super::answering::nick;
+use crate::dice::Dice;
 use crate::judge::act::Act;
 use crate::traffic::client::{codes, is_error, is_subject, is_unavailable};
 use crate::traffic::speaker::spoken;
@@ -93,7 +94,7 @@ impl Seat {
         if let Some((stanza_id, _, _)) = spoken(stanza) {
             self.heard.push_back(Heard { stanza_id, nick: nick(stanza) });
             if self.heard.len() > HEARD_MAX {
-                // The newest message of the person stays, and that of others, so that `name_message` finds one.
+                // The newest message of the person stays, and that of others, so that `complete` finds one.
                 let is_own = self.heard[0].nick.as_ref() == Some(&self.nick);
                 self.heard.remove(usize::from(self.heard_from(is_own).count() == 1));
             }
@@ -110,14 +111,18 @@ impl Seat {
         self.heard.iter().filter(move |heard| (heard.nick.as_ref() == Some(&self.nick)) == own)
     }
 
-    /// Puts the id of the newest fitting message in the place of an empty one.
-    pub fn name_message(&self, act: &mut Act) {
-        let own = matches!(act, Act::Retract { .. });
-        if let Act::Retract { id } | Act::Moderate { id } = act
-            && id.is_empty()
-            && let Some(heard) = self.heard_from(own).next_back()
-        {
-            id.clone_from(&heard.stanza_id);
+    /// Fills in what a script leaves open: a text is the name of the send, and an id is that of the newest fitting message.
+    pub fn complete(&self, act: &mut Act, send: &str, dice: &mut Dice) {
+        let (own, wanted) = (matches!(act, Act::Retract { .. }), *dice.pick(&[0, 5, 20]));
+        match act {
+            Act::Presence { status: text } | Act::Whisper { body: text, .. } | Act::Subject { text } if text.is_empty() => {
+                send.clone_into(text)
+            }
+            Act::Retract { id } | Act::Moderate { id } if id.is_empty() => {
+                *id = self.heard_from(own).next_back().map(|heard| heard.stanza_id.clone()).unwrap_or_default();
+            }
+            Act::Enter { history, .. } => *history = history.or(Some(wanted)),
+            _ => {}
         }
     }
 
@@ -131,28 +136,20 @@ impl Seat {
         let (nick, codes) = (nick(stanza)?, codes(stanza));
         let own = codes.contains(&"110");
         match (own, is_unavailable(stanza)) {
-            (true, true) if codes.contains(&"303") => None,
-            (true, true) => self.take_end(stanza, &codes),
-            (true, false) => {
-                self.take_own(nick, item(stanza));
-                None
-            }
-            (false, true) => {
-                self.others.remove(&nick);
-                None
-            }
+            (true, true) if codes.contains(&"303") => {}
+            (true, true) => return self.take_end(stanza, &codes),
+            (true, false) => self.take_own(nick, item(stanza)),
+            (false, true) => drop(self.others.remove(&nick)),
             (false, false) => {
                 let (_, role, jid) = item(stanza);
                 self.others.insert(nick, Other { role, jid });
-                None
             }
         }
+        None
     }
 
     fn take_own(&mut self, nick: String, (affiliation, role, _): (String, String, Option<String>)) {
-        if self.place < SeatState::Arriving {
-            self.place = SeatState::Arriving;
-        }
+        self.place = self.place.max(SeatState::Arriving);
         self.others.remove(&nick);
         (self.nick, self.affiliation, self.role) = (nick, affiliation, role);
     }

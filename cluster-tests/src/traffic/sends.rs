@@ -49,6 +49,11 @@ impl Sends {
         self.0.values().filter(move |sent| sent.room == room).map(|sent| &sent.act)
     }
 
+    /// Whether the person is just entering the room, leaving it, or changing its nick there.
+    pub fn is_busy(&self, room: usize) -> bool {
+        self.in_room(room).any(|act| matches!(act, Act::Enter { .. } | Act::Leave | Act::Rename { .. }))
+    }
+
     pub fn count(&self) -> usize {
         self.0.len()
     }
@@ -70,15 +75,17 @@ impl Sends {
 
     /// Gives up all sends that are older than the limit.
     pub fn expired(&mut self, limit: Duration) -> Vec<Settled> {
-        let late: Vec<String> =
-            self.0.iter().filter(|(_, sent)| sent.at.elapsed() > limit).map(|(send, _)| send.clone()).collect();
-        late.iter().filter_map(|send| self.unknown(send)).collect()
+        self.give_up(|sent| sent.at.elapsed() > limit)
     }
 
     /// Gives up all sends, because the connection is gone.
     pub fn abandoned(&mut self) -> Vec<Settled> {
-        let all: Vec<String> = self.0.keys().cloned().collect();
-        all.iter().filter_map(|send| self.unknown(send)).collect()
+        self.give_up(|_| true)
+    }
+
+    fn give_up(&mut self, is_meant: impl Fn(&Sent) -> bool) -> Vec<Settled> {
+        let meant: Vec<String> = self.0.iter().filter(|(_, sent)| is_meant(sent)).map(|(send, _)| send.clone()).collect();
+        meant.iter().filter_map(|send| self.unknown(send)).collect()
     }
 
     /// Settles the sends that a stanza of a room is about.
@@ -116,7 +123,8 @@ impl Sends {
             return Vec::new();
         }
         if codes.contains(&LOST) && !self.in_room(room).any(|act| matches!(act, Act::Leave)) {
-            return self.let_in_and_out(room);
+            // The session was let in and is out again, but its node has missed the entry. So its outcome is unknown.
+            return self.give_up(|sent| sent.room == room && matches!(sent.act, Act::Enter { .. }));
         }
         let status = stanza.child("status", ns::CLIENT).map(Element::text);
         let nick = answering::nick(stanza).unwrap_or_default();
@@ -140,13 +148,6 @@ impl Sends {
         };
         let settled: Vec<String> = self.0.iter().filter(|(_, sent)| fits(sent)).map(|(send, _)| send.clone()).collect();
         settled.iter().filter_map(|send| self.ok_of_presence(send, stanza)).collect()
-    }
-
-    /// The session was let in and is out again, but its node has missed the entry. So the outcome of the entry is unknown.
-    fn let_in_and_out(&mut self, room: usize) -> Vec<Settled> {
-        let enters = |sent: &Sent| sent.room == room && matches!(sent.act, Act::Enter { .. });
-        let entrances: Vec<String> = self.0.iter().filter(|(_, sent)| enters(sent)).map(|(send, _)| send.clone()).collect();
-        entrances.iter().filter_map(|send| self.unknown(send)).collect()
     }
 
     fn ok_of_presence(&mut self, send: &str, stanza: &Element) -> Option<Settled> {

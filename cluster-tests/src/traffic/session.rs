@@ -74,16 +74,6 @@ pub(super) enum News {
     Ending(String),
 }
 
-impl News {
-    /// The outcome of a send, if this is one.
-    pub fn settled(self) -> Option<Settled> {
-        match self {
-            News::Settled(settled) => Some(settled),
-            News::Turn(..) | News::Ending(_) => None,
-        }
-    }
-}
-
 impl<'a> Session<'a> {
     /// Logs in at a node.
     pub async fn open(

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use tokio::sync::watch;
 use tokio::time::Duration;
 
+use super::Manner;
 use super::cast::Cast;
 use crate::arena::doors::Doors;
 use crate::judge::act::Act;
@@ -15,16 +16,9 @@ use crate::traffic::recorder::Recorder;
 pub(super) struct Stage {
     /// The rooms and the people.
     pub cast: Cast,
-    /// All chance of the play comes from this seed.
-    pub seed: u64,
+    pub manner: Manner,
     /// The mean time between two acts of one person.
     pub pause: Duration,
-    /// How many messages of history a room keeps, if it is not the server's default.
-    pub kept: Option<usize>,
-    /// As in [`super::Manner`].
-    pub has_archives: bool,
-    /// Whether some people resume their sessions.
-    pub resumes: bool,
     /// The addresses of the nodes.
     pub doors: Doors,
     pub recorder: Recorder,
@@ -58,7 +52,8 @@ pub(super) struct Board {
 impl Stage {
     /// Whether all versions in the cluster can do this.
     pub fn allows(&self, act: &Act) -> bool {
-        self.has_archives || !matches!(act, Act::Archive { .. } | Act::Retract { .. } | Act::Moderate { .. } | Act::Invite { .. })
+        self.manner.has_archives
+            || !matches!(act, Act::Archive { .. } | Act::Retract { .. } | Act::Moderate { .. } | Act::Invite { .. })
     }
 
     pub fn phase(&self) -> Phase {

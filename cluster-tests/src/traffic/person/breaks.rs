@@ -26,9 +26,9 @@ pub(super) struct Breaks {
 impl Breaks {
     /// `None` if the person does not resume.
     pub fn of(stage: &Stage, at: usize) -> Option<Breaks> {
-        let resumes = stage.resumes && (stage.seed + at as u64 + at as u64 / 3).is_multiple_of(3);
+        let resumes = stage.manner.resumes && (stage.manner.seed + at as u64 + at as u64 / 3).is_multiple_of(3);
         resumes.then(|| Breaks {
-            dice: Dice::new(stage.seed.wrapping_mul(7919).wrapping_add(at as u64)),
+            dice: Dice::new(stage.manner.seed.wrapping_mul(7919).wrapping_add(at as u64)),
             next: None,
             has_rehearsed: false,
         })

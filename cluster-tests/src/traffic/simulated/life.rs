@@ -39,11 +39,6 @@ impl Life {
         }
     }
 
-    /// Whether the person is just entering the room, leaving it, or changing its nick there.
-    pub fn is_busy(&self, room: usize) -> bool {
-        self.sends.in_room(room).any(|act| matches!(act, Act::Enter { .. } | Act::Leave | Act::Rename { .. }))
-    }
-
     /// Takes a stanza, and returns the sends that it settles.
     pub fn hear(&mut self, stanza: &Element, seats: &mut [Seat], world: &mut World, scribe: &mut Scribe) -> Vec<Settled> {
         if let Some(answer) = courtesy(stanza) {

@@ -38,13 +38,9 @@ pub(super) struct Person {
 impl Person {
     pub fn new(cast: &Cast, at: usize) -> Person {
         let part = cast.parts[at].clone();
-        let others = cast.parts.iter().map(|part| part.account.clone()).filter(|account| *account != part.account);
-        let mut accounts: Vec<String> = others.collect();
-        accounts.sort();
-        accounts.dedup();
         Person {
             dice: Dice::new(0),
-            accounts,
+            accounts: cast.other_accounts(at),
             lives: 0,
             sent: 0,
             life: None,
@@ -132,20 +128,11 @@ impl Person {
         self.ask(room, Act::Enter { nick, password, history: None }, world, scribe);
     }
 
-    /// Asks for something, and returns the name of the send. An empty text is replaced by this name.
+    /// Asks for something, and returns the name of the send.
     pub fn ask(&mut self, room: usize, mut act: Act, world: &mut World, scribe: &mut Scribe) -> String {
         self.sent += 1;
         let send = format!("{}-{}-{}", self.part.account, self.part.resource, self.sent);
-        if let Act::Presence { status: text } | Act::Whisper { body: text, .. } | Act::Subject { text } = &mut act
-            && text.is_empty()
-        {
-            text.clone_from(&send);
-        }
-        self.seats[room].name_message(&mut act);
-        let wanted = *self.dice.pick(&[0, 5, 20]);
-        if let Act::Enter { history, .. } = &mut act {
-            history.get_or_insert(wanted);
-        }
+        self.seats[room].complete(&mut act, &send, &mut self.dice);
         if let Some(life) = &mut self.life {
             life.ask(&send, (room, &mut self.seats[room]), act, world, scribe);
         }
@@ -169,7 +156,7 @@ impl Person {
         }
         let room = *self.dice.pick(&rooms);
         let kind = cast.rooms[room].kind;
-        let busy = self.life.as_ref().is_some_and(|life| life.is_busy(room));
+        let busy = self.life.as_ref().is_some_and(|life| life.sends.is_busy(room));
         match self.seats[room].place {
             SeatState::Outside if !busy => {
                 if let Some(nick) = kind.nick(&mut self.dice) {
