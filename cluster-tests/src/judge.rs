@@ -40,16 +40,12 @@ const WRITTEN_MAX: usize = 100;
 pub(crate) struct Promise {
     pub number: &'static str,
     pub title: &'static str,
-    check: for<'a, 'b> fn(&'a Evidence<'b>) -> InvariantVerdict,
+    check: fn(&Evidence<'_>) -> InvariantVerdict,
     /// Whether the checker can judge a run that has no journal.
     without_journal: bool,
 }
 
-const fn promise(
-    number: &'static str,
-    title: &'static str,
-    check: for<'a, 'b> fn(&'a Evidence<'b>) -> InvariantVerdict,
-) -> Promise {
+const fn promise(number: &'static str, title: &'static str, check: fn(&Evidence<'_>) -> InvariantVerdict) -> Promise {
     Promise { number, title, check, without_journal: false }
 }
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::PROMISES;
 use crate::judge::evidence::{Evidence, lacking};
-use crate::judge::history::{Event, FaultStage, Phase};
+use crate::judge::history::{FaultStage, Phase};
 
 /// Sentences that name what the run lacks for a judgement.
 pub(super) fn missing(evidence: &Evidence<'_>) -> Vec<String> {
@@ -64,12 +64,7 @@ fn of_the_faults(evidence: &Evidence<'_>) -> Vec<String> {
 fn of_the_operations(evidence: &Evidence<'_>) -> Vec<String> {
     let mut judged: BTreeMap<&str, bool> = BTreeMap::new();
     for asked in evidence.asked.values() {
-        let by_room = asked.end.is_some_and(|line| match &line.event {
-            Event::Ok { .. } => true,
-            Event::Refused { error, .. } => !error.starts_with("wait"),
-            _ => false,
-        });
-        *judged.entry(asked.act.kind()).or_default() |= by_room;
+        *judged.entry(asked.act.kind()).or_default() |= asked.decision().is_some();
     }
     let never = judged.iter().filter(|(_, judged)| !**judged);
     never.map(|(kind, _)| format!("nobody who asked for {kind} was ever answered")).collect()

@@ -111,6 +111,11 @@ impl<'a> Evidence<'a> {
         self.phases.get(&phase).copied()
     }
 
+    /// The findings of a check in all rooms.
+    pub fn in_rooms(&self, check: impl Fn(&Room<'a>) -> Findings) -> Findings {
+        self.rooms.values().map(check).collect()
+    }
+
     /// The times of the entries in the room's shard.
     pub fn order(&self, room: &Room<'_>) -> Option<&Order> {
         self.orders.get(&room.shard?)
@@ -192,7 +197,16 @@ fn asked(run: &Run) -> BTreeMap<&str, Asked<'_>> {
     asked
 }
 
-impl Asked<'_> {
+impl<'a> Asked<'a> {
+    /// The line with the room's decision. A refusal is one, too, unless it tells the client to wait.
+    pub fn decision(&self) -> Option<&'a Line> {
+        self.end.filter(|end| match &end.event {
+            Event::Ok { .. } => true,
+            Event::Refused { error, .. } => !error.starts_with("wait"),
+            _ => false,
+        })
+    }
+
     /// The answer, if the request succeeded.
     pub fn answer(&self) -> Option<&ActResult> {
         match &self.end?.event {

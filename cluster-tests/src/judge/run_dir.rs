@@ -10,7 +10,7 @@ use crate::judge::history::History;
 use crate::judge::journal::{FinalReplica, LoggedEntry};
 
 /// The plan of a run.
-#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+#[derive(Clone, PartialEq, Default, Debug, Serialize, Deserialize)]
 pub struct Plan {
     /// All random choices of the run come from this seed.
     pub seed: u64,
@@ -58,7 +58,7 @@ pub struct Finding {
 }
 
 /// A run as it is read from its directory.
-#[derive(Clone, PartialEq, Debug)]
+#[derive(Clone, PartialEq, Default, Debug)]
 pub struct Run {
     /// `plan.json`.
     pub plan: Plan,

@@ -38,14 +38,8 @@ pub fn committed(words: &str) -> Committed {
 
 /// Reads a sketch of a whole run. The grace is 30 s, and the run aims at no invariant.
 pub fn run(text: &str) -> Run {
-    let mut run = Run {
-        plan: plan(),
-        history: History::default(),
-        journal: Vec::new(),
-        replicas: Vec::new(),
-        samples: Vec::new(),
-        findings: Vec::new(),
-    };
+    let plan = Plan { seed: 1, traffic: "sketch".into(), nodes: 3, grace_ms: 30_000, program: "none".into(), ..Plan::default() };
+    let mut run = Run { plan, ..Run::default() };
     let mut at = 0;
     for words in text.lines().map(words).filter(|words| !words.is_empty()) {
         at += 1;
@@ -57,22 +51,6 @@ pub fn run(text: &str) -> Run {
         }
     }
     run
-}
-
-/// The plan of all sketches.
-pub fn plan() -> Plan {
-    Plan {
-        seed: 1,
-        traffic: "sketch".to_owned(),
-        faults: Vec::new(),
-        promises: Vec::new(),
-        nodes: 3,
-        safety_ms: 0,
-        liveness_ms: 0,
-        grace_ms: 30_000,
-        planted: None,
-        program: "none".to_owned(),
-    }
 }
 
 fn words(text: &str) -> Vec<&str> {

@@ -48,9 +48,9 @@ pub(crate) struct Findings {
     pub checked: usize,
 }
 
-#[cfg(test)]
 impl InvariantVerdict {
     /// The sentences of the breaches. Panics if none was found.
+    #[cfg(test)]
     #[track_caller]
     pub(crate) fn breaches(self) -> Vec<String> {
         match self {
@@ -58,9 +58,7 @@ impl InvariantVerdict {
             other => panic!("nothing is found broken: {other}"),
         }
     }
-}
 
-impl InvariantVerdict {
     /// Fails if there are breaches. If nothing was checked, the invariant is untested, and `never` says why.
     pub(crate) fn of(breaches: Vec<Breach>, checked: usize, never: &str) -> InvariantVerdict {
         match (breaches.is_empty(), checked) {
@@ -150,25 +148,12 @@ impl fmt::Display for Breach {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::judge::journal::Deed;
-    use crate::judge::sketch::history;
+    use crate::judge::sketch::{history, run};
 
     #[test]
     fn a_verdict_says_what_proves_it() {
         let history = history("A joined");
-        let entry = LoggedEntry {
-            shard: 1,
-            index: 2,
-            epoch: 1,
-            void: false,
-            time: 3,
-            room: Some("r@s".to_owned()),
-            by: None,
-            origin: None,
-            left: Vec::new(),
-            via: None,
-            deed: Deed::Destroy,
-        };
+        let entry = LoggedEntry { index: 2, time: 3, via: None, ..run("= destroy").journal.remove(0) };
         let breach = Breach::new("A was never there".to_owned(), &[&history.lines[0]]).with(&[&entry]);
         let fail = InvariantVerdict::of(vec![breach], 7, "");
         assert!(!fail.passed());

@@ -16,9 +16,9 @@ const BARS: [&str; 3] = ["forbidden", "registration-required", "not-authorized"]
 
 /// Checks every entry that may take the right to be in a room from somebody, and everybody who enters.
 pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
-    let of_room =
-        |room| [rules(room), kept_out(evidence, room), deaf(room), kept(evidence, room)].into_iter().collect::<Findings>();
-    evidence.rooms.values().map(of_room).collect::<Findings>().verdict("nobody was banned, kicked or kept out")
+    let findings =
+        evidence.in_rooms(|room| Findings::from_iter([rules(room), kept_out(evidence, room), deaf(room), kept(evidence, room)]));
+    findings.verdict("nobody was banned, kicked or kept out")
 }
 
 /// Checks the log alone: nobody who is barred keeps a seat, and nobody who is barred gets one.
@@ -175,14 +175,8 @@ fn kept(evidence: &Evidence<'_>, room: &Room<'_>) -> Findings {
     }
     let lost = done.iter().filter(|(deal, lines)| logged.get(deal).copied().unwrap_or(0) < lines.len());
     let breach = |(deal, lines): (&Deal<'_>, &Vec<&Line>)| {
-        let what = format!(
-            "{} was told {} times that {} is {} in {}, and the log has it less often",
-            deal.by,
-            lines.len(),
-            deal.whom,
-            deal.what,
-            room.jid
-        );
+        let (Deal { by, whom, what }, times) = (deal, lines.len());
+        let what = format!("{by} was told {times} times that {whom} is {what} in {}, and the log has it less often", room.jid);
         Breach::new(what, lines)
     };
     Findings { breaches: lost.map(breach).collect(), checked: 0 }

@@ -5,10 +5,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::judge::act::{Act, ActResult};
+use crate::judge::evidence::bare;
 use crate::judge::history::Line;
 use crate::judge::journal::{Deed, LoggedEntry, NewRank};
 use crate::judge::linearizability::applied::{LastingState, tells_of};
-use crate::judge::linearizability::calls::{CallOutcome, RoomCall, bare_jid, calls, rooms};
+use crate::judge::linearizability::calls::{CallOutcome, RoomCall, calls, rooms};
 use crate::judge::linearizability::clock::EntryBounds;
 use crate::judge::linearizability::keys::{Key, explain};
 use crate::judge::linearizability::seats::{SeatNicks, entries_of_shard};
@@ -194,7 +195,7 @@ impl<'a> Judged<'a> {
 /// The accounts that get a nick by an entry, each with the nick.
 fn gets(entry: &LoggedEntry) -> Vec<(&str, &str)> {
     match &entry.deed {
-        Deed::Join { jid, nick, .. } | Deed::Rename { jid, to: nick, .. } => vec![(bare_jid(jid), nick)],
+        Deed::Join { jid, nick, .. } | Deed::Rename { jid, to: nick, .. } => vec![(bare(jid), nick)],
         Deed::Register { jid, nick } => vec![(jid, nick)],
         Deed::Moderate { items } => items.iter().filter_map(reserved).collect(),
         _ => Vec::new(),

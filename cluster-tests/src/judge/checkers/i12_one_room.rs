@@ -5,10 +5,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::judge::act::{Act, ActResult};
+use crate::judge::evidence::bare;
 use crate::judge::history::{Event, Line};
 use crate::judge::journal::{Deed, LoggedEntry, NewRank};
 use crate::judge::linearizability::applied::tells_of;
-use crate::judge::linearizability::calls::{CallOutcome, RoomCall, bare_jid, calls, rooms};
+use crate::judge::linearizability::calls::{CallOutcome, RoomCall, calls, rooms};
 use crate::judge::linearizability::keys::{Key, explain};
 use crate::judge::linearizability::seats::{SeatNicks, entries_of_shard};
 use crate::judge::run_dir::Run;
@@ -70,7 +71,7 @@ impl<'a> Lives<'a> {
         let mut lives = Lives { room, entries: Vec::new(), lives: Vec::new(), messages: BTreeMap::new() };
         for entry in entries.iter().copied().filter(|entry| entry.room.as_deref() == Some(room)) {
             if let Deed::Join { jid, creates: true, .. } = &entry.deed {
-                let granted = BTreeSet::from([(bare_jid(jid), "owner")]);
+                let granted = BTreeSet::from([(bare(jid), "owner")]);
                 lives.lives.push(Life { maker: jid, destroyed: None, granted });
             }
             let number = lives.lives.len();

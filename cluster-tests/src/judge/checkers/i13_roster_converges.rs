@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use crate::judge::act::{Act, ActResult};
 use crate::judge::evidence::{Asked, Evidence, Room, Session, Stay, goodbyes};
-use crate::judge::history::{Line, Phase};
+use crate::judge::history::Phase;
 use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
 
 /// How old the list of a client may be, in microseconds.
@@ -42,9 +42,8 @@ fn comings(room: &Room<'_>) -> Findings {
             findings.breaches.push(Breach::new(what, &[line]).with(&entries));
         }
         for (entry, nick) in found.unseen.into_iter().filter(|_| room.shows_all()) {
-            let proof: Vec<&Line> = stay.joined.into_iter().chain(stay.last_shown()).collect();
             let what = format!("{} is not shown that {nick} comes into {}", session.name, room.jid);
-            findings.breaches.push(Breach::new(what, &proof).with(&[entry]));
+            findings.breaches.push(Breach::new(what, &stay.proof()).with(&[entry]));
         }
     }
     findings
@@ -102,9 +101,9 @@ fn view<'s>(stay: &'s Stay<'_>, until: u64) -> BTreeSet<&'s str> {
 fn astray(room: &Room<'_>, session: &Session<'_>, stay: &Stay<'_>, span: (u64, u64), at: u64) -> Option<Breach> {
     let sits =
         room.seating.seats.iter().any(|seat| seat.jid == session.jid && seat.taken.index <= span.1 && seat.ends_behind(span.0));
-    let proof: Vec<_> = stay.joined.into_iter().chain(stay.last_shown()).collect();
     if !sits {
-        return Some(Breach::new(format!("{} believes to be in {}, and does not sit there", session.name, room.jid), &proof));
+        let what = format!("{} believes to be in {}, and does not sit there", session.name, room.jid);
+        return Some(Breach::new(what, &stay.proof()));
     }
     if !room.shows_all() {
         return None;
@@ -112,7 +111,7 @@ fn astray(room: &Room<'_>, session: &Session<'_>, stay: &Stay<'_>, span: (u64, u
     let (seen, there) = (view(stay, at), room.seating.crowd_at(span.1));
     let line = |nick: &&str| stay.presences().filter(|(_, presence)| presence.nick.as_deref() == Some(nick)).last();
     let differing: Vec<&str> = seen.symmetric_difference(&there).copied().collect();
-    let proof: Vec<_> = proof.into_iter().chain(differing.iter().filter_map(line).map(|(line, _)| line)).collect();
+    let proof: Vec<_> = stay.proof().into_iter().chain(differing.iter().filter_map(line).map(|(line, _)| line)).collect();
     let entries: Vec<_> = differing.iter().filter_map(|nick| room.seating.last_of(nick)).collect();
     let what = format!("{} sees {seen:?} in {}, where {there:?} are", session.name, room.jid);
     Some(Breach::new(what, &proof).with(&entries))

@@ -28,8 +28,7 @@ fn of_room(evidence: &Evidence<'_>, room: &Room<'_>) -> Findings {
         findings.checked += found.matched.len();
         for departure in found.missed {
             let what = format!("{} is not shown that {} goes", session.name, departure.nick);
-            let proof: Vec<&Line> = stay.joined.into_iter().chain(stay.last_shown()).collect();
-            findings.breaches.push(Breach::new(what, &proof).with(&[departure.entry]));
+            findings.breaches.push(Breach::new(what, &stay.proof()).with(&[departure.entry]));
         }
         for unfounded in found.unfounded {
             let Some(earlier) = unfounded.repeats else { continue };

@@ -106,8 +106,7 @@ fn removed(evidence: &Evidence<'_>, room: &Room<'_>) -> Findings {
         let must_know = stay.seen > entry.index || done <= end;
         if knows.map_or(must_know, |knows| knows > done.saturating_add(TOLD_WITHIN)) {
             let what = format!("{} is removed from {} and not told", session.name, room.jid);
-            let proof: Vec<&Line> = stay.joined.into_iter().chain(stay.last_shown()).collect();
-            findings.breaches.push(Breach::new(what, &proof).with(&[seat.taken, entry]));
+            findings.breaches.push(Breach::new(what, &stay.proof()).with(&[seat.taken, entry]));
         }
         findings.breaches.extend(told_wrong(order, session, stay, seat, how).map(|breach| breach.with(&[entry])));
     }

@@ -2,7 +2,7 @@
 //! session that is told not to be in the room was without a seat at some moment while it asked.
 
 use crate::judge::act::{Act, ActResult};
-use crate::judge::evidence::{Asked, Evidence, Room, full};
+use crate::judge::evidence::{Asked, Evidence, Room, Seat, full};
 use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
 
 pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
@@ -33,11 +33,9 @@ fn of_ping(evidence: &Evidence<'_>, asked: &Asked<'_>) -> Findings {
 }
 
 fn has_come(room: &Room<'_>, asked: &Asked<'_>) -> bool {
-    let stays = room.stays().filter(|(session, _)| session.name == asked.line.session);
+    let mut stays = room.stays().filter(|(session, _)| session.name == asked.line.session);
     let at = asked.line.at;
-    stays
-        .into_iter()
-        .any(|(_, stay)| stay.joined.is_some_and(|joined| joined.at <= at) && stay.left.is_none_or(|left| left.at > at))
+    stays.any(|(_, stay)| stay.joined.is_some_and(|joined| joined.at <= at) && stay.left.is_none_or(|left| left.at > at))
 }
 
 /// Whether the answer is true after any of the entries from one index to another.
@@ -55,8 +53,7 @@ fn could_be(room: &Room<'_>, jid: &str, sits: bool, (from, to): (u64, u64)) -> b
             covered = seat.until.map_or(u64::MAX, |(entry, _)| entry.index);
         }
     }
-    let changes_hands =
-        |seat: &crate::judge::evidence::Seat<'_>| seat.jid == jid && seat.taken.index > from && seat.taken.index <= to;
+    let changes_hands = |seat: &Seat<'_>| seat.jid == jid && seat.taken.index > from && seat.taken.index <= to;
     covered <= to || room.seating.seats.iter().any(changes_hands)
 }
 

@@ -10,24 +10,16 @@ use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
 
 /// Checks every private message and every JID that a session was shown.
 pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
-    let of_room = |room| [whispers(room), jids(room)].into_iter().collect::<Findings>();
-    evidence
-        .rooms
-        .values()
-        .map(of_room)
-        .collect::<Findings>()
-        .verdict("nobody was told anything in private, or shown somebody without the JID")
+    let findings = evidence.in_rooms(|room| Findings::from_iter([whispers(room), jids(room)]));
+    findings.verdict("nobody was told anything in private, or shown somebody without the JID")
 }
 
 fn whispers(room: &Room<'_>) -> Findings {
-    let sent: BTreeMap<&str, &LoggedEntry> = room
-        .entries
-        .iter()
-        .filter_map(|entry| match &entry.deed {
-            Deed::Whisper { send: Some(send), .. } => Some((send.as_str(), *entry)),
-            _ => None,
-        })
-        .collect();
+    let sent = room.entries.iter().filter_map(|entry| match &entry.deed {
+        Deed::Whisper { send: Some(send), .. } => Some((send.as_str(), *entry)),
+        _ => None,
+    });
+    let sent: BTreeMap<&str, &LoggedEntry> = sent.collect();
     let mut findings = Findings::default();
     for (session, stay) in room.stays() {
         let mut heard: BTreeMap<&str, &Line> = BTreeMap::new();
@@ -67,19 +59,8 @@ fn jids(room: &Room<'_>) -> Findings {
 
 /// Checks a stay by the log, which tells for each line whether it may show the JIDs of others.
 fn by_the_log(session: &Session<'_>, stay: &Stay<'_>, may_see: &[bool]) -> Findings {
-    let mut findings = Findings::default();
-    for ((line, sight), _) in stay.lines.iter().zip(may_see).filter(|(_, may_see)| !**may_see) {
-        findings.checked += usize::from(is_of_another(sight.as_ref()));
-        if shows_others(session, sight.as_ref()) {
-            findings.breaches.push(told(session, line));
-        }
-    }
-    findings
-}
-
-/// Whether the stanza could show the JID of somebody else.
-fn is_of_another(sight: Option<&Sight>) -> bool {
-    matches!(sight, Some(Sight::Presence(presence)) if !presence.is_own())
+    let anonymous = stay.lines.iter().zip(may_see).filter(|(_, may_see)| !**may_see);
+    anonymous.map(|((line, sight), _)| hidden(session, line, sight.as_ref())).collect()
 }
 
 fn shows_others(session: &Session<'_>, sight: Option<&Sight>) -> bool {
@@ -117,10 +98,7 @@ fn as_told(session: &Session<'_>, stay: &Stay<'_>) -> Findings {
             continue;
         }
         for (line, sight) in std::mem::take(&mut eyes.early).into_iter().filter(|_| !eyes.may_see()) {
-            findings.checked += usize::from(is_of_another(sight.as_ref()));
-            if shows_others(session, sight.as_ref()) {
-                findings.breaches.push(told(session, line));
-            }
+            findings.extend(hidden(session, line, sight.as_ref()));
         }
     }
     findings
@@ -146,11 +124,12 @@ impl Eyes<'_, '_> {
     }
 }
 
-fn told(session: &Session<'_>, line: &Line) -> Breach {
-    Breach::new(
-        format!("{} is shown the JID of somebody else, and is no moderator, nor does the room show them to all", session.name),
-        &[line],
-    )
+/// Checks a stanza that must not show the JIDs of others. Only the presence of another occupant counts as a test.
+fn hidden(session: &Session<'_>, line: &Line, sight: Option<&Sight>) -> Findings {
+    let what = "is shown the JID of somebody else, and is no moderator, nor does the room show them to all";
+    let breach = shows_others(session, sight).then(|| Breach::new(format!("{} {what}", session.name), &[line]));
+    let is_of_another = matches!(sight, Some(Sight::Presence(presence)) if !presence.is_own());
+    Findings { breaches: breach.into_iter().collect(), checked: usize::from(is_of_another) }
 }
 
 #[cfg(test)]

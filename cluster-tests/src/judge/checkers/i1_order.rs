@@ -21,7 +21,7 @@ pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
         findings.breaches.extend(overtaken(evidence, room));
         findings
     };
-    evidence.rooms.values().map(of_room).collect::<Findings>().verdict(NEVER)
+    evidence.in_rooms(of_room).verdict(NEVER)
 }
 
 /// Checks every session that was ever in one room. The checker of I2 finds repeats.

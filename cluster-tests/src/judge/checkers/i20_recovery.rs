@@ -47,7 +47,7 @@ pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
 fn usual(evidence: &Evidence<'_>) -> u64 {
     let (Some(from), Some(to)) = (evidence.began(Phase::Liveness), evidence.began(Phase::Looking)) else { return NOISE_MAX };
     let quiet = evidence.asked.values().filter(|asked| (from..to).contains(&asked.line.at) && is_message(asked));
-    let mut took: Vec<u64> = quiet.filter_map(|asked| Some(acknowledged(asked)?.at - asked.line.at)).collect();
+    let mut took: Vec<u64> = quiet.filter_map(|asked| Some(asked.decision()?.at - asked.line.at)).collect();
     took.sort_unstable();
     let slow = took.get(took.len() * 99 / 100).copied();
     slow.map_or(NOISE_MAX, |slow| (slow * NOISE_FACTOR).min(NOISE_MAX))
@@ -55,15 +55,6 @@ fn usual(evidence: &Evidence<'_>) -> u64 {
 
 fn is_message(asked: &Asked<'_>) -> bool {
     matches!(asked.act, Act::Say { .. })
-}
-
-/// The line that answers a message. A refusal is an answer, too, unless it tells the client to wait.
-fn acknowledged<'a>(asked: &Asked<'a>) -> Option<&'a Line> {
-    asked.end.filter(|end| match &end.event {
-        Event::Ok { .. } => true,
-        Event::Refused { error, .. } => !error.starts_with("wait"),
-        _ => false,
-    })
 }
 
 /// Whether the client waited for the answer. It did not if its connection ended or if it did not read.
@@ -88,7 +79,7 @@ fn killed(evidence: &Evidence<'_>, trouble: &Trouble<'_>, limit: u64) -> Finding
         let meet = sends.filter(|asked| asked.line.node != trouble.node && (begun..begun + MEETS).contains(&asked.line.at));
         let waited: Vec<&Asked<'_>> = meet.filter(|asked| waits(evidence, asked, limit)).collect();
         findings.checked += usize::from(!waited.is_empty());
-        let is_late = |asked: &&&Asked<'_>| acknowledged(asked).is_none_or(|line| line.at > asked.line.at + limit);
+        let is_late = |asked: &&&Asked<'_>| asked.decision().is_none_or(|line| line.at > asked.line.at + limit);
         let late: Vec<&&Asked<'_>> = waited.iter().filter(is_late).collect();
         if late.len() > waited.len() / 100 {
             let (of, number) = (waited.len(), late.len());
@@ -114,7 +105,7 @@ fn drained(evidence: &Evidence<'_>, trouble: &Trouble<'_>, limit: u64) -> Findin
             continue;
         }
         findings.checked += 1;
-        let what = match acknowledged(asked) {
+        let what = match asked.decision() {
             Some(end) if end.at <= asked.line.at + limit => continue,
             Some(_) => format!("a send takes more than {} ms while node {} hands over", limit / 1000, trouble.node),
             None => format!("a send is not acknowledged while node {} hands over", trouble.node),
@@ -132,19 +123,17 @@ mod tests {
     use crate::judge::sketch::run;
 
     /// The sessions of a sketch are on node 1. Without faults a send takes 1 µs, so the limits grow by 10 µs.
-    fn judged(text: &str) -> InvariantVerdict {
-        let quiet = "- fault 1 X ended 2\n- phase liveness\nA invoke q1\nA ok q1 9\n- phase looking\n";
-        check(&Evidence::of(&run(&format!("@ 1\n- fault 1 X begun 2\n- fault 1 X felt 2\n{text}\n@ 30\n{quiet}"))))
+    fn under(class: &str, text: &str) -> InvariantVerdict {
+        let quiet = "- phase liveness\nA invoke q1\nA ok q1 9\n- phase looking\n";
+        check(&Evidence::of(&run(&format!("@ 1\n- fault 1 {class} begun 2\n{text}\n@ 30\n- fault 1 {class} ended 2\n{quiet}"))))
     }
 
     fn kill(text: &str) -> InvariantVerdict {
-        let quiet = "- fault 1 kill_home ended 2\n- phase liveness\nA invoke q1\nA ok q1 9\n- phase looking\n";
-        check(&Evidence::of(&run(&format!("@ 1\n- fault 1 kill_home begun 2\n{text}\n@ 30\n{quiet}"))))
+        under("kill_home", text)
     }
 
     fn drain(text: &str) -> InvariantVerdict {
-        let quiet = "- fault 1 drain ended 2\n- phase liveness\nA invoke q1\nA ok q1 9\n- phase looking\n";
-        check(&Evidence::of(&run(&format!("@ 1\n- fault 1 drain begun 2\n{text}\n@ 3\n- fault 1 drain felt 2\n@ 30\n{quiet}"))))
+        under("drain", &format!("{text}\n@ 3\n- fault 1 drain felt 2"))
     }
 
     #[test]
@@ -213,6 +202,6 @@ mod tests {
 
     #[test]
     fn without_a_node_that_goes_nothing_is_tested() {
-        assert!(matches!(judged("A invoke s1\n@ 3\nA ok s1 1"), InvariantVerdict::Untested(_)));
+        assert!(matches!(under("X", "- fault 1 X felt 2\nA invoke s1\n@ 3\nA ok s1 1"), InvariantVerdict::Untested(_)));
     }
 }

@@ -194,7 +194,7 @@ impl Room<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::judge::sketch::{committed, history};
+    use crate::judge::sketch::{committed, history, run};
 
     #[track_caller]
     fn breaches(text: &str, sequence: &str) -> Vec<String> {
@@ -229,9 +229,8 @@ mod tests {
 
     #[test]
     fn a_hole_in_a_run_is_proved_by_the_log_as_well() {
-        let run = crate::judge::sketch::run(
-            "= create A ada\nA joined\n= say 1 s1 ada A\n= say 2 s2 ada A\n= say 3 s3 ada A\nA received 1\nA received 3",
-        );
+        let run =
+            run("= create A ada\nA joined\n= say 1 s1 ada A\n= say 2 s2 ada A\n= say 3 s3 ada A\nA received 1\nA received 3");
         let InvariantVerdict::Fail(found) = check(&Evidence::of(&run)) else { panic!("it passes") };
         assert_eq!(found[0].entries, [2, 1, 3].map(|at| run.journal[at].clone()));
     }
@@ -243,7 +242,7 @@ mod tests {
         let said = format!("{BOTH}A invoke s1\n= say 1 s1 ada A\nA received 1 s1\n= role bob none\n");
         let told = |codes: &str| {
             let text = format!("{said}B misses bob none {codes},110\nB left removed");
-            check(&Evidence::of(&crate::judge::sketch::run(&text)))
+            check(&Evidence::of(&run(&text)))
         };
         assert_eq!(told("307").breaches(), ["B is not shown 1 messages of its stay, 1 to 1"]);
         assert!(told("333").passed(), "it says itself that something is missing");
@@ -254,7 +253,7 @@ mod tests {
         let until = |seconds: u32| {
             let said = "- phase liveness\n@ 1\nA invoke s1\n= say 1 s1 ada A\nA received 1 s1\n";
             let text = format!("{BOTH}{said}@ {seconds}\nB left cut\n");
-            check(&Evidence::of(&crate::judge::sketch::run(&text)))
+            check(&Evidence::of(&run(&text)))
         };
         assert_eq!(until(7).breaches(), ["B is not shown 1 messages of its stay, 1 to 1"]);
         assert!(until(5).passed(), "it may have been on its way");
@@ -265,9 +264,7 @@ mod tests {
         let judged = |before: &str, after: &str| {
             let said = "= create A ada\nA joined\n= say 1 s1 ada A\n= say 2 s2 ada A\nA received 1\nA received 2\n";
             let enters = format!("{before}= join B bob\nB shown 1\nB joined\n{after}");
-            check(&Evidence::of(&crate::judge::sketch::run(&format!(
-                "{said}{enters}= say 3 s3 ada A\nA received 3\nB received 3"
-            ))))
+            check(&Evidence::of(&run(&format!("{said}{enters}= say 3 s3 ada A\nA received 3\nB received 3"))))
         };
         let retracted = "= retract 9 m1 ada A 2\n";
         assert!(judged(retracted, "").passed());
@@ -277,7 +274,7 @@ mod tests {
     #[test]
     fn lives_of_a_room_are_not_mixed_up() {
         let text = "= create A ada\nA joined\n= say 1 s1 ada A\nA received 1\n= destroy\n= create B bob\nB joined\n= say 2 s2 bob B\nB received 2";
-        assert_eq!(check(&Evidence::of(&crate::judge::sketch::run(text))), InvariantVerdict::Pass { checked: 2 });
+        assert_eq!(check(&Evidence::of(&run(text))), InvariantVerdict::Pass { checked: 2 });
     }
 
     #[test]

@@ -93,24 +93,18 @@ fn renamed(line: &Line, send: Option<&str>, stanza_id: &str, kept: &Kept<'_>) ->
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::judge::sketch::{committed, history};
+    use crate::judge::sketch::{committed, history, run};
 
     #[test]
     fn a_private_message_that_was_passed_on_is_in_the_log() {
-        let judged = |logged: &str| {
-            let run = crate::judge::sketch::run(&format!("= create A ada\n{logged}A whisper w1 bob x\nA done w1"));
-            check(&Evidence::of(&run))
-        };
+        let judged = |logged: &str| check(&Evidence::of(&run(&format!("= create A ada\n{logged}A whisper w1 bob x\nA done w1"))));
         assert!(judged("= whisper w1 ada bob A x\n").passed());
         assert_eq!(judged("").breaches(), ["the private message w1 was acknowledged, but the log does not have it"]);
     }
 
     #[test]
     fn a_retraction_that_was_answered_is_in_the_log() {
-        let judged = |logged: &str| {
-            let run = crate::judge::sketch::run(&format!("= create A ada\n{logged}A moderate m1 7\nA done m1"));
-            check(&Evidence::of(&run))
-        };
+        let judged = |logged: &str| check(&Evidence::of(&run(&format!("= create A ada\n{logged}A moderate m1 7\nA done m1"))));
         assert!(judged("= retract 9 m1 ada A 7\n").passed());
         assert_eq!(judged("").breaches(), ["the retraction m1 was acknowledged, but the log does not have it"]);
     }

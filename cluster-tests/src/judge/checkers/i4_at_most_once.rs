@@ -12,7 +12,7 @@ const NEVER: &str = "no send was ever seen again";
 
 /// Checks every send of a run: messages, subjects, private messages and retractions.
 pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
-    evidence.rooms.values().map(of_room).collect::<Findings>().verdict(NEVER)
+    evidence.in_rooms(of_room).verdict(NEVER)
 }
 
 /// Checks every send of the history: how often it is in M(r), and under which stanza ids clients were shown it.

@@ -10,8 +10,8 @@ use crate::traffic::payload::{RETRACTION, payload};
 
 /// Checks every message of the journal, and every message that a session was shown.
 pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
-    let found = |room| [entries(evidence, room), shown(room)].into_iter().collect::<Findings>();
-    evidence.rooms.values().map(found).collect::<Findings>().verdict("nothing was said")
+    let findings = evidence.in_rooms(|room| Findings::from_iter([entries(evidence, room), shown(room)]));
+    findings.verdict("nothing was said")
 }
 
 /// Compares the messages of the log with the requests of the clients.
@@ -115,16 +115,13 @@ mod tests {
     use super::*;
     use crate::judge::sketch::run;
 
-    #[track_caller]
-    fn breach(text: &str) -> String {
-        check(&Evidence::of(&run(text))).breaches().swap_remove(0)
-    }
+    crate::judge::checkers::preamble::evidence_helpers!();
 
     #[test]
     fn what_was_sent_from_a_seat_passes() {
         let text = "= create A ada\nA joined\nA invoke s1\nA say s2 hallo\n= say 1 s1 ada A\n= say 2 s2 ada A hallo\n\
                     A subject s3 news\n= subject 3 s3 ada A news\nA whisper w1 bob psst\n= whisper w1 ada bob A psst";
-        assert_eq!(check(&Evidence::of(&run(text))), InvariantVerdict::Pass { checked: 4 });
+        assert_eq!(judged(text), InvariantVerdict::Pass { checked: 4 });
     }
 
     #[test]

@@ -11,8 +11,7 @@ use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
 
 /// Checks every message, private message and retraction that was refused, or whose sender never learned what became of it.
 pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
-    let rooms = evidence.rooms.values();
-    rooms.map(|room| of_room(evidence, room)).collect::<Findings>().verdict("every send was acknowledged")
+    evidence.in_rooms(|room| of_room(evidence, room)).verdict("every send was acknowledged")
 }
 
 fn of_room(evidence: &Evidence<'_>, room: &Room<'_>) -> Findings {

@@ -18,7 +18,7 @@ pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
         findings.breaches.extend(lengths(room));
         findings
     };
-    evidence.rooms.values().map(of_room).collect::<Findings>().verdict("nobody entered a room")
+    evidence.in_rooms(of_room).verdict("nobody entered a room")
 }
 
 fn of_stay(room: &Room<'_>, session: &Session<'_>, stay: &Stay<'_>) -> Findings {

@@ -15,8 +15,7 @@ use crate::traffic::payload::payload;
 
 /// Checks every answer of an archive.
 pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
-    let rooms = evidence.rooms.values();
-    rooms.map(|room| of_room(evidence, room)).collect::<Findings>().verdict("nobody read an archive")
+    evidence.in_rooms(|room| of_room(evidence, room)).verdict("nobody read an archive")
 }
 
 fn of_room(evidence: &Evidence<'_>, room: &Room<'_>) -> Findings {

@@ -78,11 +78,8 @@ pub(crate) fn goodbyes<'r, 'a>(room: &'r Room<'a>, session: &Session<'a>, stay: 
             _ => {}
         }
     }
-    let arrivals = room
-        .seating
-        .arrivals
-        .iter()
-        .filter(|arrival| arrival.2 != bare(session.jid) && arrival.0.index > first && arrival.0.index < stay.seen);
+    let arrivals = room.seating.arrivals.iter().filter(|arrival| arrival.2 != bare(session.jid));
+    let arrivals = arrivals.filter(|arrival| arrival.0.index > first && arrival.0.index < stay.seen);
     let is_shown = |(entry, nick, _): &(&LoggedEntry, &str, &str)| {
         let spans = walk.shown.get(*nick).map_or(&[][..], Vec::as_slice);
         spans.iter().any(|(from, to)| *from <= entry.index && entry.index < *to)

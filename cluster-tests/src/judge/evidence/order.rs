@@ -42,7 +42,7 @@ impl Order {
             let order = orders.entry(entry.shard).or_default();
             let span = known(entry).unwrap_or(Span { from: 0, to: u64::MAX });
             order.by_clock = offset.is_some();
-            let by_clock = offset.map_or(0, |offset| u64::try_from(microseconds(entry) - offset).unwrap_or(0));
+            let by_clock = offset.map_or(0, |offset| u64::try_from(entry.microseconds() - offset).unwrap_or(0));
             let before = order.decided.last().copied().unwrap_or(0);
             order.indexes.push(entry.index);
             order.decided.push(before.max(span.from).max(by_clock));
@@ -126,15 +126,10 @@ fn offset(run: &Run, known: &dyn Fn(&LoggedEntry) -> Option<Span>) -> Option<i64
     let (mut least, mut most) = (i64::MIN, i64::MAX);
     for entry in run.journal.iter().filter(|entry| !entry.void) {
         let Some(span) = known(entry) else { continue };
-        most = most.min(microseconds(entry).saturating_add(CLOCK_TICK).saturating_sub_unsigned(span.from));
+        most = most.min(entry.microseconds().saturating_add(CLOCK_TICK).saturating_sub_unsigned(span.from));
         if span.to != u64::MAX {
-            least = least.max(microseconds(entry).saturating_sub_unsigned(span.to));
+            least = least.max(entry.microseconds().saturating_sub_unsigned(span.to));
         }
     }
     (least <= most && most != i64::MAX).then_some(most)
-}
-
-/// The time of an entry by the clock of its home, in microseconds, rounded down.
-fn microseconds(entry: &LoggedEntry) -> i64 {
-    i64::try_from(entry.time).unwrap_or(i64::MAX / CLOCK_TICK).saturating_mul(CLOCK_TICK)
 }

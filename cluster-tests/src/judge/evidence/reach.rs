@@ -12,13 +12,11 @@ pub(super) fn extend(room: &mut Room<'_>, order: &Order, whole: Option<u64>) {
     if room.seating.vague {
         return;
     }
-    let mut sessions = std::mem::take(&mut room.sessions);
-    for session in &mut sessions {
+    for session in &mut room.sessions {
         for stay in &mut session.stays {
             stay.seen = stay.seen.max(reach(&room.seating, session.jid, stay, order, whole));
         }
     }
-    room.sessions = sessions;
 }
 
 /// The session must have been shown everything before this entry.

@@ -26,10 +26,6 @@ pub(crate) struct Seating<'a> {
     pub standing: BTreeMap<u64, SenderState<'a>>,
     /// For each stanza id, the position of its message among the entries.
     pub spoken: BTreeMap<&'a str, usize>,
-    /// The indexes of the entries that made the room.
-    pub made: Vec<u64>,
-    /// The indexes of the entries that destroyed the room.
-    pub destroyed: Vec<u64>,
     /// Whether the journal does not tell through which nodes all sessions were connected. Then it is not known who was lost with
     /// a node.
     pub vague: bool,

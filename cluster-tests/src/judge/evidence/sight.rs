@@ -42,7 +42,6 @@ pub(crate) struct Presence {
     pub codes: Vec<u16>,
     /// The real JIDs that it shows, also that of the person who caused it.
     pub jids: Vec<String>,
-    pub affiliation: String,
     pub role: String,
     /// Whether it tells that the room has ended.
     pub destroyed: bool,
@@ -144,7 +143,6 @@ fn presence(element: &Element, nick: Option<String>) -> Presence {
         unavailable: element.attribute("type") == Some("unavailable"),
         codes: codes(element),
         jids: jids(element),
-        affiliation: of_item("affiliation"),
         role: of_item("role"),
         destroyed: x.is_some_and(|x| x.child("destroy", ns::MUC_USER).is_some()),
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{Order, Presence, Reader, Room, Sight, full};
 use crate::judge::act::Act;
-use crate::judge::history::{Event, Line};
+use crate::judge::history::{Event, Line, by_session};
 use crate::judge::journal::Deed;
 
 /// One session in one room.
@@ -55,15 +55,11 @@ pub(crate) struct Stay<'a> {
 
 /// All sessions of a room, in the order in which they first did something.
 pub(super) fn sessions<'a>(room: &str, lines: &[&'a Line], reader: &mut Reader) -> Vec<Session<'a>> {
-    let mut sessions: Vec<Session<'a>> = Vec::new();
-    let mut places: BTreeMap<&str, usize> = BTreeMap::new();
-    for line in lines {
-        let place = *places.entry(&line.session).or_insert(sessions.len());
-        if place == sessions.len() {
-            let stays = vec![Stay::default()];
-            sessions.push(Session { name: &line.session, jid: full(&line.session), stays, pending: Vec::new() });
-        }
-        sessions[place].take(line, room, reader);
+    let mut sessions = Vec::new();
+    for (name, lines) in by_session(lines) {
+        let mut session = Session { name, jid: full(name), stays: vec![Stay::default()], pending: Vec::new() };
+        lines.into_iter().for_each(|line| session.take(line, room, reader));
+        sessions.push(session);
     }
     sessions
 }
@@ -101,9 +97,7 @@ impl<'a> Session<'a> {
             self.stays.push(Stay::default());
         }
     }
-}
 
-impl<'a> Session<'a> {
     /// The session is shown everything again. The lines of the stay that belong to this begin another stay, together with the
     /// present one.
     fn renew(&mut self, line: &'a Line, sight: Option<Sight>) {
@@ -171,9 +165,10 @@ impl<'a> Stay<'a> {
         self.presences().find(|(_, presence)| presence.is_own() && !presence.unavailable)?.1.nick.as_deref()
     }
 
-    /// The last groupchat message that the session was shown.
-    pub fn last_shown(&self) -> Option<&'a Line> {
-        self.lines.iter().rev().map(|(line, _)| *line).find(|line| matches!(line.event, Event::Received { .. }))
+    /// The lines that prove the stay: its beginning, and the last groupchat message that the session was shown.
+    pub fn proof(&self) -> Vec<&'a Line> {
+        let last_shown = self.lines.iter().rev().map(|(line, _)| *line).find(|line| matches!(line.event, Event::Received { .. }));
+        self.joined.into_iter().chain(last_shown).collect()
     }
 }
 

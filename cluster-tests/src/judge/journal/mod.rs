@@ -40,6 +40,13 @@ pub struct LoggedEntry {
     pub deed: Deed,
 }
 
+impl LoggedEntry {
+    /// The time by the clock of the home.
+    pub fn microseconds(&self) -> i64 {
+        i64::try_from(self.time).unwrap_or(i64::MAX / 1000).saturating_mul(1000)
+    }
+}
+
 /// The effect of an entry.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(tag = "deed", rename_all = "snake_case")]

@@ -88,10 +88,7 @@ fn deed(stanza_id: &str, iq: Option<&str>, change: &ShardChange) -> Deed {
         ShardChange::Ended(attachment) => detach(*attachment),
         ShardChange::Lost(attachment) => lost(*attachment),
         ShardChange::Moved { from, to } => Deed::Moved { from: life(*from), to: life(*to) },
-        ShardChange::Resumed { session, attachment, .. } => {
-            let (node, incarnation) = life(*attachment);
-            Deed::Reattach { session: session.id, node, incarnation }
-        }
+        ShardChange::Resumed { session, attachment, .. } => reattach(session.id, *attachment),
         ShardChange::User { .. } => other("user"),
         ShardChange::Session { .. } => other("session"),
     }
@@ -110,6 +107,11 @@ fn life(attachment: Attachment) -> (u32, u32) {
 fn detach(attachment: Attachment) -> Deed {
     let (node, incarnation) = life(attachment);
     Deed::Detach { node, incarnation }
+}
+
+fn reattach(session: u64, attachment: Attachment) -> Deed {
+    let (node, incarnation) = life(attachment);
+    Deed::Reattach { session, node, incarnation }
 }
 
 fn lost(attachment: Attachment) -> Deed {
@@ -173,10 +175,7 @@ fn deed_in_room(stanza_id: &str, iq: Option<&str>, change: &Change) -> Deed {
         Change::VCard(_) => other("vcard"),
         Change::Hat(_) => other("hat"),
         Change::Detach { attachment } => detach(*attachment),
-        Change::Reattach { session, attachment } => {
-            let (node, incarnation) = life(*attachment);
-            Deed::Reattach { session: session.id, node, incarnation }
-        }
+        Change::Reattach { session, attachment } => reattach(session.id, *attachment),
         Change::Lost { attachment } => lost(*attachment),
     }
 }

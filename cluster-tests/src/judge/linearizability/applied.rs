@@ -1,9 +1,9 @@
 //! The lasting state of a room, after each entry of the journal that changes it.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
+use crate::judge::evidence::{bare, lacking};
 use crate::judge::journal::{Deed, LoggedEntry, NewRank};
-use crate::judge::linearizability::calls::bare_jid;
 use crate::judge::run_dir::Run;
 
 /// The entries that change the lasting state of a room, and all its states.
@@ -21,7 +21,6 @@ pub struct LastingState {
     /// Whether the room exists. A temporary room whose last occupant has left still counts as existing: nobody can ask it for
     /// anything until it is made again.
     pub exists: bool,
-    pub incarnation: u32,
     /// By bare JID. Accounts without an affiliation are left out.
     pub affiliations: BTreeMap<String, String>,
     /// Registered nicks, by bare JID.
@@ -43,10 +42,7 @@ pub fn tells_of(run: &Run, room: &str) -> bool {
     let entry = run.journal.iter().find(|entry| !entry.void && entry.room.as_deref() == Some(room));
     match entry {
         Some(first) => matches!(first.deed, Deed::Join { creates: true, .. }),
-        None => {
-            let told: BTreeSet<u16> = run.journal.iter().map(|entry| entry.shard).collect();
-            !told.is_empty() && run.replicas.iter().filter_map(|replica| replica.shard).all(|shard| told.contains(&shard))
-        }
+        None => !run.journal.is_empty() && lacking(run).is_empty(),
     }
 }
 
@@ -99,15 +95,10 @@ impl LastingState {
     pub fn after(mut self, deed: &Deed) -> LastingState {
         match deed {
             Deed::Join { jid, creates: true, .. } => {
-                let owner = BTreeMap::from([(bare_jid(jid).to_owned(), "owner".to_owned())]);
-                return LastingState {
-                    exists: true,
-                    incarnation: self.incarnation + 1,
-                    affiliations: owner,
-                    ..LastingState::default()
-                };
+                let owner = BTreeMap::from([(bare(jid).to_owned(), "owner".to_owned())]);
+                return LastingState { exists: true, affiliations: owner, ..LastingState::default() };
             }
-            Deed::Destroy => return LastingState { incarnation: self.incarnation, ..LastingState::default() },
+            Deed::Destroy => return LastingState::default(),
             Deed::Message { subject: Some(subject), .. } => self.subject.clone_from(subject),
             Deed::Moderate { items } => items.iter().for_each(|item| self.moderate(item)),
             Deed::Configure { fields, .. } => self.fields.clone_from(fields),

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use conclave_xmpp::{ns, stanza_text};
 
 use crate::judge::act::{Act, ActResult};
+use crate::judge::evidence::{bare, full};
 use crate::judge::history::{Event, History, Line};
 
 /// Errors that tell that nothing has happened (RFC 6120 §8.3.3). All others leave it open.
@@ -106,16 +107,6 @@ pub fn rooms(history: &History) -> BTreeSet<&str> {
     asked.map(|line| line.room.as_str()).filter(|room| !room.is_empty()).collect()
 }
 
-/// The full JID of a session, which is called `full-jid#life`.
-pub fn full_jid(session: &str) -> &str {
-    session.rsplit_once('#').map_or(session, |(jid, _)| jid)
-}
-
-/// The bare JID of a full one.
-pub fn bare_jid(jid: &str) -> &str {
-    jid.split_once('/').map_or(jid, |(bare, _)| bare)
-}
-
 impl<'a> RoomCall<'a> {
     fn begun(invoked: usize, asked: &'a Line, act: &'a Act, inside: bool) -> RoomCall<'a> {
         RoomCall { invoked, asked, act, ended: None, outcome: CallOutcome::Unknown, inside, subject: None }
@@ -123,12 +114,12 @@ impl<'a> RoomCall<'a> {
 
     /// The full JID of the session that asked.
     pub fn by(&self) -> &'a str {
-        full_jid(&self.asked.session)
+        full(&self.asked.session)
     }
 
     /// The bare JID of the session that asked.
     pub fn bare(&self) -> &'a str {
-        bare_jid(self.by())
+        bare(self.by())
     }
 
     /// The answer, if there was one.
@@ -234,8 +225,8 @@ mod tests {
 
     #[test]
     fn a_session_is_one_life_of_a_full_jid() {
-        assert_eq!(full_jid("user@localhost/talk#2"), "user@localhost/talk");
-        assert_eq!(bare_jid(full_jid("user@localhost/a#b#2")), "user@localhost");
-        assert_eq!(bare_jid("A"), "A");
+        assert_eq!(full("user@localhost/talk#2"), "user@localhost/talk");
+        assert_eq!(bare(full("user@localhost/a#b#2")), "user@localhost");
+        assert_eq!(bare("A"), "A");
     }
 }

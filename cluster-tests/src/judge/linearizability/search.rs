@@ -243,20 +243,9 @@ mod tests {
         fn after(&self, state: &u8, op: &Op) -> Vec<u8> {
             match *op {
                 Op::Write(value) => vec![value],
-                Op::Read(value) => {
-                    if value == *state {
-                        vec![value]
-                    } else {
-                        vec![]
-                    }
-                }
-                Op::Swap(from, to) => {
-                    if from == *state {
-                        vec![to]
-                    } else {
-                        vec![]
-                    }
-                }
+                Op::Read(value) if value == *state => vec![value],
+                Op::Swap(from, to) if from == *state => vec![to],
+                Op::Read(_) | Op::Swap(..) => vec![],
             }
         }
 

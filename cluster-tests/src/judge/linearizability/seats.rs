@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use crate::judge::evidence::bare;
 use crate::judge::journal::{Deed, LoggedEntry};
-use crate::judge::linearizability::calls::bare_jid;
 
 /// The nick of each session that has a seat, by full JID.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
@@ -18,12 +18,12 @@ impl<'a> SeatNicks<'a> {
 
     /// The nick of each session, with the bare JID of the session.
     pub fn bearers(&self) -> impl Iterator<Item = (&'a str, &'a str)> {
-        self.nicks.iter().map(|(jid, nick)| (*nick, bare_jid(jid)))
+        self.nicks.iter().map(|(jid, nick)| (*nick, bare(jid)))
     }
 
     /// The bare JID that bears a nick; if several do, the first one that is not `not`.
     pub fn bearer(&self, nick: &str, not: &str) -> Option<&'a str> {
-        let bearers = || self.nicks.iter().filter(|(_, borne)| **borne == nick).map(|(jid, _)| bare_jid(jid));
+        let bearers = || self.nicks.iter().filter(|(_, borne)| **borne == nick).map(|(jid, _)| bare(jid));
         bearers().find(|jid| *jid != not).or_else(|| bearers().next())
     }
 

@@ -19,14 +19,7 @@ pub fn run(history: &str, journal: &str) -> Run {
     let plan = json!({"seed": 7, "traffic": "sketch", "faults": [], "promises": [], "nodes": 3, "safety_ms": 1, "liveness_ms": 1, "grace_ms": 1,
         "program": "none"});
     let plan: Plan = serde_json::from_value(plan).expect("a plan");
-    Run {
-        plan,
-        history: lines(history),
-        journal: entries(journal),
-        replicas: Vec::new(),
-        samples: Vec::new(),
-        findings: Vec::new(),
-    }
+    Run { plan, history: lines(history), journal: entries(journal), ..Run::default() }
 }
 
 pub fn lines(text: &str) -> History {

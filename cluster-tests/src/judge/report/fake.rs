@@ -26,14 +26,7 @@ fn plan(seed: u64) -> Plan {
 
 /// A run that has nothing but a plan.
 pub fn nothing() -> Run {
-    Run {
-        plan: plan(0),
-        history: History::default(),
-        journal: Vec::new(),
-        replicas: Vec::new(),
-        samples: Vec::new(),
-        findings: Vec::new(),
-    }
+    Run { plan: plan(0), ..Run::default() }
 }
 
 /// A minute of talk, with three faults.
@@ -55,7 +48,7 @@ pub fn run(seed: u64) -> Run {
         files: 40,
     };
     let samples = samples.map(sample).collect();
-    Run { samples, history: History { lines: fake.lines }, journal: fake.entries, ..Run { plan: plan(seed), ..nothing() } }
+    Run { samples, history: History { lines: fake.lines }, journal: fake.entries, plan: plan(seed), ..Run::default() }
 }
 
 struct Fake {
@@ -132,13 +125,8 @@ impl Fake {
         self.line(at - 9000, &name, node, ROOM, Event::say(&send));
         match self.dice.below(40) {
             0 => {
-                return self.line(
-                    at + late,
-                    &name,
-                    node,
-                    ROOM,
-                    Event::Refused { send, error: "wait resource-constraint".to_owned() },
-                );
+                let error = "wait resource-constraint".to_owned();
+                return self.line(at + late, &name, node, ROOM, Event::Refused { send, error });
             }
             1 if at > 12 * S && at < 40 * S => return self.line(at + S, &name, node, ROOM, Event::Unknown { send }),
             _ => {}

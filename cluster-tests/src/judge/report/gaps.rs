@@ -7,28 +7,13 @@ use super::html::{count, text, time};
 use super::timeline::Axis;
 use crate::judge::history::{Event, Phase};
 use crate::judge::run_dir::Run;
+use crate::judge::silence::Silence;
 
 /// The longest silences that each bar counts, in milliseconds.
 const BARS_MS: [u64; 9] = [250, 500, 1000, 2000, 3000, 5000, 10_000, 20_000, 60_000];
 
 /// At most this many sessions are listed.
 const WORST: usize = 10;
-
-/// The longest silence of one session in one room.
-#[derive(Clone, Copy, Debug)]
-struct Gap<'a> {
-    session: &'a str,
-    room: &'a str,
-    node: u32,
-    from: u64,
-    to: u64,
-}
-
-impl Gap<'_> {
-    fn length(&self) -> u64 {
-        self.to - self.from
-    }
-}
 
 /// A histogram over all sessions, and the worst ones.
 pub(super) fn all(run: &Run, axis: &Axis<'_>) -> String {
@@ -41,13 +26,13 @@ pub(super) fn all(run: &Run, axis: &Axis<'_>) -> String {
     format!("{intro}{}<h3>The worst</h3>{}", histogram(&gaps), worst(&gaps, axis))
 }
 
-fn longest(run: &Run) -> Vec<Gap<'_>> {
+fn longest(run: &Run) -> Vec<Silence<'_>> {
     let mut since: BTreeMap<(&str, &str), u64> = BTreeMap::new();
-    let mut longest: BTreeMap<(&str, &str), Gap<'_>> = BTreeMap::new();
+    let mut longest: BTreeMap<(&str, &str), Silence<'_>> = BTreeMap::new();
     let mut end = 0;
     for line in &run.history.lines {
         let key = (line.session.as_str(), line.room.as_str());
-        let gap = |from: u64| Gap { session: key.0, room: key.1, node: line.node, from, to: line.at };
+        let gap = |from: u64| Silence { session: key.0, room: key.1, node: line.node, from, to: line.at };
         end = line.at;
         let ended = match &line.event {
             Event::Joined => since.insert(key, line.at).map(gap),
@@ -67,19 +52,19 @@ fn longest(run: &Run) -> Vec<Gap<'_>> {
     }
     for ((session, room), from) in since {
         let node = longest.get(&(session, room)).map_or(0, |gap| gap.node);
-        keep(&mut longest, Gap { session, room, node, from, to: end });
+        keep(&mut longest, Silence { session, room, node, from, to: end });
     }
     longest.into_values().collect()
 }
 
-fn keep<'a>(longest: &mut BTreeMap<(&'a str, &'a str), Gap<'a>>, gap: Gap<'a>) {
+fn keep<'a>(longest: &mut BTreeMap<(&'a str, &'a str), Silence<'a>>, gap: Silence<'a>) {
     let kept = longest.entry((gap.session, gap.room)).or_insert(gap);
     if gap.length() > kept.length() {
         *kept = gap;
     }
 }
 
-fn histogram(gaps: &[Gap<'_>]) -> String {
+fn histogram(gaps: &[Silence<'_>]) -> String {
     let mut counts = [0; BARS_MS.len() + 1];
     for gap in gaps {
         counts[BARS_MS.iter().position(|end| gap.length() <= end * 1000).unwrap_or(BARS_MS.len())] += 1;
@@ -89,12 +74,10 @@ fn histogram(gaps: &[Gap<'_>]) -> String {
     let mut out = "<table>".to_owned();
     for (at, number) in counts.iter().enumerate().take(last + 1) {
         let name = BARS_MS.get(at).map_or("longer".to_owned(), |end| format!("up to {}", time(end * 1000)));
-        let colour = if at > 5 {
-            "kbad"
-        } else if at > 3 {
-            "kopen"
-        } else {
-            "kgood"
+        let colour = match at {
+            0..=3 => "kgood",
+            4..=5 => "kopen",
+            _ => "kbad",
         };
         let bar = if *number > 0 {
             format!("<div class='bar {colour}' style='width:{}%'></div>", number * 100 / most)
@@ -110,7 +93,7 @@ fn histogram(gaps: &[Gap<'_>]) -> String {
     out + "</table>"
 }
 
-fn worst(gaps: &[Gap<'_>], axis: &Axis<'_>) -> String {
+fn worst(gaps: &[Silence<'_>], axis: &Axis<'_>) -> String {
     let mut out =
         "<table><tr><th>Session</th><th>Room</th><th>Node</th><th class='n'>Silent for</th><th class='n'>From</th><th>Faults meanwhile</th></tr>".to_owned();
     for gap in gaps.iter().take(WORST) {

@@ -7,7 +7,7 @@ use super::faults::{COLOURS, Fault, colours, faults};
 use super::html::{text, time};
 use crate::judge::act::{Act, ActResult};
 use crate::judge::history::{Event, Phase};
-use crate::judge::journal::{Deed, LoggedEntry};
+use crate::judge::journal::Deed;
 use crate::judge::run_dir::Run;
 
 /// The width of all drawings, in their own units.
@@ -204,11 +204,7 @@ fn homes(run: &Run) -> Vec<(u64, u16, u32)> {
         _ => None,
     });
     let moment = |time: i64| u64::try_from(time - offset).unwrap_or(0);
-    homes.map(|(entry, node)| (moment(micros(entry)), entry.shard, node)).collect()
-}
-
-fn micros(entry: &LoggedEntry) -> i64 {
-    i64::try_from(entry.time).unwrap_or(i64::MAX / 1000).saturating_mul(1000)
+    homes.map(|(entry, node)| (moment(entry.microseconds()), entry.shard, node)).collect()
 }
 
 /// The time of day minus the time of the run, in microseconds: the median over all acknowledged messages.
@@ -224,7 +220,7 @@ fn offset(run: &Run) -> Option<i64> {
         }
     }
     let said = run.journal.iter().filter_map(|entry| match &entry.deed {
-        Deed::Message { send: Some(send), .. } => Some(micros(entry) - i64::try_from(*around.get(send.as_str())?).ok()?),
+        Deed::Message { send: Some(send), .. } => Some(entry.microseconds() - i64::try_from(*around.get(send.as_str())?).ok()?),
         _ => None,
     });
     let mut offsets: Vec<i64> = said.collect();

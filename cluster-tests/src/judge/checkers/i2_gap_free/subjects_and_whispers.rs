@@ -37,9 +37,8 @@ fn of_stay(room: &Room<'_>, session: &Session<'_>, stay: &Stay<'_>, due: &[&Logg
         };
         findings.checked += 1;
         if !heard.contains(send) {
-            let proof: Vec<_> = stay.joined.into_iter().chain(stay.last_shown()).collect();
             let what = format!("{} is not shown {what} {send}", session.name);
-            findings.breaches.push(Breach::new(what, &proof).with(&[entry]));
+            findings.breaches.push(Breach::new(what, &stay.proof()).with(&[entry]));
         }
     }
     findings

@@ -59,9 +59,9 @@ impl<'a> Room<'a> {
             Deed::Join { .. } => self.join(entry),
             Deed::Leave { jid, expired, since } => self.leave(entry, jid, *expired, *since),
             Deed::Rename { jid, from, to } => self.rename(entry, jid, from, to),
-            Deed::Message { nick, .. } => self.speaks(entry, nick),
-            Deed::Whisper { from, .. } => self.speaks(entry, from),
-            Deed::Retract { nick, .. } => self.speaks(entry, nick),
+            Deed::Message { nick, .. } | Deed::Whisper { from: nick, .. } | Deed::Retract { nick, .. } => {
+                self.speaks(entry, nick)
+            }
             Deed::Moderate { items } => items.iter().for_each(|item| self.moderate(entry, item)),
             Deed::Configure { removed, roles, .. } => {
                 removed.iter().for_each(|nick| self.remove(entry, nick, Gone::Closed));
@@ -69,8 +69,10 @@ impl<'a> Room<'a> {
             }
             Deed::Destroy => self.end(entry),
             Deed::Detach { node, incarnation } => self.detach(entry, (*node, *incarnation)),
-            Deed::Reattach { session, node, incarnation } => self.reattach(*session, (*node, *incarnation)),
-            Deed::Moved { from, to } => self.moved(*from, *to),
+            Deed::Reattach { session, node, incarnation } => {
+                self.reattach((*node, *incarnation), |sitting| sitting.session == Some(*session))
+            }
+            Deed::Moved { from, to } => self.reattach(*to, |sitting| sitting.via == Some(*from)),
             Deed::Lost { node, incarnation } => self.lose(entry, (*node, *incarnation)),
             Deed::Activate { .. }
             | Deed::Presence { .. }
@@ -84,7 +86,6 @@ impl<'a> Room<'a> {
         let Deed::Join { jid, nick, role, creates, replaces } = &entry.deed else { return };
         if *creates {
             self.clear(entry);
-            self.found.made.push(entry.index);
         }
         let session = entry.origin.map(|(session, _)| session);
         // The JID may sit under another nick. Either its session enters again (§17.3), or the JID was bound again.
@@ -122,16 +123,8 @@ impl<'a> Room<'a> {
     fn take(&mut self, entry: &'a LoggedEntry, jid: &'a str, nick: &'a str, role: &'a str) -> usize {
         self.nicks.insert(jid, nick);
         let roles = vec![(entry.index, self.occupants.get(nick).map_or(role, |occupant| occupant.role))];
-        self.found.seats.push(Seat {
-            jid,
-            nick,
-            taken: entry,
-            until: None,
-            roles,
-            detached: Vec::new(),
-            via: None,
-            missed: None,
-        });
+        let seat = Seat { jid, nick, taken: entry, until: None, roles, detached: Vec::new(), via: None, missed: None };
+        self.found.seats.push(seat);
         self.found.seats.len() - 1
     }
 
@@ -186,7 +179,6 @@ impl<'a> Room<'a> {
     }
 
     fn end(&mut self, entry: &'a LoggedEntry) {
-        self.found.destroyed.push(entry.index);
         for nick in self.occupants.keys().copied().collect::<Vec<_>>() {
             self.remove(entry, nick, Gone::Destroyed);
         }
@@ -202,18 +194,10 @@ impl<'a> Room<'a> {
         }
     }
 
-    fn reattach(&mut self, session: u64, place: (u32, u32)) {
+    fn reattach(&mut self, place: (u32, u32), is_meant: impl Fn(&Sitting<'_>) -> bool) {
         for sitting in self.occupants.values_mut().flat_map(|occupant| &mut occupant.sessions) {
-            if sitting.session == Some(session) {
+            if is_meant(sitting) {
                 (sitting.via, sitting.detached) = (Some(place), None);
-            }
-        }
-    }
-
-    fn moved(&mut self, from: (u32, u32), to: (u32, u32)) {
-        for sitting in self.occupants.values_mut().flat_map(|occupant| &mut occupant.sessions) {
-            if sitting.via == Some(from) {
-                (sitting.via, sitting.detached) = (Some(to), None);
             }
         }
     }
@@ -234,10 +218,8 @@ impl<'a> Room<'a> {
 
     /// Removes all sessions of a nick.
     fn remove(&mut self, entry: &'a LoggedEntry, nick: &str, how: Gone) {
-        let sessions = self.occupants.get(nick).map(|occupant| occupant.sessions.iter().map(|sitting| sitting.jid).collect());
-        let Some((nick, _)) = self.occupants.get_key_value(nick) else { return };
-        let nick = *nick;
-        let sessions: Vec<&str> = sessions.unwrap_or_default();
+        let Some((&nick, occupant)) = self.occupants.get_key_value(nick) else { return };
+        let sessions: Vec<&str> = occupant.sessions.iter().map(|sitting| sitting.jid).collect();
         sessions.into_iter().for_each(|jid| self.vacate(entry, nick, jid, how));
     }
 
