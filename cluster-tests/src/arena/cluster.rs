@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use conclave_cluster::shard::map::ShardMap;
-use conclave_server::admin::cluster::ClusterStatus;
+use conclave_server::admin::cluster::{ClusterStatus, NodeStands};
 use conclave_xmpp::BareJid;
 
 use super::awaiting::{LIMIT, START_LIMIT, awaited, within};
@@ -11,6 +11,7 @@ use super::doors::Doors;
 use super::net::between;
 use super::passage::Passage;
 use super::{Arena, Ground};
+use crate::Client;
 
 /// The number under which a test breaks wires. See [`Flow::lay`](super::flow::Flow::lay).
 const CUT: u32 = 1;
@@ -41,6 +42,10 @@ impl ProcessCluster {
     /// The address of a node for clients.
     pub fn door(&self, node: u32) -> String {
         self.arena.doors().of(node).unwrap_or_else(|| panic!("node {node} does not run"))
+    }
+
+    pub async fn client(&self, node: u32, user: &str, resource: &str) -> Client {
+        Client::must_open(&self.door(node), user, resource).await
     }
 
     /// The address at which a node serves metrics and health.
@@ -134,6 +139,12 @@ impl ProcessCluster {
             let status = self.arena.status_at(by)?;
             if is(&status) { Ok(status) } else { Err(format!("{status:#?}")) }
         }))
+    }
+
+    /// Waits until node `by` reports this state of a node.
+    pub fn await_stands(&self, by: u32, node: u32, stands: NodeStands) {
+        let is = |status: &ClusterStatus| status.nodes.iter().any(|line| line.node == node && line.stands == stands);
+        self.await_status(by, &format!("node {node} is {stands:?}"), is);
     }
 
     /// Lays this passage on the wires between two nodes, in both directions, until [`ProcessCluster::mend`].

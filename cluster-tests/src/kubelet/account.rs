@@ -56,8 +56,7 @@ pub async fn settle(talk: &mut Talkers) -> Result<PlayFigures, String> {
     let mut closer = Client::must_open(&talk.address, "closer", "closer").await;
     closer.enter(ROOM, "closer").await;
     talk.recorder.record("closer", 0, &room, Event::say(LAST));
-    closer.say(ROOM, LAST).await;
-    closer.hear(LAST).await;
+    closer.say_and_hear(ROOM, LAST).await;
     talk.ended().await;
     let account = PlayFigures::of(&talk.recorder.history());
     let mut witness = Client::must_open(&talk.address, WITNESS, WITNESS).await;

@@ -91,8 +91,7 @@ impl PlayStage {
             self.site.exec(0, &["conclave", "user", "add", name]).await?;
         }
         let mut owner = Client::must_open(&self.service.address, "owner", "owner").await;
-        owner.enter(ROOM, "owner").await;
-        owner.configure(ROOM, &[("historylength", "10000"), ("persistentroom", "1")]).await;
+        owner.create(ROOM, "owner", &[("historylength", "10000"), ("persistentroom", "1")]).await;
         owner.close().await;
         self.talk = Some(Talkers::begin(&TALKERS, &self.service.address, &self.site.dir.join("history.jsonl"))?);
         self.talked(20).await

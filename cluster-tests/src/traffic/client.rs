@@ -125,6 +125,12 @@ impl Client {
         self.until("the subject of the room", |stanza| is_subject(stanza) && stanza.attribute("from").is_some_and(of_room)).await;
     }
 
+    /// Enters a new room, and opens it with these fields of its configuration.
+    pub async fn create(&mut self, room: &str, nick: &str, fields: &[(&str, &str)]) {
+        self.enter(room, nick).await;
+        self.configure(room, fields).await;
+    }
+
     /// Sets fields of a room's configuration. Without fields, a new room opens with its defaults.
     pub async fn configure(&mut self, room: &str, fields: &[(&str, &str)]) {
         let field = |(var, value): &(&str, &str)| format!("<field var='muc#roomconfig_{var}'><value>{value}</value></field>");
@@ -150,6 +156,12 @@ impl Client {
     /// Waits for a message by its id.
     pub async fn hear(&mut self, id: &str) -> Element {
         self.until(&format!("the message {id}"), |stanza| is_groupchat(stanza) && stanza.attribute("id") == Some(id)).await
+    }
+
+    /// Sends a message to a room, and waits for its reflection.
+    pub async fn say_and_hear(&mut self, room: &str, id: &str) {
+        self.say(room, id).await;
+        self.hear(id).await;
     }
 
     /// Waits until the server ends the stream for this reason (RFC 6120 §4.9.3).

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use cluster_tests::arena::runner::{Order, Programs, Regression, regressions, run_and_judge, upgrade_and_judge};
 
-use crate::MACHINE;
+use crate::{MACHINE, PROGRAM};
 
 /// How long faults come and go in each run.
 const SAFETY: Duration = Duration::from_secs(8);
@@ -36,7 +36,7 @@ fn what_runs_found_once_stays_mended() {
 #[test]
 fn nobody_notices_a_rolling_upgrade() {
     let _turn = MACHINE.write();
-    let tested = Path::new(env!("CARGO_BIN_EXE_conclave-under-test"));
+    let tested = Path::new(PROGRAM);
     let released = std::env::var_os("CONCLAVE_OLD").map_or_else(|| tested.to_owned(), Into::into);
     let programs = Programs { released: Some(released), ..Programs::only(tested) };
     let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("chaos");
@@ -46,7 +46,7 @@ fn nobody_notices_a_rolling_upgrade() {
 /// Plays a run. Returns a description of the old fault if the run fails again.
 fn back(regression: &Regression) -> Option<String> {
     let order = Order { safety: SAFETY, ..regression.order.clone() };
-    let programs = Programs::only(Path::new(env!("CARGO_BIN_EXE_conclave-under-test")));
+    let programs = Programs::only(Path::new(PROGRAM));
     // Some runs have the same seed and differ only in their traffic.
     let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("chaos").join(order.traffic.name());
     let what = || format!("{order}: {}; all that is known of it is in {}", regression.what, dir.join(order.name()).display());

@@ -14,3 +14,6 @@ use std::sync::RwLock;
 /// The tests of `chaos` are judged by recovery times, so each takes the write lock. The tests of `faults` come next in the
 /// harness's order and take the read lock, which keeps the other threads of a small machine idle meanwhile.
 static MACHINE: RwLock<()> = RwLock::new(());
+
+/// The program under test.
+const PROGRAM: &str = env!("CARGO_BIN_EXE_conclave-under-test");

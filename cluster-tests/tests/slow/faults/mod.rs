@@ -11,8 +11,7 @@ use cluster_tests::arena::{Arena, Ground};
 use cluster_tests::judge::history::{FaultLine, FaultStage};
 use cluster_tests::{Event, History, Recorder};
 
-/// The program under test.
-const PROGRAM: &str = env!("CARGO_BIN_EXE_conclave-under-test");
+use crate::PROGRAM;
 
 /// How long the cluster may take to be whole again, and to end.
 const HEALED_MAX: Duration = Duration::from_secs(90);
@@ -63,11 +62,11 @@ fn run(classes: &[Class]) {
     let healed = arena.heal(HEALED_MAX);
     drop(clients);
     let history = recorder.history();
-    println!("{}", told(&history));
-    assert_eq!((result, healed, arena.deaths()), (Ok(()), Ok(()), Vec::new()), "{}", told(&history));
+    println!("{history}");
+    assert_eq!((result, healed, arena.deaths()), (Ok(()), Ok(()), Vec::new()), "{history}");
     for class in classes {
         let stages: Vec<FaultStage> = lines(&history).filter(|line| line.class == class.name()).map(|line| line.stage).collect();
-        assert_eq!(stages, [FaultStage::Begun, FaultStage::Felt, FaultStage::Ended], "{class}:\n{}", told(&history));
+        assert_eq!(stages, [FaultStage::Begun, FaultStage::Felt, FaultStage::Ended], "{class}:\n{history}");
     }
     arena.end(HEALED_MAX).unwrap();
 }
@@ -86,8 +85,4 @@ fn lines(history: &History) -> impl Iterator<Item = &FaultLine> {
         Event::Fault(fault) => Some(fault),
         _ => None,
     })
-}
-
-fn told(history: &History) -> String {
-    history.lines.iter().map(|line| format!("{line}\n")).collect()
 }

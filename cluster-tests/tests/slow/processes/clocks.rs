@@ -32,10 +32,8 @@ fn await_alarms(arena: &Arena, node: u32, names: &[&str]) -> String {
 async fn room_at(arena: &Arena, node: u32) -> (Client, String) {
     let room = (0..).map(|number| format!("dated{number}")).find(|room| arena.home(&jid(room)) == Some(node)).unwrap();
     let mut client = Client::must_open(&arena.doors().of(node).unwrap(), "user", "clocks").await;
-    client.enter(&room, "Ann").await;
-    client.configure(&room, &[("persistentroom", "1")]).await;
-    client.say(&room, "first").await;
-    client.hear("first").await;
+    client.create(&room, "Ann", &[("persistentroom", "1")]).await;
+    client.say_and_hear(&room, "first").await;
     (client, room)
 }
 
@@ -61,8 +59,7 @@ async fn a_node_that_starts_a_year_off_dates_by_the_majority() {
         awaited("the home back at node 2", || (arena.home(&jid(&room)) == Some(2)).then_some(()));
         let mut client = Client::must_open(&arena.doors().of(2).unwrap(), "user2", side).await;
         client.enter(&room, side).await;
-        client.say(&room, side).await;
-        client.hear(side).await;
+        client.say_and_hear(&room, side).await;
         assert_eq!(days_off(&arena, &room).await, vec![0; messages]);
     }
     assert!(arena.said(2).contains("clock_wrong"));
@@ -87,14 +84,12 @@ async fn a_lone_node_follows_no_jump_and_a_command_takes_the_time_back() {
     repair(&["--accept-clocks"]).unwrap();
     let mut client = Client::must_open(&arena.doors().of(1).unwrap(), "user2", "later").await;
     client.enter(&room, "Bob").await;
-    client.say(&room, "ahead").await;
-    client.hear("ahead").await;
+    client.say_and_hear(&room, "ahead").await;
     arena.set_clock(1, 0, 0).unwrap();
     await_alarms(&arena, 1, &["clock_wrong"]);
     repair(&["--accept-clocks"]).unwrap();
     assert!(repair(&[]).unwrap().contains(" back to "));
     await_alarms(&arena, 1, &[]);
-    client.say(&room, "right").await;
-    client.hear("right").await;
+    client.say_and_hear(&room, "right").await;
     assert!(days_off(&arena, &room).await.ends_with(&[365, 0]));
 }

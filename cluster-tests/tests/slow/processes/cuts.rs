@@ -109,12 +109,11 @@ impl Scene {
     async fn set(meta: Meta) -> Scene {
         let cluster = three(&[("CONCLAVE_DETACH_GRACE_MS", GRACE_MS)]);
         let (room, [home, edge, third]) = place(&cluster, meta);
-        let mut near = Client::must_open(&cluster.door(home), "user", "cut").await;
-        near.enter(&room, NEAR).await;
-        near.configure(&room, &[]).await;
-        let mut middle = Client::must_open(&cluster.door(third), "user2", "cut").await;
+        let mut near = cluster.client(home, "user", "cut").await;
+        near.create(&room, NEAR, &[]).await;
+        let mut middle = cluster.client(third, "user2", "cut").await;
         middle.enter(&room, MIDDLE).await;
-        let mut far = Client::must_open(&cluster.door(edge), "user3", "cut").await;
+        let mut far = cluster.client(edge, "user3", "cut").await;
         far.enter(&room, FAR).await;
         let mut scene = Scene { cluster, room, home, edge, third, near, middle, far };
         assert_eq!(scene.said(NEAR, "before").await, Ok((NEAR, RunJudgement::Heard)));

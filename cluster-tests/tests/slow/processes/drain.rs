@@ -8,7 +8,7 @@ use cluster_tests::{Client, Event, History, Line, ProcessCluster};
 use conclave_server::admin::cluster::NodeStands;
 use conclave_xmpp::Element;
 
-use super::talk::{HISTORY_MAX, Talking};
+use super::talk::{HISTORY_MAX, SPEAKERS, Talking};
 use super::three;
 
 const ROOM: &str = "moving";
@@ -24,9 +24,6 @@ const MOVING: [(&str, &str, &str); 4] =
 const READY: &str = "Ready";
 
 const CHANGES: &str = "Changes";
-
-/// Two speakers on each node.
-const SPEAKERS: [(&str, u32); 6] = [("user", 1), ("user2", 2), ("user3", 3), ("user4", 1), ("user5", 2), ("user6", 3)];
 
 /// 6 × 50 is 300: two thirds before and while the node is drained, the rest afterwards.
 const SENDS: usize = 50;
@@ -45,7 +42,7 @@ async fn move_away(cluster: &ProcessCluster, leaving: u32, drained_first: bool) 
     let others: Vec<u32> = cluster.nodes().into_iter().filter(|node| *node != leaving).collect();
     let mut observers = Vec::new();
     for (user, node, nick) in [("admin", others[0], "Owner"), ("user", others[0], "One"), ("user2", others[1], "Two")] {
-        let mut client = Client::must_open(&cluster.door(node), user, "observer").await;
+        let mut client = cluster.client(node, user, "observer").await;
         client.enter(ROOM, nick).await;
         if nick == "Owner" {
             client.configure(ROOM, &[]).await;
@@ -54,12 +51,12 @@ async fn move_away(cluster: &ProcessCluster, leaving: u32, drained_first: bool) 
     }
     let mut moving = Vec::new();
     for (user, _, nick) in MOVING {
-        let mut client = Client::must_open(&cluster.door(leaving), user, "first").await;
+        let mut client = cluster.client(leaving, user, "first").await;
         client.enter(ROOM, nick).await;
         moving.push(client);
     }
     let (user, resource, _) = MOVING[0];
-    let mut ready = Some(Client::must_open(&cluster.door(others[0]), user, resource).await);
+    let mut ready = Some(cluster.client(others[0], user, resource).await);
     everybody_hears(&mut observers, "before").await;
     observers.iter_mut().for_each(|observer| drop(observer.passed()));
 
@@ -73,7 +70,7 @@ async fn move_away(cluster: &ProcessCluster, leaving: u32, drained_first: bool) 
         // The client comes back at once, and the old node may still run.
         let mut client = match ready.take() {
             Some(client) => client,
-            None => Client::must_open(&cluster.door(others[at % 2]), user, resource).await,
+            None => cluster.client(others[at % 2], user, resource).await,
         };
         client.enter(ROOM, nick).await;
         back.push(client);
@@ -83,8 +80,7 @@ async fn move_away(cluster: &ProcessCluster, leaving: u32, drained_first: bool) 
     }
     cluster.await_end(leaving);
     for (client, (user, ..)) in back.iter_mut().zip(MOVING) {
-        client.say(ROOM, user).await;
-        client.hear(user).await;
+        client.say_and_hear(ROOM, user).await;
         for observer in &mut observers {
             observer.hear(user).await;
         }
@@ -121,7 +117,7 @@ async fn everybody_hears(observers: &mut [Client], id: &str) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_talk_goes_on_while_the_home_is_drained() {
     let cluster = three(&[HISTORY_MAX]);
-    let talking = Talking::begin(&cluster, TALK, &SPEAKERS, SENDS).await;
+    let talking = Talking::begin(&cluster, TALK, SENDS).await;
     let sends = SPEAKERS.len() * SENDS;
     talking.permit(sends - sends / 3);
     talking.settled(sends / 6).await;
@@ -136,9 +132,7 @@ async fn a_talk_goes_on_while_the_home_is_drained() {
     // Nodes that subscribe to the rooms hear of the new home a moment later.
     awaited("another home of the room", || (cluster.home(&room) != drained).then_some(()));
     // The drained node still has its replicas, and answers questions.
-    cluster.await_status(drained, "a drained node that says so", |status| {
-        status.nodes.iter().any(|line| line.node == drained && line.stands == NodeStands::Drained)
-    });
+    cluster.await_stands(drained, drained, NodeStands::Drained);
     let moved = SPEAKERS.iter().filter(|(_, node)| *node == drained).count();
     talking.entered(SPEAKERS.len() + moved).await;
     talking.permit(sends / 3);

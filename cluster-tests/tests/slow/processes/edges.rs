@@ -32,24 +32,22 @@ impl Scene {
         let victim = cluster.nodes().into_iter().find(|node| (*node == home) == victim_is_home).expect("there are three");
         let others: Vec<u32> = cluster.nodes().into_iter().filter(|node| *node != victim).collect();
         let others: [u32; 2] = others.try_into().expect("there are three");
-        let mut one = Client::must_open(&cluster.door(others[0]), "user", "edge").await;
-        one.enter(ROOM, "One").await;
-        one.configure(ROOM, &[]).await;
-        let mut two = Client::must_open(&cluster.door(others[1]), "user2", "edge").await;
+        let mut one = cluster.client(others[0], "user", "edge").await;
+        one.create(ROOM, "One", &[]).await;
+        let mut two = cluster.client(others[1], "user2", "edge").await;
         two.enter(ROOM, "Two").await;
         Scene { cluster, victim, others, one, two }
     }
 
     /// The occupant enters, and both observers have seen it.
     async fn enter(&mut self, node: u32) -> Client {
-        let mut client = Client::must_open(&self.cluster.door(node), "user3", "edge").await;
+        let mut client = self.cluster.client(node, "user3", "edge").await;
         client.enter(ROOM, "Victim").await;
         client
     }
 
     async fn everybody_hears(&mut self, id: &str) {
-        self.one.say(ROOM, id).await;
-        self.one.hear(id).await;
+        self.one.say_and_hear(ROOM, id).await;
         self.two.hear(id).await;
     }
 
@@ -98,8 +96,7 @@ async fn nobody_sees_who_comes_back_within_the_grace() {
     scene.seen_of_victim();
     scene.cluster.kill(scene.victim);
     let mut back = scene.enter(scene.others[0]).await;
-    back.say(ROOM, "back").await;
-    back.hear("back").await;
+    back.say_and_hear(ROOM, "back").await;
     for client in [&mut scene.one, &mut scene.two] {
         client.hear("back").await;
     }
@@ -114,7 +111,7 @@ async fn an_edge_that_is_back_at_once_is_not_noticed_but_by_those_who_stay_away(
     let grace = Duration::from_secs(16);
     let mut scene = Scene::set(grace, false).await;
     let _cut = scene.enter(scene.victim).await;
-    let mut lost = Client::must_open(&scene.cluster.door(scene.victim), "user4", "edge").await;
+    let mut lost = scene.cluster.client(scene.victim, "user4", "edge").await;
     lost.enter(ROOM, "Lost").await;
     scene.everybody_hears("before").await;
     scene.seen_of_victim();
@@ -123,8 +120,7 @@ async fn an_edge_that_is_back_at_once_is_not_noticed_but_by_those_who_stay_away(
     scene.cluster.restart(scene.victim);
     let mut back = scene.enter(scene.victim).await;
     assert!(start.elapsed() < grace, "the machine is too slow for this test: it took {:?}", start.elapsed());
-    back.say(ROOM, "back").await;
-    back.hear("back").await;
+    back.say_and_hear(ROOM, "back").await;
     let left = |stanza: &Element| is_presence_of(stanza, ROOM, "Lost") && is_unavailable(stanza);
     scene.one.until_within(grace + LIMIT, "the leave of the one who stays away", left).await;
     assert!(start.elapsed() >= grace, "it comes after {:?}, within the grace", start.elapsed());

@@ -7,7 +7,6 @@ use cluster_tests::{Client, ProcessCluster};
 use conclave_server::admin::cluster::{ClusterHealth, ClusterStatus, NodeStands};
 use conclave_xmpp::{Element, ns};
 use tokio::sync::watch;
-use tokio::task::JoinHandle;
 
 use super::PROGRAM;
 
@@ -16,27 +15,21 @@ const ROOM: &str = "growing";
 /// Between two messages, as from a person who types fast.
 const BETWEEN: Duration = Duration::from_millis(50);
 
-/// A client that sends one message after the other, each when it has received the one before.
-struct Chat {
-    stop: watch::Sender<bool>,
-    chatting: JoinHandle<(Client, usize)>,
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_chat_goes_on_while_nodes_come_and_go() {
     // New nodes get a snapshot of the state, and not the log.
     let cluster = ProcessCluster::start(PROGRAM, 1, &[("CONCLAVE_LOG_ENTRIES_KEPT", "0")]);
-    let mut owner = Client::must_open(&cluster.door(1), "user", "growth").await;
-    owner.enter(ROOM, "Owner").await;
-    owner.configure(ROOM, &[]).await;
-    let chat = Chat::begin(owner);
+    let mut owner = cluster.client(1, "user", "growth").await;
+    owner.create(ROOM, "Owner", &[]).await;
+    let (stop, stopped) = watch::channel(false);
+    let chatting = tokio::spawn(chat(owner, stopped));
 
     cluster.grow(1, 2);
     cluster.await_status(1, "two replicas of everything", |status| serve_all(status, &[1, 2]));
     // The command works at every node.
     cluster.grow(2, 3);
     cluster.await_status(3, "three replicas of everything", |status| serve_all(status, &[1, 2, 3]));
-    let mut other = Client::must_open(&cluster.door(3), "user2", "growth").await;
+    let mut other = cluster.client(3, "user2", "growth").await;
     other.enter(ROOM, "Other").await;
 
     cluster.drain(1, 2);
@@ -49,10 +42,10 @@ async fn a_chat_goes_on_while_nodes_come_and_go() {
     cluster.await_status(3, "two nodes without the second", |status| serve_all(status, &[1, 3]));
     cluster.await_end(2);
 
-    let (mut owner, said) = chat.end().await;
+    stop.send_replace(true);
+    let (mut owner, said) = chatting.await.unwrap();
     assert!(said > 0, "nothing was said meanwhile");
-    owner.say(ROOM, "at last").await;
-    owner.hear("at last").await;
+    owner.say_and_hear(ROOM, "at last").await;
     other.hear("at last").await;
     other.say(ROOM, "the same to you").await;
     owner.hear("the same to you").await;
@@ -97,20 +90,7 @@ fn stands(status: &ClusterStatus, node: u32) -> Option<NodeStands> {
     status.nodes.iter().find(|line| line.node == node).map(|line| line.stands)
 }
 
-impl Chat {
-    fn begin(client: Client) -> Chat {
-        let (stop, stopped) = watch::channel(false);
-        Chat { stop, chatting: tokio::spawn(chat(client, stopped)) }
-    }
-
-    /// Returns the client, and how many messages it sent and received.
-    async fn end(self) -> (Client, usize) {
-        self.stop.send_replace(true);
-        self.chatting.await.unwrap()
-    }
-}
-
-/// Each message comes back once and in its place, and none is refused.
+/// Sends one message after the other, and returns how many. Each comes back once and in its place, and none is refused.
 async fn chat(mut client: Client, stopped: watch::Receiver<bool>) -> (Client, usize) {
     let mut said = 0;
     while !*stopped.borrow() {

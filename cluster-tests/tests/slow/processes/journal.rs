@@ -1,6 +1,5 @@
 //! I21: at the end, the logs of all nodes agree with each other, and with what the clients saw.
 
-use cluster_tests::Client;
 use cluster_tests::arena::awaiting::awaited_while;
 use cluster_tests::judge::journal::{Deed, LoggedEntry, reading};
 use cluster_tests::traffic::client::SERVICE;
@@ -10,10 +9,9 @@ use super::three;
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_logs_of_all_nodes_tell_what_was_said() {
     let cluster = three(&[]);
-    let mut one = Client::must_open(&cluster.door(1), "user", "one").await;
-    one.enter("told", "one").await;
-    one.configure("told", &[("moderatedroom", "1")]).await;
-    let mut other = Client::must_open(&cluster.door(2), "user2", "other").await;
+    let mut one = cluster.client(1, "user", "one").await;
+    one.create("told", "one", &[("moderatedroom", "1")]).await;
+    let mut other = cluster.client(2, "user2", "other").await;
     other.enter("told", "other").await;
     for text in ["first", "second"] {
         one.say("told", text).await;

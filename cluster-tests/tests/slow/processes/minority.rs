@@ -1,12 +1,11 @@
 //! I18: a node without a majority refuses messages, and says so.
 
-use std::io::{Read, Write};
-use std::net::TcpStream;
 use std::time::Duration;
 
 use cluster_tests::arena::awaiting::{LIMIT, awaited_while};
 use cluster_tests::traffic::client::{SERVICE, error_of, is_error, is_groupchat};
 use cluster_tests::{Client, ProcessCluster};
+use conclave_testkit::net::request;
 use conclave_xmpp::{Element, ns};
 use tokio::time::Instant;
 
@@ -28,9 +27,8 @@ async fn a_message_to_a_minority_comes_back_as_an_error_and_is_not_reflected() {
 async fn refused_alone(cluster: &ProcessCluster, alone_is_home: bool) {
     let home = cluster.home(&format!("{ROOM}@{SERVICE}"));
     let alone = cluster.nodes().into_iter().find(|node| (*node == home) == alone_is_home).expect("there are three");
-    let mut client = Client::must_open(&cluster.door(alone), "user", "minority").await;
-    client.enter(ROOM, "Alone").await;
-    client.configure(ROOM, &[]).await;
+    let mut client = cluster.client(alone, "user", "minority").await;
+    client.create(ROOM, "Alone", &[]).await;
     let word = format!("word-{alone_is_home}");
     let others: Vec<u32> = cluster.nodes().into_iter().filter(|node| *node != alone).collect();
     others.iter().for_each(|node| cluster.freeze(*node));
@@ -68,7 +66,7 @@ async fn the_last_of_three_nodes_that_die_one_after_the_other_is_not_ready() {
     let http = cluster.http(1);
     let ready = |what: &str, status: &str| {
         awaited_while(what, || {
-            let said = get(&http, "/readyz");
+            let said = request(&http, "GET /readyz HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n", Some(LIMIT));
             if said.contains(status) { Ok(()) } else { Err(said) }
         });
     };
@@ -80,13 +78,4 @@ async fn the_last_of_three_nodes_that_die_one_after_the_other_is_not_ready() {
         .await_status(1, "node 1 is the home of every room", |status| status.groups.iter().all(|group| group.leader == Some(1)));
     cluster.kill(2);
     ready("that one of three is not", " 503 ");
-}
-
-fn get(address: &str, path: &str) -> String {
-    let mut said = String::new();
-    let mut stream = TcpStream::connect(address).unwrap();
-    stream.set_read_timeout(Some(LIMIT)).unwrap();
-    write!(stream, "GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n").unwrap();
-    stream.read_to_string(&mut said).unwrap();
-    said
 }

@@ -26,8 +26,7 @@ use std::path::{Path, PathBuf};
 
 use cluster_tests::ProcessCluster;
 
-/// The program under test.
-const PROGRAM: &str = env!("CARGO_BIN_EXE_conclave-under-test");
+use crate::PROGRAM;
 
 /// Three nodes with these settings.
 fn three(settings: &[(&str, &str)]) -> ProcessCluster {

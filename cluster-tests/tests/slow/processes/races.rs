@@ -20,9 +20,9 @@ struct Three {
 async fn have_one_winner_and_everybody_sees_the_same() {
     let cluster = three(&[]);
     let mut clients = Three {
-        owner: Client::must_open(&cluster.door(1), "user", "race").await,
-        rival: Client::must_open(&cluster.door(2), "user2", "race").await,
-        observer: Client::must_open(&cluster.door(3), "user3", "race").await,
+        owner: cluster.client(1, "user", "race").await,
+        rival: cluster.client(2, "user2", "race").await,
+        observer: cluster.client(3, "user3", "race").await,
     };
     for round in 0..ROUNDS {
         for_a_nick(&mut clients, &format!("nick{round}")).await;
@@ -34,8 +34,7 @@ async fn have_one_winner_and_everybody_sees_the_same() {
 
 /// I11: exactly one client gets the nick, and the other is told `conflict`.
 async fn for_a_nick(three: &mut Three, room: &str) {
-    three.owner.enter(room, "Owner").await;
-    three.owner.configure(room, &[]).await;
+    three.owner.create(room, "Owner", &[]).await;
     tokio::join!(three.rival.ask_to_enter(room, "Same", ""), three.observer.ask_to_enter(room, "Same", ""));
     let answers = [admission(&mut three.rival, room, "Same").await, admission(&mut three.observer, room, "Same").await];
     let mut outcomes = answers.each_ref().map(|answer| if is_error(answer) { error_of(answer) } else { "in".to_owned() });
@@ -79,8 +78,7 @@ async fn of_a_ban_and_a_message(three: &mut Three, room: &str) {
 
 /// A client that gets in entered before the password was set. The others do not see a client that was refused.
 async fn of_a_join_and_a_password(three: &mut Three, room: &str) {
-    three.owner.enter(room, "Owner").await;
-    three.owner.configure(room, &[]).await;
+    three.owner.create(room, "Owner", &[]).await;
     three.observer.enter(room, "Observer").await;
     forget(three);
     tokio::join!(three.owner.configure(room, &[("roomsecret", "sesame")]), three.rival.ask_to_enter(room, "Rival", ""));
@@ -102,8 +100,7 @@ async fn admission(client: &mut Client, room: &str, nick: &str) -> Element {
 }
 
 async fn all_enter(three: &mut Three, room: &str) {
-    three.owner.enter(room, "Owner").await;
-    three.owner.configure(room, &[]).await;
+    three.owner.create(room, "Owner", &[]).await;
     three.rival.enter(room, "Rival").await;
     three.observer.enter(room, "Observer").await;
     forget(three);

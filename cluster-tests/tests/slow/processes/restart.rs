@@ -15,40 +15,35 @@ const TEMPORARY: &str = "passing";
 async fn a_persistent_room_is_as_it_was_when_all_nodes_were_killed() {
     let cluster = three(&[]);
     let room = format!("{ROOM}@{SERVICE}");
-    let mut owner = Client::must_open(&cluster.door(1), "user", "restart").await;
-    owner.enter(ROOM, "Owner").await;
-    owner.configure(ROOM, &[("persistentroom", "1"), ("membersonly", "1"), ("roomname", "A lasting room")]).await;
+    let mut owner = cluster.client(1, "user", "restart").await;
+    owner.create(ROOM, "Owner", &[("persistentroom", "1"), ("membersonly", "1"), ("roomname", "A lasting room")]).await;
     for (affiliation, user) in [("member", "user2"), ("member", "user4"), ("admin", "user5"), ("outcast", "user6")] {
         owner.ask(&room, "set", &admin(&format!("affiliation='{affiliation}' jid='{user}@localhost'"))).await;
     }
-    let mut member = Client::must_open(&cluster.door(2), "user2", "restart").await;
+    let mut member = cluster.client(2, "user2", "restart").await;
     member.ask(&room, "set", &registration("Reserved")).await;
     owner.send(&format!("<message type='groupchat' to='{room}'><subject>What lasts</subject></message>")).await;
     owner.until("the new subject", |stanza| is_subject(stanza) && subject(stanza) == "What lasts").await;
-    owner.say(ROOM, "said before").await;
-    owner.hear("said before").await;
+    owner.say_and_hear(ROOM, "said before").await;
     let before = kept(&mut owner, &room).await;
     assert!(before.iter().any(|text| text.contains("A lasting room")), "{before:?}");
 
     kill_and_restart_all(&cluster);
 
-    let mut other = Client::must_open(&cluster.door(1), "user4", "restart").await;
-    other.ask_to_enter(ROOM, "Reserved", "").await;
+    let mut other = cluster.client(1, "user4", "restart").await;
     assert_eq!(refusal(&mut other, "Reserved").await, "cancel conflict");
-    let mut member = Client::must_open(&cluster.door(2), "user2", "restart").await;
+    let mut member = cluster.client(2, "user2", "restart").await;
     let form = member.ask(&room, "get", &format!("<query xmlns='{}'/>", ns::REGISTER)).await.to_string();
     assert!(form.contains("<registered") && form.contains("Reserved"), "{form}");
     member.ask_to_enter(ROOM, "Reserved", "").await;
     member.hear("said before").await;
     member.until("the subject", |stanza| is_subject(stanza) && subject(stanza) == "What lasts").await;
-    let mut stranger = Client::must_open(&cluster.door(3), "user3", "restart").await;
-    stranger.ask_to_enter(ROOM, "Stranger", "").await;
+    let mut stranger = cluster.client(3, "user3", "restart").await;
     assert_eq!(refusal(&mut stranger, "Stranger").await, "auth registration-required");
-    let mut outcast = Client::must_open(&cluster.door(3), "user6", "restart").await;
-    outcast.ask_to_enter(ROOM, "Outcast", "").await;
+    let mut outcast = cluster.client(3, "user6", "restart").await;
     // The room is members-only, so this one learns of its ban when it asks for membership (§7.10).
     assert_eq!(refusal(&mut outcast, "Outcast").await, "auth registration-required");
-    let mut owner = Client::must_open(&cluster.door(1), "user", "restart").await;
+    let mut owner = cluster.client(1, "user", "restart").await;
     owner.enter(ROOM, "Owner").await;
     assert_eq!(kept(&mut owner, &room).await, before);
 }
@@ -59,17 +54,15 @@ async fn a_persistent_room_is_as_it_was_when_all_nodes_were_killed() {
 async fn a_temporary_room_ends_when_all_nodes_were_killed_and_nobody_came_back() {
     let cluster = three(&[("CONCLAVE_DETACH_GRACE_MS", "2000")]);
     let room = format!("{TEMPORARY}@{SERVICE}");
-    let mut owner = Client::must_open(&cluster.door(1), "user", "restart").await;
-    owner.enter(TEMPORARY, "Owner").await;
-    owner.configure(TEMPORARY, &[("membersonly", "1"), ("roomname", "A passing room")]).await;
-    owner.say(TEMPORARY, "said before").await;
-    owner.hear("said before").await;
+    let mut owner = cluster.client(1, "user", "restart").await;
+    owner.create(TEMPORARY, "Owner", &[("membersonly", "1"), ("roomname", "A passing room")]).await;
+    owner.say_and_hear(TEMPORARY, "said before").await;
     assert!(cluster.has_room(&room));
 
     kill_and_restart_all(&cluster);
 
     awaited("the end of the room", || (!cluster.has_room(&room)).then_some(()));
-    let mut stranger = Client::must_open(&cluster.door(2), "user2", "restart").await;
+    let mut stranger = cluster.client(2, "user2", "restart").await;
     stranger.ask_to_enter(TEMPORARY, "Stranger", "").await;
     let answer = stranger.until("the answer", |stanza| is_presence_of(stanza, TEMPORARY, "Stranger")).await;
     assert!(codes(&answer).contains(&"201"), "{answer}");
@@ -91,26 +84,23 @@ async fn the_archive_is_on_disk_before_a_checkpoint() {
 async fn archive_after_a_power_loss(settings: &[(&str, &str)]) -> String {
     let unpaced = [("CONCLAVE_SESSION_STANZAS_PER_SECOND", "0"), ("CONCLAVE_ROOM_MESSAGES_PER_SECOND", "0")];
     let cluster = ProcessCluster::start(PROGRAM, 1, &[settings, &unpaced].concat());
-    let mut owner = Client::must_open(&cluster.door(1), "user", "restart").await;
-    owner.enter(ROOM, "Owner").await;
-    owner.configure(ROOM, &[("persistentroom", "1")]).await;
+    let mut owner = cluster.client(1, "user", "restart").await;
+    owner.create(ROOM, "Owner", &[("persistentroom", "1")]).await;
     for number in 0..2500 {
-        owner
-            .send(&format!("<message type='groupchat' id='{number}' to='{ROOM}@{SERVICE}'><body>{number}</body></message>"))
-            .await;
+        owner.say(ROOM, &number.to_string()).await;
         if number % 50 == 49 {
             owner.until("its message", |stanza| stanza.attribute("id") == Some(&number.to_string())).await;
         }
     }
     cluster.lose_power(1);
     cluster.restart(1);
-    let mut owner = Client::must_open(&cluster.door(1), "user", "again").await;
+    let mut owner = cluster.client(1, "user", "again").await;
     owner.send(&format!("<iq type='set' id='page' to='{ROOM}@{SERVICE}'><query xmlns='{}'/></iq>", ns::MAM)).await;
     owner.until("the end of the page", |stanza| stanza.attribute("id") == Some("page")).await;
     owner.passed().iter().map(Element::to_string).collect()
 }
 
-fn kill_and_restart_all(cluster: &ProcessCluster) {
+pub fn kill_and_restart_all(cluster: &ProcessCluster) {
     let nodes = cluster.nodes();
     nodes.iter().for_each(|node| cluster.kill(*node));
     cluster.restart_all(&nodes);
@@ -126,7 +116,7 @@ async fn kept(owner: &mut Client, room: &str) -> Vec<String> {
     kept
 }
 
-fn admin(item: &str) -> String {
+pub fn admin(item: &str) -> String {
     format!("<query xmlns='{}'><item {item}/></query>", ns::MUC_ADMIN)
 }
 
@@ -137,8 +127,9 @@ fn registration(nick: &str) -> String {
     format!("<query xmlns='{}'><x xmlns='jabber:x:data' type='submit'>{fields}</x></query>", ns::REGISTER)
 }
 
-/// The error with which a client is refused.
+/// Asks to enter, and returns the error.
 async fn refusal(client: &mut Client, nick: &str) -> String {
+    client.ask_to_enter(ROOM, nick, "").await;
     let answer = client.until("the answer", |stanza| is_presence_of(stanza, ROOM, nick)).await;
     assert!(is_error(&answer), "{answer}");
     error_of(&answer)

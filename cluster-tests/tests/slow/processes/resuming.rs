@@ -45,10 +45,9 @@ impl Train {
         );
         let home = cluster.home(&format!("{ROOM}@{SERVICE}"));
         let nodes = [home, home % 3 + 1, (home + 1) % 3 + 1];
-        let mut desk = Client::must_open(&cluster.door(nodes[2]), "user2", "desk").await;
-        desk.enter(ROOM, "Desk").await;
-        desk.configure(ROOM, &[("whois", "anyone")]).await;
-        let mut phone = Client::must_open(&cluster.door(home), "user", "phone").await;
+        let mut desk = cluster.client(nodes[2], "user2", "desk").await;
+        desk.create(ROOM, "Desk", &[("whois", "anyone")]).await;
+        let mut phone = cluster.client(home, "user", "phone").await;
         phone.enter(ROOM, "Phone").await;
         desk.until("the phone", |stanza| is_presence_of(stanza, ROOM, "Phone")).await;
         Train { cluster, nodes, desk, phone }
@@ -86,7 +85,7 @@ impl Train {
         let mut names = (0..).map(|number| format!("guest{number}"));
         let name = names.find(|name| self.cluster.home_of_account(last, name) == last).unwrap();
         self.cluster.add_account(node, &name);
-        Client::must_open(&self.cluster.door(node), &name, "r").await
+        self.cluster.client(node, &name, "r").await
     }
 
     fn await_death(&self, node: u32) {
@@ -148,7 +147,7 @@ async fn survives_a_kill(settings: &[(&str, &str)]) {
     train.desk.send(&format!("<presence to='{ROOM}@{SERVICE}/Desk'><status>held</status></presence>")).await;
     train.desk.until("its presence", |stanza| is_presence_of(stanza, ROOM, "Desk")).await;
     // The node answers this when the standby has the presence: it writes nothing before.
-    let mut other = Client::must_open(&train.cluster.door(train.nodes[0]), "user3", "r").await;
+    let mut other = train.cluster.client(train.nodes[0], "user3", "r").await;
     other.enable().await;
     other.ask(&format!("{ROOM}@{SERVICE}"), "get", "<ping xmlns='urn:xmpp:ping'/>").await;
     let killed = wall_clock();
@@ -199,11 +198,9 @@ async fn survives_a_drain_and_the_death_of_the_target(settings: &[(&str, &str)])
     assert!(cut.is_err() && !plain.iter().any(|stanza| stanza.is("error", ns::STREAM)), "{cut:?} after {plain:?}");
     train.await_death(train.nodes[0]);
     said.insert(said.len() - 1, "at the heir".to_owned());
-    train.desk.say(ROOM, "at the heir").await;
-    train.desk.hear("at the heir").await;
+    train.desk.say_and_hear(ROOM, "at the heir").await;
     train.cluster.kill(train.nodes[1]);
-    train.desk.say(ROOM, "after").await;
-    train.desk.hear("after").await;
+    train.desk.say_and_hear(ROOM, "after").await;
     let resumed = wall_clock();
     train.resume_at(train.nodes[2]).await;
     let waited = train.goes_on().await;
@@ -222,7 +219,7 @@ async fn is_not_ended_by_its_former_node(settings: &[(&str, &str)]) {
     train.cluster.mend();
     train.cluster.await_whole();
     // The edge of that node repeats its requests in order, so this one is answered after the session's end.
-    let mut other = Client::must_open(&train.cluster.door(former), "user3", "r").await;
+    let mut other = train.cluster.client(former, "user3", "r").await;
     other.ask(&format!("{ROOM}@{SERVICE}"), "get", "<ping xmlns='urn:xmpp:ping'/>").await;
     train.goes_on().await;
 }
@@ -257,7 +254,7 @@ stories! {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn an_target_waits_beyond_the_grace_and_the_homes_of_a_dead_node_do_not() {
     let mut train = Train::start(&[("CONCLAVE_DETACH_GRACE_MS", "500")]).await;
-    let mut plain = Client::must_open(&train.cluster.door(train.nodes[0]), "user3", "r").await;
+    let mut plain = train.cluster.client(train.nodes[0], "user3", "r").await;
     plain.enter(ROOM, "Plain").await;
     train.cluster.tell_to_end(train.nodes[0]);
     train.desk.until("the end of the grace", |stanza| is_presence_of(stanza, ROOM, "Plain") && is_unavailable(stanza)).await;

@@ -2,9 +2,9 @@
 
 use std::time::{Duration, Instant};
 
+use cluster_tests::Client;
 use cluster_tests::arena::awaiting::LIMIT;
 use cluster_tests::traffic::client::{error_of, is_error, stanza};
-use cluster_tests::{Client, ProcessCluster};
 use conclave_server::admin::cluster::NodeStands;
 use conclave_xmpp::{Element, ns};
 
@@ -23,10 +23,10 @@ const AGAIN: Duration = Duration::from_secs(1);
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_resource_has_one_holder_whatever_the_nodes() {
     let cluster = three(&[]);
-    let mut sender = Client::must_open(&cluster.door(3), "user2", "sender").await;
-    let mut older = Client::must_open(&cluster.door(1), "user", "same").await;
+    let mut sender = cluster.client(3, "user2", "sender").await;
+    let mut older = cluster.client(1, "user", "same").await;
     for node in [2, 3, 1] {
-        let mut newer = Client::must_open(&cluster.door(node), "user", "same").await;
+        let mut newer = cluster.client(node, "user", "same").await;
         older.until_ended_by("conflict").await;
         let id = format!("to node {node}");
         sender.send(&chat("user@localhost/same", &id)).await;
@@ -45,7 +45,7 @@ async fn stanzas_find_their_way_between_all_nodes() {
     let cluster = three(&[]);
     let mut clients = Vec::new();
     for (user, node) in [("user", 1), ("user2", 2), ("user3", 3)] {
-        let mut client = Client::must_open(&cluster.door(node), user, "way").await;
+        let mut client = cluster.client(node, user, "way").await;
         client.send("<presence/>").await;
         // The presence holds once a later question is answered.
         client.ask("localhost", "get", &ping()).await;
@@ -83,23 +83,23 @@ async fn sessions_end_with_their_node() {
     let cluster = three(&[SILENT]);
     let mut lost = Vec::new();
     for (user, resource) in [("user", "lost"), ("user2", "lost"), ("user3", "again")] {
-        let mut client = Client::must_open(&cluster.door(3), user, resource).await;
+        let mut client = cluster.client(3, user, resource).await;
         client.send("<presence/>").await;
         client.ask("localhost", "get", &ping()).await;
         lost.push(client);
     }
-    let mut other = Client::must_open(&cluster.door(1), "user", "other").await;
+    let mut other = cluster.client(1, "user", "other").await;
     other.send("<presence/>").await;
-    let mut sender = Client::must_open(&cluster.door(2), "user4", "sender").await;
+    let mut sender = cluster.client(2, "user4", "sender").await;
     cluster.kill(3);
 
     let start = Instant::now();
-    let mut again = Client::must_open(&cluster.door(1), "user3", "again").await;
+    let mut again = cluster.client(1, "user3", "again").await;
     assert!(start.elapsed() < AT_ONCE, "a resource of a node that died is free after {:?}", start.elapsed());
     sender.send(&chat("user3@localhost/again", "again")).await;
     again.until("a message to the session that is back", |stanza| is_chat(stanza, "again")).await;
 
-    await_dead(&cluster, 3);
+    cluster.await_stands(1, 3, NodeStands::Down);
     // §8.5.3.2.1: the account has no other session.
     let refused = refused(&mut sender, |id| chat("user2@localhost/lost", id)).await;
     assert_eq!(error_of(&refused), "cancel service-unavailable", "{refused}");
@@ -109,12 +109,6 @@ async fn sessions_end_with_their_node() {
     assert_eq!(error_of(&question), "cancel service-unavailable", "{question}");
     // This account has another session.
     redirected(&mut sender, &mut other, "user@localhost/lost").await;
-}
-
-fn await_dead(cluster: &ProcessCluster, node: u32) {
-    cluster.await_status(1, "a node that counts as dead", |status| {
-        status.nodes.iter().any(|line| line.node == node && line.stands == NodeStands::Down)
-    });
 }
 
 /// Sends messages until the first error comes back. The homes of accounts hear that a node is dead a moment after meta has

@@ -4,9 +4,10 @@ use std::time::Duration;
 
 use cluster_tests::traffic::client::{SERVICE, error_of, is_error, is_presence_of, is_subject};
 use cluster_tests::{Client, ProcessCluster};
-use conclave_server::admin::cluster::{ClusterStatus, NodeLine, NodeStands};
+use conclave_server::admin::cluster::{ClusterStatus, NodeStands};
 use tokio::time::Instant;
 
+use super::restart::kill_and_restart_all;
 use super::three;
 
 /// From the command until the last home obeys it.
@@ -16,7 +17,7 @@ const HEARD_WITHIN: Duration = Duration::from_secs(5);
 async fn a_setting_holds_for_the_homes_on_all_nodes_and_for_good() {
     let cluster = three(&[("CONCLAVE_ROOMS_MAX", "777")]);
     assert_eq!(cluster.setting(3, "rooms_max"), "777");
-    let mut user = Client::must_open(&cluster.door(1), "user2", "settings").await;
+    let mut user = cluster.client(1, "user2", "settings").await;
     for node in cluster.nodes() {
         assert_eq!(creation(&cluster, &mut user, node, "before").await, "created");
     }
@@ -25,14 +26,11 @@ async fn a_setting_holds_for_the_homes_on_all_nodes_and_for_good() {
     for node in cluster.nodes() {
         until_creation(&cluster, &mut user, node, "cancel not-allowed").await;
     }
-    let mut admin = Client::must_open(&cluster.door(3), "admin", "settings").await;
+    let mut admin = cluster.client(3, "admin", "settings").await;
     assert_eq!(creation(&cluster, &mut admin, 1, "by-an-admin").await, "created");
 
-    let nodes = cluster.nodes();
-    nodes.iter().for_each(|node| cluster.kill(*node));
-    cluster.restart_all(&nodes);
-    cluster.await_whole();
-    let mut user = Client::must_open(&cluster.door(2), "user2", "settings").await;
+    kill_and_restart_all(&cluster);
+    let mut user = cluster.client(2, "user2", "settings").await;
     for node in cluster.nodes() {
         assert_eq!(cluster.setting(node, "room_creation"), "admins");
         assert_eq!(creation(&cluster, &mut user, node, "after").await, "cancel not-allowed");
@@ -52,8 +50,7 @@ async fn the_time_after_which_a_silent_node_counts_as_dead_is_changed_while_all_
     let frozen = cluster.nodes().into_iter().find(|node| *node != meta).unwrap();
     cluster.set(frozen, "node_silent_ms", "8000");
     cluster.freeze(frozen);
-    let down = |line: &NodeLine| line.node == frozen && line.stands == NodeStands::Down;
-    cluster.await_status(meta, "the end of the frozen node", |status| status.nodes.iter().any(down));
+    cluster.await_stands(meta, frozen, NodeStands::Down);
     cluster.set(meta, "node_silent_ms", "600000");
     cluster.thaw(frozen);
     let all_serve = |status: &ClusterStatus| status.nodes.iter().all(|line| line.stands == NodeStands::Serving);

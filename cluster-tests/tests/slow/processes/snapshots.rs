@@ -8,8 +8,8 @@ use cluster_tests::arena::runner::CHECKPOINTED;
 use cluster_tests::judge::journal::{FinalReplica, reading};
 use cluster_tests::traffic::client::{SERVICE, is_groupchat, is_subject};
 use cluster_tests::{Client, ProcessCluster};
-use conclave_xmpp::ns;
 
+use super::restart::admin;
 use super::three;
 
 const ROOM: &str = "carried";
@@ -34,24 +34,15 @@ async fn a_node_that_was_away_for_long_is_a_home_by_what_it_was_handed() {
     let room = format!("{ROOM}@{SERVICE}");
     let home = cluster.home(&room);
     let [away, third] = cluster.nodes().into_iter().filter(|node| *node != home).collect::<Vec<_>>()[..] else { panic!() };
-    let mut owner = Client::must_open(&cluster.door(home), "user", "snapshots").await;
-    owner.enter(ROOM, "Owner").await;
-    owner.configure(ROOM, &[("persistentroom", "1")]).await;
-    owner
-        .ask(
-            &room,
-            "set",
-            &format!("<query xmlns='{}'><item affiliation='member' jid='user7@localhost'/></query>", ns::MUC_ADMIN),
-        )
-        .await;
+    let mut owner = cluster.client(home, "user", "snapshots").await;
+    owner.create(ROOM, "Owner", &[("persistentroom", "1")]).await;
+    owner.ask(&room, "set", &admin("affiliation='member' jid='user7@localhost'")).await;
 
     // A node may have needed a snapshot while the cluster was made.
     let before = taken(&cluster);
     cluster.kill(away);
     for number in 0..MISSED {
-        let id = format!("missed-{number}");
-        owner.say(ROOM, &id).await;
-        owner.hear(&id).await;
+        owner.say_and_hear(ROOM, &format!("missed-{number}")).await;
     }
     assert_eq!(taken(&cluster), before, "no node needed a snapshot so far");
     cluster.restart(away);
@@ -62,18 +53,15 @@ async fn a_node_that_was_away_for_long_is_a_home_by_what_it_was_handed() {
     assert!(agrees, "nodes that do nothing have no checkpoints of one entry");
 
     lead(&cluster, &room, away, [home, third]);
-    let mut owner = Client::must_open(&cluster.door(away), "user", "snapshots").await;
+    let mut owner = cluster.client(away, "user", "snapshots").await;
     assert_eq!(shown(&mut owner, "Owner").await, newest("missed", MISSED));
-    let members =
-        owner.ask(&room, "get", &format!("<query xmlns='{}'><item affiliation='member'/></query>", ns::MUC_ADMIN)).await;
+    let members = owner.ask(&room, "get", &admin("affiliation='member'")).await;
     assert!(members.to_string().contains("user7@localhost"), "{members}");
     for number in 0..SHOWN {
-        let id = format!("said-{number}");
-        owner.say(ROOM, &id).await;
-        owner.hear(&id).await;
+        owner.say_and_hear(ROOM, &format!("said-{number}")).await;
     }
     cluster.restart(home);
-    let mut other = Client::must_open(&cluster.door(home), "user2", "snapshots").await;
+    let mut other = cluster.client(home, "user2", "snapshots").await;
     assert_eq!(shown(&mut other, "Other").await, newest("said", SHOWN));
 }
 

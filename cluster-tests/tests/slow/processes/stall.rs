@@ -30,9 +30,8 @@ const TRIES_MAX: usize = 12;
 async fn what_is_said_while_no_majority_answers_is_reflected_when_it_does_again() {
     let cluster = three(&[]);
     let room = format!("{ROOM}@{SERVICE}");
-    let mut client = Client::must_open(&cluster.door(cluster.home(&room)), "user", "stall").await;
-    client.enter(ROOM, "A").await;
-    client.configure(ROOM, &[]).await;
+    let mut client = cluster.client(cluster.home(&room), "user", "stall").await;
+    client.create(ROOM, "A", &[]).await;
     let mut stalls = 0;
     for attempt in 0..TRIES_MAX {
         let home = cluster.home(&room);

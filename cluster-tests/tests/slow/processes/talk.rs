@@ -17,6 +17,9 @@ const WITNESS: &str = "witness";
 /// The history of a room may be this long, so that it keeps everything that is said.
 pub const HISTORY_MAX: (&str, &str) = ("CONCLAVE_HISTORY_MAX", "5000");
 
+/// Two speakers on each node.
+pub const SPEAKERS: [(&str, u32); 6] = [("user", 1), ("user2", 2), ("user3", 3), ("user4", 1), ("user5", 2), ("user6", 3)];
+
 /// A room that keeps everything, and the speakers in it.
 pub struct Talking {
     pub room: &'static str,
@@ -27,7 +30,7 @@ pub struct Talking {
 impl Talking {
     /// `user` owns the room and enters first. Then the speakers enter, each with `sends` messages to say. Returns when all of
     /// them are in.
-    pub async fn begin(cluster: &ProcessCluster, room: &'static str, speakers: &[(&str, u32)], sends: usize) -> Talking {
+    pub async fn begin(cluster: &ProcessCluster, room: &'static str, sends: usize) -> Talking {
         let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("{room}.jsonl"));
         let talk = Talk {
             doors: cluster.doors(),
@@ -36,14 +39,13 @@ impl Talking {
             settled: watch::Sender::new(0),
             entered: watch::Sender::new(0),
         };
-        let mut owner = Client::must_open(&cluster.door(1), "user", "owner").await;
-        owner.enter(room, "owner").await;
-        owner.configure(room, &[("historylength", "5000")]).await;
+        let mut owner = cluster.client(1, "user", "owner").await;
+        owner.create(room, "owner", &[("historylength", "5000")]).await;
         let mut talking = Talking { room, talk, speakers: Vec::new() };
-        for (user, node) in speakers {
-            talking.speak(user, *node, sends);
+        for (user, node) in SPEAKERS {
+            talking.speak(user, node, sends);
         }
-        talking.entered(speakers.len()).await;
+        talking.entered(SPEAKERS.len()).await;
         owner.close().await;
         talking
     }
@@ -84,7 +86,7 @@ impl Talking {
     }
 
     async fn end(&self, cluster: &ProcessCluster, node: u32) -> Client {
-        let mut closer = Client::must_open(&cluster.door(node), "user2", "closer").await;
+        let mut closer = cluster.client(node, "user2", "closer").await;
         closer.enter(self.room, "closer").await;
         let (room, recorder) = (format!("{}@{SERVICE}", self.room), &self.talk.recorder);
         recorder.record("closer", node, &room, Event::say(LAST));
@@ -103,7 +105,7 @@ async fn reached(count: &watch::Sender<usize>, target: usize, what: &str) {
 
 /// A witness enters, and records the whole history of the room.
 async fn look(cluster: &ProcessCluster, room: &str, node: u32, recorder: &Recorder) {
-    let mut witness = Client::must_open(&cluster.door(node), "user3", WITNESS).await;
+    let mut witness = cluster.client(node, "user3", WITNESS).await;
     witness.ask_to_enter(room, WITNESS, "<history maxstanzas='5000'/>").await;
     witness.until("the subject of the room", cluster_tests::traffic::client::is_subject).await;
     for (stanza_id, send, delayed) in witness.passed().iter().filter_map(spoken) {

@@ -3,13 +3,12 @@
 use cluster_tests::ProcessCluster;
 use cluster_tests::traffic::client::SERVICE;
 
-use super::talk::{HISTORY_MAX, Talking};
+use super::talk::{HISTORY_MAX, SPEAKERS, Talking};
 use super::three;
 
 const ROOM: &str = "thousand";
 
-/// Two speakers on each node. After each restart, a newcomer enters through the node that was started again.
-const SPEAKERS: [(&str, u32); 6] = [("user", 1), ("user2", 2), ("user3", 3), ("user4", 1), ("user5", 2), ("user6", 3)];
+/// After each restart, a newcomer enters through the node that was started again.
 const NEWCOMERS: [&str; 3] = ["admin", "user7", "user8"];
 
 /// 6 × 150 + 3 × 34 is 1,002.
@@ -22,7 +21,7 @@ const STRETCH: usize = 125;
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn messages_arrive_once_and_in_one_order_while_the_home_is_killed_three_times() {
     let cluster = three(&[HISTORY_MAX]);
-    let mut talking = Talking::begin(&cluster, ROOM, &SPEAKERS, SENDS).await;
+    let mut talking = Talking::begin(&cluster, ROOM, SENDS).await;
     for (round, newcomer) in NEWCOMERS.iter().enumerate() {
         talking.permit(2 * STRETCH);
         talking.settled((2 * round + 1) * STRETCH).await;

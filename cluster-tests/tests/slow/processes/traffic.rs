@@ -8,9 +8,7 @@ use cluster_tests::judge::history::Phase;
 use cluster_tests::traffic::client::{SERVICE, is_subject};
 use cluster_tests::traffic::speaker::spoken;
 use cluster_tests::traffic::{Manner, Profile, Traffic};
-use cluster_tests::{
-    Act, ActResult, CHECKERS, Client, Committed, Event, History, InvariantVerdict, Line, ProcessCluster, Recorder,
-};
+use cluster_tests::{Act, ActResult, CHECKERS, Committed, Event, History, InvariantVerdict, Line, ProcessCluster, Recorder};
 use tokio::sync::watch;
 
 use super::talk::HISTORY_MAX;
@@ -41,27 +39,21 @@ const RULES: [&str; 8] = [
 async fn of_every_profile_works_while_nothing_is_broken() {
     // The admin of the service is one of the talkers, and must be judged by the same rules as the others.
     let cluster = three(&[HISTORY_MAX, ("CONCLAVE_ADMINS_IN_ROOMS", "anyone")]);
-    let failed = play_all(&cluster, &Profile::ALL).await;
-    assert!(failed.is_empty(), "{}", failed.join("\n"));
-}
-
-/// Returns what went wrong.
-async fn play_all(cluster: &ProcessCluster, profiles: &[Profile]) -> Vec<String> {
     let seed = number("CONCLAVE_SEED").unwrap_or(SEED);
     let only = std::env::var("CONCLAVE_TRAFFIC").map(|name| Profile::parse(&name).unwrap());
-    let profiles = only.map_or(profiles.to_vec(), |only| vec![only]);
+    let profiles = only.map_or(Profile::ALL.to_vec(), |only| vec![only]);
     let mut failed = Vec::new();
     for profile in profiles {
         let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("traffic-{}.jsonl", profile.name()));
         let recorder = Recorder::to(&path).unwrap();
         let manner = Manner { profile, seed, rate: 120, kept: Some(5000), has_archives: true, resumes: false };
-        let played = play(cluster, manner, &recorder).await;
+        let played = play(&cluster, manner, &recorder).await;
         let complaints = played.map_or_else(|error| vec![error], |rooms| complaints(&recorder.history(), &rooms, profile));
         if !complaints.is_empty() {
             failed.push(format!("{}, {}:\n{}", profile.name(), path.display(), complaints.join("\n")));
         }
     }
-    failed
+    assert!(failed.is_empty(), "{}", failed.join("\n"));
 }
 
 /// Returns the rooms.
@@ -90,7 +82,7 @@ async fn play(cluster: &ProcessCluster, manner: Manner, recorder: &Recorder) -> 
 
 /// A witness enters each room, and records its whole history.
 async fn witness(cluster: &ProcessCluster, rooms: &[String], recorder: &Recorder) {
-    let mut witness = Client::must_open(&cluster.door(1), "looker", "witness").await;
+    let mut witness = cluster.client(1, "looker", "witness").await;
     for room in judged(rooms) {
         let local = room.strip_suffix(&format!("@{SERVICE}")).unwrap();
         witness.ask_to_enter(local, "witness", "<history maxstanzas='5000'/>").await;
@@ -113,7 +105,7 @@ async fn destroy(cluster: &ProcessCluster, rooms: &[String]) {
     const TEMPORARY: &str = "<x xmlns='jabber:x:data' type='submit'><field var='FORM_TYPE'>\
         <value>http://jabber.org/protocol/muc#roomconfig</value></field>\
         <field var='muc#roomconfig_persistentroom'><value>0</value></field></x>";
-    let mut owner = Client::must_open(&cluster.door(1), "looker", "end").await;
+    let mut owner = cluster.client(1, "looker", "end").await;
     for (room, content) in rooms.iter().flat_map(|room| [(room, TEMPORARY), (room, "<destroy/>")]) {
         let payload = format!("<query xmlns='http://jabber.org/protocol/muc#owner'>{content}</query>");
         owner.send(&format!("<iq type='set' id='end' to='{room}'>{payload}</iq>")).await;
@@ -156,9 +148,8 @@ fn of_messages(history: &History) -> History {
         _ => None,
     });
     let retracted: BTreeSet<&String> = retracted.collect();
-    let is_of_subject = |line: &&Line| matches!(&line.event, Event::Invoke { act: Act::Subject { .. }, .. });
-    let subjects = history.lines.iter().filter(is_of_subject).filter_map(|line| match &line.event {
-        Event::Invoke { send, .. } => Some(send.as_str()),
+    let subjects = history.lines.iter().filter_map(|line| match &line.event {
+        Event::Invoke { send, act: Act::Subject { .. } } => Some(send.as_str()),
         _ => None,
     });
     let subjects: BTreeSet<&str> = subjects.collect();
