@@ -88,12 +88,10 @@ impl Flow {
         self.change(|layers| layers.insert(number, passage));
     }
 
-    /// Lifts the passage of this number.
     pub fn lift(&self, number: u32) {
         self.change(|layers| layers.remove(&number));
     }
 
-    /// Lifts all passages.
     pub fn lift_all(&self) {
         self.change(|layers| layers.clear());
     }

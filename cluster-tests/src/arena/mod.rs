@@ -197,7 +197,6 @@ impl Arena {
         nodes.iter().filter(|(_, node)| is_awake(node)).map(|(number, _)| *number).collect()
     }
 
-    /// The process of a node, if it has one.
     pub fn pid(&self, node: u32) -> Option<Pid> {
         self.looked_at().get(&node)?.process.as_ref().map(Process::pid)
     }
@@ -208,19 +207,11 @@ impl Arena {
     }
 
     /// What a node tells its administrator about a room.
-    ///
-    /// # Errors
-    ///
-    /// A sentence that says why there is no answer.
     pub fn room(&self, node: u32, room: &str) -> Result<RoomShown, String> {
         asking::room(&self.node_dir(node), room)
     }
 
     /// What a node tells its administrator about the cluster.
-    ///
-    /// # Errors
-    ///
-    /// A sentence that says why there is no answer.
     pub fn status_at(&self, node: u32) -> Result<ClusterStatus, String> {
         asking::cluster(&self.node_dir(node))
     }
@@ -236,10 +227,6 @@ impl Arena {
     }
 
     /// The address at which a node serves metrics and health.
-    ///
-    /// # Errors
-    ///
-    /// A sentence that says why there is no answer.
     pub fn http(&self, node: u32) -> Result<SocketAddr, String> {
         let status = asking::status(&self.node_dir(node))?;
         status.addresses.http.first().copied().ok_or_else(|| format!("node {node} serves no HTTP"))

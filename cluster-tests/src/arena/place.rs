@@ -45,7 +45,6 @@ impl NodeSite {
     }
 }
 
-/// The settings file in the directory of a node.
 pub(super) fn settings_file(dir: &Path) -> PathBuf {
     dir.join("conclave.toml")
 }

@@ -26,26 +26,13 @@ pub enum Act {
     /// §7.14: to leave the room.
     Leave,
     /// §7.6: to take another nick.
-    Rename {
-        /// The new nick.
-        nick: String,
-    },
+    Rename { nick: String },
     /// §7.7: to send another presence.
-    Presence {
-        /// The text of the status.
-        status: String,
-    },
-    /// §7.5: a message to one occupant.
-    Whisper {
-        /// The nick of the occupant.
-        to: String,
-        body: String,
-    },
+    Presence { status: String },
+    /// §7.5: a message to the occupant with the nick `to`.
+    Whisper { to: String, body: String },
     /// §8.1: to set the subject.
-    Subject {
-        /// The new subject.
-        text: String,
-    },
+    Subject { text: String },
     /// §8.2-8.5: to give an occupant another role.
     Role {
         nick: String,
@@ -72,10 +59,7 @@ pub enum Act {
     /// §10.2: to read the configuration.
     Configuration,
     /// §7.10: to register a nick.
-    Register {
-        /// The nick to register.
-        nick: String,
-    },
+    Register { nick: String },
     /// §7.10: to give up the registered nick.
     Unregister,
     /// §7.10: to ask which nick the account has registered.
@@ -151,24 +135,18 @@ pub enum ActResult {
     },
     /// To the administrator of a node, who asks for the size of the room.
     Count {
-        /// All occupants.
         occupants: usize,
         /// Their sessions that have no connection at the moment.
         detached: usize,
     },
     /// To [`Act::Ping`].
-    Joined {
-        /// Whether the session that asked is in the room.
-        joined: bool,
-    },
+    Joined { joined: bool },
     /// To [`Act::Archive`]. The messages of the page have lines of their own before this one.
     Page {
         /// Whether the archive has no more in this direction.
         complete: bool,
-        /// The id of the first message of the page.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         first: Option<String>,
-        /// The id of the last message of the page.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         last: Option<String>,
         /// How many messages the archive has.

@@ -22,8 +22,8 @@ pub struct Line {
     pub event: Event,
 }
 
-/// One event: a session did or saw something, or something happened to the cluster. Each send has a name that no other send of
-/// the run has. If the send is a stanza with an id, that id is the name.
+/// One event: a session did or saw something, or something happened to the cluster. `send` is the name of a send, which is unique
+/// in the run. If the send is a stanza with an id, that id is the name.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(tag = "event", rename_all = "snake_case")]
 pub enum Event {
@@ -36,30 +36,24 @@ pub enum Event {
     },
     /// The session asks for something.
     Invoke {
-        /// The name of the send.
         send: String,
         #[serde(flatten)]
         act: Act,
     },
     /// The request succeeded: the room reflected the message, or answered the request.
     Ok {
-        /// The name of the send.
         send: String,
         #[serde(flatten)]
         answer: ActResult,
     },
     /// The request came back as an error.
     Refused {
-        /// The name of the send.
         send: String,
         /// The error's type and condition, such as `wait resource-constraint`.
         error: String,
     },
     /// The session will not learn what became of its request.
-    Unknown {
-        /// The name of the send.
-        send: String,
-    },
+    Unknown { send: String },
     /// The session was shown a groupchat message.
     Received {
         /// The id that the room gave the message (XEP-0359).
@@ -121,10 +115,7 @@ pub enum Event {
         since: u64,
     },
     /// The run enters a phase. The session of the line is `runner`.
-    Phase {
-        /// The phase that begins.
-        phase: Phase,
-    },
+    Phase { phase: Phase },
     /// A fault begins, is felt or ends. The session of the line is `injector`, and the node is the one that has the fault, if it
     /// is a single one.
     Fault(FaultLine),
@@ -178,7 +169,6 @@ pub struct FaultLine {
     pub detail: String,
 }
 
-/// The stages of a fault.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum FaultStage {

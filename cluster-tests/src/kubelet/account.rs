@@ -13,7 +13,6 @@ use super::talk::{ROOM, Talkers};
 /// The client that reads the whole history of the room at the end.
 const WITNESS: &str = "witness";
 
-/// The figures of a play.
 #[derive(Clone, Default, Debug)]
 pub struct PlayFigures {
     pub messages: usize,

@@ -217,7 +217,6 @@ fn failures() -> u32 {
 }
 
 impl ContainerSpec {
-    /// The number of a port.
     pub fn port(&self, port: &PortOf) -> Result<u16, String> {
         match port {
             PortOf::Number(number) => Ok(*number),

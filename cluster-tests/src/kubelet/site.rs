@@ -109,7 +109,6 @@ impl Site {
         self.state().has_names = are_there;
     }
 
-    /// The pod with this number, if there is one.
     pub fn pod(&self, ordinal: u32) -> Option<Arc<Pod>> {
         self.state().pods.get(&ordinal).cloned()
     }
@@ -137,7 +136,6 @@ impl Site {
         self.state().all.clone()
     }
 
-    /// Gives an order to some pods.
     pub fn order(&self, ordinals: &[u32], order: PodOrder) {
         self.pods().iter().filter(|pod| ordinals.contains(&pod.ordinal)).for_each(|pod| pod.order(order));
     }

@@ -59,7 +59,6 @@ pub enum Proof {
 }
 
 impl Planted {
-    /// The bug with this name.
     pub fn named(name: &str) -> Option<&'static Planted> {
         PLANTED.iter().find(|planted| planted.name == name)
     }

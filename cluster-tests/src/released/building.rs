@@ -10,10 +10,6 @@ pub const NEWEST: &str = "6bf13b2";
 const BUILT: &str = "target/released";
 
 /// The program `conclave` of a released version. The first call for a commit builds it, which takes some minutes.
-///
-/// # Errors
-///
-/// A sentence that says what git or cargo lacks.
 pub fn program(commit: &str) -> Result<PathBuf, String> {
     let source = source(commit)?;
     let program = target(&source).join("debug/conclave");
@@ -26,10 +22,6 @@ pub fn program(commit: &str) -> Result<PathBuf, String> {
 
 /// Builds this tree's program as operators run it, and returns its path. An upgrade is judged by its pauses, and three nodes without
 /// optimisation saturate a small machine.
-///
-/// # Errors
-///
-/// If cargo cannot build it.
 pub fn build_tested() -> Result<PathBuf, String> {
     let (mut cargo, target) = (cargo(), workspace().join("target"));
     cargo.args(["build", "--locked", "--release", "--package", "conclave-server", "--target-dir"]).arg(&target);
@@ -62,10 +54,6 @@ fn cargo() -> Command {
 }
 
 /// The source of a released version, as a worktree of this repository.
-///
-/// # Errors
-///
-/// A sentence that says why git has no such worktree.
 pub fn source(commit: &str) -> Result<PathBuf, String> {
     let source = workspace().join(BUILT).join(commit).join("source");
     if !source.join("Cargo.toml").exists() {

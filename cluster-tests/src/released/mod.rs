@@ -8,10 +8,6 @@ pub use building::{NEWEST, build_tested, program, source};
 
 /// Builds a released version, and lets it write the logs and the data that later versions must read. They go into the tests of
 /// `conclave-cluster` and `conclave-server`.
-///
-/// # Errors
-///
-/// A sentence that says what does not work.
 pub fn record(commit: &str) -> Result<(), String> {
     let program = program(commit)?;
     archives::record(commit, &program)?;

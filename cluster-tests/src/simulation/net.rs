@@ -7,7 +7,6 @@ use conclave_cluster::wire::delivery::{ToEdge, ToHome};
 
 use crate::dice::Dice;
 
-/// An event on the agenda.
 #[derive(Debug)]
 pub enum AgendaEvent {
     /// A word of an edge arrives.
@@ -34,7 +33,6 @@ pub enum AgendaEvent {
     BarrierEnd(u32, u64, bool),
     /// A node hears the next version of the register.
     Register(u32),
-    /// A replica ticks.
     TickReplica(u32),
     /// The alarm of an edge rings: the node, and the time for which the alarm was set.
     Alarm(u32, u64),

@@ -76,12 +76,10 @@ impl Oracle {
         }
     }
 
-    /// The nicks of a room.
     pub fn nicks(&self, room: &str) -> BTreeSet<String> {
         self.seats.get(room).into_iter().flat_map(|seats| seats.values().map(|(_, nick)| nick.clone())).collect()
     }
 
-    /// The committed messages of a room.
     pub fn committed(&self, room: &str) -> Committed {
         let messages = self.messages.iter().filter(|(of, _, _)| of == room).map(|(_, _, message)| message.clone());
         Committed { room: room.to_owned(), messages: messages.collect() }

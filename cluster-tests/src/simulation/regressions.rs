@@ -16,10 +16,6 @@ pub struct RegressionSeed {
     pub what: &'static str,
 }
 
-///
-/// # Errors
-///
-/// A sentence that names the line that cannot be read.
 pub fn all() -> Result<Vec<RegressionSeed>, String> {
     lines(TEXT).map(|(number, line)| parse(line).map_err(|why| format!("regressions.txt, line {number}: {why}"))).collect()
 }

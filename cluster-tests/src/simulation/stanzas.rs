@@ -19,7 +19,6 @@ pub fn join(room: &str, nick: &str, password: Option<&str>) -> Element {
     Element::new("presence", ns::CLIENT).with("to", &format!("{room}/{nick}")).with("id", "join").with_child(x)
 }
 
-/// Leaves a room.
 pub fn leave(room: &str, nick: &str) -> Element {
     Element::new("presence", ns::CLIENT).with("to", &format!("{room}/{nick}")).with("type", "unavailable")
 }
@@ -119,7 +118,6 @@ pub fn condition(stanza: &Element) -> Option<String> {
     Some(condition.name().to_owned())
 }
 
-/// The text of an error.
 pub fn error_text(stanza: &Element) -> String {
     let error = stanza.child("error", ns::CLIENT);
     error.and_then(|error| error.child("text", ns::STANZA_ERRORS)).map(Element::text).unwrap_or_default()

@@ -158,12 +158,10 @@ impl World {
         self.net.up_to(max)
     }
 
-    /// The nodes with a replica.
     pub fn replica_nodes(&self) -> Vec<u32> {
         (1..=self.settings.nodes.min(REPLICAS)).collect()
     }
 
-    /// The nodes that live.
     pub fn living(&self) -> Vec<u32> {
         self.nodes.iter().filter(|(_, node)| node.alive).map(|(id, _)| *id).collect()
     }

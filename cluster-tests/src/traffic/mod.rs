@@ -93,10 +93,6 @@ impl Traffic {
     }
 
     /// Waits until all rooms are made and everybody is in them.
-    ///
-    /// # Errors
-    ///
-    /// A sentence that names those who are not there in time.
     pub async fn arrived(&self, limit: Duration) -> Result<(), String> {
         self.all("in all its rooms", limit, |board| &board.arrived).await
     }
@@ -113,10 +109,6 @@ impl Traffic {
     }
 
     /// Waits until nobody waits for an answer any more. The phase must be looking.
-    ///
-    /// # Errors
-    ///
-    /// A sentence that names those who still wait when the time is over.
     pub async fn quiet(&self, limit: Duration) -> Result<(), String> {
         self.all("quiet", limit, |board| &board.quiet).await
     }

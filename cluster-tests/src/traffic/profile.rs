@@ -62,11 +62,6 @@ impl Profile {
         }
     }
 
-    /// The profile of this name.
-    ///
-    /// # Errors
-    ///
-    /// A sentence that says which names there are.
     pub fn parse(name: &str) -> Result<Profile, String> {
         let names = || Profile::ALL.map(Profile::name).join(", ");
         Profile::ALL

@@ -22,7 +22,6 @@ pub(super) struct Stage {
     /// The addresses of the nodes.
     pub doors: Doors,
     pub recorder: Recorder,
-    /// The phase of the run.
     pub phase: watch::Receiver<Phase>,
     /// How far the people are.
     pub board: watch::Sender<Board>,

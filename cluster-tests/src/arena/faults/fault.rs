@@ -38,7 +38,6 @@ pub(super) trait Fault: Send {
         vec![self.node()]
     }
 
-    /// Begins the fault.
     fn begin(&mut self, scene: Scene<'_>) -> Result<(), String>;
 
     /// Is called again and again while the fault lasts, for what the fault must repeat.

@@ -19,10 +19,6 @@ pub struct Regression {
 }
 
 /// All runs that `runs.txt` lists.
-///
-/// # Errors
-///
-/// A sentence that names the line that cannot be read.
 pub fn regressions() -> Result<Vec<Regression>, String> {
     lines(TEXT).map(|(number, line)| parse(line).map_err(|why| format!("runs.txt, line {number}: {why}"))).collect()
 }

@@ -44,7 +44,6 @@ impl Stalls {
         Ok(Stalls { stop, thread })
     }
 
-    /// Stops recording.
     pub fn end(self) {
         drop(self.stop);
         // If the thread has panicked, its message is printed already. A stall that is not recorded excuses nothing.

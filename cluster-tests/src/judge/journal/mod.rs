@@ -52,11 +52,7 @@ impl LoggedEntry {
 #[serde(tag = "deed", rename_all = "snake_case")]
 pub enum Deed {
     /// A home begins to serve. The index of this entry is the epoch from here on.
-    Activate {
-        /// The node of the home.
-        node: u32,
-        incarnation: u32,
-    },
+    Activate { node: u32, incarnation: u32 },
     /// A session takes a seat.
     Join {
         /// The full JID.
@@ -66,7 +62,6 @@ pub enum Deed {
         /// The role of a new occupant. A further session of an occupant has the occupant's role instead.
         #[serde(default, skip_serializing_if = "String::is_empty")]
         role: String,
-        /// Whether this entry creates the room.
         creates: bool,
         /// The full JID of the detached session that comes back by this entry.
         #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -92,9 +87,7 @@ pub enum Deed {
     Rename {
         /// The full JID.
         jid: String,
-        /// The old nick.
         from: String,
-        /// The new nick.
         to: String,
     },
     /// A message to all.
@@ -136,10 +129,7 @@ pub enum Deed {
         body: Option<String>,
     },
     /// Roles and affiliations change.
-    Moderate {
-        /// The occupants and accounts that it changes, with their new roles and affiliations.
-        items: Vec<NewRank>,
-    },
+    Moderate { items: Vec<NewRank> },
     /// An account reserves a nick.
     Register {
         /// The bare JID.
@@ -166,18 +156,9 @@ pub enum Deed {
     /// The room ends.
     Destroy,
     /// All connections through this incarnation of a node are gone. The room keeps their seats for the grace.
-    Detach {
-        /// The number of the node.
-        node: u32,
-        incarnation: u32,
-    },
+    Detach { node: u32, incarnation: u32 },
     /// A session has a connection again, or one through another node.
-    Reattach {
-        /// The id of the session.
-        session: u64,
-        node: u32,
-        incarnation: u32,
-    },
+    Reattach { session: u64, node: u32, incarnation: u32 },
     /// A node that was taken for dead goes on as its next incarnation, with all its sessions.
     Moved {
         /// The node, and the incarnation that ended.
@@ -187,11 +168,7 @@ pub enum Deed {
     },
     /// This incarnation of a node missed frames that no replica has any more. The room removes all sessions that are connected
     /// through it.
-    Lost {
-        /// The number of the node.
-        node: u32,
-        incarnation: u32,
-    },
+    Lost { node: u32, incarnation: u32 },
     /// Any other entry: it is about no room.
     Other {
         /// The kind of the entry, in a word.
@@ -215,7 +192,6 @@ impl Deed {
 pub enum NewRank {
     /// An occupant gets another role.
     Role {
-        /// The nick of the occupant.
         nick: String,
         /// `none` is a kick.
         role: String,

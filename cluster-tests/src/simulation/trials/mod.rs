@@ -81,7 +81,6 @@ fn people(profile: Profile, seed: u64) {
 }
 
 impl Trial {
-    /// The trial with this name.
     pub fn named(name: &str) -> Option<&'static Trial> {
         TRIALS.iter().find(|trial| trial.name == name)
     }

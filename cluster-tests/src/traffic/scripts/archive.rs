@@ -21,7 +21,6 @@ pub(in super::super) fn page(view: &View<'_>, dice: &mut Dice) -> Act {
     }
 }
 
-/// The newest messages.
 pub(in super::super) fn newest(max: usize) -> Act {
     Act::Archive { after: None, before: Some(String::new()), max }
 }
