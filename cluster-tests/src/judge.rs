@@ -19,11 +19,10 @@ pub mod silence;
 #[cfg(test)]
 pub(crate) mod sketch;
 pub mod sums;
-mod table;
 pub mod verdict;
 
-use std::fs;
 use std::path::Path;
+use std::{fmt, fs};
 
 use serde_json::{Value, json};
 
@@ -176,6 +175,31 @@ impl Judgement {
 
 fn breach_json(breach: &Breach) -> Value {
     json!({ "what": breach.what, "proof": breach.proof, "entries": breach.entries, "records": breach.records })
+}
+
+/// A judgement for people, in a terminal.
+impl fmt::Display for Judgement {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for (number, title, verdict) in &self.verdicts {
+            let rest = match verdict {
+                InvariantVerdict::Pass { checked } => format!("{checked} checked"),
+                InvariantVerdict::Inconclusive(why) | InvariantVerdict::Untested(why) => why.clone(),
+                InvariantVerdict::Fail(breaches) => format!("{} times", breaches.len()),
+            };
+            writeln!(f, "{number:>4}  {title:<28} {:<13} {rest}", verdict.word())?;
+        }
+        let totals = &self.totals;
+        writeln!(
+            f,
+            "      {} operations; {} messages sent, {} acknowledged, shown {} times",
+            totals.operations, totals.sent, totals.acknowledged, totals.delivered
+        )?;
+        self.findings.iter().try_for_each(|what| writeln!(f, "      FAIL: {what}"))?;
+        self.missing.iter().try_for_each(|why| writeln!(f, "      inconclusive: {why}"))?;
+        writeln!(f, "      {}", self.outcome.word())?;
+        let broken = self.verdicts.iter().filter(|(_, _, verdict)| matches!(verdict, InvariantVerdict::Fail(_)));
+        broken.into_iter().try_for_each(|(number, title, verdict)| writeln!(f, "\n{number} {title}: {verdict}"))
+    }
 }
 
 #[cfg(test)]

@@ -6,14 +6,13 @@ use std::sync::{Arc, Mutex};
 use conclave_node::membership;
 use conclave_preload::Orders;
 
-use super::addresses::free_address;
 use super::awaiting::{START_LIMIT, within};
 use super::doors::Doors;
 use super::entrance::ClientProxy;
 use super::flow::lock;
 use super::ground::Base;
 use super::net::Net;
-use super::place::NodeSite;
+use super::place::{NodeSite, free_address};
 use super::program::Program;
 use super::{Arena, Ground, Node, asking};
 use crate::traffic::ACCOUNTS;

@@ -6,9 +6,8 @@ use std::time::Duration;
 
 use conclave_node::membership::JoinToken;
 
-use super::addresses::free_address;
 use super::awaiting::within;
-use super::place::NodeSite;
+use super::place::{NodeSite, free_address};
 use super::{Arena, asking};
 
 /// How long a decision of the cluster may take: the cluster may have to elect a leader of meta first.

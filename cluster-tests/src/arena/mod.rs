@@ -27,7 +27,6 @@
 //! # }
 //! ```
 
-mod addresses;
 mod asking;
 pub mod awaiting;
 mod carrying;
@@ -39,7 +38,6 @@ pub mod flow;
 mod founding;
 mod front;
 pub mod ground;
-mod healing;
 mod lives;
 mod members;
 pub mod net;

@@ -3,14 +3,11 @@
 
 mod goodbyes;
 mod kept;
-mod naps;
 mod order;
 mod ranks;
 mod reach;
-mod retracted;
 mod seating;
 mod sight;
-mod stalls;
 mod stay;
 mod trouble;
 mod whois;
@@ -26,12 +23,10 @@ use crate::judge::verdict::Findings;
 
 pub(crate) use goodbyes::goodbyes;
 pub(crate) use kept::Kept;
-pub(crate) use naps::Naps;
 pub(crate) use order::Order;
 pub(crate) use ranks::Ranks;
 pub(crate) use seating::{Departure, Gone, Seat, Seating};
 pub(crate) use sight::{Presence, Reader, Sight};
-pub(crate) use stalls::Stalls;
 pub(crate) use stay::{Session, Stay};
 pub(crate) use trouble::Trouble;
 pub(crate) use whois::Whois;
@@ -263,7 +258,7 @@ fn room<'a>(jid: &'a str, lines: Vec<&'a Line>, entries: Vec<&'a LoggedEntry>, r
     let sessions = stay::sessions(jid, &lines, reader);
     let shard = entries.first().map(|entry| entry.shard);
     let positions = committed.positions().into_iter().map(|(name, position)| (name.to_owned(), position)).collect();
-    let (seating, retracted) = (Seating::of(&entries), retracted::retracted(&entries));
+    let (seating, retracted) = (Seating::of(&entries), retracted(&entries));
     Room { jid, shard, lines, seating, retracted, entries, committed, positions, lives, sessions }
 }
 
@@ -303,4 +298,77 @@ fn committed(room: &str, entries: &[&LoggedEntry]) -> (Committed, Vec<usize>) {
         }
     }
     (Committed { room: room.to_owned(), messages }, lives)
+}
+
+/// When clients did not read, or had no connection. They saw the answers of that time late, which says nothing of the cluster.
+/// The spans are listed by session.
+#[derive(Default)]
+pub(crate) struct Naps<'a>(BTreeMap<&'a str, Vec<(u64, u64)>>);
+
+impl<'a> Naps<'a> {
+    /// Reads the lines with which clients say so themselves.
+    pub fn of(run: &'a Run) -> Naps<'a> {
+        let mut naps = Naps::default();
+        for line in &run.history.lines {
+            if let Event::Slept { since } | Event::Resumed { since, .. } = line.event {
+                naps.0.entry(&line.session).or_default().push((since, line.at));
+            }
+        }
+        naps
+    }
+
+    /// Whether the session that asked was asleep at any time during the first `within` microseconds after its request.
+    pub fn are_in(&self, asked: &Asked<'_>, within: u64) -> bool {
+        let (from, to) = (asked.line.at, asked.line.at + within);
+        let naps = self.0.get(asked.line.session.as_str()).into_iter().flatten();
+        naps.into_iter().any(|(begun, over)| *begun <= to && *over >= from)
+    }
+}
+
+/// When the machine was late. A thread of the runner that only sleeps and writes a byte has noted it. The nodes were as late as
+/// that thread. The spans are in the order of time, and do not overlap.
+#[derive(Default)]
+pub(crate) struct Stalls(Vec<(u64, u64)>);
+
+impl Stalls {
+    pub fn of(run: &Run) -> Stalls {
+        let stalled = run.history.lines.iter().filter_map(|line| match line.event {
+            Event::Stalled { since } => Some((since, line.at)),
+            _ => None,
+        });
+        Stalls(stalled.collect())
+    }
+
+    /// For how many microseconds of a span the machine was late.
+    pub fn within(&self, from: u64, to: u64) -> u64 {
+        self.0.iter().map(|(begun, over)| (*over).min(to).saturating_sub((*begun).max(from))).sum()
+    }
+}
+
+/// The entry that retracted each message (XEP-0424, XEP-0425), by stanza id. A retraction of somebody else's message has no
+/// effect, unless a moderator asks for it.
+fn retracted<'a>(entries: &[&'a LoggedEntry]) -> BTreeMap<&'a str, &'a LoggedEntry> {
+    let mut retracted = BTreeMap::new();
+    // The account that sent each message of the present life of the room; none if the room itself did.
+    let mut senders: BTreeMap<&str, Option<&str>> = BTreeMap::new();
+    for entry in entries {
+        let account = entry.by.as_deref().map(bare);
+        match &entry.deed {
+            Deed::Join { creates: true, .. } => senders.clear(),
+            Deed::Message { stanza_id, retracts, .. } => {
+                if let Some(id) = retracts.as_deref().filter(|id| senders.get(id) == Some(&account)) {
+                    retracted.entry(id).or_insert(*entry);
+                }
+                senders.insert(stanza_id, account);
+            }
+            Deed::Retract { stanza_id, id, .. } => {
+                if senders.contains_key(id.as_str()) {
+                    retracted.entry(id.as_str()).or_insert(*entry);
+                }
+                senders.insert(stanza_id, None);
+            }
+            _ => {}
+        }
+    }
+    retracted
 }

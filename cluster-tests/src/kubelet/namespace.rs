@@ -5,8 +5,6 @@ use std::convert::Infallible;
 use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
 
-use super::shell::run;
-
 /// The argument by which the player knows that it runs inside. Its value is the network that it must not touch.
 pub const OUTSIDE: &str = "--outside";
 
@@ -58,4 +56,15 @@ pub fn build(outside: &str) -> Result<(), String> {
 fn network() -> Result<String, String> {
     let link = std::fs::read_link("/proc/self/ns/net").map_err(|error| format!("/proc/self/ns/net: {error}"))?;
     Ok(link.to_string_lossy().into_owned())
+}
+
+/// Runs a script to its end. Its first failing command ends it, and what that command said is the error.
+pub fn run(script: &str, arguments: &[&str]) -> Result<String, String> {
+    let output = Command::new("sh").args(["-ec", script, "sh"]).args(arguments).stdin(Stdio::null()).output();
+    let output = output.map_err(|error| format!("sh: {error}"))?;
+    if output.status.success() {
+        return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
+    }
+    let said = String::from_utf8_lossy(&output.stderr);
+    Err(format!("{} ({}, with {arguments:?})", said.trim(), output.status))
 }

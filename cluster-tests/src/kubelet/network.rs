@@ -2,8 +2,7 @@
 
 use std::net::Ipv4Addr;
 
-use super::namespace::HOST;
-use super::shell::run;
+use super::namespace::{HOST, run};
 
 const PLUG: &str = "
 ip netns add \"$1\"

@@ -1,6 +1,6 @@
 //! A place where the manifests are applied: the pods, their volumes, the services, and the controller that keeps them as wanted.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::process::Output;
@@ -11,16 +11,16 @@ use std::time::{Duration, Instant};
 use tokio::sync::watch;
 use tokio::time::sleep;
 
-use super::container;
+use super::container::{self, Blueprint};
 use super::controller::{ControllerStep, DesiredState, Seen, steps};
 use super::diary::Diary;
-use super::lag::Lag;
 use super::life::Kubelet;
 use super::manifests::Manifests;
-use super::names::{self, Names};
+use super::names::{self, DOMAIN, Names, resolv_conf};
 use super::network::PodNetwork;
 use super::objects::ContainerSpec;
 use super::pod::{Pod, PodOrder};
+use super::secrets;
 
 /// How often the controller looks.
 const LOOK: Duration = Duration::from_millis(100);
@@ -256,4 +256,91 @@ fn replace<T: PartialEq>(known: &watch::Sender<T>, value: T) {
         *old = value;
         is_new
     });
+}
+
+/// A value that is known with a delay.
+pub struct Lag<T> {
+    lag: Duration,
+    /// The oldest is what is known. Each value has the time at which it became true.
+    values: VecDeque<(Instant, T)>,
+}
+
+impl<T: Clone + PartialEq + Default> Lag<T> {
+    pub fn new(lag: Duration) -> Lag<T> {
+        Lag { lag, values: VecDeque::new() }
+    }
+
+    /// Takes what is true now, and returns what is known now.
+    pub fn see(&mut self, now: Instant, value: T) -> T {
+        if self.values.back().is_none_or(|(_, last)| *last != value) {
+            self.values.push_back((now, value));
+        }
+        while self.values.get(1).is_some_and(|(since, _)| now.duration_since(*since) >= self.lag) {
+            self.values.pop_front();
+        }
+        let known = self.values.front().filter(|(since, _)| now.duration_since(*since) >= self.lag);
+        known.map(|(_, value)| value.clone()).unwrap_or_default()
+    }
+}
+
+impl Site {
+    /// The files, the mounts and the variables of a pod.
+    fn blueprint(&self, ordinal: u32, name: &str, address: Ipv4Addr) -> Result<Blueprint, String> {
+        let (spec, container) = (&self.manifests.set.spec.template.spec, self.container());
+        let failed = |error: std::io::Error| format!("the files of {name}: {error}");
+        let (etc, volume) = (self.dir.join(format!("etc-{ordinal}")), self.volume(ordinal));
+        std::fs::create_dir_all(&etc).and_then(|()| std::fs::create_dir_all(&volume)).map_err(failed)?;
+        std::fs::write(etc.join("resolv.conf"), resolv_conf()).map_err(failed)?;
+        let service = &self.manifests.set.spec.service_name;
+        let hosts = format!("127.0.0.1 localhost\n::1 localhost\n{address} {name}.{service}.{DOMAIN} {name}\n");
+        std::fs::write(etc.join("hosts"), hosts).map_err(failed)?;
+        let mounts = container.volume_mounts.iter().map(|mount| {
+            let volume_of_pod = spec.volumes.iter().find(|volume| volume.name == mount.name);
+            let secret = volume_of_pod.and_then(|volume| volume.secret.as_ref());
+            let from = secret.map_or_else(|| volume.clone(), |secret| secrets::dir(&secret.secret_name));
+            (from, mount.mount_path.clone(), mount.read_only)
+        });
+        Ok(Blueprint {
+            image: self.options.image.clone(),
+            user: spec.security_context.run_as_user,
+            group: spec.security_context.run_as_group,
+            command: ["conclave".to_owned()].into_iter().chain(container.args.iter().cloned()).collect(),
+            environment: self.environment(name),
+            mounts: mounts.collect(),
+            said: self.dir.join(format!("{name}.log")),
+            etc,
+        })
+    }
+
+    /// The ConfigMaps first, then the variables of the container, which may name others before them.
+    fn environment(&self, pod: &str) -> BTreeMap<String, String> {
+        let container = self.container();
+        let maps = container.env_from.iter().filter_map(|from| self.manifests.config.get(&from.config_map_ref.name));
+        let mut environment: BTreeMap<String, String> = maps.flatten().map(|(key, value)| (key.clone(), value.clone())).collect();
+        for variable in &container.env {
+            let value = match (&variable.value, &variable.value_from) {
+                (Some(value), _) => expand(value, &environment),
+                (None, Some(from)) if from.field_ref.field_path == "metadata.name" => pod.to_owned(),
+                (None, _) => continue,
+            };
+            environment.insert(variable.name.clone(), value);
+        }
+        environment
+    }
+}
+
+fn expand(value: &str, environment: &BTreeMap<String, String>) -> String {
+    environment.iter().fold(value.to_owned(), |text, (name, value)| text.replace(&format!("$({name})"), value))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_change_is_known_later() {
+        let (began, mut lag) = (Instant::now(), Lag::new(Duration::from_secs(2)));
+        let mut see = |second, value: u32| lag.see(began + Duration::from_secs(second), value);
+        assert_eq!([see(0, 1), see(1, 1), see(2, 1), see(3, 2), see(4, 3), see(5, 3), see(6, 3)], [0, 0, 1, 1, 1, 2, 3]);
+    }
 }

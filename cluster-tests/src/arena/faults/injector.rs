@@ -4,9 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
-use super::claims::{Claims, MAJORITY};
 use super::class::Lane;
-use super::fault::{Fault, Scene};
+use super::fault::{Claims, Fault, MAJORITY, Scene};
 use super::schedule::{Planned, Schedule};
 use crate::arena::Arena;
 use crate::arena::awaiting::within;

@@ -3,9 +3,8 @@
 use std::time::{Duration, Instant};
 
 use super::choosing::{one, others};
-use super::claims::MAJORITY;
 use super::class::Class;
-use super::fault::{BACK_MAX, Fault, Scene};
+use super::fault::{BACK_MAX, Fault, MAJORITY, Scene};
 use super::members::{take_in, take_out};
 use crate::dice::Dice;
 

@@ -5,9 +5,8 @@ use std::time::Duration;
 use conclave_server::admin::cluster::{NodeLine, NodeStands};
 
 use super::choosing::{one, other_victims, others, two_talk};
-use super::claims::MAJORITY;
 use super::class::Class;
-use super::fault::{BACK_MAX, Fault, Scene};
+use super::fault::{BACK_MAX, Fault, MAJORITY, Scene};
 use crate::arena::Arena;
 use crate::arena::awaiting::within;
 use crate::arena::net::{Way, between};

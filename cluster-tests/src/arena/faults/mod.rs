@@ -1,7 +1,6 @@
 //! The faults of a run: their classes, schedules of them from a seed, and the injector that plays a schedule.
 
 mod choosing;
-mod claims;
 mod class;
 mod clients;
 mod clocks;

@@ -1,7 +1,6 @@
 //! One run, from its plan to its judgement: a cluster with traffic and faults in phases. One directory keeps all that is needed
 //! to judge it.
 
-mod counting;
 mod order;
 mod programs;
 mod regressions;
@@ -32,6 +31,7 @@ use self::samples::Sampling;
 use self::stalls::Stalls;
 use crate::arena::faults::{Class, Injector, Schedule};
 use crate::arena::{Arena, Ground};
+use crate::judge::act::{Act, ActResult};
 use crate::judge::history::{Event, Phase};
 use crate::judge::journal::reading;
 use crate::judge::run_dir::{Finding, Plan, Run, write_lines};
@@ -189,7 +189,7 @@ async fn live(
     findings.extend(traffic.quiet(QUIET_MAX).await.err());
     findings.extend(traffic.look().await.err());
     let (on, recorded, rooms) = (arena.clone(), recorder.clone(), traffic.rooms());
-    let counted = spawn_blocking(move || counting::count(&on, &recorded, &rooms));
+    let counted = spawn_blocking(move || count(&on, &recorded, &rooms));
     findings.extend(counted.await.map_err(|error| error.to_string())?.err());
 
     enter(Phase::Over);
@@ -247,4 +247,28 @@ fn plan(order: &Order, programs: &Programs, has_archives: bool) -> Result<Plan, 
 fn running(arena: &Arena) -> Vec<samples::SampledNode> {
     let up = arena.up().into_iter();
     up.filter_map(|node| Some((node, arena.pid(node)?.as_raw_nonzero().get(), arena.node_dir(node)))).collect()
+}
+
+/// Records how many occupants each room has, as the administrator of each node is told. Nobody does anything meanwhile.
+/// Asks every node that runs. The sessions are called `admin#NODE`.
+///
+/// # Errors
+///
+/// A sentence that says which node does not answer, or does not reach the home of a room.
+fn count(arena: &Arena, recorder: &Recorder, rooms: &[String]) -> Result<(), String> {
+    for node in arena.up() {
+        for room in rooms {
+            let (session, send) = (format!("admin#{node}"), format!("admin{node}-{room}"));
+            recorder.record(&session, node, room, Event::Invoke { send: send.clone(), act: Act::Occupants });
+            let shown =
+                arena.room(node, room).map_err(|error| format!("{room}, asked of node {node}'s administrator: {error}"))?;
+            if !shown.home_answered {
+                return Err(format!("{room}, asked of node {node}'s administrator: its home does not answer"));
+            }
+            let (occupants, detached) = shown.exists.map_or((0, 0), |line| (line.occupants, line.detached));
+            let [occupants, detached] = [occupants, detached].map(|number| usize::try_from(number).unwrap_or(usize::MAX));
+            recorder.record(&session, node, room, Event::Ok { send, answer: ActResult::Count { occupants, detached } });
+        }
+    }
+    Ok(())
 }

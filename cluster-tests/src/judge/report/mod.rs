@@ -10,7 +10,6 @@ mod gaps;
 mod html;
 mod plot;
 mod promises;
-mod style;
 mod summary;
 mod timeline;
 
