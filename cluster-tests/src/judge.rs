@@ -4,22 +4,22 @@
 //! I22 (versions side by side) has no checker of its own: in runs with nodes of two versions, the others judge it. A plan that names
 //! it is inconclusive.
 
-pub mod act;
+mod act;
 pub mod checkers;
 pub(crate) mod columns;
-pub mod committed;
+mod committed;
 mod conclusive;
 pub(crate) mod evidence;
-pub mod history;
+mod history;
 pub mod journal;
 pub mod linearizability;
 pub mod report;
-pub mod run_dir;
+mod run_dir;
 pub mod silence;
 #[cfg(test)]
 pub(crate) mod sketch;
 pub mod sums;
-pub mod verdict;
+mod verdict;
 
 use std::path::Path;
 use std::{fmt, fs};
@@ -28,9 +28,15 @@ use serde_json::{Value, json};
 
 use crate::judge::checkers::*;
 use crate::judge::evidence::Evidence;
-use crate::judge::run_dir::{NoRun, Run};
 use crate::judge::sums::Sums;
-use crate::judge::verdict::{Breach, InvariantVerdict};
+
+pub use act::{Act, ActResult};
+pub use committed::{Committed, CommittedMessage};
+pub use history::{Event, FaultLine, FaultStage, History, HistoryError, Line, Phase, ResumeOutcome, by_session};
+pub use journal::{Deed, FinalReplica, LoggedEntry, NewRank};
+pub use run_dir::{Finding, NoRun, Plan, Run, Sample, write_lines};
+pub(crate) use verdict::Findings;
+pub use verdict::{Breach, InvariantVerdict};
 
 /// At most this many breaches of one invariant are written to `verdicts.json`: a thousand tell no more than a hundred.
 const WRITTEN_MAX: usize = 100;
@@ -252,7 +258,7 @@ mod tests {
         assert_eq!(missing(&WHOLE.replace("\n- phase over", ""), |_| {}), "the run broke off before its end");
         assert_eq!(missing("- phase over", |_| {}), "there is no journal");
         let shards = missing(WHOLE, |run| {
-            let of_shard = |shard| crate::judge::journal::FinalReplica {
+            let of_shard = |shard| crate::judge::FinalReplica {
                 node: 1,
                 shard: Some(shard),
                 applied: 9,

@@ -20,11 +20,7 @@ pub mod simulation;
 pub mod traffic;
 
 pub use arena::cluster::ProcessCluster;
-pub use judge::act::{Act, ActResult};
-pub use judge::committed::Committed;
-pub use judge::history::{Event, History, Line};
-pub use judge::verdict::InvariantVerdict;
-pub use judge::{Judgement, RunJudgement, judge};
+pub use judge::{Act, ActResult, Committed, Event, History, InvariantVerdict, Judgement, Line, RunJudgement, judge};
 pub use traffic::client::Client;
 pub use traffic::recorder::Recorder;
 

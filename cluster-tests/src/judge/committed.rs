@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::judge::history::{Event, History};
+use crate::judge::{Event, History};
 
 /// The groupchat messages of one room, in the order of the log.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::PROMISES;
 use crate::judge::evidence::{Evidence, lacking};
-use crate::judge::history::{FaultStage, Phase};
+use crate::judge::{FaultStage, Phase};
 
 /// Sentences that name what the run lacks for a judgement.
 pub(super) fn missing(evidence: &Evidence<'_>) -> Vec<String> {

@@ -14,12 +14,9 @@ mod whois;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::judge::act::{Act, ActResult};
-use crate::judge::committed::{Committed, CommittedMessage};
-use crate::judge::history::{Event, FaultLine, Line, Phase};
-use crate::judge::journal::{Deed, LoggedEntry};
-use crate::judge::run_dir::Run;
-use crate::judge::verdict::Findings;
+use crate::judge::{
+    Act, ActResult, Committed, CommittedMessage, Deed, Event, FaultLine, Findings, Line, LoggedEntry, Phase, Run,
+};
 
 pub(crate) use goodbyes::goodbyes;
 pub(crate) use kept::Kept;

@@ -5,7 +5,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::judge::act::{Act, ActResult};
+use crate::judge::{Act, ActResult};
 
 /// One thing that one session did or saw.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]

@@ -6,8 +6,7 @@ use std::path::{Path, PathBuf};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
-use crate::judge::history::History;
-use crate::judge::journal::{FinalReplica, LoggedEntry};
+use crate::judge::{FinalReplica, History, LoggedEntry};
 
 /// The plan of a run.
 #[derive(Clone, PartialEq, Default, Debug, Serialize, Deserialize)]
@@ -125,7 +124,7 @@ fn no_run(path: &Path, why: &dyn std::fmt::Display) -> NoRun {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::judge::journal::Deed;
+    use crate::judge::Deed;
 
     #[test]
     fn a_run_is_read_as_it_was_written() {

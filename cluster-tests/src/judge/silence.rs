@@ -5,8 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::judge::act::Act;
-use crate::judge::history::{Event, History, Phase};
+use crate::judge::{Act, Event, History, Phase};
 
 /// One silence of one session in one room. Times are in microseconds since the run began.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

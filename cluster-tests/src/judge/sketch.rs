@@ -12,11 +12,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::judge::act::{Act, ActResult};
-use crate::judge::committed::{Committed, CommittedMessage};
-use crate::judge::history::{Event, FaultLine, History, Line};
-use crate::judge::journal::{Deed, LoggedEntry, NewRank};
-use crate::judge::run_dir::{Plan, Run};
+use crate::judge::{
+    Act, ActResult, Committed, CommittedMessage, Deed, Event, FaultLine, History, Line, LoggedEntry, NewRank, Plan, Run,
+};
 use crate::traffic::payload::RETRACTION;
 
 /// The room of all sketches.

@@ -4,10 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use crate::judge::act::{Act, ActResult};
-use crate::judge::history::{Event, ResumeOutcome};
-use crate::judge::journal::Deed;
-use crate::judge::run_dir::Run;
+use crate::judge::{Act, ActResult, Deed, Event, ResumeOutcome, Run};
 
 /// Counts over a whole run. Counts that need the log are `None` if there is no journal.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug, Serialize)]

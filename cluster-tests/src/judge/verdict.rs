@@ -4,8 +4,7 @@ use std::fmt;
 
 use serde::Serialize;
 
-use crate::judge::history::Line;
-use crate::judge::journal::LoggedEntry;
+use crate::judge::{Line, LoggedEntry};
 
 /// At most this many breaches of an invariant are printed: the first ones tell enough.
 const SHOWN_MAX: usize = 10;

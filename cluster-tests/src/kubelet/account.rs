@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::judge::committed::Committed;
-use crate::judge::history::{Event, History};
+use crate::judge::{Committed, Event, History};
 use crate::traffic::client::{Client, SERVICE, is_subject};
 use crate::traffic::speaker::{LAST, spoken};
 
@@ -75,7 +74,7 @@ pub async fn settle(talk: &mut Talkers) -> Result<PlayFigures, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::judge::history::Line;
+    use crate::judge::Line;
 
     #[test]
     fn pauses_go_over_the_lives_of_a_talker() {

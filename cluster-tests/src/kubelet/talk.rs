@@ -9,7 +9,7 @@ use tokio::sync::watch;
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use crate::judge::history::Event;
+use crate::judge::Event;
 use crate::traffic::client::{Client, SERVICE, codes, error_of, groupchat, is_error, is_subject, is_unavailable};
 use crate::traffic::recorder::Recorder;
 use crate::traffic::speaker::{LAST, spoken};

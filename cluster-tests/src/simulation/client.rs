@@ -7,7 +7,7 @@ use std::rc::Rc;
 use conclave_xmpp::{Element, Session, ns};
 
 use super::stanzas::{self, codes};
-use crate::judge::history::Event;
+use crate::judge::Event;
 
 /// One session of one account.
 pub struct SimulatedClient {

@@ -2,7 +2,7 @@
 
 use super::stanzas::{self, ROOM};
 use super::{Chaos, World, WorldSettings};
-use crate::judge::verdict::InvariantVerdict;
+use crate::judge::InvariantVerdict;
 
 /// Without faults, everything is answered and known to all replicas within this time, in milliseconds.
 const QUIET_MAX: u64 = 20_000;

@@ -9,7 +9,7 @@ use conclave_cluster::wire::log;
 use conclave_muc::{Change, Effect, SeatChange, What};
 
 use super::log::Log;
-use crate::judge::committed::{Committed, CommittedMessage};
+use crate::judge::{Committed, CommittedMessage};
 
 /// The state that follows from the whole log.
 pub struct Oracle {

@@ -21,7 +21,7 @@ use super::net::{AgendaEvent, NetSettings, SimulatedNet};
 use super::oracle::Oracle;
 use super::replica_task::ReplicaTask;
 use super::store::Store;
-use crate::judge::history::History;
+use crate::judge::History;
 
 #[derive(Clone, Debug)]
 pub struct WorldSettings {

@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 
 use conclave_xmpp::{Element, ns};
 
-use crate::judge::act::{Act, ActResult};
-use crate::judge::history::Event;
+use crate::judge::{Act, ActResult, Event};
 use crate::traffic::client::{codes, error_of, is_error};
 
 /// The answer that an IQ gives to an act; none if the IQ refuses the act.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use conclave_xmpp::{Element, ns};
 
 use super::payload::{RETRACTION, payload};
-use crate::judge::act::Act;
+use crate::judge::Act;
 
 /// The lists of these roles together have all occupants of a room.
 pub(super) const ROLES: [&str; 3] = ["moderator", "participant", "visitor"];

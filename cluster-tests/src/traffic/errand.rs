@@ -5,8 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use tokio::time::{Duration, Instant};
 
 use super::stage::{Board, Stage};
-use crate::judge::act::Act;
-use crate::judge::history::Event;
+use crate::judge::{Act, Event};
 
 /// If a person can do none of its errands for this time, it gives one up.
 const READY_LIMIT: Duration = Duration::from_secs(20);
@@ -110,8 +109,8 @@ mod tests {
     use tokio::sync::watch;
 
     use super::*;
-    use crate::judge::act::ActResult;
-    use crate::judge::history::Phase;
+    use crate::judge::ActResult;
+    use crate::judge::Phase;
     use crate::traffic::recorder::Recorder;
     use crate::traffic::{Manner, Profile};
 

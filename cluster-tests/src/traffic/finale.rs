@@ -7,7 +7,7 @@ use super::kind::TrafficKind;
 use super::person::Person;
 use super::seat::{Seat, SeatState};
 use super::session::Session;
-use crate::judge::act::Act;
+use crate::judge::Act;
 
 /// How far a person is with the finale.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

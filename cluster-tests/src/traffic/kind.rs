@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::cast::{ACCOUNTS, Cast, LOOKER, TrafficRoom, bare};
 use super::scripts::{self, View};
 use crate::dice::Dice;
-use crate::judge::act::Act;
+use crate::judge::Act;
 
 /// What people do in a room. Each kind has a script that follows the dice.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -12,8 +12,7 @@ use super::seat::{Seat, SeatState};
 use super::sends::Settled;
 use super::session::{Login, News, Session};
 use super::stage::Stage;
-use crate::judge::act::Act;
-use crate::judge::history::Event;
+use crate::judge::{Act, Event};
 
 /// The most questions that are open at a time. One of them is three stanzas, and the server stops reading at 64 unanswered ones.
 const UNDER_WAY_MAX: usize = 16;

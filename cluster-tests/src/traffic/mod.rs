@@ -51,7 +51,7 @@ pub use profile::Profile;
 use self::person::Person;
 use self::stage::{Board, Stage};
 use crate::arena::doors::Doors;
-use crate::judge::history::Phase;
+use crate::judge::Phase;
 use crate::traffic::recorder::Recorder;
 
 /// What the traffic of a run is like.

@@ -17,8 +17,7 @@ use super::seat::{Seat, SeatState, Turn};
 use super::session::{Login, News, Session};
 use super::stage::Stage;
 use crate::dice::Dice;
-use crate::judge::act::{Act, ActResult};
-use crate::judge::history::{Event, Phase};
+use crate::judge::{Act, ActResult, Event, Phase};
 
 /// How long a person listens before it looks again whether there is something to do.
 const TICK: Duration = Duration::from_millis(20);

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 
-use crate::judge::history::{Event, History, Line};
+use crate::judge::{Event, History, Line};
 
 /// All clients of a run share one recorder.
 #[derive(Clone)]

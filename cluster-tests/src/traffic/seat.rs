@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use super::answering::nick;
 use crate::dice::Dice;
-use crate::judge::act::Act;
+use crate::judge::Act;
 use crate::traffic::client::{codes, is_error, is_subject, is_unavailable};
 use crate::traffic::speaker::spoken;
 

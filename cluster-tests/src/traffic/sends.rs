@@ -8,8 +8,7 @@ use tokio::time::{Duration, Instant};
 use super::answering;
 use super::asking::ROLES;
 use super::seat::LOST;
-use crate::judge::act::{Act, ActResult};
-use crate::judge::history::Event;
+use crate::judge::{Act, ActResult, Event};
 use crate::traffic::client::{codes, error_of, is_error, is_groupchat, is_history, is_unavailable};
 
 /// All sends that are under way, by their names.

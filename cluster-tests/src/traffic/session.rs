@@ -11,9 +11,8 @@ use super::asking::Asking;
 use super::cast::TrafficRoom;
 use super::seat::{Seat, SeatState, Turn};
 use super::sends::{Sends, Settled};
-use crate::judge::act::Act;
 use crate::judge::checkers::i17_resumed::RESUMABLE_FOR;
-use crate::judge::history::Event;
+use crate::judge::{Act, Event};
 use crate::traffic::recorder::Recorder;
 use crate::traffic::speaker::spoken;
 

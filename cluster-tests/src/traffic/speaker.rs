@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use crate::arena::awaiting::LIMIT;
 use crate::arena::doors::Doors;
-use crate::judge::history::Event;
+use crate::judge::Event;
 use crate::traffic::client::{
     Client, SERVICE, codes, error_of, groupchat, is_error, is_groupchat, is_history, is_subject, is_unavailable,
 };

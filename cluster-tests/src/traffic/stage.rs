@@ -8,8 +8,7 @@ use tokio::time::Duration;
 use super::Manner;
 use super::cast::Cast;
 use crate::arena::doors::Doors;
-use crate::judge::act::Act;
-use crate::judge::history::Phase;
+use crate::judge::{Act, Phase};
 use crate::traffic::recorder::Recorder;
 
 /// The play, as all its people know it.

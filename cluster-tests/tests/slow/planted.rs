@@ -4,8 +4,7 @@
 use std::collections::BTreeSet;
 use std::process::Command;
 
-use cluster_tests::judge::verdict::InvariantVerdict;
-use cluster_tests::judge::{Judgement, RunJudgement, judge};
+use cluster_tests::judge::{InvariantVerdict, Judgement, RunJudgement, judge};
 use cluster_tests::planted::{PLANTED, Planted, Proof};
 use cluster_tests::simulation::Trial;
 use cluster_tests::traffic::Profile;

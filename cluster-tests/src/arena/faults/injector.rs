@@ -11,7 +11,7 @@ use crate::arena::Arena;
 use crate::arena::awaiting::within;
 use crate::arena::flow::lock;
 use crate::dice::Dice;
-use crate::judge::history::{Event, FaultLine, FaultStage};
+use crate::judge::{Event, FaultLine, FaultStage};
 use crate::traffic::recorder::Recorder;
 
 /// The name of the injector's session in the history.

@@ -31,11 +31,8 @@ use self::samples::Sampling;
 use self::stalls::Stalls;
 use crate::arena::faults::{Class, Injector, Schedule};
 use crate::arena::{Arena, Ground};
-use crate::judge::act::{Act, ActResult};
-use crate::judge::history::{Event, Phase};
 use crate::judge::journal::reading;
-use crate::judge::run_dir::{Finding, Plan, Run, write_lines};
-use crate::judge::{Judgement, report};
+use crate::judge::{Act, ActResult, Event, Finding, Judgement, Phase, Plan, Run, report, write_lines};
 use crate::traffic::recorder::Recorder;
 use crate::traffic::{Manner, Traffic};
 
@@ -139,7 +136,7 @@ pub(crate) fn run(
         // A node that has a bug may end by itself just now.
         arena.kill(node).or_else(|error| if arena.up().contains(&node) { Err(error) } else { Ok(()) })?;
     }
-    let written = |error: crate::judge::run_dir::NoRun| error.to_string();
+    let written = |error: crate::judge::NoRun| error.to_string();
     write_lines(&dir.join("samples.jsonl"), &sampling.end()).map_err(written)?;
     let logs = reading::read(&arena.nodes().into_iter().map(|node| (node, arena.node_dir(node))).collect::<BTreeMap<_, _>>());
     let findings: Vec<Finding> = findings.into_iter().chain(logs.lacking).map(|what| Finding { what }).collect();

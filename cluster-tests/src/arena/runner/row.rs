@@ -6,9 +6,7 @@ use std::fmt::Write as _;
 use serde::{Deserialize, Serialize};
 
 use super::Order;
-use crate::judge::run_dir::Plan;
-use crate::judge::verdict::InvariantVerdict;
-use crate::judge::{Judgement, PROMISES, RunJudgement};
+use crate::judge::{InvariantVerdict, Judgement, PROMISES, Plan, RunJudgement};
 
 /// This many runs together put every invariant to the test. The rarest invariant is tested in one run of ten or fifteen.
 const ALL_TESTED_IN: usize = 100;

@@ -6,7 +6,7 @@ use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use crate::judge::run_dir::Sample;
+use crate::judge::Sample;
 
 /// The time between two samples.
 const PAUSE: Duration = Duration::from_secs(1);

@@ -8,7 +8,7 @@ use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use crate::judge::history::Event;
+use crate::judge::Event;
 use crate::traffic::recorder::Recorder;
 
 /// How long the thread sleeps. Its five syncs a second are nothing compared with those of the nodes.

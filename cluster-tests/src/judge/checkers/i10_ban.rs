@@ -4,11 +4,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::judge::act::{Act, ActResult};
 use crate::judge::evidence::{Evidence, Gone, Ranks, Room, Seat, Session, Sight, bare, full};
-use crate::judge::history::{Event, Line};
-use crate::judge::journal::{Deed, LoggedEntry, NewRank};
-use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
+use crate::judge::{Act, ActResult, Breach, Deed, Event, Findings, InvariantVerdict, Line, LoggedEntry, NewRank};
 
 /// §7.2.5 to §7.2.7: how a room refuses an account that is banned, an account that is no member, and a request without the
 /// password.

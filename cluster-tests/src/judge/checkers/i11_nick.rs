@@ -4,17 +4,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::judge::act::{Act, ActResult};
 use crate::judge::evidence::bare;
-use crate::judge::history::Line;
-use crate::judge::journal::{Deed, LoggedEntry, NewRank};
 use crate::judge::linearizability::applied::{LastingState, tells_of};
 use crate::judge::linearizability::calls::{CallOutcome, RoomCall, calls, rooms};
 use crate::judge::linearizability::clock::EntryBounds;
 use crate::judge::linearizability::keys::{Key, explain};
 use crate::judge::linearizability::seats::{SeatNicks, entries_of_shard};
-use crate::judge::run_dir::Run;
-use crate::judge::verdict::{Breach, InvariantVerdict};
+use crate::judge::{Act, ActResult, Breach, Deed, InvariantVerdict, Line, LoggedEntry, NewRank, Run};
 
 /// Checks every room. If the journal does not tell of a room, only registrations can be judged.
 pub fn check(run: &Run) -> InvariantVerdict {

@@ -3,10 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::judge::act::{Act, ActResult};
 use crate::judge::evidence::{Asked, Evidence, Room, Session, Stay, goodbyes};
-use crate::judge::history::Phase;
-use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
+use crate::judge::{Act, ActResult, Breach, Findings, InvariantVerdict, Phase};
 
 /// How old the list of a client may be, in microseconds.
 const CONVERGES_WITHIN: u64 = 5_000_000;

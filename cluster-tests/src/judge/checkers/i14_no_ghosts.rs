@@ -4,9 +4,7 @@
 use std::collections::BTreeMap;
 
 use crate::judge::evidence::{Evidence, Gone, Room, Seat, goodbyes};
-use crate::judge::history::{FaultStage, Line, Phase};
-use crate::judge::journal::Deed;
-use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
+use crate::judge::{Breach, Deed, FaultStage, Findings, InvariantVerdict, Line, Phase};
 
 /// Everybody is shown the end of a grace within this time, in microseconds.
 const SHOWN_WITHIN: u64 = 5_000_000;

@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::judge::evidence::{Evidence, Gone, Order, Room, Seat, Session, Stay, goodbyes};
-use crate::judge::history::{Line, Phase};
-use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
+use crate::judge::{Breach, Findings, InvariantVerdict, Line, Phase};
 
 /// By the times of its entries, a grace may be short by this much, in milliseconds: a node does not read the clock for an entry
 /// at the moment from which its timer runs.

@@ -1,9 +1,8 @@
 //! I16, the self-ping is honest (XEP-0410): a session that is told to be in the room sat there at some moment while it asked. A
 //! session that is told not to be in the room was without a seat at some moment while it asked.
 
-use crate::judge::act::{Act, ActResult};
 use crate::judge::evidence::{Asked, Evidence, Room, Seat, full};
-use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
+use crate::judge::{Act, ActResult, Breach, Findings, InvariantVerdict};
 
 pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
     let pings = evidence.asked.values().filter(|asked| matches!(asked.act, Act::Ping));

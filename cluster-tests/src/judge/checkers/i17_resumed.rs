@@ -9,8 +9,7 @@
 use std::time::Duration;
 
 use crate::judge::evidence::{Evidence, Trouble};
-use crate::judge::history::{Event, Line, ResumeOutcome};
-use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
+use crate::judge::{Breach, Event, Findings, InvariantVerdict, Line, ResumeOutcome};
 
 /// For how long people ask to be waited for. It is the grace of a run, so seats end as they do after the death of a node (I14).
 pub(crate) const RESUMABLE_FOR: Duration = Duration::from_secs(4);

@@ -5,8 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::arena::faults::Class;
 use crate::judge::evidence::{Asked, Evidence, Trouble};
-use crate::judge::history::{Event, Line};
-use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
+use crate::judge::{Breach, Event, Findings, InvariantVerdict, Line};
 
 /// A client must have an answer within this time, in microseconds. The guarantee is five seconds. The client gets two more,
 /// because it runs on the same machine as all nodes.

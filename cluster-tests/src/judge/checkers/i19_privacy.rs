@@ -4,9 +4,7 @@
 use std::collections::BTreeMap;
 
 use crate::judge::evidence::{Evidence, Room, Session, Sight, Stay, Whois, bare};
-use crate::judge::history::Line;
-use crate::judge::journal::{Deed, LoggedEntry};
-use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
+use crate::judge::{Breach, Deed, Findings, InvariantVerdict, Line, LoggedEntry};
 
 /// Checks every private message and every JID that a session was shown.
 pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {

@@ -3,11 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::judge::act::Act;
-use crate::judge::committed::Committed;
 use crate::judge::evidence::{Evidence, Room, Session, Stay};
-use crate::judge::history::{Event, History, Line, by_session};
-use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
+use crate::judge::{Act, Breach, Committed, Event, Findings, History, InvariantVerdict, Line, by_session};
 
 const NEVER: &str = "nobody was shown a message while in the room";
 

@@ -4,10 +4,8 @@
 //! Clients and nodes share a machine that does other things as well. So two times are added to each limit: ten times what the
 //! slowest of a hundred sends took in the same run without faults, and the time for which the machine itself was late just then.
 
-use crate::judge::act::Act;
 use crate::judge::evidence::{Asked, Evidence, Trouble};
-use crate::judge::history::{Event, Line, Phase};
-use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
+use crate::judge::{Act, Breach, Event, Findings, InvariantVerdict, Line, Phase};
 
 /// The limit after a node has failed, in microseconds.
 const KILL_MAX: u64 = 3_000_000;

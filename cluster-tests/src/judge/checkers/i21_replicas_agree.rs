@@ -4,9 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::judge::evidence::{Evidence, Gone, Room, Seat};
-use crate::judge::history::Phase;
-use crate::judge::journal::{Deed, FinalReplica};
-use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
+use crate::judge::{Breach, Deed, FinalReplica, Findings, InvariantVerdict, Phase};
 
 /// Checks every two replicas of each group. Each replica must have applied what was done before the phase `Looking` began.
 pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {

@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::judge::evidence::Evidence;
-use crate::judge::run_dir::Sample;
-use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
+use crate::judge::{Breach, Findings, InvariantVerdict, Sample};
 
 /// The bound for the memory of a node, in bytes. Runs with a dozen clients and four nodes take up to 93 MiB. The rest is for the
 /// queues of all clients of a node when they are full, which is 4 MiB each, for the history of rooms in longer runs, and for half

@@ -5,10 +5,8 @@ use std::collections::BTreeMap;
 
 use conclave_xmpp::stanza_text;
 
-use crate::judge::act::ActResult;
 use crate::judge::evidence::{Asked, Evidence};
-use crate::judge::history::{Event, Line, by_session};
-use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
+use crate::judge::{ActResult, Breach, Event, Findings, InvariantVerdict, Line, by_session};
 use crate::traffic::client::{error_of, is_error};
 
 /// An answer is lost if its session is still shown other stanzas this many microseconds after the request, the last fault and the
@@ -83,7 +81,7 @@ fn answered_twice(lines: &[&Line]) -> Vec<Breach> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::judge::run_dir::Run;
+    use crate::judge::Run;
     use crate::judge::sketch::run;
 
     const ASKS: &str = "B archive q first 5\n";

@@ -14,12 +14,8 @@ mod subjects_and_whispers;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::judge::act::Act;
-use crate::judge::committed::Committed;
 use crate::judge::evidence::{self, Evidence};
-use crate::judge::history::{Event, History, Line, by_session};
-use crate::judge::journal::LoggedEntry;
-use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
+use crate::judge::{Act, Breach, Committed, Event, Findings, History, InvariantVerdict, Line, LoggedEntry, by_session};
 
 const NEVER: &str = "nobody was in the room while somebody spoke";
 
@@ -94,7 +90,7 @@ fn sent(lines: &[&Line], committed: &Committed) -> Vec<u64> {
     });
     let invoked: BTreeMap<&str, u64> = sends.collect();
     let mut last = 0;
-    let at = |message: &crate::judge::committed::CommittedMessage| {
+    let at = |message: &crate::judge::CommittedMessage| {
         last = last.max(message.send.as_deref().and_then(|send| invoked.get(send)).copied().unwrap_or(0));
         last
     };

@@ -2,12 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::judge::act::{Act, ActResult};
-use crate::judge::committed::Committed;
 use crate::judge::evidence::{Evidence, Room};
-use crate::judge::history::{Event, History, Line};
-use crate::judge::journal::{Deed, LoggedEntry};
-use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
+use crate::judge::{Act, ActResult, Breach, Committed, Deed, Event, Findings, History, InvariantVerdict, Line, LoggedEntry};
 
 const NEVER: &str = "no send was acknowledged";
 

@@ -2,11 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::judge::committed::Committed;
 use crate::judge::evidence::{Evidence, Room};
-use crate::judge::history::{Event, History, Line};
-use crate::judge::journal::Deed;
-use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
+use crate::judge::{Breach, Committed, Deed, Event, Findings, History, InvariantVerdict, Line};
 
 const NEVER: &str = "no send was ever seen again";
 
@@ -32,7 +29,7 @@ fn of_room(room: &Room<'_>) -> Findings {
     let mut findings = found(&room.lines, entries);
     for breach in &mut findings.breaches {
         let name = breach.what.split(' ').next();
-        let concerned = |entry: &&&crate::judge::journal::LoggedEntry| name.is_some() && entry.deed.send() == name;
+        let concerned = |entry: &&&crate::judge::LoggedEntry| name.is_some() && entry.deed.send() == name;
         breach.entries = room.entries.iter().filter(concerned).map(|entry| (*entry).clone()).collect();
     }
     findings

@@ -1,11 +1,8 @@
 //! I5, no phantom and no damage: somebody who was in the room, and had voice, asked for every message of the log. Everybody is
 //! shown the message as it was sent.
 
-use crate::judge::act::Act;
 use crate::judge::evidence::{Asked, Evidence, Room, full};
-use crate::judge::history::{Event, Line};
-use crate::judge::journal::{Deed, LoggedEntry};
-use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
+use crate::judge::{Act, Breach, Deed, Event, Findings, InvariantVerdict, Line, LoggedEntry};
 use crate::traffic::payload::{RETRACTION, payload};
 
 /// Checks every message of the journal, and every message that a session was shown.

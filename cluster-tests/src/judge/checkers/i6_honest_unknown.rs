@@ -5,9 +5,7 @@
 use std::collections::BTreeMap;
 
 use crate::judge::evidence::{Evidence, Room};
-use crate::judge::history::{Event, Line};
-use crate::judge::journal::LoggedEntry;
-use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
+use crate::judge::{Breach, Event, Findings, InvariantVerdict, Line, LoggedEntry};
 
 /// Checks every message, private message and retraction that was refused, or whose sender never learned what became of it.
 pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {

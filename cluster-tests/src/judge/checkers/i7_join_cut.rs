@@ -5,8 +5,7 @@
 use std::collections::BTreeSet;
 
 use crate::judge::evidence::{Evidence, Kept, Room, Session, Sight, Stay};
-use crate::judge::history::{Event, Line};
-use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
+use crate::judge::{Breach, Event, Findings, InvariantVerdict, Line};
 
 /// Checks every stay.
 pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {

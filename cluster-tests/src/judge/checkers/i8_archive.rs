@@ -6,11 +6,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::judge::act::{Act, ActResult};
 use crate::judge::evidence::{Asked, Evidence, Ranks, Room, bare, full};
-use crate::judge::history::{Event, Line};
-use crate::judge::journal::{Deed, LoggedEntry};
-use crate::judge::verdict::{Breach, Findings, InvariantVerdict};
+use crate::judge::{Act, ActResult, Breach, Deed, Event, Findings, InvariantVerdict, Line, LoggedEntry};
 use crate::traffic::payload::payload;
 
 /// Checks every answer of an archive.

@@ -1,13 +1,11 @@
 //! I9, linearizable: affiliations, configuration, subject and registrations of a room are changed and read as if one call came
 //! after the other. A change that was acknowledged is never lost, and no room is ever without an owner.
 
-use crate::judge::journal::LoggedEntry;
 use crate::judge::linearizability::applied::{RoomStates, entries_of, tells_of};
 use crate::judge::linearizability::calls::{RoomCall, calls, rooms};
 use crate::judge::linearizability::keys::{explain, keys};
 use crate::judge::linearizability::witness::compare;
-use crate::judge::run_dir::Run;
-use crate::judge::verdict::{Breach, InvariantVerdict};
+use crate::judge::{Breach, InvariantVerdict, LoggedEntry, Run};
 
 /// Checks every room. If the log of the room is complete, the calls are compared with it. Otherwise each key is judged by itself.
 pub fn check(run: &Run) -> InvariantVerdict {

@@ -1,6 +1,6 @@
 //! The helpers that the tests of the checkers share. Each macro defines them for the `check` that is in scope.
 
-use crate::judge::verdict::InvariantVerdict;
+use crate::judge::InvariantVerdict;
 
 /// The text of the first breach. Panics if the verdict has no breach.
 #[track_caller]

@@ -4,8 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Departure, Gone, Presence, Room, Session, Stay, bare};
-use crate::judge::history::{Event, Line};
-use crate::judge::journal::LoggedEntry;
+use crate::judge::{Event, Line, LoggedEntry};
 
 /// The arrivals and departures of others during one stay, as the session was shown them.
 #[derive(Default)]

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::RangeInclusive;
 
-use crate::judge::journal::{Deed, LoggedEntry};
+use crate::judge::{Deed, LoggedEntry};
 
 /// How many messages a room keeps until its owner configures a number.
 const AT_FIRST: usize = 20;

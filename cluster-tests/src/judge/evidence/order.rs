@@ -5,9 +5,7 @@
 use std::collections::BTreeMap;
 
 use super::{Asked, Room};
-use crate::judge::history::Event;
-use crate::judge::journal::{Deed, LoggedEntry};
-use crate::judge::run_dir::Run;
+use crate::judge::{Deed, Event, LoggedEntry, Run};
 
 /// The precision of the entries' clock, in microseconds. Times of entries are rounded down to it.
 const CLOCK_TICK: i64 = 1000;

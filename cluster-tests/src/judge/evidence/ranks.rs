@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::bare;
-use crate::judge::journal::{Deed, LoggedEntry, NewRank};
+use crate::judge::{Deed, LoggedEntry, NewRank};
 
 /// The rules of a room after an entry.
 #[derive(Clone, Default)]

@@ -2,7 +2,7 @@
 //! a session that is shown nothing any more would miss nothing.
 
 use super::{Gone, Order, Room, Seating, Stay};
-use crate::judge::journal::LoggedEntry;
+use crate::judge::LoggedEntry;
 
 /// Without faults, everybody is shown within this time what was done, in microseconds (I13).
 const SHOWN_WITHIN: u64 = 5_000_000;

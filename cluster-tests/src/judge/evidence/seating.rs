@@ -4,7 +4,7 @@ mod apply;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::judge::journal::LoggedEntry;
+use crate::judge::LoggedEntry;
 
 /// All seats that a room ever had, over all of its lives.
 #[derive(Default)]

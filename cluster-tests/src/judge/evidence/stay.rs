@@ -3,9 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{Order, Presence, Reader, Room, Sight, full};
-use crate::judge::act::Act;
-use crate::judge::history::{Event, Line, by_session};
-use crate::judge::journal::Deed;
+use crate::judge::{Act, Deed, Event, Line, by_session};
 
 /// One session in one room.
 pub(crate) struct Session<'a> {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::judge::history::{FaultLine, FaultStage, Line};
+use crate::judge::{FaultLine, FaultStage, Line};
 
 pub(crate) struct Trouble<'a> {
     pub class: &'a str,

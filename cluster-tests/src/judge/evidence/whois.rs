@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::goodbyes::ceilings;
 use super::{Ranks, Room, Seat, Session, Stay};
-use crate::judge::history::Event;
+use crate::judge::Event;
 
 /// The sessions of a room that may see real JIDs, and when.
 pub(crate) struct Whois<'r, 'a> {

@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::judge::evidence::{bare, lacking};
-use crate::judge::journal::{Deed, LoggedEntry, NewRank};
-use crate::judge::run_dir::Run;
+use crate::judge::{Deed, LoggedEntry, NewRank, Run};
 
 /// The entries that change the lasting state of a room, and all its states.
 #[derive(Clone, Debug)]

@@ -4,9 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use conclave_xmpp::{ns, stanza_text};
 
-use crate::judge::act::{Act, ActResult};
 use crate::judge::evidence::{bare, full};
-use crate::judge::history::{Event, History, Line};
+use crate::judge::{Act, ActResult, Event, History, Line};
 
 /// Errors that tell that nothing has happened (RFC 6120 §8.3.3). All others leave it open.
 const WITHOUT_EFFECT: [&str; 12] = [

@@ -2,9 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::judge::act::ActResult;
-use crate::judge::history::{Event, History};
-use crate::judge::journal::{Deed, LoggedEntry};
+use crate::judge::{ActResult, Deed, Event, History, LoggedEntry};
 
 /// Tells for one room which entries of its log certainly existed when a line was written, and which certainly did not.
 pub struct EntryBounds {

@@ -3,10 +3,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::judge::act::{Act, ActResult};
 use crate::judge::linearizability::calls::RoomCall;
 use crate::judge::linearizability::search::{Found, Object, STEPS_MAX, Span, Stuck, search};
-use crate::judge::verdict::Breach;
+use crate::judge::{Act, ActResult, Breach};
 
 /// One thing that a room keeps. Clients change it and ask for it by itself.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]

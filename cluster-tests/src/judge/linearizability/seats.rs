@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::judge::evidence::bare;
-use crate::judge::journal::{Deed, LoggedEntry};
+use crate::judge::{Deed, LoggedEntry};
 
 /// The nick of each session that has a seat, by full JID.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]

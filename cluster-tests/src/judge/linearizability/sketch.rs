@@ -8,11 +8,8 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use crate::judge::act::{Act, ActResult};
-use crate::judge::history::{Event, History, Line};
-use crate::judge::journal::LoggedEntry;
-use crate::judge::run_dir::{Plan, Run};
 use crate::judge::sketch::ROOM;
+use crate::judge::{Act, ActResult, Event, History, Line, LoggedEntry, Plan, Run};
 
 /// Reads a history and a journal.
 pub fn run(history: &str, journal: &str) -> Run {

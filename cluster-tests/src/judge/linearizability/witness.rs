@@ -5,14 +5,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::judge::act::{Act, ActResult};
-use crate::judge::history::Line;
-use crate::judge::journal::{Deed, LoggedEntry, NewRank};
 use crate::judge::linearizability::applied::{LastingState, RoomStates};
 use crate::judge::linearizability::calls::RoomCall;
 use crate::judge::linearizability::keys::{is_plain, plain};
 use crate::judge::linearizability::search::{Found, Object, STEPS_MAX, Span, Stuck, search};
-use crate::judge::verdict::Breach;
+use crate::judge::{Act, ActResult, Breach, Deed, Line, LoggedEntry, NewRank};
 
 /// A sentence shows at most this many characters of an entry. The proof has all of it.
 const DEED_CHARS_MAX: usize = 120;

@@ -3,8 +3,8 @@
 use std::fmt::Write;
 
 use super::html::{count, text, time};
-use crate::judge::run_dir::{Plan, Run};
 use crate::judge::sums::Sums;
+use crate::judge::{Plan, Run};
 
 /// The plan, and the command that repeats the run.
 pub(super) fn plan(run: &Run) -> String {

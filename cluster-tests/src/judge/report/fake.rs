@@ -4,12 +4,11 @@ use serde_json::{Value, json};
 
 use crate::arena::runner::{Order, Row};
 use crate::dice::Dice;
-use crate::judge::history::{Event, FaultLine, FaultStage, History, Line, Phase};
-use crate::judge::journal::{Deed, LoggedEntry};
-use crate::judge::run_dir::{Plan, Run, Sample};
 use crate::judge::sums::Sums;
-use crate::judge::verdict::{Breach, InvariantVerdict};
-use crate::judge::{Judgement, RunJudgement};
+use crate::judge::{
+    Breach, Deed, Event, FaultLine, FaultStage, History, InvariantVerdict, Judgement, Line, LoggedEntry, Phase, Plan, Run,
+    RunJudgement, Sample,
+};
 
 /// Microseconds in a second.
 const S: u64 = 1_000_000;

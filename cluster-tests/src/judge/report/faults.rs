@@ -4,8 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write;
 
 use super::html::{text, time};
-use crate::judge::history::{Event, FaultStage};
-use crate::judge::run_dir::Run;
+use crate::judge::{Event, FaultStage, Run};
 
 /// Colours for classes of faults, and for nodes.
 pub(super) const COLOURS: [&str; 7] = ["ka", "kb", "kc", "kd", "ke", "kf", "kg"];

@@ -5,9 +5,8 @@ use std::fmt::Write;
 
 use super::html::{count, text, time};
 use super::timeline::Axis;
-use crate::judge::history::{Event, Phase};
-use crate::judge::run_dir::Run;
 use crate::judge::silence::Silence;
+use crate::judge::{Event, Phase, Run};
 
 /// The longest silences that each bar counts, in milliseconds.
 const BARS_MS: [u64; 9] = [250, 500, 1000, 2000, 3000, 5000, 10_000, 20_000, 60_000];

@@ -17,9 +17,7 @@ pub use summary::summary;
 
 use crate::judge::report::html::{count, text};
 use crate::judge::report::timeline::Axis;
-use crate::judge::run_dir::Run;
-use crate::judge::verdict::InvariantVerdict;
-use crate::judge::{Judgement, RunJudgement};
+use crate::judge::{InvariantVerdict, Judgement, Run, RunJudgement};
 
 /// The content of `report.html`.
 pub fn page(run: &Run, judgement: &Judgement) -> String {

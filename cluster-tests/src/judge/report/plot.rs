@@ -6,9 +6,7 @@ use std::fmt::Write;
 use super::faults::COLOURS;
 use super::html::{bytes, count};
 use super::timeline::{Axis, LEFT, WIDTH};
-use crate::judge::act::Act;
-use crate::judge::history::Event;
-use crate::judge::run_dir::Run;
+use crate::judge::{Act, Event, Run};
 
 const HEIGHT: f64 = 128.0;
 const TOP: f64 = 8.0;

@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use super::html::{count, text};
-use crate::judge::verdict::{Breach, InvariantVerdict};
+use crate::judge::{Breach, InvariantVerdict};
 
 /// At most this many breaches are written out for one invariant: the first ones tell enough.
 const BREACHES_MAX: usize = 10;

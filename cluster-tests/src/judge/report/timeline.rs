@@ -5,10 +5,7 @@ use std::fmt::Write;
 
 use super::faults::{COLOURS, Fault, colours, faults};
 use super::html::{text, time};
-use crate::judge::act::{Act, ActResult};
-use crate::judge::history::{Event, Phase};
-use crate::judge::journal::Deed;
-use crate::judge::run_dir::Run;
+use crate::judge::{Act, ActResult, Deed, Event, Phase, Run};
 
 /// The width of all drawings, in their own units.
 pub(super) const WIDTH: f64 = 1000.0;

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use conclave_server::admin::cluster::ClusterStatus;
 use tokio::time::sleep;
 
-use crate::judge::history::Event;
+use crate::judge::Event;
 use crate::kubelet::account::PlayFigures;
 use crate::kubelet::pod::PodOrder;
 use crate::kubelet::secrets;

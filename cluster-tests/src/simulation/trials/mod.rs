@@ -13,8 +13,7 @@ use std::time::{Duration, Instant};
 use conclave_xmpp::{Element, ns};
 
 use super::{Chaos, SimulatedFault, World, WorldSettings};
-use crate::judge::history::Event;
-use crate::judge::{RunJudgement, judge};
+use crate::judge::{Event, RunJudgement, judge};
 use crate::traffic::{Profile, simulated};
 
 #[derive(Clone, Copy, Debug)]

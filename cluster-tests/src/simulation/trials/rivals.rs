@@ -3,7 +3,7 @@
 use conclave_muc::Change;
 
 use super::{is_result, open_room, with_light_faults};
-use crate::judge::history::Event;
+use crate::judge::Event;
 use crate::simulation::stanzas::{self, ROOM, codes};
 use crate::simulation::{World, WorldSettings};
 

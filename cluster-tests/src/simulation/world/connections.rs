@@ -9,7 +9,7 @@ use super::super::client::SimulatedClient;
 use super::super::edge_task::Bound;
 use super::super::stanzas;
 use super::World;
-use crate::judge::history::{self, Line};
+use crate::judge::{Event, Line};
 
 /// The distance between two session ids of a node. Ids of other nodes are in between.
 const ID_STEP: u64 = 10;
@@ -110,10 +110,10 @@ impl World {
         client.pending.clear();
         let rooms: Vec<String> = std::mem::take(&mut client.stays).into_keys().collect();
         for send in std::mem::take(&mut client.sends) {
-            self.record(at, stanzas::ROOM, history::Event::Unknown { send });
+            self.record(at, stanzas::ROOM, Event::Unknown { send });
         }
         for room in rooms {
-            self.record(at, &room, history::Event::Left { why: "cut off".to_owned() });
+            self.record(at, &room, Event::Left { why: "cut off".to_owned() });
         }
     }
 
@@ -125,7 +125,7 @@ impl World {
             && let Some(send) = stanza.attribute("id").map(str::to_owned)
         {
             self.clients[client].sends.insert(send.clone());
-            self.record(client, &room, history::Event::say(&send));
+            self.record(client, &room, Event::say(&send));
         }
         let stanza = Stanza::from_element(stanza).unwrap_or_else(|error| panic!("{error:?}"));
         let room = BareJid::parse(&room).unwrap_or_else(|error| panic!("{error}"));
@@ -182,7 +182,7 @@ impl World {
         }
     }
 
-    pub(super) fn record(&mut self, client: usize, room: &str, event: history::Event) {
+    pub(super) fn record(&mut self, client: usize, room: &str, event: Event) {
         let client = &self.clients[client];
         // The number of the line stands in for its time.
         let at = self.history.lines.len() as u64;

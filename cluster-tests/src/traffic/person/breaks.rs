@@ -5,7 +5,7 @@ use tokio::time::{Duration, Instant, sleep};
 
 use super::{End, Person};
 use crate::dice::Dice;
-use crate::judge::history::Phase;
+use crate::judge::Phase;
 use crate::traffic::session::Session;
 use crate::traffic::stage::Stage;
 

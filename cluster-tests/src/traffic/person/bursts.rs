@@ -4,7 +4,7 @@
 use tokio::time::{Duration, Instant, sleep};
 
 use super::{End, Person};
-use crate::judge::history::Phase;
+use crate::judge::Phase;
 use crate::traffic::cast::Habit;
 use crate::traffic::scripts::archive;
 use crate::traffic::seat::SeatState;

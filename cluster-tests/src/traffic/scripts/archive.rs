@@ -3,7 +3,7 @@
 
 use super::{View, chance};
 use crate::dice::Dice;
-use crate::judge::act::{Act, ActResult};
+use crate::judge::{Act, ActResult};
 
 /// How many messages a page may have. Some pages are shorter than what was said, so that others follow.
 const PAGES: [usize; 3] = [5, 20, 100];

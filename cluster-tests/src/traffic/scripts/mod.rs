@@ -12,7 +12,7 @@ pub(super) mod whispers;
 
 use super::seat::Seat;
 use crate::dice::Dice;
-use crate::judge::act::Act;
+use crate::judge::Act;
 
 /// Texts that a server might damage: they have a meaning in XML, are not Latin, or begin and end with a space.
 const TEXTS: [&str; 6] = [

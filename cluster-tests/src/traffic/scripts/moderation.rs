@@ -3,7 +3,7 @@
 
 use super::{View, say};
 use crate::dice::Dice;
-use crate::judge::act::Act;
+use crate::judge::Act;
 use crate::traffic::kind::affiliation;
 
 /// The passwords that the room may have.

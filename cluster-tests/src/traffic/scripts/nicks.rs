@@ -2,7 +2,7 @@
 
 use super::{View, say};
 use crate::dice::Dice;
-use crate::judge::act::Act;
+use crate::judge::Act;
 
 /// There are fewer nicks than people.
 const WANTED: [&str; 8] = ["Ann", "Bob", "Cid", "Dot", "Eve", "Fay", "Gus", "Hal"];

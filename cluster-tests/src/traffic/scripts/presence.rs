@@ -2,7 +2,7 @@
 
 use super::{View, presence_of_no_text, say};
 use crate::dice::Dice;
-use crate::judge::act::Act;
+use crate::judge::Act;
 
 pub(in super::super) fn wish(_: &View<'_>, dice: &mut Dice) -> Option<Act> {
     Some(match dice.below(100) {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{View, chance, say};
 use crate::dice::Dice;
-use crate::judge::act::Act;
+use crate::judge::Act;
 use crate::traffic::cast::LOOKER;
 use crate::traffic::kind::affiliation;
 

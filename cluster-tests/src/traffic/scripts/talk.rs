@@ -2,7 +2,7 @@
 
 use super::{View, archive, chance, presence_of_no_text, say};
 use crate::dice::Dice;
-use crate::judge::act::Act;
+use crate::judge::Act;
 use crate::traffic::cast::bare;
 
 pub(in super::super) fn wish(view: &View<'_>, dice: &mut Dice) -> Option<Act> {

@@ -2,7 +2,7 @@
 
 use super::{View, say};
 use crate::dice::Dice;
-use crate::judge::act::Act;
+use crate::judge::Act;
 
 pub(in super::super) fn wish(view: &View<'_>, dice: &mut Dice) -> Option<Act> {
     let another = view.another(dice);

@@ -7,7 +7,7 @@ use tokio::time::{Duration, Instant, sleep, sleep_until};
 use super::{Alive, OPEN_LIMIT, Session, forsake};
 use crate::arena::doors::Doors;
 use crate::judge::checkers::i17_resumed::RESUMABLE_FOR;
-use crate::judge::history::{Event, ResumeOutcome};
+use crate::judge::{Event, ResumeOutcome};
 
 /// How long a person goes from node to node with its session.
 const RESUMING_MAX: Duration = Duration::from_secs(8);

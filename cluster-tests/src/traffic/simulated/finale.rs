@@ -3,8 +3,7 @@
 
 use super::super::look::questions;
 use super::{ARRIVAL_MAX, Stage, TrafficKind};
-use crate::judge::act::{Act, ActResult};
-use crate::judge::history::{Event, Phase};
+use crate::judge::{Act, ActResult, Event, Phase};
 use crate::simulation::World;
 use crate::traffic::cast::{LOOKER, Persona};
 use crate::traffic::seat::SeatState;

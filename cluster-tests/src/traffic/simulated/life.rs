@@ -3,8 +3,7 @@
 use conclave_xmpp::Element;
 
 use super::scribe::Scribe;
-use crate::judge::act::Act;
-use crate::judge::history::Event;
+use crate::judge::{Act, Event};
 use crate::simulation::World;
 use crate::traffic::asking::Asking;
 use crate::traffic::seat::{Seat, SeatState};

@@ -1,6 +1,6 @@
 //! Writes the history of a simulation. No two lines have the same time: the later line gets a microsecond more.
 
-use crate::judge::history::{Event, FaultLine, FaultStage, History, Line, Phase};
+use crate::judge::{Event, FaultLine, FaultStage, History, Line, Phase};
 use crate::simulation::FaultNote;
 
 #[derive(Default)]

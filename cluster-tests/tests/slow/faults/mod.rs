@@ -8,7 +8,7 @@ use std::time::Duration;
 use cluster_tests::arena::faults::{Class, Injector, Planned, Schedule};
 use cluster_tests::arena::runner::nodes_for;
 use cluster_tests::arena::{Arena, Ground};
-use cluster_tests::judge::history::{FaultLine, FaultStage};
+use cluster_tests::judge::{FaultLine, FaultStage};
 use cluster_tests::{Event, History, Recorder};
 
 use crate::PROGRAM;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::time::Duration;
 
-use cluster_tests::judge::history::Phase;
+use cluster_tests::judge::Phase;
 use cluster_tests::traffic::client::{SERVICE, is_subject};
 use cluster_tests::traffic::speaker::spoken;
 use cluster_tests::traffic::{Manner, Profile, Traffic};

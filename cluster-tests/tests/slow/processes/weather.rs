@@ -13,7 +13,7 @@ use cluster_tests::arena::awaiting::LIMIT;
 use cluster_tests::arena::faults::{Class, Injector, Schedule};
 use cluster_tests::arena::{Arena, Ground};
 use cluster_tests::dice::Dice;
-use cluster_tests::judge::history::{Event, FaultStage};
+use cluster_tests::judge::{Event, FaultStage};
 use conclave_scansion::{Options, Script, Targets, play};
 
 use super::homes::room_of;

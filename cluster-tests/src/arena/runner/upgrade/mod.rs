@@ -14,8 +14,7 @@ use crate::arena::Arena;
 use crate::arena::awaiting::within;
 use crate::arena::faults::Class;
 use crate::arena::versions::{told, versions};
-use crate::judge::history::{Event, FaultLine, FaultStage};
-use crate::judge::run_dir::Run;
+use crate::judge::{Event, FaultLine, FaultStage, Run};
 use crate::traffic::Profile;
 use crate::traffic::recorder::Recorder;
 

@@ -2,8 +2,8 @@
 
 use std::fmt::Write as _;
 
-use crate::judge::history::{Event, FaultLine, FaultStage, History, Line, Phase};
 use crate::judge::silence::{Silence, silences};
+use crate::judge::{Event, FaultLine, FaultStage, History, Line, Phase};
 use crate::traffic::client::{codes, is_unavailable, stanza};
 
 /// The longest silence that an upgrade may cause, in microseconds. People in a chat do not notice a shorter one.

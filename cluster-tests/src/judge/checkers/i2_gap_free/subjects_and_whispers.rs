@@ -4,8 +4,7 @@
 use std::collections::BTreeSet;
 
 use crate::judge::evidence::{Room, Session, Sight, Stay};
-use crate::judge::journal::{Deed, LoggedEntry};
-use crate::judge::verdict::{Breach, Findings};
+use crate::judge::{Breach, Deed, Findings, LoggedEntry};
 
 /// Checks every stay of which the first entry is known.
 pub(super) fn check(room: &Room<'_>) -> Findings {
@@ -58,9 +57,9 @@ fn sits(room: &Room<'_>, session: &Session<'_>, nick: &str, entry: &LoggedEntry)
 
 #[cfg(test)]
 mod tests {
+    use crate::judge::InvariantVerdict;
     use crate::judge::evidence::Evidence;
     use crate::judge::sketch::run;
-    use crate::judge::verdict::InvariantVerdict;
 
     fn judged(text: &str) -> InvariantVerdict {
         super::super::check(&Evidence::of(&run(text)))

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::{Departure, Gone, Seat, Seating, SenderState};
 use crate::judge::evidence::bare;
-use crate::judge::journal::{Deed, LoggedEntry, NewRank as Item};
+use crate::judge::{Deed, LoggedEntry, NewRank as Item};
 
 /// A room while its entries are applied.
 #[derive(Default)]
