@@ -32,9 +32,9 @@ use crate::judge::sums::Sums;
 
 pub use act::{Act, ActResult};
 pub use committed::{Committed, CommittedMessage};
-pub use history::{Event, FaultLine, FaultStage, History, HistoryError, Line, Phase, ResumeOutcome, by_session};
+pub use history::{Event, FaultLine, FaultStage, History, HistoryError, HistoryLine, Phase, ResumeOutcome, by_session};
 pub use journal::{Deed, FinalReplica, LoggedEntry, NewRank};
-pub use run_dir::{Finding, NoRun, Plan, Run, Sample, write_lines};
+pub use run_dir::{Finding, NoRun, Run, RunPlan, Sample, write_lines};
 pub(crate) use verdict::Findings;
 pub use verdict::{Breach, InvariantVerdict};
 

@@ -20,7 +20,7 @@ mod network;
 mod objects;
 mod plays;
 mod pod;
-mod probing;
+mod probes;
 mod secrets;
 mod service;
 mod site;

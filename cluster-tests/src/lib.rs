@@ -6,7 +6,7 @@
 //! real processes.
 //!
 //! These types are for real processes. An [`Arena`](arena::Arena) is a cluster in which a run can break anything, and a
-//! [`ProcessCluster`] wraps it for tests. A test drives a [`Client`] step by step. A [`traffic::speaker::Speaker`] talks by itself, and
+//! [`ProcessCluster`] wraps it for tests. A test drives a [`ClusterClient`] step by step. A [`traffic::speaker::Speaker`] talks by itself, and
 //! writes down what it sees with a [`Recorder`].
 
 pub mod arena;
@@ -20,8 +20,8 @@ pub mod simulation;
 pub mod traffic;
 
 pub use arena::cluster::ProcessCluster;
-pub use judge::{Act, ActResult, Committed, Event, History, InvariantVerdict, Judgement, Line, RunJudgement, judge};
-pub use traffic::client::Client;
+pub use judge::{Act, ActResult, Committed, Event, History, HistoryLine, InvariantVerdict, Judgement, RunJudgement, judge};
+pub use traffic::client::ClusterClient;
 pub use traffic::recorder::Recorder;
 
 /// The checkers that need only the history and what a room has committed. Whole runs have more: see [`judge`](mod@judge).

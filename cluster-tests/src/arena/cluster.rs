@@ -6,12 +6,12 @@ use conclave_cluster::shard::map::ShardMap;
 use conclave_server::admin::cluster::{ClusterStatus, NodeStands};
 use conclave_xmpp::BareJid;
 
-use super::awaiting::{LIMIT, START_LIMIT, awaited, within};
 use super::doors::Doors;
 use super::net::between;
 use super::passage::Passage;
+use super::wait::{LIMIT, START_LIMIT, awaited, within};
 use super::{Arena, Ground};
-use crate::Client;
+use crate::ClusterClient;
 
 /// The number under which a test breaks wires. See [`Flow::lay`](super::flow::Flow::lay).
 const CUT: u32 = 1;
@@ -44,8 +44,8 @@ impl ProcessCluster {
         self.arena.doors().of(node).unwrap_or_else(|| panic!("node {node} does not run"))
     }
 
-    pub async fn client(&self, node: u32, user: &str, resource: &str) -> Client {
-        Client::must_open(&self.door(node), user, resource).await
+    pub async fn client(&self, node: u32, user: &str, resource: &str) -> ClusterClient {
+        ClusterClient::must_open(&self.door(node), user, resource).await
     }
 
     /// The address at which a node serves metrics and health.

@@ -13,8 +13,8 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::Notify;
 use tokio::time::sleep;
 
-use super::carrying::{carry, reset};
 use super::flow::{Flow, Told};
+use super::relay::{carry, reset};
 use super::sockets;
 
 /// How often the front looks whether the node listens again, and whether a client has hung up.

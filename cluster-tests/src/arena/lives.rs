@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 use conclave_preload::Orders;
 use rustix::process::Signal;
 
-use super::awaiting::within;
 use super::flow::lock;
 use super::place::settings_file;
 use super::process::Process;
-use super::{Arena, asking, sockets};
+use super::wait::within;
+use super::{Arena, queries, sockets};
 
 /// The most bytes of a node's standard error that an error quotes.
 const LAST_WORDS_BYTES: usize = 600;
@@ -113,7 +113,7 @@ impl Arena {
             if pid.is_none() || pid != started {
                 return Ok(Err(format!("node {node} did not start: {}", self.last_words(node))));
             }
-            let status = asking::status(&self.node_dir(node))?;
+            let status = queries::status(&self.node_dir(node))?;
             let is_it = pid.is_some_and(|pid| u32::try_from(pid.as_raw_nonzero().get()).is_ok_and(|pid| pid == status.pid));
             match (is_it, sockets::is_listened_at(door)) {
                 (true, true) => Ok(Ok(())),
@@ -207,7 +207,7 @@ impl Arena {
             let left = limit.saturating_sub(start.elapsed());
             within(left, &format!("health at node {node}"), || match self.pid(node) {
                 None => absent(node),
-                Some(_) => asking::complaint(&self.node_dir(node)).map_or(Ok(Ok(())), Err),
+                Some(_) => queries::complaint(&self.node_dir(node)).map_or(Ok(Ok(())), Err),
             })?
         })
     }

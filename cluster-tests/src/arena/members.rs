@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use conclave_node::membership::JoinToken;
 
-use super::awaiting::within;
 use super::place::{NodeSite, free_address};
-use super::{Arena, asking};
+use super::wait::within;
+use super::{Arena, queries};
 
 /// How long a decision of the cluster may take: the cluster may have to elect a leader of meta first.
 const DECIDED_MAX: Duration = Duration::from_secs(60);
@@ -41,7 +41,7 @@ impl Arena {
 
     /// Drains a node as `conclave cluster drain --when-safe --wait` does it at the node `by`.
     pub fn drain_when_safe(&self, by: u32, node: u32, limit: Duration) -> Result<(), String> {
-        within(limit, &format!("node {node} is drained"), || asking::drain_when_safe(&self.node_dir(by), node))
+        within(limit, &format!("node {node} is drained"), || queries::drain_when_safe(&self.node_dir(by), node))
     }
 
     /// Runs `conclave cluster remove` at the node `by`. The process of the removed node ends when it has handed over everything.

@@ -27,15 +27,12 @@
 //! # }
 //! ```
 
-mod asking;
-pub mod awaiting;
-mod carrying;
 pub mod cluster;
 pub mod doors;
 pub mod entrance;
 pub mod faults;
 pub mod flow;
-mod founding;
+mod formation;
 mod front;
 pub mod ground;
 mod lives;
@@ -45,11 +42,14 @@ pub mod passage;
 mod place;
 mod process;
 mod program;
+mod queries;
+mod relay;
 pub mod runner;
 mod sockets;
 #[cfg(test)]
 mod trial;
 pub mod versions;
+pub mod wait;
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -206,12 +206,12 @@ impl Arena {
 
     /// What a node tells its administrator about a room.
     pub fn room(&self, node: u32, room: &str) -> Result<RoomShown, String> {
-        asking::room(&self.node_dir(node), room)
+        queries::room(&self.node_dir(node), room)
     }
 
     /// What a node tells its administrator about the cluster.
     pub fn status_at(&self, node: u32) -> Result<ClusterStatus, String> {
-        asking::cluster(&self.node_dir(node))
+        queries::cluster(&self.node_dir(node))
     }
 
     /// The status of the cluster, from the first node that answers.
@@ -226,7 +226,7 @@ impl Arena {
 
     /// The address at which a node serves metrics and health.
     pub fn http(&self, node: u32) -> Result<SocketAddr, String> {
-        let status = asking::status(&self.node_dir(node))?;
+        let status = queries::status(&self.node_dir(node))?;
         status.addresses.http.first().copied().ok_or_else(|| format!("node {node} serves no HTTP"))
     }
 

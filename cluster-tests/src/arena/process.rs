@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::awaiting::within;
+use super::wait::within;
 
 /// The exit code of a node that says why it cannot go on, for example because it was removed.
 const FAILED: i32 = 1;

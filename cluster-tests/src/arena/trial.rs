@@ -6,12 +6,12 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::awaiting::within;
 use super::flow::Flow;
 use super::front::{Front, Ways};
 use super::net::Net;
 use super::passage::Passage;
 use super::place::free_address;
+use super::wait::within;
 
 /// Nothing takes this long, unless it is held back.
 const LIMIT: Duration = Duration::from_secs(10);

@@ -15,7 +15,7 @@ mod whois;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::judge::{
-    Act, ActResult, Committed, CommittedMessage, Deed, Event, FaultLine, Findings, Line, LoggedEntry, Phase, Run,
+    Act, ActResult, Committed, CommittedMessage, Deed, Event, FaultLine, Findings, HistoryLine, LoggedEntry, Phase, Run,
 };
 
 pub(crate) use goodbyes::goodbyes;
@@ -39,7 +39,7 @@ pub(crate) struct Evidence<'a> {
     /// When each phase began.
     pub phases: BTreeMap<Phase, u64>,
     /// The lines of all faults, in the order of time.
-    pub faults: Vec<(&'a Line, &'a FaultLine)>,
+    pub faults: Vec<(&'a HistoryLine, &'a FaultLine)>,
     /// The same faults, each with all of its lines.
     pub troubles: Vec<Trouble<'a>>,
     /// When clients did not read.
@@ -50,10 +50,10 @@ pub(crate) struct Evidence<'a> {
 
 /// A request of a session.
 pub(crate) struct Asked<'a> {
-    pub line: &'a Line,
+    pub line: &'a HistoryLine,
     pub act: &'a Act,
     /// The line with `Ok`, `Refused` or `Unknown`; none if the history has no such line.
-    pub end: Option<&'a Line>,
+    pub end: Option<&'a HistoryLine>,
 }
 
 /// One room, with all of its lives: a room that ends and is made again has several.
@@ -62,7 +62,7 @@ pub(crate) struct Room<'a> {
     /// The shard that has the room; none if the journal has no entry of the room.
     pub shard: Option<u16>,
     /// The lines of the history that are about the room.
-    pub lines: Vec<&'a Line>,
+    pub lines: Vec<&'a HistoryLine>,
     /// The entries of the room, and those of its shard that are about nodes, but no void ones.
     pub entries: Vec<&'a LoggedEntry>,
     /// M(r): the messages with a text, of all lives.
@@ -191,7 +191,7 @@ fn asked(run: &Run) -> BTreeMap<&str, Asked<'_>> {
 
 impl<'a> Asked<'a> {
     /// The line with the room's decision. A refusal is one, too, unless it tells the client to wait.
-    pub fn decision(&self) -> Option<&'a Line> {
+    pub fn decision(&self) -> Option<&'a HistoryLine> {
         self.end.filter(|end| match &end.event {
             Event::Ok { .. } => true,
             Event::Refused { error, .. } => !error.starts_with("wait"),
@@ -209,14 +209,14 @@ impl<'a> Asked<'a> {
 }
 
 fn phases(run: &Run) -> BTreeMap<Phase, u64> {
-    let phase = |line: &Line| match line.event {
+    let phase = |line: &HistoryLine| match line.event {
         Event::Phase { phase } => Some((phase, line.at)),
         _ => None,
     };
     run.history.lines.iter().filter_map(phase).collect()
 }
 
-fn faults(run: &Run) -> Vec<(&Line, &FaultLine)> {
+fn faults(run: &Run) -> Vec<(&HistoryLine, &FaultLine)> {
     let faults = run.history.lines.iter().filter_map(|line| match &line.event {
         Event::Fault(fault) => Some((line, fault)),
         _ => None,
@@ -233,7 +233,7 @@ pub(crate) fn lacking(run: &Run) -> BTreeSet<u16> {
 
 /// The rooms that the history or the journal names.
 fn rooms(run: &Run) -> BTreeMap<&str, Room<'_>> {
-    let mut lines: BTreeMap<&str, Vec<&Line>> = BTreeMap::new();
+    let mut lines: BTreeMap<&str, Vec<&HistoryLine>> = BTreeMap::new();
     for line in &run.history.lines {
         if !line.room.is_empty() && !matches!(line.event, Event::Phase { .. } | Event::Fault(_)) {
             lines.entry(&line.room).or_default().push(line);
@@ -250,7 +250,7 @@ fn rooms(run: &Run) -> BTreeMap<&str, Room<'_>> {
     rooms
 }
 
-fn room<'a>(jid: &'a str, lines: Vec<&'a Line>, entries: Vec<&'a LoggedEntry>, reader: &mut Reader) -> Room<'a> {
+fn room<'a>(jid: &'a str, lines: Vec<&'a HistoryLine>, entries: Vec<&'a LoggedEntry>, reader: &mut Reader) -> Room<'a> {
     let (committed, lives) = committed(jid, &entries);
     let sessions = stay::sessions(jid, &lines, reader);
     let shard = entries.first().map(|entry| entry.shard);

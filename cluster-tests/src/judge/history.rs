@@ -9,7 +9,7 @@ use crate::judge::{Act, ActResult};
 
 /// One thing that one session did or saw.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub struct Line {
+pub struct HistoryLine {
     /// Microseconds since the run began, by a clock that never goes back.
     pub at: u64,
     /// One life of a session. A client that connects again and does not resume is another session, also with the same JID.
@@ -207,7 +207,7 @@ impl Event {
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
 pub struct History {
     /// In the order of time.
-    pub lines: Vec<Line>,
+    pub lines: Vec<HistoryLine>,
 }
 
 /// A line that does not parse.
@@ -223,20 +223,20 @@ impl History {
     /// Reads JSON lines.
     pub fn parse(text: &str) -> Result<History, HistoryError> {
         let line = |(index, line)| serde_json::from_str(line).map_err(|cause| HistoryError { number: index + 1, cause });
-        let mut lines: Vec<Line> = text.lines().enumerate().map(line).collect::<Result<_, _>>()?;
+        let mut lines: Vec<HistoryLine> = text.lines().enumerate().map(line).collect::<Result<_, _>>()?;
         // A client that cannot resume learns late that its session has ended.
         lines.sort_by_key(|line| line.at);
         Ok(History { lines })
     }
 
-    pub fn of_room(&self, room: &str) -> Vec<&Line> {
+    pub fn of_room(&self, room: &str) -> Vec<&HistoryLine> {
         self.lines.iter().filter(|line| line.room == room).collect()
     }
 }
 
 /// Each session with its lines. The sessions are in the order of their first lines.
-pub fn by_session<'a>(lines: &[&'a Line]) -> Vec<(&'a str, Vec<&'a Line>)> {
-    let mut sessions: Vec<(&str, Vec<&Line>)> = Vec::new();
+pub fn by_session<'a>(lines: &[&'a HistoryLine]) -> Vec<(&'a str, Vec<&'a HistoryLine>)> {
+    let mut sessions: Vec<(&str, Vec<&HistoryLine>)> = Vec::new();
     let mut places: BTreeMap<&str, usize> = BTreeMap::new();
     for line in lines {
         let place = *places.entry(&line.session).or_insert(sessions.len());
@@ -248,7 +248,7 @@ pub fn by_session<'a>(lines: &[&'a Line]) -> Vec<(&'a str, Vec<&'a Line>)> {
     sessions
 }
 
-impl fmt::Display for Line {
+impl fmt::Display for HistoryLine {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&serde_json::to_string(self).map_err(|_| fmt::Error)?)
     }

@@ -10,7 +10,7 @@ use crate::judge::{FinalReplica, History, LoggedEntry};
 
 /// The plan of a run.
 #[derive(Clone, PartialEq, Default, Debug, Serialize, Deserialize)]
-pub struct Plan {
+pub struct RunPlan {
     /// All random choices of the run come from this seed.
     pub seed: u64,
     /// The name of the traffic profile, which says what the clients do.
@@ -60,7 +60,7 @@ pub struct Finding {
 #[derive(Clone, PartialEq, Default, Debug)]
 pub struct Run {
     /// `plan.json`.
-    pub plan: Plan,
+    pub plan: RunPlan,
     /// `history.jsonl`: what clients did and saw, and the faults.
     pub history: History,
     /// `journal.jsonl`: the committed entries of all shards, by shard and index, put together from all replicas.

@@ -13,7 +13,7 @@
 use std::collections::BTreeMap;
 
 use crate::judge::{
-    Act, ActResult, Committed, CommittedMessage, Deed, Event, FaultLine, History, Line, LoggedEntry, NewRank, Plan, Run,
+    Act, ActResult, Committed, CommittedMessage, Deed, Event, FaultLine, History, HistoryLine, LoggedEntry, NewRank, Run, RunPlan,
 };
 use crate::traffic::payload::RETRACTION;
 
@@ -36,7 +36,8 @@ pub fn committed(words: &str) -> Committed {
 
 /// Reads a sketch of a whole run. The grace is 30 s, and the run aims at no invariant.
 pub fn run(text: &str) -> Run {
-    let plan = Plan { seed: 1, traffic: "sketch".into(), nodes: 3, grace_ms: 30_000, program: "none".into(), ..Plan::default() };
+    let plan =
+        RunPlan { seed: 1, traffic: "sketch".into(), nodes: 3, grace_ms: 30_000, program: "none".into(), ..RunPlan::default() };
     let mut run = Run { plan, ..Run::default() };
     let mut at = 0;
     for words in text.lines().map(words).filter(|words| !words.is_empty()) {
@@ -55,8 +56,8 @@ fn words(text: &str) -> Vec<&str> {
     text.split_whitespace().collect()
 }
 
-fn line(at: u64, words: &[&str]) -> Line {
-    Line { at, session: words[0].to_owned(), node: 1, room: ROOM.to_owned(), event: event(&words[1..]) }
+fn line(at: u64, words: &[&str]) -> HistoryLine {
+    HistoryLine { at, session: words[0].to_owned(), node: 1, room: ROOM.to_owned(), event: event(&words[1..]) }
 }
 
 fn event(words: &[&str]) -> Event {
@@ -162,7 +163,7 @@ fn seen(kind: &str, words: &[&str]) -> Event {
     Event::Seen { stanza: format!("<presence from='{ROOM}/{}'{kind}>{x}</presence>", words[0]) }
 }
 
-fn world(at: u64, words: &[&str]) -> Line {
+fn world(at: u64, words: &[&str]) -> HistoryLine {
     let (node, event) = match words[0] {
         "phase" => (0, Event::Phase { phase: json(words[1]) }),
         "fault" => {
@@ -176,7 +177,7 @@ fn world(at: u64, words: &[&str]) -> Line {
         }
         other => panic!("{other} is nothing that happens to a cluster"),
     };
-    Line { at, session: "runner".to_owned(), node, room: String::new(), event }
+    HistoryLine { at, session: "runner".to_owned(), node, room: String::new(), event }
 }
 
 fn json<T: serde::de::DeserializeOwned>(word: &str) -> T {

@@ -105,8 +105,8 @@ impl<'a> Counting<'a> {
             self.sums.doubled += 1;
         }
         let Some(place) = self.places.get(&(room, stanza_id)).copied() else { return };
-        let behind = usize::from(place < *highest && !delayed);
+        let late = usize::from(place < *highest && !delayed);
         *highest = place.max(*highest);
-        self.sums.out_of_order = self.sums.out_of_order.map(|before| before + behind);
+        self.sums.out_of_order = self.sums.out_of_order.map(|before| before + late);
     }
 }

@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::Serialize;
 
-use crate::judge::{Line, LoggedEntry};
+use crate::judge::{HistoryLine, LoggedEntry};
 
 /// At most this many breaches of an invariant are printed: the first ones tell enough.
 const SHOWN_MAX: usize = 10;
@@ -32,7 +32,7 @@ pub struct Breach {
     /// A sentence that says how the invariant was broken.
     pub what: String,
     /// The lines of the history that prove it.
-    pub proof: Vec<Line>,
+    pub proof: Vec<HistoryLine>,
     /// The committed entries that prove it.
     pub entries: Vec<LoggedEntry>,
     /// Records of other files of the run that prove it, as JSON: what a node's process used, or how a replica ended.
@@ -84,7 +84,7 @@ impl InvariantVerdict {
 }
 
 impl Breach {
-    pub(crate) fn new(what: String, proof: &[&Line]) -> Breach {
+    pub(crate) fn new(what: String, proof: &[&HistoryLine]) -> Breach {
         Breach { what, proof: proof.iter().map(|line| (*line).clone()).collect(), entries: Vec::new(), records: Vec::new() }
     }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::judge::{Committed, Event, History};
-use crate::traffic::client::{Client, SERVICE, is_subject};
+use crate::traffic::client::{ClusterClient, SERVICE, is_subject};
 use crate::traffic::speaker::{LAST, spoken};
 
 use super::talk::{ROOM, Talkers};
@@ -51,13 +51,13 @@ pub async fn settle(talk: &mut Talkers) -> Result<PlayFigures, String> {
     talk.hush();
     let room = format!("{ROOM}@{SERVICE}");
     // A room without occupants would end, so this one stays until the witness has read.
-    let mut closer = Client::must_open(&talk.address, "closer", "closer").await;
+    let mut closer = ClusterClient::must_open(&talk.address, "closer", "closer").await;
     closer.enter(ROOM, "closer").await;
     talk.recorder.record("closer", 0, &room, Event::say(LAST));
     closer.say_and_hear(ROOM, LAST).await;
     talk.ended().await;
     let account = PlayFigures::of(&talk.recorder.history());
-    let mut witness = Client::must_open(&talk.address, WITNESS, WITNESS).await;
+    let mut witness = ClusterClient::must_open(&talk.address, WITNESS, WITNESS).await;
     witness.ask_to_enter(ROOM, WITNESS, "<history maxstanzas='10000'/>").await;
     witness.until("the subject of the room", is_subject).await;
     for (stanza_id, send, delayed) in witness.passed().iter().filter_map(spoken) {
@@ -74,11 +74,11 @@ pub async fn settle(talk: &mut Talkers) -> Result<PlayFigures, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::judge::Line;
+    use crate::judge::HistoryLine;
 
     #[test]
     fn pauses_go_over_the_lives_of_a_talker() {
-        let line = |at, session: &str| Line {
+        let line = |at, session: &str| HistoryLine {
             at,
             session: session.to_owned(),
             node: 0,

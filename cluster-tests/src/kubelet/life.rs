@@ -10,7 +10,7 @@ use super::diary::Diary;
 use super::network::PodNetwork;
 use super::objects::{ContainerSpec, PodSpec};
 use super::pod::{Pod, PodOrder};
-use super::probing::Probing;
+use super::probes::Probing;
 
 /// The pause before a container that ended by itself is started again. The kubelet doubles it each time.
 const BACK_OFF: Duration = Duration::from_secs(10);

@@ -1,8 +1,8 @@
 //! The plays, and their table.
 
-mod changing;
-mod losing;
-mod starting;
+mod changes;
+mod losses;
+mod starts;
 
 use std::path::Path;
 use std::pin::Pin;
@@ -30,24 +30,20 @@ macro_rules! play {
 }
 
 pub const PLAYS: &[Play] = &[
-    play!("start", starting::together, "three pods start at once, with empty volumes"),
-    play!("start-backwards", starting::backwards, "the last pod starts first"),
-    play!("start-late", starting::late, "the first pod, which creates the cluster, starts 20 s after the others"),
-    play!("restart-all", losing::restart, "all pods are deleted at once, as by `kubectl delete pod --all`"),
-    play!("power-loss", losing::power, "all machines lose power at once"),
-    play!("machine-lost", losing::machine, "a machine fails, and its pod starts on another one with its volume"),
-    play!("volume-lost", losing::volume, "a machine is lost with its volume"),
-    play!("majority-lost", losing::majority, "two of three machines are lost with their volumes"),
-    play!("update", changing::update, "a rolling update: the controller restarts one pod at a time"),
-    play!("update-while-down", changing::update_while_down, "an update begins while another pod is down"),
-    play!("scale", changing::scale, "from three to five pods, and back"),
-    play!("certificate", changing::certificate, "a new certificate for clients"),
-    play!("secret", changing::secret, "the cluster secret is rotated while new pods join"),
-    play!(
-        "service-deleted",
-        changing::service_deleted,
-        "the headless service is deleted, a pod restarts, the service comes back"
-    ),
+    play!("start", starts::together, "three pods start at once, with empty volumes"),
+    play!("start-backwards", starts::backwards, "the last pod starts first"),
+    play!("start-late", starts::late, "the first pod, which creates the cluster, starts 20 s after the others"),
+    play!("restart-all", losses::restart, "all pods are deleted at once, as by `kubectl delete pod --all`"),
+    play!("power-loss", losses::power, "all machines lose power at once"),
+    play!("machine-lost", losses::machine, "a machine fails, and its pod starts on another one with its volume"),
+    play!("volume-lost", losses::volume, "a machine is lost with its volume"),
+    play!("majority-lost", losses::majority, "two of three machines are lost with their volumes"),
+    play!("update", changes::update, "a rolling update: the controller restarts one pod at a time"),
+    play!("update-while-down", changes::update_while_down, "an update begins while another pod is down"),
+    play!("scale", changes::scale, "from three to five pods, and back"),
+    play!("certificate", changes::certificate, "a new certificate for clients"),
+    play!("secret", changes::secret, "the cluster secret is rotated while new pods join"),
+    play!("service-deleted", changes::service_deleted, "the headless service is deleted, a pod restarts, the service comes back"),
 ];
 
 /// How a play went.

@@ -20,7 +20,7 @@ use super::secrets;
 use super::service::ClientService;
 use super::site::{Site, SiteOptions};
 use super::talk::{ROOM, Talkers};
-use crate::traffic::client::{Client, SERVICE};
+use crate::traffic::client::{ClusterClient, SERVICE};
 
 /// How long a cluster may take to form, or to become healthy again.
 pub const HEALTHY_MAX: Duration = Duration::from_secs(120);
@@ -90,7 +90,7 @@ impl PlayStage {
         for name in TALKERS.iter().chain(&OTHERS) {
             self.site.exec(0, &["conclave", "user", "add", name]).await?;
         }
-        let mut owner = Client::must_open(&self.service.address, "owner", "owner").await;
+        let mut owner = ClusterClient::must_open(&self.service.address, "owner", "owner").await;
         owner.create(ROOM, "owner", &[("historylength", "10000"), ("persistentroom", "1")]).await;
         owner.close().await;
         self.talk = Some(Talkers::begin(&TALKERS, &self.service.address, &self.site.dir.join("history.jsonl"))?);

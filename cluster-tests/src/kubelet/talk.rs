@@ -10,7 +10,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::judge::Event;
-use crate::traffic::client::{Client, SERVICE, codes, error_of, groupchat, is_error, is_subject, is_unavailable};
+use crate::traffic::client::{ClusterClient, SERVICE, codes, error_of, groupchat, is_error, is_subject, is_unavailable};
 use crate::traffic::recorder::Recorder;
 use crate::traffic::speaker::{LAST, spoken};
 
@@ -46,7 +46,7 @@ struct Talker {
 
 struct Session<'a> {
     talker: &'a Talker,
-    client: Client,
+    client: ClusterClient,
     name: String,
     is_inside: bool,
     /// The message whose answer has not come.
@@ -98,7 +98,7 @@ impl Talker {
         let mut said = 0;
         for life in 1.. {
             let client = loop {
-                match Client::open(&self.address, &self.name, "talk").await {
+                match ClusterClient::open(&self.address, &self.name, "talk").await {
                     Ok(client) => break client,
                     Err(_) => sleep(AGAIN).await,
                 }

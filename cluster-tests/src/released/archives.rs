@@ -9,9 +9,9 @@ use conclave_testkit::fixtures::pack;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::runtime::Runtime;
 
-use super::building::{succeed, workspace};
-use crate::arena::awaiting::{START_LIMIT, within};
-use crate::traffic::client::{Client, SERVICE, is_subject};
+use super::build::{succeed, workspace};
+use crate::arena::wait::{START_LIMIT, within};
+use crate::traffic::client::{ClusterClient, SERVICE, is_subject};
 
 const ARCHIVES: &str = "crates/server/tests/released";
 
@@ -66,7 +66,7 @@ fn end(dev: &mut Child) -> Result<(), String> {
 }
 
 async fn furnish(door: &str) {
-    let mut owner = Client::must_open(door, "user", "desk").await;
+    let mut owner = ClusterClient::must_open(door, "user", "desk").await;
     owner.enter(ROOM, "Ada").await;
     let fields = [
         ("roomname", "The Library"),
@@ -81,7 +81,7 @@ async fn furnish(door: &str) {
     owner.ask(&room, "set", &affiliate("<item affiliation='member' jid='user2@localhost'/>")).await;
     let banned = "<item affiliation='outcast' jid='user3@localhost'><reason>too loud</reason></item>";
     owner.ask(&room, "set", &affiliate(banned)).await;
-    let mut member = Client::must_open(door, "user2", "desk").await;
+    let mut member = ClusterClient::must_open(door, "user2", "desk").await;
     let field = |var: &str, value: &str| format!("<field var='{var}'><value>{value}</value></field>");
     let form = [field("FORM_TYPE", "http://jabber.org/protocol/muc#register"), field("muc#register_roomnick", "Bruno")].concat();
     let register = format!("<query xmlns='jabber:iq:register'><x xmlns='jabber:x:data' type='submit'>{form}</x></query>");

@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use conclave_testkit::fixtures::{files_in, pack};
 
-use super::building::{cargo_in, source, succeed, workspace};
+use super::build::{cargo_in, source, succeed, workspace};
 use crate::arena::faults::Class;
 use crate::arena::runner::upgrade::scenarios::{CONTACTS, play_all, scenarios};
 use crate::arena::runner::{Order, Programs, run};
 use crate::arena::{Arena, Ground};
-use crate::judge::journal::reading::proposals;
+use crate::judge::journal::reader::proposals;
 use crate::traffic::Profile;
 
 /// Where the test has its archives.

@@ -1,10 +1,10 @@
 //! Programs of released versions, for runs with nodes of two versions, and what their nodes store, for tests that open it.
 
 mod archives;
-mod building;
+mod build;
 mod logs;
 
-pub use building::{NEWEST, build_tested, program, source};
+pub use build::{NEWEST, build_tested, program, source};
 
 /// Builds a released version, and lets it write the logs and the data that later versions must read. They go into the tests of
 /// `conclave-cluster` and `conclave-server`.

@@ -16,7 +16,7 @@ use super::net::{AgendaEvent, SimulatedNet};
 
 /// The sessions of a node, with the stanzas that each has not read yet.
 #[derive(Default)]
-pub struct Table {
+pub struct SimulatedSessions {
     pub bound: BTreeMap<u64, Bound>,
 }
 
@@ -29,7 +29,7 @@ pub struct Bound {
     pub replaced: Rc<RefCell<bool>>,
 }
 
-impl Sessions for Table {
+impl Sessions for SimulatedSessions {
     type Handle = Bound;
 
     fn find(&self, session: &Session) -> Option<Bound> {
@@ -53,7 +53,7 @@ impl Sessions for Table {
 /// The edge of a node.
 pub struct EdgeTask {
     node: u32,
-    driver: EdgeDriver<Table>,
+    driver: EdgeDriver<SimulatedSessions>,
     replicas: Vec<u32>,
     /// The streams that the driver has open, with the network's names for them.
     links: BTreeMap<u64, u64>,
@@ -71,7 +71,7 @@ impl EdgeTask {
     pub fn start(node: u32, replicas: Vec<u32>, now: u64) -> EdgeTask {
         EdgeTask {
             node,
-            driver: EdgeDriver::new(0, Incarnation { node, number: 0 }, Table::default(), now),
+            driver: EdgeDriver::new(0, Incarnation { node, number: 0 }, SimulatedSessions::default(), now),
             replicas,
             links: BTreeMap::new(),
             alarm: None,
@@ -81,7 +81,7 @@ impl EdgeTask {
         }
     }
 
-    pub fn sessions(&mut self) -> &mut Table {
+    pub fn sessions(&mut self) -> &mut SimulatedSessions {
         &mut self.driver.sessions
     }
 

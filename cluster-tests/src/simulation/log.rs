@@ -7,7 +7,7 @@ use conclave_cluster::wire::log;
 
 /// The log of the whole Raft group.
 #[derive(Debug, Default)]
-pub struct Log {
+pub struct SimulatedLog {
     /// From index 1. `None` is an entry of Raft's own.
     entries: Vec<Option<Vec<u8>>>,
     /// When each entry was committed, in milliseconds of the simulation.
@@ -26,7 +26,7 @@ pub struct Log {
     pub stalled: bool,
 }
 
-impl Log {
+impl SimulatedLog {
     /// The index of the newest entry.
     pub fn last(&self) -> u64 {
         self.entries.len() as u64

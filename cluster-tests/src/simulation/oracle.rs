@@ -8,7 +8,7 @@ use conclave_cluster::shard::entry::{ShardChange, ShardEntry};
 use conclave_cluster::wire::log;
 use conclave_muc::{Change, Effect, SeatChange, What};
 
-use super::log::Log;
+use super::log::SimulatedLog;
 use crate::judge::{Committed, CommittedMessage};
 
 /// The state that follows from the whole log.
@@ -25,7 +25,7 @@ pub struct Oracle {
 
 impl Oracle {
     /// Reads a log. `look` is shown the replica after each entry.
-    pub(crate) fn of(log: &Log, home: HomeSettings, mut look: impl FnMut(&Replica)) -> Oracle {
+    pub(crate) fn of(log: &SimulatedLog, home: HomeSettings, mut look: impl FnMut(&Replica)) -> Oracle {
         let mut oracle =
             Oracle { replica: Replica::new(home), entries: Vec::new(), messages: Vec::new(), seats: BTreeMap::new() };
         for index in 1..=log.last() {

@@ -9,7 +9,7 @@ use conclave_cluster::{Incarnation, Lives, Replica};
 use conclave_muc::Service;
 use conclave_xmpp::Timestamp;
 
-use super::log::Log;
+use super::log::SimulatedLog;
 use super::net::{AgendaEvent, SimulatedNet};
 use super::store::Store;
 
@@ -45,7 +45,7 @@ impl ReplicaTask {
     }
 
     /// Applies the next entries, `many` at most.
-    pub fn apply(&mut self, many: u64, net: &mut SimulatedNet, log: &mut Log) {
+    pub fn apply(&mut self, many: u64, net: &mut SimulatedNet, log: &mut SimulatedLog) {
         for _ in 0..many {
             let index = self.replica().shard().applied() + 1;
             let Some(entry) = log.get(index).cloned() else { break };
@@ -67,39 +67,39 @@ impl ReplicaTask {
     }
 
     /// Replaces the state of the replica with another one.
-    pub fn install(&mut self, store: Store, net: &mut SimulatedNet, log: &mut Log) {
+    pub fn install(&mut self, store: Store, net: &mut SimulatedNet, log: &mut SimulatedLog) {
         self.driver.restore(store.index, &store.pairs()).unwrap_or_else(|error| panic!("a state: {error}"));
         self.store = store;
         self.carry_out(net, log);
     }
 
     /// Tells the replica the leader, and its term.
-    pub fn note_leader(&mut self, (node, term): (u32, u64), net: &mut SimulatedNet, log: &mut Log) {
+    pub fn note_leader(&mut self, (node, term): (u32, u64), net: &mut SimulatedNet, log: &mut SimulatedLog) {
         let leader = if node == self.node { KnownLeader::Us(term) } else { KnownLeader::Other(node) };
         self.driver.note_leader(leader, self.at(net));
         self.carry_out(net, log);
     }
 
     /// Tells the replica that the log did not take a proposal.
-    pub fn refused(&mut self, term: u64, net: &mut SimulatedNet, log: &mut Log) {
+    pub fn refused(&mut self, term: u64, net: &mut SimulatedNet, log: &mut SimulatedLog) {
         self.driver.refused(term, self.at(net));
         self.carry_out(net, log);
     }
 
     /// Tells the replica its node's incarnation.
-    pub fn note_me(&mut self, me: Incarnation, net: &mut SimulatedNet, log: &mut Log) {
+    pub fn note_me(&mut self, me: Incarnation, net: &mut SimulatedNet, log: &mut SimulatedLog) {
         self.driver.note_me(me, self.at(net));
         self.carry_out(net, log);
     }
 
     /// Tells the replica which nodes live, by the register.
-    pub fn note_living(&mut self, living: Lives, net: &mut SimulatedNet, log: &mut Log) {
+    pub fn note_living(&mut self, living: Lives, net: &mut SimulatedNet, log: &mut SimulatedLog) {
         self.driver.note_meta(living, Vec::new(), self.at(net));
         self.carry_out(net, log);
     }
 
     /// Takes a word of an edge. `None` is the end of the stream.
-    pub fn hear(&mut self, link: u64, edge: Incarnation, word: Option<ToHome>, net: &mut SimulatedNet, log: &mut Log) {
+    pub fn hear(&mut self, link: u64, edge: Incarnation, word: Option<ToHome>, net: &mut SimulatedNet, log: &mut SimulatedLog) {
         match word {
             Some(word) => self.driver.hear(link, edge, word, self.at(net)),
             None => {
@@ -110,12 +110,12 @@ impl ReplicaTask {
         self.carry_out(net, log);
     }
 
-    pub fn tick(&mut self, net: &mut SimulatedNet, log: &mut Log) {
+    pub fn tick(&mut self, net: &mut SimulatedNet, log: &mut SimulatedLog) {
         self.driver.tick(self.at(net));
         self.carry_out(net, log);
     }
 
-    fn carry_out(&mut self, net: &mut SimulatedNet, log: &mut Log) {
+    fn carry_out(&mut self, net: &mut SimulatedNet, log: &mut SimulatedLog) {
         while let Some(output) = self.driver.next_output() {
             match output {
                 ReplicaDriverOutput::Propose { leadership, entry } => self.propose(entry, leadership, net, log),
@@ -144,7 +144,7 @@ impl ReplicaTask {
         }
     }
 
-    fn propose(&mut self, entry: Vec<u8>, term: u64, net: &mut SimulatedNet, log: &mut Log) {
+    fn propose(&mut self, entry: Vec<u8>, term: u64, net: &mut SimulatedNet, log: &mut SimulatedLog) {
         let delay = 1 + net.up_to(15);
         if log.propose(self.node, term, entry) {
             net.after(delay, AgendaEvent::Commit);
@@ -154,14 +154,14 @@ impl ReplicaTask {
     }
 
     /// Tests a barrier. It is passed if the node leads in this term and commits are not stopped.
-    pub fn test_barrier(&self, round: u64, term: u64, net: &mut SimulatedNet, log: &Log) {
+    pub fn test_barrier(&self, round: u64, term: u64, net: &mut SimulatedNet, log: &SimulatedLog) {
         let passed = log.leads(self.node, term) && !log.stalled;
         let delay = net.up_to(10) + if passed { 0 } else { BARRIER_PAUSE };
         net.after(delay, AgendaEvent::BarrierEnd(self.node, round, passed));
     }
 
     /// Tells the replica whether a barrier was passed.
-    pub fn end_barrier(&mut self, round: u64, passed: bool, net: &mut SimulatedNet, log: &mut Log) {
+    pub fn end_barrier(&mut self, round: u64, passed: bool, net: &mut SimulatedNet, log: &mut SimulatedLog) {
         if let Some(round) = round.checked_sub(self.first_round) {
             self.driver.barrier_ended(round, passed, self.at(net));
             self.carry_out(net, log);

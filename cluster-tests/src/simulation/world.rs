@@ -16,7 +16,7 @@ use conclave_xmpp::Element;
 use super::chaos::{End, FaultNote, SimulatedFault};
 use super::client::SimulatedClient;
 use super::edge_task::EdgeTask;
-use super::log::Log;
+use super::log::SimulatedLog;
 use super::net::{AgendaEvent, NetSettings, SimulatedNet};
 use super::oracle::Oracle;
 use super::replica_task::ReplicaTask;
@@ -65,7 +65,7 @@ pub(crate) struct Node {
 /// A cluster and its clients.
 pub struct World {
     pub(crate) net: SimulatedNet,
-    pub(crate) log: Log,
+    pub(crate) log: SimulatedLog,
     pub(crate) nodes: BTreeMap<u32, Node>,
     settings: WorldSettings,
     home: HomeSettings,
@@ -106,7 +106,7 @@ impl World {
         };
         let mut world = World {
             net,
-            log: Log::default(),
+            log: SimulatedLog::default(),
             nodes: BTreeMap::new(),
             home: HomeSettings { grace_ms: settings.grace_ms, sessions_per_account_max: 100, feature_level: FEATURE_LEVEL },
             settings,
@@ -260,7 +260,7 @@ impl World {
         }
     }
 
-    fn with_replica(&mut self, node: u32, act: impl FnOnce(&mut ReplicaTask, &mut SimulatedNet, &mut Log)) {
+    fn with_replica(&mut self, node: u32, act: impl FnOnce(&mut ReplicaTask, &mut SimulatedNet, &mut SimulatedLog)) {
         let World { net, log, nodes, .. } = self;
         if let Some(task) = nodes.get_mut(&node).filter(|node| node.alive).and_then(|node| node.replica.as_mut()) {
             act(task, net, log);

@@ -7,7 +7,7 @@ use conclave_scansion::stream::{Incoming, IncomingStream};
 use conclave_xmpp::{Element, FullJid, ns};
 use tokio::time::Instant;
 
-use crate::arena::awaiting::LIMIT;
+use crate::arena::wait::LIMIT;
 
 /// The address of the service that has the rooms.
 pub const SERVICE: &str = "conference.localhost";
@@ -16,23 +16,23 @@ pub const SERVICE: &str = "conference.localhost";
 pub const SERVER: &str = "localhost";
 
 /// A session of an account such as `user@localhost`.
-pub struct Client {
+pub struct ClusterClient {
     connection: Connection,
     /// The stanzas that the client has passed over since the test last asked for them.
     passed: Vec<Element>,
 }
 
-impl Client {
+impl ClusterClient {
     /// Logs in at an address and binds `user@localhost/resource`.
-    pub async fn open(address: &str, user: &str, resource: &str) -> Result<Client, ConnectionError> {
+    pub async fn open(address: &str, user: &str, resource: &str) -> Result<ClusterClient, ConnectionError> {
         let jid = FullJid::parse(&format!("{user}@localhost/{resource}"));
         let jid = jid.unwrap_or_else(|error| panic!("{user}@localhost/{resource}: {error}"));
-        Ok(Client { connection: Connection::open(address, jid, "password", deadline(LIMIT)).await?, passed: Vec::new() })
+        Ok(ClusterClient { connection: Connection::open(address, jid, "password", deadline(LIMIT)).await?, passed: Vec::new() })
     }
 
-    /// As [`Client::open`], but a refusal ends the test.
-    pub async fn must_open(address: &str, user: &str, resource: &str) -> Client {
-        let opened = Client::open(address, user, resource).await;
+    /// As [`ClusterClient::open`], but a refusal ends the test.
+    pub async fn must_open(address: &str, user: &str, resource: &str) -> ClusterClient {
+        let opened = ClusterClient::open(address, user, resource).await;
         opened.unwrap_or_else(|error| panic!("{user} does not get in at {address}: {error}"))
     }
 
@@ -44,8 +44,8 @@ impl Client {
     }
 
     /// Goes on with the session at an address. This client must not read any more.
-    pub async fn resume(&self, address: &str) -> Result<Client, ConnectionError> {
-        Ok(Client { connection: self.connection.resume(address, "password", deadline(LIMIT)).await?, passed: Vec::new() })
+    pub async fn resume(&self, address: &str) -> Result<ClusterClient, ConnectionError> {
+        Ok(ClusterClient { connection: self.connection.resume(address, "password", deadline(LIMIT)).await?, passed: Vec::new() })
     }
 
     /// Counts stanzas that have never come.
@@ -77,7 +77,7 @@ impl Client {
         self.until_within(LIMIT, what, is).await
     }
 
-    /// As [`Client::until`], but waits no longer than the limit.
+    /// As [`ClusterClient::until`], but waits no longer than the limit.
     pub async fn until_within(&mut self, limit: Duration, what: &str, is: impl Fn(&Element) -> bool) -> Element {
         match self.try_until(limit, is).await {
             Ok(Some(stanza)) => stanza,
@@ -85,7 +85,7 @@ impl Client {
         }
     }
 
-    /// As [`Client::until_within`], but returns none if the stanza does not come in time.
+    /// As [`ClusterClient::until_within`], but returns none if the stanza does not come in time.
     pub async fn try_until(
         &mut self,
         limit: Duration,

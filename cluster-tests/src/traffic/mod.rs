@@ -18,8 +18,7 @@
 //! presence, and an IQ by its answer. A room does not confirm that it has passed on a private message, and does not answer a
 //! session that leaves without being in. After these two acts the client sends a ping, which the room answers in its turn.
 
-mod answering;
-mod asking;
+mod answers;
 pub mod cast;
 pub mod client;
 mod errand;
@@ -30,6 +29,7 @@ pub(crate) mod payload;
 mod person;
 pub mod profile;
 pub mod recorder;
+mod requests;
 mod scripts;
 mod seat;
 mod sends;

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Instant;
 
-use crate::judge::{Event, History, Line};
+use crate::judge::{Event, History, HistoryLine};
 
 /// All clients of a run share one recorder.
 #[derive(Clone)]
@@ -48,7 +48,7 @@ impl Recorder {
         // A thread that panicked while it recorded has failed the test already.
         let mut kept = self.kept.lock().unwrap_or_else(PoisonError::into_inner);
         let at = self.time_of(since.unwrap_or_else(Instant::now));
-        let line = Line { at, session: session.to_owned(), node, room: room.to_owned(), event };
+        let line = HistoryLine { at, session: session.to_owned(), node, room: room.to_owned(), event };
         writeln!(kept.file, "{line}").unwrap_or_else(|error| panic!("{}: {error}", self.path.display()));
         let place = kept.history.lines.partition_point(|line| line.at <= at);
         kept.history.lines.insert(place, line);

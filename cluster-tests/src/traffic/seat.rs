@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 use conclave_xmpp::{Element, ns};
 use tokio::time::Instant;
 
-use super::answering::nick;
+use super::answers::nick;
 use crate::dice::Dice;
 use crate::judge::Act;
 use crate::traffic::client::{codes, is_error, is_subject, is_unavailable};

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use conclave_xmpp::{Element, ns};
 use tokio::time::{Duration, Instant};
 
-use super::answering;
-use super::asking::ROLES;
+use super::answers;
+use super::requests::ROLES;
 use super::seat::LOST;
 use crate::judge::{Act, ActResult, Event};
 use crate::traffic::client::{codes, error_of, is_error, is_groupchat, is_history, is_unavailable};
@@ -126,7 +126,7 @@ impl Sends {
             return self.give_up(|sent| sent.room == room && matches!(sent.act, Act::Enter { .. }));
         }
         let status = stanza.child("status", ns::CLIENT).map(Element::text);
-        let nick = answering::nick(stanza).unwrap_or_default();
+        let nick = answers::nick(stanza).unwrap_or_default();
         let of_room = self.0.values().filter(|sent| sent.room == room);
         let shown = of_room.filter(|sent| match &sent.act {
             Act::Presence { status: own } => Some(own) == status.as_ref(),
@@ -151,7 +151,7 @@ impl Sends {
 
     fn ok_of_presence(&mut self, send: &str, stanza: &Element) -> Option<Settled> {
         let enters = matches!(self.0.get(send)?.act, Act::Enter { .. });
-        self.ok(send, if enters { answering::inside(stanza) } else { ActResult::Done })
+        self.ok(send, if enters { answers::inside(stanza) } else { ActResult::Done })
     }
 
     fn take_iq(&mut self, stanza: &Element) -> Option<Settled> {
@@ -175,7 +175,7 @@ impl Sends {
             return self.refuse(send, stanza);
         }
         let sent = self.0.get_mut(send)?;
-        sent.nicks.0.extend(answering::items(stanza, "nick"));
+        sent.nicks.0.extend(answers::items(stanza, "nick"));
         sent.nicks.1 += 1;
         if sent.nicks.1 < ROLES.len() {
             return None;
@@ -186,7 +186,7 @@ impl Sends {
 
     fn take_answer(&mut self, send: &str, stanza: &Element) -> Option<Settled> {
         let act = &self.0.get(send)?.act;
-        match answering::answer(act, stanza) {
+        match answers::answer(act, stanza) {
             Some(answer) => self.ok(send, answer),
             None => self.refuse(send, stanza),
         }
@@ -269,7 +269,7 @@ mod tests {
     }
 
     #[test]
-    fn a_whisper_is_done_when_the_ping_behind_it_is_answered() {
+    fn a_whisper_is_done_when_the_ping_after_it_is_answered() {
         let whisper = Act::Whisper { to: "N".to_owned(), body: String::new() };
         let mut sends = of(&[("w1", whisper.clone()), ("w2", whisper)]);
         let done = Event::Ok { send: "w1".to_owned(), answer: ActResult::Done };

@@ -1,14 +1,14 @@
 //! One session of a person: what it asks, what it is shown, and all of it in the history.
 
-mod resuming;
+mod resumption;
 
 use conclave_client::{Connection, ConnectionError};
 use conclave_xmpp::{Element, Jid, ns};
 use tokio::time::{Duration, Instant};
 
-use super::answering;
-use super::asking::Asking;
+use super::answers;
 use super::cast::TrafficRoom;
+use super::requests::Asking;
 use super::seat::{Seat, SeatState, Turn};
 use super::sends::{Sends, Settled};
 use crate::judge::checkers::i17_resumed::RESUMABLE_FOR;
@@ -248,13 +248,13 @@ pub(super) fn event_of(turn: &Turn) -> Event {
 }
 
 pub(super) fn shown(stanza: &Element) -> Event {
-    if let Some(archived) = answering::archived(stanza) {
+    if let Some(archived) = answers::archived(stanza) {
         return archived;
     }
     match spoken(stanza) {
         Some((stanza_id, send, delayed)) => {
             let body = stanza.child("body", ns::CLIENT).map(Element::text);
-            let (nick, stanza) = (answering::nick(stanza), Some(stanza.to_string()));
+            let (nick, stanza) = (answers::nick(stanza), Some(stanza.to_string()));
             Event::Received { stanza_id, send, delayed, nick, body, stanza }
         }
         None => Event::Seen { stanza: stanza.to_string() },

@@ -7,11 +7,11 @@ use conclave_xmpp::{Element, ns};
 use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 
-use crate::arena::awaiting::LIMIT;
 use crate::arena::doors::Doors;
+use crate::arena::wait::LIMIT;
 use crate::judge::Event;
 use crate::traffic::client::{
-    Client, SERVICE, codes, error_of, groupchat, is_error, is_groupchat, is_history, is_subject, is_unavailable,
+    ClusterClient, SERVICE, codes, error_of, groupchat, is_error, is_groupchat, is_history, is_subject, is_unavailable,
 };
 use crate::traffic::recorder::Recorder;
 
@@ -47,7 +47,7 @@ pub struct Talk {
 /// One connection of a speaker.
 struct Session<'a> {
     speaker: &'a Speaker,
-    client: Client,
+    client: ClusterClient,
     node: u32,
     name: String,
     outstanding: Option<String>,
@@ -81,7 +81,7 @@ impl Speaker {
         let start = Instant::now();
         loop {
             for (node, address) in self.talk.doors.beginning_with(node) {
-                let Ok(client) = Client::open(&address, &self.user, "talk").await else { continue };
+                let Ok(client) = ClusterClient::open(&address, &self.user, "talk").await else { continue };
                 let name = format!("{}@localhost/talk#{life}", self.user);
                 return Session { speaker: self, client, node, name, outstanding: None };
             }

@@ -31,7 +31,7 @@ trials! {
     of_two_that_want_a_nick_one_gets_it
     of_two_that_make_a_room_one_does
     whoever_is_banned_says_nothing_and_hears_nothing_from_then_on
-    whoever_enters_behind_a_change_of_the_password_knew_the_new_one
+    whoever_enters_after_a_change_of_the_password_knew_the_new_one
     an_edge_dies_and_its_occupants_leave_once_or_come_back_unseen
     a_node_that_ends_on_purpose_says_so_first_and_its_clients_come_back_unseen
     a_node_that_is_taken_for_dead_by_mistake_goes_on_without_a_gap

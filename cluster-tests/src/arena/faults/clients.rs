@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use super::choosing::one;
 use super::fault::{Fault, Scene};
+use super::victims::one;
 use crate::arena::entrance::Living;
 use crate::arena::flow::Counts;
 use crate::arena::passage::Passage;

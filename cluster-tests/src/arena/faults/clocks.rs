@@ -1,8 +1,8 @@
 //! Faults of the nodes' wall clocks.
 
-use super::choosing::home_or_any;
 use super::class::Class;
 use super::fault::{Fault, Scene};
+use super::victims::home_or_any;
 use crate::dice::Dice;
 
 /// How far a clock jumps, in milliseconds, ahead or back.

@@ -2,9 +2,9 @@
 
 use std::time::{Duration, Instant};
 
-use super::choosing::{home, home_or_any, other_victims, shuffled};
 use super::class::Class;
 use super::fault::{BACK_MAX, Fault, Scene};
+use super::victims::{home, home_or_any, other_victims, shuffled};
 use crate::dice::Dice;
 
 /// A node that must not go on ends within this time.

@@ -8,7 +8,7 @@ use conclave_client::ConnectionError;
 use tokio::runtime::{Builder, Runtime};
 
 use super::fault::{Fault, Scene};
-use crate::Client;
+use crate::ClusterClient;
 use crate::arena::doors::Doors;
 use crate::traffic::client::{SERVICE, is_error};
 
@@ -68,7 +68,7 @@ impl Fault for Greedy {
 async fn session(doors: Doors, name: String, node: u32, refusals: Arc<AtomicU64>) {
     for life in 0_u64.. {
         if let Some((_, address)) = doors.beginning_with(node).first()
-            && let Ok(client) = Client::open(address, &name, &format!("at{node}")).await
+            && let Ok(client) = ClusterClient::open(address, &name, &format!("at{node}")).await
         {
             // Other faults break the connection.
             let _ = fill_rooms(client, &format!("{name}-{node}-{life}"), &refusals).await;
@@ -77,7 +77,7 @@ async fn session(doors: Doors, name: String, node: u32, refusals: Arc<AtomicU64>
     }
 }
 
-async fn fill_rooms(mut client: Client, prefix: &str, refusals: &AtomicU64) -> Result<(), ConnectionError> {
+async fn fill_rooms(mut client: ClusterClient, prefix: &str, refusals: &AtomicU64) -> Result<(), ConnectionError> {
     let body = "x".repeat(BODY_BYTES);
     for room in (0_u64..).map(|number| format!("{prefix}-{number}@{SERVICE}")) {
         // A join without the MUC element makes a room that is open at once.

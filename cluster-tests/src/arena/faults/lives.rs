@@ -4,9 +4,9 @@ use std::time::{Duration, Instant};
 
 use conclave_server::admin::cluster::{ClusterStatus, NodeLine, NodeStands};
 
-use super::choosing::{home, home_or_any, one, other_victims, shuffled};
 use super::class::Class;
 use super::fault::{BACK_MAX, Fault, Scene};
+use super::victims::{home, home_or_any, one, other_victims, shuffled};
 use crate::arena::versions::END_MAX;
 use crate::dice::Dice;
 

@@ -2,10 +2,10 @@
 
 use std::time::{Duration, Instant};
 
-use super::choosing::{one, others};
 use super::class::Class;
 use super::fault::{BACK_MAX, Fault, MAJORITY, Scene};
 use super::members::{take_in, take_out};
+use super::victims::{one, others};
 use crate::dice::Dice;
 
 /// A node that must not serve ends within this time.

@@ -4,13 +4,13 @@ use std::time::Duration;
 
 use conclave_server::admin::cluster::{NodeLine, NodeStands};
 
-use super::choosing::{one, other_victims, others, two_talk};
 use super::class::Class;
 use super::fault::{BACK_MAX, Fault, MAJORITY, Scene};
+use super::victims::{one, other_victims, others, two_talk};
 use crate::arena::Arena;
-use crate::arena::awaiting::within;
 use crate::arena::net::{Way, between};
 use crate::arena::passage::Passage;
+use crate::arena::wait::within;
 use crate::dice::Dice;
 
 /// All replicas are where they should be within this time.

@@ -1,6 +1,5 @@
 //! The faults of a run: their classes, schedules of them from a seed, and the injector that plays a schedule.
 
-mod choosing;
 mod class;
 mod clients;
 mod clocks;
@@ -13,6 +12,7 @@ mod losses;
 mod members;
 mod schedule;
 mod versions;
+mod victims;
 mod volumes;
 mod wires;
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::choosing::shuffled;
 use super::class::{Class, Lane};
+use super::victims::shuffled;
 use crate::dice::Dice;
 
 /// The shortest and the longest pause between two faults of a lane, in milliseconds. Most pauses are long enough for the cluster

@@ -2,8 +2,8 @@
 
 use conclave_server::admin::cluster::NodeStands;
 
-use super::choosing::other_victims;
 use super::fault::{BACK_MAX, Fault, Scene};
+use super::victims::other_victims;
 use crate::arena::versions::{told, versions};
 use crate::dice::Dice;
 

@@ -7,9 +7,9 @@ use conclave_node::storage::space::bytes_below;
 use conclave_node::telemetry::alarms::Alarm;
 use conclave_preload::LimitedVolume;
 
-use super::choosing::other_victims;
 use super::fault::{BACK_MAX, Fault, Scene};
-use crate::arena::awaiting::within;
+use super::victims::other_victims;
+use crate::arena::wait::within;
 use crate::dice::Dice;
 
 const MIB: u64 = 1024 * 1024;

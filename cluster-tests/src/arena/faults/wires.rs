@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::choosing::{home, one, other_victims, others, shuffled, two_talk};
 use super::class::Class;
 use super::fault::{Fault, Scene};
+use super::victims::{home, one, other_victims, others, shuffled, two_talk};
 use crate::arena::flow::{Counts, Flow};
 use crate::arena::net::{Way, away, between};
 use crate::arena::passage::Passage;

@@ -31,8 +31,8 @@ use self::samples::Sampling;
 use self::stalls::Stalls;
 use crate::arena::faults::{Class, Injector, Schedule};
 use crate::arena::{Arena, Ground};
-use crate::judge::journal::reading;
-use crate::judge::{Act, ActResult, Event, Finding, Judgement, Phase, Plan, Run, report, write_lines};
+use crate::judge::journal::reader;
+use crate::judge::{Act, ActResult, Event, Finding, Judgement, Phase, Run, RunPlan, report, write_lines};
 use crate::traffic::recorder::Recorder;
 use crate::traffic::{Manner, Traffic};
 
@@ -138,7 +138,7 @@ pub(crate) fn run(
     }
     let written = |error: crate::judge::NoRun| error.to_string();
     write_lines(&dir.join("samples.jsonl"), &sampling.end()).map_err(written)?;
-    let logs = reading::read(&arena.nodes().into_iter().map(|node| (node, arena.node_dir(node))).collect::<BTreeMap<_, _>>());
+    let logs = reader::read(&arena.nodes().into_iter().map(|node| (node, arena.node_dir(node))).collect::<BTreeMap<_, _>>());
     let findings: Vec<Finding> = findings.into_iter().chain(logs.lacking).map(|what| Finding { what }).collect();
     write_lines(&dir.join("journal.jsonl"), &logs.journal).map_err(written)?;
     write_lines(&dir.join("replicas.jsonl"), &logs.replicas).map_err(written)?;
@@ -225,9 +225,9 @@ fn ground(order: &Order, programs: &Programs, said: &Path) -> Result<Ground, Str
     })
 }
 
-fn plan(order: &Order, programs: &Programs, has_archives: bool) -> Result<Plan, String> {
+fn plan(order: &Order, programs: &Programs, has_archives: bool) -> Result<RunPlan, String> {
     let milliseconds = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
-    Ok(Plan {
+    Ok(RunPlan {
         seed: order.seed,
         traffic: order.traffic.name().to_owned(),
         faults: order.faults.iter().map(|class: &Class| class.name().to_owned()).collect(),

@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use serde::{Deserialize, Serialize};
 
 use super::Order;
-use crate::judge::{InvariantVerdict, Judgement, PROMISES, Plan, RunJudgement};
+use crate::judge::{InvariantVerdict, Judgement, PROMISES, RunJudgement, RunPlan};
 
 /// This many runs together put every invariant to the test. The rarest invariant is tested in one run of ten or fifteen.
 const ALL_TESTED_IN: usize = 100;
@@ -49,7 +49,7 @@ pub struct Row {
 
 impl Row {
     /// The row of a run that was judged.
-    pub fn of(plan: &Plan, judgement: &Judgement) -> Row {
+    pub fn of(plan: &RunPlan, judgement: &Judgement) -> Row {
         let broken = |numbers: &[&str]| {
             let of = judgement.verdicts.iter().filter(|(number, _, _)| numbers.contains(number));
             of.map(|(_, _, verdict)| if let InvariantVerdict::Fail(breaches) = verdict { breaches.len() } else { 0 }).sum()

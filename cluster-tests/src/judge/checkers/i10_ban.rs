@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use crate::judge::evidence::{Evidence, Gone, Ranks, Room, Seat, Session, Sight, bare, full};
-use crate::judge::{Act, ActResult, Breach, Deed, Event, Findings, InvariantVerdict, Line, LoggedEntry, NewRank};
+use crate::judge::{Act, ActResult, Breach, Deed, Event, Findings, HistoryLine, InvariantVerdict, LoggedEntry, NewRank};
 
 /// §7.2.5 to §7.2.7: how a room refuses an account that is banned, an account that is no member, and a request without the
 /// password.
@@ -79,7 +79,7 @@ fn admission(room: &Room<'_>, ranks: &Ranks<'_>, entry: &LoggedEntry, jid: &str)
     let before = room.seating.seats.iter().filter(|seat| seat.jid == jid && seat.taken.index < entry.index);
     let is_in = before
         .max_by_key(|seat| seat.taken.index)
-        .is_some_and(|seat| seat.ends_behind(entry.index - 1) && same_session(seat.taken, entry));
+        .is_some_and(|seat| seat.ends_after(entry.index - 1) && same_session(seat.taken, entry));
     let (session, stay) =
         room.stays().find(|(session, stay)| session.jid == jid && stay.entry == Some((entry.index, entry.index)))?;
     // A session that was told to wait, and asked again, may have been let in by any of these requests.
@@ -89,7 +89,7 @@ fn admission(room: &Room<'_>, ranks: &Ranks<'_>, entry: &LoggedEntry, jid: &str)
         Event::Invoke { act: Act::Enter { password, .. }, .. } => Some((*line, password.as_deref())),
         _ => None,
     });
-    let asked: Vec<(&Line, Option<&str>)> = asked.collect();
+    let asked: Vec<(&HistoryLine, Option<&str>)> = asked.collect();
     let (line, given) = asked.last()?;
     let knew = asked.iter().any(|(_, given)| *given == Some(secret));
     let what = || format!("{} is let into {} with {given:?}, and the password is {secret:?}", session.name, room.jid);
@@ -132,8 +132,8 @@ fn deaf(room: &Room<'_>) -> Findings {
 /// Finds sessions that are shown a message or a presence of others between the news that they are out and their next request to
 /// enter.
 fn overheard<'a>(session: &'a Session<'_>) -> impl Iterator<Item = Breach> + 'a {
-    let behind = session.stays.iter().zip(session.stays.iter().skip(1)).filter(|(before, _)| before.told.is_some());
-    behind.filter_map(|(before, stay)| {
+    let after_farewell = session.stays.iter().zip(session.stays.iter().skip(1)).filter(|(before, _)| before.told.is_some());
+    after_farewell.filter_map(|(before, stay)| {
         // A session that was told to wait has asked again. If its first request let it in, the second one may do so now. Then it
         // is shown who is there, and its own presence ends the time outside.
         let is_let_in = before.wanted.len() > 1 && stay.joined.is_some() && stay.entry.is_some();
@@ -148,7 +148,7 @@ fn overheard<'a>(session: &'a Session<'_>) -> impl Iterator<Item = Breach> + 'a 
     })
 }
 
-fn is_of_inside(line: &Line, sight: Option<&Sight>) -> bool {
+fn is_of_inside(line: &HistoryLine, sight: Option<&Sight>) -> bool {
     match sight {
         Some(Sight::Presence(presence)) => presence.nick.is_some() && !presence.is_own(),
         _ => matches!(line.event, Event::Received { .. }),
@@ -157,7 +157,7 @@ fn is_of_inside(line: &Line, sight: Option<&Sight>) -> bool {
 
 /// Finds changes of roles and affiliations that were acknowledged more often than the log has them.
 fn kept(evidence: &Evidence<'_>, room: &Room<'_>) -> Findings {
-    let mut done: BTreeMap<Deal<'_>, Vec<&Line>> = BTreeMap::new();
+    let mut done: BTreeMap<Deal<'_>, Vec<&HistoryLine>> = BTreeMap::new();
     for asked in evidence.asked.values().filter(|asked| asked.line.room == room.jid) {
         let (Some(ActResult::Done), Some(deal)) = (asked.answer(), Deal::asked(full(&asked.line.session), asked.act)) else {
             continue;
@@ -171,7 +171,7 @@ fn kept(evidence: &Evidence<'_>, room: &Room<'_>) -> Findings {
         }
     }
     let lost = done.iter().filter(|(deal, lines)| logged.get(deal).copied().unwrap_or(0) < lines.len());
-    let breach = |(deal, lines): (&Deal<'_>, &Vec<&Line>)| {
+    let breach = |(deal, lines): (&Deal<'_>, &Vec<&HistoryLine>)| {
         let (Deal { by, whom, what }, times) = (deal, lines.len());
         let what = format!("{by} was told {times} times that {whom} is {what} in {}, and the log has it less often", room.jid);
         Breach::new(what, lines)

@@ -8,9 +8,9 @@ use crate::judge::evidence::bare;
 use crate::judge::linearizability::applied::{LastingState, tells_of};
 use crate::judge::linearizability::calls::{CallOutcome, RoomCall, calls, rooms};
 use crate::judge::linearizability::clock::EntryBounds;
-use crate::judge::linearizability::keys::{Key, explain};
+use crate::judge::linearizability::keys::{RoomKey, explain};
 use crate::judge::linearizability::seats::{SeatNicks, entries_of_shard};
-use crate::judge::{Act, ActResult, Breach, Deed, InvariantVerdict, Line, LoggedEntry, NewRank, Run};
+use crate::judge::{Act, ActResult, Breach, Deed, HistoryLine, InvariantVerdict, LoggedEntry, NewRank, Run};
 
 /// Checks every room. If the journal does not tell of a room, only registrations can be judged.
 pub fn check(run: &Run) -> InvariantVerdict {
@@ -20,7 +20,7 @@ pub fn check(run: &Run) -> InvariantVerdict {
         let calls = calls(&run.history, room);
         if !tells_of(run, room) {
             for nick in calls.iter().filter_map(registered).collect::<BTreeSet<_>>() {
-                let explained = explain(&Key::Owner(nick.to_owned()), &calls);
+                let explained = explain(&RoomKey::Owner(nick.to_owned()), &calls);
                 breaches.extend(explained.breach);
                 checked += explained.checked;
                 gave_up = gave_up.or(explained.gave_up.then(|| format!("the search of owners of {nick} reached its limit")));
@@ -206,7 +206,7 @@ fn reserved(item: &NewRank) -> Option<(&str, &str)> {
 }
 
 /// The lines of the calls for this nick: the call that made the entry, and all calls that succeeded.
-fn lines_of<'a>(calls: &[RoomCall<'a>], entry: &LoggedEntry, nick: &str) -> Vec<&'a Line> {
+fn lines_of<'a>(calls: &[RoomCall<'a>], entry: &LoggedEntry, nick: &str) -> Vec<&'a HistoryLine> {
     let by = |call: &RoomCall<'_>| {
         entry.by.as_deref() == Some(call.by()) || matches!(&entry.deed, Deed::Join { jid, .. } if jid == call.by())
     };

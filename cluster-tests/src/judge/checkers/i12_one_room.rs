@@ -7,9 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::judge::evidence::bare;
 use crate::judge::linearizability::applied::tells_of;
 use crate::judge::linearizability::calls::{CallOutcome, RoomCall, calls, rooms};
-use crate::judge::linearizability::keys::{Key, explain};
+use crate::judge::linearizability::keys::{RoomKey, explain};
 use crate::judge::linearizability::seats::{SeatNicks, entries_of_shard};
-use crate::judge::{Act, ActResult, Breach, Deed, Event, InvariantVerdict, Line, LoggedEntry, NewRank, Run};
+use crate::judge::{Act, ActResult, Breach, Deed, Event, HistoryLine, InvariantVerdict, LoggedEntry, NewRank, Run};
 
 /// Checks every room. If the journal does not tell of a room, only what its makers were told can be judged.
 pub fn check(run: &Run) -> InvariantVerdict {
@@ -19,7 +19,7 @@ pub fn check(run: &Run) -> InvariantVerdict {
         let calls = calls(&run.history, room);
         breaches.extend(made_over(run, room, &calls));
         if !tells_of(run, room) {
-            let explained = explain(&Key::Existence, &calls);
+            let explained = explain(&RoomKey::Existence, &calls);
             breaches.extend(explained.breach);
             checked += explained.checked;
             gave_up = gave_up.or(explained.gave_up.then(|| format!("the search of makers of {room} reached its limit")));
@@ -139,7 +139,7 @@ impl<'a> Lives<'a> {
                 }
                 () => return None,
             };
-            let lines: Vec<&Line> = calls.iter().flat_map(|call| call.lines()).collect();
+            let lines: Vec<&HistoryLine> = calls.iter().flat_map(|call| call.lines()).collect();
             Some(Breach::new(format!("{}: {by} {what}", self.room), &lines))
         };
         all.into_iter().filter_map(judge).collect()
@@ -174,7 +174,7 @@ impl<'a> Lives<'a> {
             .filter(|call| matches!(call.act, Act::Enter { .. }))
             .map(|call| (call.invoked, dead.range(..call.invoked).next_back().map_or(0, |(_, number)| *number)))
             .collect();
-        let mut at_least: BTreeMap<&str, (usize, &Line)> = BTreeMap::new();
+        let mut at_least: BTreeMap<&str, (usize, &HistoryLine)> = BTreeMap::new();
         let mut breaches = Vec::new();
         for (number, line) in run.history.lines.iter().enumerate().filter(|(_, line)| line.room == self.room) {
             let known = at_least.entry(&line.session).or_insert((0, line));
@@ -224,7 +224,7 @@ fn made_over(run: &Run, room: &str, calls: &[RoomCall<'_>]) -> Vec<Breach> {
     let made: Vec<&RoomCall<'_>> = calls.iter().filter(|call| is_made(call)).collect();
     let said = calls.iter().filter(|call| matches!(call.answer(), Some(ActResult::Reflected { .. })));
     let mut said: BTreeMap<usize, &RoomCall<'_>> = said.map(|call| (call.invoked, call)).collect();
-    let mut stays: BTreeMap<&str, (usize, &Line)> = BTreeMap::new();
+    let mut stays: BTreeMap<&str, (usize, &HistoryLine)> = BTreeMap::new();
     let mut breaches = Vec::new();
     for (number, line) in run.history.lines.iter().enumerate().filter(|(_, line)| line.room == room) {
         match &line.event {
@@ -237,7 +237,7 @@ fn made_over(run: &Run, room: &str, calls: &[RoomCall<'_>]) -> Vec<Breach> {
         let within = |made: &&&RoomCall<'_>| made.invoked > *joined && made.returned().is_some_and(|end| end < number);
         if let Some(made) = made.iter().find(|made| within(made)) {
             let what = format!("{room}: {} makes the room while {} is in it", made.asked.session, line.session);
-            let proof: Vec<&Line> = [*came].into_iter().chain(made.lines()).chain(said.lines()).collect();
+            let proof: Vec<&HistoryLine> = [*came].into_iter().chain(made.lines()).chain(said.lines()).collect();
             breaches.push(Breach::new(what, &proof));
             stays.remove(line.session.as_str());
         }
@@ -335,7 +335,7 @@ mod tests {
         "1 a/x creates a\n2 a/x message i2\n3 a/x affiliation c member\n4 a/x destroy\n5 b/y creates b\n6 b/y message i6";
 
     #[test]
-    fn what_was_said_before_the_end_is_not_shown_behind_it() {
+    fn what_was_said_before_the_end_is_not_shown_after_it() {
         passes(&format!("{TWO}\nb/y received i6"), TWO_LOG, 2);
         let found = breaches(&format!("{TWO}\nb/y shown i2"), TWO_LOG);
         assert_eq!(found, ["r@s: b/y is shown i2 of incarnation 1, after incarnation 2"]);

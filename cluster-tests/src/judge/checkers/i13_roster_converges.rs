@@ -98,7 +98,7 @@ fn view<'s>(stay: &'s Stay<'_>, until: u64) -> BTreeSet<&'s str> {
 
 fn astray(room: &Room<'_>, session: &Session<'_>, stay: &Stay<'_>, span: (u64, u64), at: u64) -> Option<Breach> {
     let sits =
-        room.seating.seats.iter().any(|seat| seat.jid == session.jid && seat.taken.index <= span.1 && seat.ends_behind(span.0));
+        room.seating.seats.iter().any(|seat| seat.jid == session.jid && seat.taken.index <= span.1 && seat.ends_after(span.0));
     if !sits {
         let what = format!("{} believes to be in {}, and does not sit there", session.name, room.jid);
         return Some(Breach::new(what, &stay.proof()));

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use crate::judge::evidence::{Evidence, Gone, Room, Seat, goodbyes};
-use crate::judge::{Breach, Deed, FaultStage, Findings, InvariantVerdict, Line, Phase};
+use crate::judge::{Breach, Deed, FaultStage, Findings, HistoryLine, InvariantVerdict, Phase};
 
 /// Everybody is shown the end of a grace within this time, in microseconds.
 const SHOWN_WITHIN: u64 = 5_000_000;
@@ -80,8 +80,8 @@ fn late(evidence: &Evidence<'_>, room: &Room<'_>) -> Findings {
 }
 
 /// For each full JID the last line of its sessions, and whether one of them is still in the room.
-fn last_lines<'a>(room: &Room<'a>) -> BTreeMap<&'a str, (&'a Line, bool)> {
-    let mut last: BTreeMap<&str, (&Line, bool)> = BTreeMap::new();
+fn last_lines<'a>(room: &Room<'a>) -> BTreeMap<&'a str, (&'a HistoryLine, bool)> {
+    let mut last: BTreeMap<&str, (&HistoryLine, bool)> = BTreeMap::new();
     for (session, stay) in room.stays() {
         let Some((line, _)) = stay.lines.last() else { continue };
         let known = last.entry(session.jid).or_insert((line, false));
@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_behind_an_earlier_leaving_is_no_stay() {
+    fn an_answer_after_an_earlier_leaving_is_no_stay() {
         let earlier =
             "= leave B\nB left itself\nA misses bob\nB refused p1 cancel not-acceptable\n= join B bob\nB#2 joined\nA sees bob\n";
         let ghost = format!("{BOTH}{earlier}@ 1\nB#2 left cut\n= detach 1\n- phase liveness\n@ 38\n- phase looking");

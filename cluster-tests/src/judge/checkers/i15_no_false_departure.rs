@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::judge::evidence::{Evidence, Gone, Order, Room, Seat, Session, Stay, goodbyes};
-use crate::judge::{Breach, Findings, InvariantVerdict, Line, Phase};
+use crate::judge::{Breach, Findings, HistoryLine, InvariantVerdict, Phase};
 
 /// By the times of its entries, a grace may be short by this much, in milliseconds: a node does not read the clock for an entry
 /// at the moment from which its timer runs.
@@ -68,7 +68,7 @@ fn is_troubled(evidence: &Evidence<'_>, stay: &Stay<'_>) -> bool {
 /// told twice, or while they still sat.
 fn told_without_cause(evidence: &Evidence<'_>, room: &Room<'_>) -> Vec<Breach> {
     let Some(order) = evidence.order(room) else { return Vec::new() };
-    let mut told: BTreeMap<&str, Vec<&Line>> = BTreeMap::new();
+    let mut told: BTreeMap<&str, Vec<&HistoryLine>> = BTreeMap::new();
     for (session, stay) in room.stays() {
         let farewells = stay.presences().filter(|(_, presence)| presence.is_farewell() && presence.is_failure());
         told.entry(session.jid).or_default().extend(farewells.map(|(line, _)| line));

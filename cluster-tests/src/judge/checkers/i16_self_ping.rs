@@ -41,13 +41,13 @@ fn has_come(room: &Room<'_>, asked: &Asked<'_>) -> bool {
 fn could_be(room: &Room<'_>, jid: &str, sits: bool, (from, to): (u64, u64)) -> bool {
     let seats = room.seating.seats.iter().filter(|seat| seat.jid == jid);
     if sits {
-        return seats.into_iter().any(|seat| seat.taken.index <= to && seat.ends_behind(from));
+        return seats.into_iter().any(|seat| seat.taken.index <= to && seat.ends_after(from));
     }
     // When a session takes over the seat of an earlier one, the earlier one no longer has it. The log does not tell which of them
     // asks.
     let mut covered = from;
     for seat in seats {
-        let is_whole = seat.taken.index <= covered && seat.ends_behind(covered);
+        let is_whole = seat.taken.index <= covered && seat.ends_after(covered);
         if is_whole {
             covered = seat.until.map_or(u64::MAX, |(entry, _)| entry.index);
         }

@@ -9,7 +9,7 @@
 use std::time::Duration;
 
 use crate::judge::evidence::{Evidence, Trouble};
-use crate::judge::{Breach, Event, Findings, InvariantVerdict, Line, ResumeOutcome};
+use crate::judge::{Breach, Event, Findings, HistoryLine, InvariantVerdict, ResumeOutcome};
 
 /// For how long people ask to be waited for. It is the grace of a run, so seats end as they do after the death of a node (I14).
 pub(crate) const RESUMABLE_FOR: Duration = Duration::from_secs(4);
@@ -56,7 +56,7 @@ pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
 }
 
 /// The requests that were under way at a resumption, and that the client gave up long afterwards.
-fn unanswered(evidence: &Evidence<'_>, resumed: &Line) -> Vec<Breach> {
+fn unanswered(evidence: &Evidence<'_>, resumed: &HistoryLine) -> Vec<Breach> {
     let earlier = evidence.asked.iter().filter(|(_, asked)| asked.line.session == resumed.session && asked.line.at < resumed.at);
     let lost = earlier.filter_map(|(send, asked)| {
         let end = asked.end.filter(|end| matches!(end.event, Event::Unknown { .. }) && end.at > resumed.at + ANSWERED_WITHIN)?;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::arena::faults::Class;
 use crate::judge::evidence::{Asked, Evidence, Trouble};
-use crate::judge::{Breach, Event, Findings, InvariantVerdict, Line};
+use crate::judge::{Breach, Event, Findings, HistoryLine, InvariantVerdict};
 
 /// A client must have an answer within this time, in microseconds. The guarantee is five seconds. The client gets two more,
 /// because it runs on the same machine as all nodes.
@@ -90,7 +90,7 @@ fn of_cut(evidence: &Evidence<'_>, cut: &Cut<'_>, replicas: &BTreeMap<u16, BTree
         if is_answered_here || what.is_some() {
             findings.checked += 1;
         }
-        let proof: Vec<&Line> =
+        let proof: Vec<&HistoryLine> =
             [Some(cut.trouble.begun), Some(asked.line), asked.end, cut.trouble.ended].into_iter().flatten().collect();
         findings.breaches.extend(what.map(|what| Breach::new(what, &proof)));
     }

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use crate::judge::evidence::{Evidence, Room, Session, Sight, Stay, Whois, bare};
-use crate::judge::{Breach, Deed, Findings, InvariantVerdict, Line, LoggedEntry};
+use crate::judge::{Breach, Deed, Findings, HistoryLine, InvariantVerdict, LoggedEntry};
 
 /// Checks every private message and every JID that a session was shown.
 pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
@@ -20,7 +20,7 @@ fn whispers(room: &Room<'_>) -> Findings {
     let sent: BTreeMap<&str, &LoggedEntry> = sent.collect();
     let mut findings = Findings::default();
     for (session, stay) in room.stays() {
-        let mut heard: BTreeMap<&str, &Line> = BTreeMap::new();
+        let mut heard: BTreeMap<&str, &HistoryLine> = BTreeMap::new();
         for (line, sight) in &stay.lines {
             let Some(Sight::Whisper { from, send: Some(send) }) = sight else { continue };
             findings.checked += 1;
@@ -28,7 +28,7 @@ fn whispers(room: &Room<'_>) -> Findings {
             let twice = heard.insert(send, line);
             let what =
                 strayed(room, session, (from, send), entry).or(twice.map(|_| format!("{} is told {send} twice", session.name)));
-            let proof: Vec<&Line> = twice.into_iter().chain([*line]).collect();
+            let proof: Vec<&HistoryLine> = twice.into_iter().chain([*line]).collect();
             let entries: Vec<&LoggedEntry> = entry.into_iter().collect();
             findings.breaches.extend(what.map(|what| Breach::new(what, &proof).with(&entries)));
         }
@@ -77,7 +77,7 @@ struct Eyes<'s, 'a> {
     moderator: bool,
     for_all: bool,
     /// The stanzas that the session was shown before it was told its own role.
-    early: Vec<&'s (&'a Line, Option<Sight>)>,
+    early: Vec<&'s (&'a HistoryLine, Option<Sight>)>,
     inside: bool,
 }
 
@@ -123,7 +123,7 @@ impl Eyes<'_, '_> {
 }
 
 /// Checks a stanza that must not show the JIDs of others. Only the presence of another occupant counts as a test.
-fn hidden(session: &Session<'_>, line: &Line, sight: Option<&Sight>) -> Findings {
+fn hidden(session: &Session<'_>, line: &HistoryLine, sight: Option<&Sight>) -> Findings {
     let what = "is shown the JID of somebody else, and is no moderator, nor does the room show them to all";
     let breach = shows_others(session, sight).then(|| Breach::new(format!("{} {what}", session.name), &[line]));
     let is_of_another = matches!(sight, Some(Sight::Presence(presence)) if !presence.is_own());

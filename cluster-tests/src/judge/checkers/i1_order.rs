@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use crate::judge::evidence::{Evidence, Room, Session, Stay};
-use crate::judge::{Act, Breach, Committed, Event, Findings, History, InvariantVerdict, Line, by_session};
+use crate::judge::{Act, Breach, Committed, Event, Findings, History, HistoryLine, InvariantVerdict, by_session};
 
 const NEVER: &str = "nobody was shown a message while in the room";
 
@@ -25,7 +25,7 @@ pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
 pub fn in_room(history: &History, committed: &Committed) -> InvariantVerdict {
     let positions = committed.positions().into_iter().map(|(name, position)| (name.to_owned(), position)).collect();
     let sessions = by_session(&history.of_room(&committed.room));
-    let of_session = |(session, lines): (&str, Vec<&Line>)| found(session, lines.into_iter(), &positions);
+    let of_session = |(session, lines): (&str, Vec<&HistoryLine>)| found(session, lines.into_iter(), &positions);
     sessions.into_iter().map(of_session).collect::<Findings>().verdict(NEVER)
 }
 
@@ -59,7 +59,7 @@ fn overtaken(evidence: &Evidence<'_>, room: &Room<'_>) -> Vec<Breach> {
 }
 
 /// Whether the answer tells what the room was like at its place in the order.
-fn knows(line: &Line, act: &Act) -> bool {
+fn knows(line: &HistoryLine, act: &Act) -> bool {
     match &line.event {
         Event::Ok { .. } => act.is_question(),
         Event::Refused { error, .. } => error.starts_with("auth") || error.starts_with("cancel"),
@@ -73,9 +73,9 @@ fn is_logged(act: &Act) -> bool {
     act.is_for_all() || changes_room
 }
 
-fn found<'a>(session: &str, lines: impl Iterator<Item = &'a Line>, positions: &BTreeMap<String, usize>) -> Findings {
+fn found<'a>(session: &str, lines: impl Iterator<Item = &'a HistoryLine>, positions: &BTreeMap<String, usize>) -> Findings {
     let mut findings = Findings::default();
-    let mut before: Option<(usize, &Line)> = None;
+    let mut before: Option<(usize, &HistoryLine)> = None;
     for line in lines {
         let (stanza_id, delayed) = match &line.event {
             Event::Received { stanza_id, delayed, .. } => (stanza_id, delayed),

@@ -5,7 +5,7 @@
 //! slowest of a hundred sends took in the same run without faults, and the time for which the machine itself was late just then.
 
 use crate::judge::evidence::{Asked, Evidence, Trouble};
-use crate::judge::{Act, Breach, Event, Findings, InvariantVerdict, Line, Phase};
+use crate::judge::{Act, Breach, Event, Findings, HistoryLine, InvariantVerdict, Phase};
 
 /// The limit after a node has failed, in microseconds.
 const KILL_MAX: u64 = 3_000_000;
@@ -108,7 +108,8 @@ fn drained(evidence: &Evidence<'_>, trouble: &Trouble<'_>, limit: u64) -> Findin
             Some(_) => format!("a send takes more than {} ms while node {} hands over", limit / 1000, trouble.node),
             None => format!("a send is not acknowledged while node {} hands over", trouble.node),
         };
-        let proof: Vec<&Line> = [Some(trouble.begun), Some(asked.line), asked.end, Some(felt)].into_iter().flatten().collect();
+        let proof: Vec<&HistoryLine> =
+            [Some(trouble.begun), Some(asked.line), asked.end, Some(felt)].into_iter().flatten().collect();
         findings.breaches.push(Breach::new(what, &proof));
     }
     findings

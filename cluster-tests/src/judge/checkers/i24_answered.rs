@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use conclave_xmpp::stanza_text;
 
 use crate::judge::evidence::{Asked, Evidence};
-use crate::judge::{ActResult, Breach, Event, Findings, InvariantVerdict, Line, by_session};
+use crate::judge::{ActResult, Breach, Event, Findings, HistoryLine, InvariantVerdict, by_session};
 use crate::traffic::client::{error_of, is_error};
 
 /// An answer is lost if its session is still shown other stanzas this many microseconds after the request, the last fault and the
@@ -14,12 +14,12 @@ use crate::traffic::client::{error_of, is_error};
 const ANSWERED_WITHIN: u64 = 10_000_000;
 
 pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
-    let lines: Vec<&Line> = evidence.run.history.lines.iter().collect();
+    let lines: Vec<&HistoryLine> = evidence.run.history.lines.iter().collect();
     by_session(&lines).iter().map(|(_, lines)| of_session(evidence, lines)).collect::<Findings>().verdict("nobody sent an IQ")
 }
 
-fn of_session(evidence: &Evidence<'_>, lines: &[&Line]) -> Findings {
-    let mut pages: BTreeMap<&str, Vec<(&Line, &String)>> = BTreeMap::new();
+fn of_session(evidence: &Evidence<'_>, lines: &[&HistoryLine]) -> Findings {
+    let mut pages: BTreeMap<&str, Vec<(&HistoryLine, &String)>> = BTreeMap::new();
     let mut requests = Vec::new();
     for line in lines {
         match &line.event {
@@ -41,7 +41,7 @@ fn of_session(evidence: &Evidence<'_>, lines: &[&Line]) -> Findings {
 }
 
 /// Compares the messages that came for a request with its answer.
-fn torn(end: &Line, shown: &[(&Line, &String)]) -> Option<&'static str> {
+fn torn(end: &HistoryLine, shown: &[(&HistoryLine, &String)]) -> Option<&'static str> {
     let Event::Ok { answer: ActResult::Page { first, last, .. }, .. } = &end.event else {
         return (!shown.is_empty()).then_some("is shown messages, and gets no page for");
     };
@@ -51,17 +51,17 @@ fn torn(end: &Line, shown: &[(&Line, &String)]) -> Option<&'static str> {
 }
 
 /// Whether the session went on without the answer, until the client gave it up.
-fn is_lost(evidence: &Evidence<'_>, lines: &[&Line], asked: &Asked<'_>, end: &Line) -> bool {
+fn is_lost(evidence: &Evidence<'_>, lines: &[&HistoryLine], asked: &Asked<'_>, end: &HistoryLine) -> bool {
     let meanwhile = || lines.iter().filter(|line| (asked.line.at..=end.at).contains(&line.at));
     let pauses = meanwhile().filter(|line| matches!(line.event, Event::Slept { .. } | Event::Resumed { .. })).map(|line| line.at);
     let troubles = evidence.troubles.iter().filter(|trouble| trouble.touches(asked.line.at, end.at));
     let calm = troubles.map(|trouble| trouble.ended.map_or(end.at, |line| line.at)).chain(pauses).fold(asked.line.at, u64::max);
-    let is_late = |line: &&Line| line.at >= calm + ANSWERED_WITHIN + evidence.stalls.within(calm, line.at);
+    let is_late = |line: &&HistoryLine| line.at >= calm + ANSWERED_WITHIN + evidence.stalls.within(calm, line.at);
     meanwhile().filter(|line| matches!(line.event, Event::Received { .. } | Event::Seen { .. })).any(is_late)
 }
 
 /// The next node of a session does not know that the former one has given up a request, and passes on its result from the log.
-fn answered_twice(lines: &[&Line]) -> Vec<Breach> {
+fn answered_twice(lines: &[&HistoryLine]) -> Vec<Breach> {
     let (mut answered, mut breaches) = (BTreeMap::new(), Vec::new());
     for line in lines {
         let Event::Seen { stanza } = &line.event else { continue };
@@ -69,8 +69,9 @@ fn answered_twice(lines: &[&Line]) -> Vec<Breach> {
         let (Some("result" | "error"), Some(id)) = (iq.attribute("type"), iq.attribute("id")) else { continue };
         let is_given_up = is_error(&iq) && error_of(&iq).starts_with("wait");
         let Some((first, was_given_up)) = answered.insert(id.to_owned(), (*line, is_given_up)) else { continue };
-        let has_moved =
-            |other: &&Line| other.at <= line.at && matches!(other.event, Event::Resumed { from, .. } if from != other.node);
+        let has_moved = |other: &&HistoryLine| {
+            other.at <= line.at && matches!(other.event, Event::Resumed { from, .. } if from != other.node)
+        };
         if !(was_given_up && !is_error(&iq) && lines.iter().any(has_moved)) {
             breaches.push(Breach::new(format!("{} gets a second answer to {id}", line.session), &[first, line]));
         }

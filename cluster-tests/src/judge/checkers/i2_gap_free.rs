@@ -15,7 +15,7 @@ mod subjects_and_whispers;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::judge::evidence::{self, Evidence};
-use crate::judge::{Act, Breach, Committed, Event, Findings, History, InvariantVerdict, Line, LoggedEntry, by_session};
+use crate::judge::{Act, Breach, Committed, Event, Findings, History, HistoryLine, InvariantVerdict, LoggedEntry, by_session};
 
 const NEVER: &str = "nobody was in the room while somebody spoke";
 
@@ -73,17 +73,17 @@ struct Room<'a> {
 /// One time that a session was in the room.
 #[derive(Default)]
 struct Stay<'a> {
-    joined: Option<&'a Line>,
-    left: Option<&'a Line>,
+    joined: Option<&'a HistoryLine>,
+    left: Option<&'a HistoryLine>,
     /// Every message that the session was shown: the line, the stanza id, and whether it was history.
-    shown: Vec<(&'a Line, &'a str, bool)>,
+    shown: Vec<(&'a HistoryLine, &'a str, bool)>,
     /// How many messages of M(r) come before the end of the stay, at least.
     said: usize,
     /// The positions in M(r) of the messages that were retracted before the session came in.
     gone: BTreeSet<usize>,
 }
 
-fn sent(lines: &[&Line], committed: &Committed) -> Vec<u64> {
+fn sent(lines: &[&HistoryLine], committed: &Committed) -> Vec<u64> {
     let sends = lines.iter().filter_map(|line| match &line.event {
         Event::Invoke { send, act: Act::Say { .. } | Act::Retract { .. } } => Some((send.as_str(), line.at)),
         _ => None,
@@ -97,7 +97,7 @@ fn sent(lines: &[&Line], committed: &Committed) -> Vec<u64> {
     committed.messages.iter().map(at).collect()
 }
 
-fn stays<'a>(lines: &[&'a Line]) -> Vec<Stay<'a>> {
+fn stays<'a>(lines: &[&'a HistoryLine]) -> Vec<Stay<'a>> {
     let mut stays = vec![Stay::default()];
     for line in lines {
         let last = stays.len() - 1;
@@ -131,7 +131,7 @@ impl Room<'_> {
     }
 
     fn repeats(&self, session: &str, stay: &Stay<'_>) -> Vec<Breach> {
-        let mut first: BTreeMap<&str, &Line> = BTreeMap::new();
+        let mut first: BTreeMap<&str, &HistoryLine> = BTreeMap::new();
         let mut breaches = Vec::new();
         for (line, stanza_id, _) in &stay.shown {
             match first.get(stanza_id) {
@@ -146,14 +146,14 @@ impl Room<'_> {
     fn required(&self, stay: &Stay<'_>) -> std::ops::Range<usize> {
         let Some(joined) = stay.joined else { return 0..0 };
         let position = |stanza_id: &str| self.positions.get(stanza_id).copied();
-        let behind_history =
+        let after_history =
             stay.shown.iter().filter(|shown| shown.2).filter_map(|shown| position(shown.1)).max().map(|last| last + 1);
         let first_live = stay.shown.iter().filter(|shown| !shown.2).find_map(|shown| position(shown.1));
         let sent_later = Some(self.sent.partition_point(|at| *at <= joined.at)).filter(|place| *place < self.sent.len());
         let last_shown = stay.shown.iter().filter_map(|shown| position(shown.1)).max().map(|last| last + 1);
         let all = self.end_of_life(last_shown);
         let end = if stay.left.is_some() { last_shown.unwrap_or(0).max(stay.said) } else { all };
-        let begin = behind_history.into_iter().chain(first_live).chain(sent_later).min().unwrap_or(end);
+        let begin = after_history.into_iter().chain(first_live).chain(sent_later).min().unwrap_or(end);
         begin..end.max(begin)
     }
 
@@ -175,12 +175,12 @@ impl Room<'_> {
 
     fn hole(&self, session: &str, stay: &Stay<'_>, first: usize, last: usize) -> Breach {
         let name = |position: usize| &self.committed.messages[position].stanza_id;
-        let at = |line: &&(&Line, &str, bool)| self.positions.get(line.1).copied();
+        let at = |line: &&(&HistoryLine, &str, bool)| self.positions.get(line.1).copied();
         let before = stay.shown.iter().filter(|line| at(line).is_some_and(|at| at < first)).max_by_key(at);
-        let behind = stay.shown.iter().filter(|line| at(line).is_some_and(|at| at > last)).min_by_key(at);
+        let after = stay.shown.iter().filter(|line| at(line).is_some_and(|at| at > last)).min_by_key(at);
         let what = format!("{session} is not shown {} messages of its stay, {} to {}", last - first + 1, name(first), name(last));
         let before = before.map(|line| line.0).or(stay.joined);
-        let proof: Vec<&Line> = before.into_iter().chain(behind.map(|line| line.0).or(stay.left)).collect();
+        let proof: Vec<&HistoryLine> = before.into_iter().chain(after.map(|line| line.0).or(stay.left)).collect();
         let ends = if first == last { vec![first] } else { vec![first, last] };
         let entries: Vec<LoggedEntry> = ends.into_iter().filter_map(|position| (self.logged)(name(position))).collect();
         Breach::new(what, &proof).with(&entries.iter().collect::<Vec<_>>())
@@ -208,8 +208,8 @@ mod tests {
     fn a_hole_fails_in_the_middle_and_at_both_ends() {
         let middle = "A joined\nA received 1\nA received 4";
         assert_eq!(breaches(middle, "1:s1 2:s2 3:s3 4:s4"), ["A is not shown 2 messages of its stay, 2 to 3"]);
-        let behind_the_history = "A shown 1\nA joined\nA received 3";
-        assert_eq!(breaches(behind_the_history, "1:s1 2:s2 3:s3"), ["A is not shown 1 messages of its stay, 2 to 2"]);
+        let after_the_history = "A shown 1\nA joined\nA received 3";
+        assert_eq!(breaches(after_the_history, "1:s1 2:s2 3:s3"), ["A is not shown 1 messages of its stay, 2 to 2"]);
         let sent_when_inside = "A joined\nB invoke s1\nA received 2";
         assert_eq!(breaches(sent_when_inside, "1:s1 2:s2"), ["A is not shown 1 messages of its stay, 1 to 1"]);
         let never_shown_the_last = "A joined\nA received 1";

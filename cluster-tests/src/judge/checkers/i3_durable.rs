@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::judge::evidence::{Evidence, Room};
-use crate::judge::{Act, ActResult, Breach, Committed, Deed, Event, Findings, History, InvariantVerdict, Line, LoggedEntry};
+use crate::judge::{
+    Act, ActResult, Breach, Committed, Deed, Event, Findings, History, HistoryLine, InvariantVerdict, LoggedEntry,
+};
 
 const NEVER: &str = "no send was acknowledged";
 
@@ -52,7 +54,7 @@ fn unreflected(evidence: &Evidence<'_>, room: &Room<'_>) -> Findings {
     findings
 }
 
-fn found(lines: &[&Line], kept: &Kept<'_>) -> Findings {
+fn found(lines: &[&HistoryLine], kept: &Kept<'_>) -> Findings {
     let mut findings = Findings::default();
     for line in lines {
         match &line.event {
@@ -69,7 +71,7 @@ fn found(lines: &[&Line], kept: &Kept<'_>) -> Findings {
     findings
 }
 
-fn lost(line: &Line, send: &str, stanza_id: &str, kept: &Kept<'_>) -> Option<Breach> {
+fn lost(line: &HistoryLine, send: &str, stanza_id: &str, kept: &Kept<'_>) -> Option<Breach> {
     let what = match kept.get(stanza_id) {
         Some(Some(there)) if *there == send => return None,
         Some(there) => format!("{send} was acknowledged as {stanza_id}, but that is {} in the room", there.unwrap_or("nameless")),
@@ -79,7 +81,7 @@ fn lost(line: &Line, send: &str, stanza_id: &str, kept: &Kept<'_>) -> Option<Bre
 }
 
 /// The checker of I1 finds messages that the room does not have at all.
-fn renamed(line: &Line, send: Option<&str>, stanza_id: &str, kept: &Kept<'_>) -> Option<Breach> {
+fn renamed(line: &HistoryLine, send: Option<&str>, stanza_id: &str, kept: &Kept<'_>) -> Option<Breach> {
     let there = *kept.get(stanza_id)?;
     let nameless = |send: Option<&str>| send.unwrap_or("nameless").to_owned();
     let what = || format!("{stanza_id} is {} to {}, but {} in the room", nameless(send), line.session, nameless(there));

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::judge::evidence::{Evidence, Room};
-use crate::judge::{Breach, Committed, Deed, Event, Findings, History, InvariantVerdict, Line};
+use crate::judge::{Breach, Committed, Deed, Event, Findings, History, HistoryLine, InvariantVerdict};
 
 const NEVER: &str = "no send was ever seen again";
 
@@ -35,7 +35,7 @@ fn of_room(room: &Room<'_>) -> Findings {
     findings
 }
 
-fn found<'a>(lines: &[&'a Line], entries: impl Iterator<Item = (&'a str, &'a str)>) -> Findings {
+fn found<'a>(lines: &[&'a HistoryLine], entries: impl Iterator<Item = (&'a str, &'a str)>) -> Findings {
     let mut sends: BTreeMap<&str, Traces<'_>> = BTreeMap::new();
     for line in lines {
         match &line.event {
@@ -58,17 +58,17 @@ fn found<'a>(lines: &[&'a Line], entries: impl Iterator<Item = (&'a str, &'a str
 /// The traces of one send.
 #[derive(Default)]
 struct Traces<'a> {
-    invoked: Option<&'a Line>,
+    invoked: Option<&'a HistoryLine>,
     /// How many entries of M(r) it became.
     entries: usize,
     /// Its stanza ids, in the log and in what clients were shown.
     names: BTreeSet<&'a str>,
     /// The first line with each stanza id.
-    lines: Vec<&'a Line>,
+    lines: Vec<&'a HistoryLine>,
 }
 
 impl<'a> Traces<'a> {
-    fn shown(&mut self, stanza_id: &'a str, line: &'a Line) {
+    fn shown(&mut self, stanza_id: &'a str, line: &'a HistoryLine) {
         if self.names.insert(stanza_id) {
             self.lines.push(line);
         }
@@ -78,7 +78,7 @@ impl<'a> Traces<'a> {
         let several = self.entries > 1 || self.names.len() > 1;
         let names: Vec<&str> = self.names.iter().copied().collect();
         let what = || format!("{send} was sent once and is {} entries, seen as {}", self.entries, names.join(", "));
-        let proof: Vec<&Line> = self.invoked.into_iter().chain(self.lines.iter().copied()).collect();
+        let proof: Vec<&HistoryLine> = self.invoked.into_iter().chain(self.lines.iter().copied()).collect();
         several.then(|| Breach::new(what(), &proof))
     }
 }

@@ -2,7 +2,7 @@
 //! shown the message as it was sent.
 
 use crate::judge::evidence::{Asked, Evidence, Room, full};
-use crate::judge::{Act, Breach, Deed, Event, Findings, InvariantVerdict, Line, LoggedEntry};
+use crate::judge::{Act, Breach, Deed, Event, Findings, HistoryLine, InvariantVerdict, LoggedEntry};
 use crate::traffic::payload::{RETRACTION, payload};
 
 /// Checks every message of the journal, and every message that a session was shown.
@@ -22,7 +22,7 @@ fn entries(evidence: &Evidence<'_>, room: &Room<'_>) -> Findings {
             None => Some(format!("nobody asked for {}", send.unwrap_or("a message without an id"))),
             Some(asked) => wrong(room, entry, asked),
         };
-        let proof: Vec<&Line> = asked.iter().flat_map(|asked| [Some(asked.line), asked.end]).flatten().collect();
+        let proof: Vec<&HistoryLine> = asked.iter().flat_map(|asked| [Some(asked.line), asked.end]).flatten().collect();
         findings.breaches.extend(wrong.map(|what| Breach::new(what, &proof).with(&[entry])));
     }
     findings

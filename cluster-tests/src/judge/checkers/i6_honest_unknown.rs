@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use crate::judge::evidence::{Evidence, Room};
-use crate::judge::{Breach, Event, Findings, InvariantVerdict, Line, LoggedEntry};
+use crate::judge::{Breach, Event, Findings, HistoryLine, InvariantVerdict, LoggedEntry};
 
 /// Checks every message, private message and retraction that was refused, or whose sender never learned what became of it.
 pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
@@ -36,7 +36,7 @@ fn of_room(evidence: &Evidence<'_>, room: &Room<'_>) -> Findings {
             (false, 0, Some(_)) => format!("{send} is shown, and the room does not have it"),
             _ => continue,
         };
-        let proof: Vec<&Line> = [Some(asked.line), asked.end, seen].into_iter().flatten().collect();
+        let proof: Vec<&HistoryLine> = [Some(asked.line), asked.end, seen].into_iter().flatten().collect();
         findings.breaches.push(Breach::new(what, &proof).with(there));
     }
     findings
@@ -52,7 +52,7 @@ fn entries<'a>(room: &Room<'a>) -> BTreeMap<&'a str, Vec<&'a LoggedEntry>> {
     entries
 }
 
-fn shown<'a>(room: &Room<'a>) -> BTreeMap<&'a str, &'a Line> {
+fn shown<'a>(room: &Room<'a>) -> BTreeMap<&'a str, &'a HistoryLine> {
     let shown = room.lines.iter().rev().filter_map(|line| match &line.event {
         Event::Received { send: Some(send), .. } => Some((send.as_str(), *line)),
         _ => None,

@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use crate::judge::evidence::{Evidence, Kept, Room, Session, Sight, Stay};
-use crate::judge::{Breach, Event, Findings, InvariantVerdict, Line};
+use crate::judge::{Breach, Event, Findings, HistoryLine, InvariantVerdict};
 
 /// Checks every stay.
 pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
@@ -57,7 +57,7 @@ fn placed<'r, 'a>(room: &'r Room<'a>) -> Vec<(u64, &'r Session<'a>, &'r Stay<'a>
 }
 
 /// The nicks that a newcomer is shown. The presence of the newcomer itself is the last.
-fn list<'s, 'a>(stay: &'s Stay<'a>) -> Option<(&'a Line, BTreeSet<&'s str>)> {
+fn list<'s, 'a>(stay: &'s Stay<'a>) -> Option<(&'a HistoryLine, BTreeSet<&'s str>)> {
     let mut shown = BTreeSet::new();
     for (line, presence) in stay.presences().filter(|(_, presence)| !presence.unavailable) {
         shown.insert(presence.nick.as_deref()?);
@@ -80,7 +80,7 @@ enum Part {
 
 /// Finds a newcomer that is shown these parts in another order (§7.2.2, §7.2.13, §7.2.15).
 fn out_of_order(session: &Session<'_>, stay: &Stay<'_>) -> Option<Breach> {
-    let mut last: Option<(Part, &Line)> = None;
+    let mut last: Option<(Part, &HistoryLine)> = None;
     for (line, sight) in &stay.lines {
         let Some(part) = part(line, sight.as_ref(), last.map(|(part, _)| part)) else { continue };
         match last {
@@ -97,7 +97,7 @@ fn out_of_order(session: &Session<'_>, stay: &Stay<'_>) -> Option<Breach> {
     None
 }
 
-fn part(line: &Line, sight: Option<&Sight>, before: Option<Part>) -> Option<Part> {
+fn part(line: &HistoryLine, sight: Option<&Sight>, before: Option<Part>) -> Option<Part> {
     match (&line.event, sight) {
         (Event::Received { delayed, .. }, _) => Some(if *delayed { Part::History } else { Part::Live }),
         (_, Some(Sight::Subject { .. })) => Some(Part::Subject),
@@ -111,7 +111,7 @@ fn part(line: &Line, sight: Option<&Sight>, before: Option<Part>) -> Option<Part
 
 /// Checks that the history is a piece of M(r) without a hole, and that it ends where the session came in. Messages that were
 /// retracted before are not shown.
-fn cut(room: &Room<'_>, session: &Session<'_>, stay: &Stay<'_>, joined: &Line) -> Vec<Breach> {
+fn cut(room: &Room<'_>, session: &Session<'_>, stay: &Stay<'_>, joined: &HistoryLine) -> Vec<Breach> {
     let history = history(room, stay, joined);
     let messages = &room.committed.messages;
     let (first, last) = stay.entry.unwrap_or((0, u64::MAX));
@@ -144,7 +144,7 @@ fn cut(room: &Room<'_>, session: &Session<'_>, stay: &Stay<'_>, joined: &Line) -
 }
 
 /// The messages of M(r) that the session was shown before it was in: the lines, and the positions in M(r).
-fn history<'a>(room: &Room<'_>, stay: &Stay<'a>, joined: &Line) -> Vec<(&'a Line, usize)> {
+fn history<'a>(room: &Room<'_>, stay: &Stay<'a>, joined: &HistoryLine) -> Vec<(&'a HistoryLine, usize)> {
     let before = stay.shown().take_while(|(line, _, _)| line.at <= joined.at).filter(|shown| shown.2);
     before.filter_map(|(line, stanza_id, _)| Some((line, *room.positions.get(stanza_id)?))).collect()
 }

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 
 use crate::judge::evidence::{Asked, Evidence, Ranks, Room, bare, full};
-use crate::judge::{Act, ActResult, Breach, Deed, Event, Findings, InvariantVerdict, Line, LoggedEntry};
+use crate::judge::{Act, ActResult, Breach, Deed, Event, Findings, HistoryLine, InvariantVerdict, LoggedEntry};
 use crate::traffic::payload::payload;
 
 /// Checks every answer of an archive.
@@ -89,7 +89,7 @@ fn rules<'a>(room: &Room<'a>) -> Vec<(u64, Ranks<'a>)> {
 
 /// A message of a page.
 struct Shown<'a> {
-    line: &'a Line,
+    line: &'a HistoryLine,
     stanza_id: &'a str,
 }
 
@@ -97,7 +97,7 @@ struct Shown<'a> {
 struct Reading<'r, 'a> {
     room: &'r Room<'a>,
     asked: &'r Asked<'a>,
-    end: &'r Line,
+    end: &'r HistoryLine,
     shown: Vec<Shown<'r>>,
     /// The last entry that was surely done when the session asked.
     sure: u64,
@@ -163,7 +163,7 @@ impl Reading<'_, '_> {
             };
             if let Some(before) = numbers.last().filter(|before| number != **before + 1) {
                 let what = format!("is shown number {number} of the archive of {} behind number {before}", self.room.jid);
-                let lines: Vec<&Line> = earlier.into_iter().chain([*line]).collect();
+                let lines: Vec<&HistoryLine> = earlier.into_iter().chain([*line]).collect();
                 let between = archive.entries.get(before + 1..number).unwrap_or_default();
                 return Err(self.breach(what, &lines, &between[..between.len().min(1)]));
             }
@@ -236,8 +236,8 @@ impl Reading<'_, '_> {
     }
 
     /// `what` goes on after the name of the session.
-    fn breach(&self, what: String, lines: &[&Line], entries: &[&LoggedEntry]) -> Breach {
-        let proof: Vec<&Line> = [self.asked.line].into_iter().chain(lines.iter().copied()).chain([self.end]).collect();
+    fn breach(&self, what: String, lines: &[&HistoryLine], entries: &[&LoggedEntry]) -> Breach {
+        let proof: Vec<&HistoryLine> = [self.asked.line].into_iter().chain(lines.iter().copied()).chain([self.end]).collect();
         Breach::new(format!("{} {what}", self.asked.line.session), &proof).with(entries)
     }
 }

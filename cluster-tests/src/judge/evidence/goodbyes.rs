@@ -4,13 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Departure, Gone, Presence, Room, Session, Stay, bare};
-use crate::judge::{Event, Line, LoggedEntry};
+use crate::judge::{Event, HistoryLine, LoggedEntry};
 
 /// The arrivals and departures of others during one stay, as the session was shown them.
 #[derive(Default)]
 pub(crate) struct Goodbyes<'r, 'a> {
     /// Each farewell, with the departure that it tells of.
-    pub matched: Vec<(&'a Line, &'r Departure<'a>)>,
+    pub matched: Vec<(&'a HistoryLine, &'r Departure<'a>)>,
     /// Farewells for which the log has no departure.
     pub unfounded: Vec<Unfounded<'a>>,
     /// Departures that the session should have been shown, and was not.
@@ -18,28 +18,28 @@ pub(crate) struct Goodbyes<'r, 'a> {
     /// Arrivals that the session should have been shown, and was not: the entry and the nick.
     pub unseen: Vec<(&'a LoggedEntry, &'a str)>,
     /// Presences of nicks that nobody had at that time.
-    pub phantoms: Vec<(&'a Line, String)>,
+    pub phantoms: Vec<(&'a HistoryLine, String)>,
 }
 
 /// A farewell at a place where the log has no departure of that nick.
 pub(crate) struct Unfounded<'a> {
-    pub line: &'a Line,
+    pub line: &'a HistoryLine,
     pub nick: String,
     /// The previous farewell of the same nick, if the session was not shown in between that the nick came back.
-    pub repeats: Option<&'a Line>,
+    pub repeats: Option<&'a HistoryLine>,
 }
 
 /// The state while the lines of a stay are read one by one.
 struct Walk<'r, 'a> {
     departures: BTreeMap<&'a str, Vec<&'r Departure<'a>>>,
     /// How many departures of each nick come before the present line.
-    behind: BTreeMap<&'a str, usize>,
+    passed: BTreeMap<&'a str, usize>,
     /// For each presence of a nick, the range of indexes to which it may belong.
     shown: BTreeMap<String, Vec<(u64, u64)>>,
     /// For each nick, the ranges of indexes in which it is taken.
     taken: &'r BTreeMap<&'a str, Vec<(u64, u64)>>,
     /// The last farewell of each nick that was shown to go, and not to come back.
-    gone: BTreeMap<String, &'a Line>,
+    gone: BTreeMap<String, &'a HistoryLine>,
     /// The entry of the next line has at least this index.
     floor: u64,
     found: Goodbyes<'r, 'a>,
@@ -62,7 +62,7 @@ pub(crate) fn goodbyes<'r, 'a>(room: &'r Room<'a>, session: &Session<'a>, stay: 
         shown: BTreeMap::new(),
         taken: &room.seating.taken,
         departures,
-        behind: BTreeMap::new(),
+        passed: BTreeMap::new(),
         gone: BTreeMap::new(),
         floor: first + 1,
         found: Goodbyes::default(),
@@ -90,7 +90,7 @@ pub(crate) fn goodbyes<'r, 'a>(room: &'r Room<'a>, session: &Session<'a>, stay: 
 /// For each line, the index of the first message that the session is shown from this line on.
 pub(super) fn ceilings(room: &Room<'_>, stay: &Stay<'_>) -> Vec<u64> {
     let mut next = u64::MAX;
-    let ceiling = |(line, _): &(&Line, _)| {
+    let ceiling = |(line, _): &(&HistoryLine, _)| {
         if let Event::Received { stanza_id, delayed: false, .. } = &line.event {
             next = room.message(stanza_id).map_or(next, |entry| entry.index);
         }
@@ -102,7 +102,7 @@ pub(super) fn ceilings(room: &Room<'_>, stay: &Stay<'_>) -> Vec<u64> {
 }
 
 impl<'r, 'a> Walk<'r, 'a> {
-    fn see(&mut self, line: &'a Line, presence: &Presence, ceiling: u64) {
+    fn see(&mut self, line: &'a HistoryLine, presence: &Presence, ceiling: u64) {
         let Some(nick) = presence.nick.as_deref() else { return };
         if !presence.unavailable {
             self.gone.remove(nick);
@@ -118,11 +118,11 @@ impl<'r, 'a> Walk<'r, 'a> {
             self.found.unfounded.push(Unfounded { line, nick: nick.to_owned(), repeats });
             return;
         };
-        let behind = self.behind.entry(nick).or_default();
-        let next = (*behind..all.len()).find(|at| all[*at].entry.index >= self.floor);
+        let passed = self.passed.entry(nick).or_default();
+        let next = (*passed..all.len()).find(|at| all[*at].entry.index >= self.floor);
         match next.filter(|at| all[*at].entry.index < ceiling) {
             Some(at) => {
-                *behind = at + 1;
+                *passed = at + 1;
                 self.floor = self.floor.max(all[at].entry.index);
                 self.found.matched.push((line, all[at]));
             }

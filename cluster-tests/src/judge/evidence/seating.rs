@@ -135,8 +135,8 @@ impl<'a> Seating<'a> {
     pub fn counts(&self, from: u64, to: u64) -> impl Iterator<Item = (usize, usize)> {
         let begin = self.crowd.partition_point(|count| count.0 <= from);
         let before = begin.checked_sub(1).map_or((0, 0), |at| (self.crowd[at].1, self.crowd[at].2));
-        let behind = self.crowd[begin..].iter().take_while(move |count| count.0 <= to);
-        std::iter::once(before).chain(behind.map(|count| (count.1, count.2)))
+        let later = self.crowd[begin..].iter().take_while(move |count| count.0 <= to);
+        std::iter::once(before).chain(later.map(|count| (count.1, count.2)))
     }
 
     /// The entry that ended the stay of the session that took a seat at this index. A change of its nick does not end the stay.
@@ -157,7 +157,7 @@ impl<'a> Seating<'a> {
 impl Seat<'_> {
     /// Whether the session sits here after the entry with this index.
     pub fn covers(&self, index: u64) -> bool {
-        self.taken.index <= index && self.ends_behind(index)
+        self.taken.index <= index && self.ends_after(index)
     }
 
     /// The roles that the session has after any of the entries from one index to another.
@@ -169,7 +169,7 @@ impl Seat<'_> {
     }
 
     /// Whether the seat ends only after the entry with this index, or not at all.
-    pub fn ends_behind(&self, index: u64) -> bool {
+    pub fn ends_after(&self, index: u64) -> bool {
         self.until.is_none_or(|(entry, _)| entry.index > index)
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{Order, Presence, Reader, Room, Sight, full};
-use crate::judge::{Act, Deed, Event, Line, by_session};
+use crate::judge::{Act, Deed, Event, HistoryLine, by_session};
 
 /// One session in one room.
 pub(crate) struct Session<'a> {
@@ -30,21 +30,21 @@ struct Plea<'a> {
 #[derive(Default)]
 pub(crate) struct Stay<'a> {
     /// All lines of the stay, with what they show.
-    pub lines: Vec<(&'a Line, Option<Sight>)>,
-    pub joined: Option<&'a Line>,
+    pub lines: Vec<(&'a HistoryLine, Option<Sight>)>,
+    pub joined: Option<&'a HistoryLine>,
     /// When the session asked to enter. That may be a request that was answered with `wait`, because a node did not learn the
     /// outcome in time.
     pub asked: u64,
     /// How many messages of the history the session asked for; none if it gave no number. If it asked to enter more than once,
     /// one of these is right.
     pub wanted: Vec<Option<usize>>,
-    pub left: Option<&'a Line>,
+    pub left: Option<&'a HistoryLine>,
     /// The presence that told the session that it is no longer in the room.
-    pub told: Option<(&'a Line, Presence)>,
+    pub told: Option<(&'a HistoryLine, Presence)>,
     /// Whether the session was shown everything again. Then another stay follows, although the session has not left.
     pub renewed: bool,
     /// The session's request to leave.
-    pub wishes: Option<&'a Line>,
+    pub wishes: Option<&'a HistoryLine>,
     /// The entry that let the session in. If several are possible, these are the first and the last of them.
     pub entry: Option<(u64, u64)>,
     /// The session was shown everything up to this entry, or should have been.
@@ -52,7 +52,7 @@ pub(crate) struct Stay<'a> {
 }
 
 /// All sessions of a room, in the order in which they first did something.
-pub(super) fn sessions<'a>(room: &str, lines: &[&'a Line], reader: &mut Reader) -> Vec<Session<'a>> {
+pub(super) fn sessions<'a>(room: &str, lines: &[&'a HistoryLine], reader: &mut Reader) -> Vec<Session<'a>> {
     let mut sessions = Vec::new();
     for (name, lines) in by_session(lines) {
         let mut session = Session { name, jid: full(name), stays: vec![Stay::default()], pending: Vec::new() };
@@ -63,7 +63,7 @@ pub(super) fn sessions<'a>(room: &str, lines: &[&'a Line], reader: &mut Reader) 
 }
 
 impl<'a> Session<'a> {
-    fn take(&mut self, line: &'a Line, room: &str, reader: &mut Reader) {
+    fn take(&mut self, line: &'a HistoryLine, room: &str, reader: &mut Reader) {
         let last = self.stays.len() - 1;
         let stay = &mut self.stays[last];
         let sight = match &line.event {
@@ -98,10 +98,10 @@ impl<'a> Session<'a> {
 
     /// The session is shown everything again. The lines of the stay that belong to this begin another stay, together with the
     /// present one.
-    fn renew(&mut self, line: &'a Line, sight: Option<Sight>) {
+    fn renew(&mut self, line: &'a HistoryLine, sight: Option<Sight>) {
         let Some(stay) = self.stays.last_mut() else { return };
         let mut is_own = false;
-        let mut at_the_door = |(line, sight): &(&Line, Option<Sight>)| match (&line.event, sight) {
+        let mut at_the_door = |(line, sight): &(&HistoryLine, Option<Sight>)| match (&line.event, sight) {
             (Event::Received { delayed, .. }, _) => *delayed && !is_own,
             (_, Some(Sight::Presence(presence))) if presence.unavailable => false,
             (_, Some(Sight::Presence(presence))) if presence.is_own() => !std::mem::replace(&mut is_own, true),
@@ -122,7 +122,7 @@ impl<'a> Session<'a> {
 
 impl<'a> Stay<'a> {
     /// The session is in. A room answers requests to enter in their order, but the first one may never have reached it.
-    fn let_in(&mut self, line: &'a Line, pending: &mut Vec<Plea<'a>>) {
+    fn let_in(&mut self, line: &'a HistoryLine, pending: &mut Vec<Plea<'a>>) {
         let first = self.lines.first().map_or(line.at, |(line, _)| line.at);
         (self.joined, self.asked) = (Some(line), pending.first().map_or(first, |plea| plea.at));
         self.wanted = pending.iter().map(|plea| plea.wanted).collect();
@@ -136,14 +136,14 @@ impl<'a> Stay<'a> {
 
     /// The line that ends the stay for the session: the room says that it is out, it is shown everything again, or its connection
     /// ends.
-    pub fn end(&self) -> Option<&'a Line> {
+    pub fn end(&self) -> Option<&'a HistoryLine> {
         let renewed = self.lines.last().filter(|_| self.renewed).map(|(line, _)| *line);
         let told = self.told.as_ref().map(|(line, _)| *line);
         [told, self.left, renewed].into_iter().flatten().min_by_key(|line| line.at)
     }
 
     /// The groupchat messages that the session was shown: the line, the stanza id, and whether the message is history.
-    pub fn shown(&self) -> impl Iterator<Item = (&'a Line, &'a str, bool)> {
+    pub fn shown(&self) -> impl Iterator<Item = (&'a HistoryLine, &'a str, bool)> {
         self.lines.iter().filter_map(|(line, _)| match &line.event {
             Event::Received { stanza_id, delayed, .. } => Some((*line, stanza_id.as_str(), *delayed)),
             _ => None,
@@ -151,7 +151,7 @@ impl<'a> Stay<'a> {
     }
 
     /// The presences that the session was shown.
-    pub fn presences(&self) -> impl Iterator<Item = (&'a Line, &Presence)> {
+    pub fn presences(&self) -> impl Iterator<Item = (&'a HistoryLine, &Presence)> {
         self.lines.iter().filter_map(|(line, sight)| match sight {
             Some(Sight::Presence(presence)) => Some((*line, presence)),
             _ => None,
@@ -164,7 +164,7 @@ impl<'a> Stay<'a> {
     }
 
     /// The lines that prove the stay: its beginning, and the last groupchat message that the session was shown.
-    pub fn proof(&self) -> Vec<&'a Line> {
+    pub fn proof(&self) -> Vec<&'a HistoryLine> {
         let last_shown = self.lines.iter().rev().map(|(line, _)| *line).find(|line| matches!(line.event, Event::Received { .. }));
         self.joined.into_iter().chain(last_shown).collect()
     }

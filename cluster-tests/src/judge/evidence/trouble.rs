@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::judge::{FaultLine, FaultStage, Line};
+use crate::judge::{FaultLine, FaultStage, HistoryLine};
 
 pub(crate) struct Trouble<'a> {
     pub class: &'a str,
@@ -10,10 +10,10 @@ pub(crate) struct Trouble<'a> {
     pub node: u32,
     /// The nodes that it concerns, in words.
     pub detail: &'a str,
-    pub begun: &'a Line,
-    pub felt: Option<&'a Line>,
+    pub begun: &'a HistoryLine,
+    pub felt: Option<&'a HistoryLine>,
     /// The fault may have lasted until this line.
-    pub ended: Option<&'a Line>,
+    pub ended: Option<&'a HistoryLine>,
 }
 
 impl Trouble<'_> {
@@ -24,7 +24,7 @@ impl Trouble<'_> {
 }
 
 /// All faults, in the order in which they began.
-pub(super) fn troubles<'a>(lines: &[(&'a Line, &'a FaultLine)]) -> Vec<Trouble<'a>> {
+pub(super) fn troubles<'a>(lines: &[(&'a HistoryLine, &'a FaultLine)]) -> Vec<Trouble<'a>> {
     let mut places: BTreeMap<u32, usize> = BTreeMap::new();
     let mut troubles: Vec<Trouble<'_>> = Vec::new();
     for (line, fault) in lines {

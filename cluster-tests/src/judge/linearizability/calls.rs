@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use conclave_xmpp::{ns, stanza_text};
 
 use crate::judge::evidence::{bare, full};
-use crate::judge::{Act, ActResult, Event, History, Line};
+use crate::judge::{Act, ActResult, Event, History, HistoryLine};
 
 /// Errors that tell that nothing has happened (RFC 6120 §8.3.3). All others leave it open.
 const WITHOUT_EFFECT: [&str; 12] = [
@@ -30,10 +30,10 @@ pub struct RoomCall<'a> {
     /// without knowing what became of its earlier request. Then that one may let it in, so the call began with it.
     pub invoked: usize,
     /// The line of the request.
-    pub asked: &'a Line,
+    pub asked: &'a HistoryLine,
     pub act: &'a Act,
     /// The line with which the call ended, and its number; none if it never ended.
-    pub ended: Option<(usize, &'a Line)>,
+    pub ended: Option<(usize, &'a HistoryLine)>,
     pub outcome: CallOutcome<'a>,
     /// Whether the session was in the room when it asked, as far as it knew.
     pub inside: bool,
@@ -107,7 +107,7 @@ pub fn rooms(history: &History) -> BTreeSet<&str> {
 }
 
 impl<'a> RoomCall<'a> {
-    fn begun(invoked: usize, asked: &'a Line, act: &'a Act, inside: bool) -> RoomCall<'a> {
+    fn begun(invoked: usize, asked: &'a HistoryLine, act: &'a Act, inside: bool) -> RoomCall<'a> {
         RoomCall { invoked, asked, act, ended: None, outcome: CallOutcome::Unknown, inside, subject: None }
     }
 
@@ -141,11 +141,11 @@ impl<'a> RoomCall<'a> {
     }
 
     /// The lines that prove the call.
-    pub fn lines(&self) -> Vec<&'a Line> {
+    pub fn lines(&self) -> Vec<&'a HistoryLine> {
         std::iter::once(self.asked).chain(self.ended.map(|(_, line)| line)).collect()
     }
 
-    fn end(&mut self, number: usize, line: &'a Line) {
+    fn end(&mut self, number: usize, line: &'a HistoryLine) {
         self.ended = Some((number, line));
         self.outcome = match &line.event {
             Event::Ok { answer, .. } => CallOutcome::Answered(answer),

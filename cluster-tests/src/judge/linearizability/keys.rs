@@ -9,7 +9,7 @@ use crate::judge::{Act, ActResult, Breach};
 
 /// One thing that a room keeps. Clients change it and ask for it by itself.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub enum Key {
+pub enum RoomKey {
     /// The affiliation of a bare JID. It may be `none`.
     Affiliation(String),
     /// A field of the configuration.
@@ -33,16 +33,18 @@ pub struct Explained {
     pub gave_up: bool,
 }
 
-/// All keys that the calls are about, except [`Key::Owner`] and [`Key::Existence`].
-pub fn keys(calls: &[RoomCall<'_>]) -> BTreeSet<Key> {
-    let mut keys = BTreeSet::from([Key::Subject]);
+/// All keys that the calls are about, except [`RoomKey::Owner`] and [`RoomKey::Existence`].
+pub fn keys(calls: &[RoomCall<'_>]) -> BTreeSet<RoomKey> {
+    let mut keys = BTreeSet::from([RoomKey::Subject]);
     for call in calls {
         match (call.act, call.answer()) {
-            (Act::Affiliation { jid, .. }, _) => drop(keys.insert(Key::Affiliation(jid.clone()))),
-            (_, Some(ActResult::Jids { jids })) => keys.extend(jids.iter().cloned().map(Key::Affiliation)),
-            (Act::Configure { fields }, _) => keys.extend(fields.keys().filter(|name| is_plain(name)).cloned().map(Key::Field)),
-            (Act::Register { .. }, _) => drop(keys.insert(Key::Nick(call.bare().to_owned()))),
-            (Act::Enter { .. }, _) => drop(keys.insert(Key::Affiliation(call.bare().to_owned()))),
+            (Act::Affiliation { jid, .. }, _) => drop(keys.insert(RoomKey::Affiliation(jid.clone()))),
+            (_, Some(ActResult::Jids { jids })) => keys.extend(jids.iter().cloned().map(RoomKey::Affiliation)),
+            (Act::Configure { fields }, _) => {
+                keys.extend(fields.keys().filter(|name| is_plain(name)).cloned().map(RoomKey::Field))
+            }
+            (Act::Register { .. }, _) => drop(keys.insert(RoomKey::Nick(call.bare().to_owned()))),
+            (Act::Enter { .. }, _) => drop(keys.insert(RoomKey::Affiliation(call.bare().to_owned()))),
             _ => {}
         }
     }
@@ -56,7 +58,7 @@ pub fn is_plain(name: &str) -> bool {
 }
 
 /// Searches for an order that explains the calls about one key.
-pub fn explain(key: &Key, calls: &[RoomCall<'_>]) -> Explained {
+pub fn explain(key: &RoomKey, calls: &[RoomCall<'_>]) -> Explained {
     let happened: Vec<&RoomCall<'_>> = calls.iter().filter(|call| call.may_have_happened()).collect();
     let mut about = Vec::new();
     let mut spans = Vec::new();
@@ -117,14 +119,14 @@ impl Object for Cell {
     }
 }
 
-impl Key {
+impl RoomKey {
     /// The value before the first call. If the history shows that the room was made, this is the value for a room that never
     /// existed.
     fn start(&self, calls: &[RoomCall<'_>]) -> Option<String> {
         let made = |call: &RoomCall<'_>| matches!(call.answer(), Some(ActResult::Inside { created: true, .. }));
         match self {
-            Key::Field(_) => None,
-            Key::Affiliation(_) => calls.iter().any(made).then(|| "none".to_owned()),
+            RoomKey::Field(_) => None,
+            RoomKey::Affiliation(_) => calls.iter().any(made).then(|| "none".to_owned()),
             _ => calls.iter().any(made).then(String::new),
         }
     }
@@ -135,19 +137,19 @@ impl Key {
             return Some(self.anew(call, made));
         }
         match self {
-            Key::Affiliation(of) => affiliation(call, of),
-            Key::Field(name) => match (call.act, call.answer()) {
+            RoomKey::Affiliation(of) => affiliation(call, of),
+            RoomKey::Field(name) => match (call.act, call.answer()) {
                 (Act::Configure { fields }, _) => Some(Op::Write(plain(fields.get(name)?))),
                 (_, Some(ActResult::Fields { fields })) => Some(Op::Is(plain(fields.get(name).map_or("", String::as_str)))),
                 _ => None,
             },
-            Key::Subject => match call.act {
+            RoomKey::Subject => match call.act {
                 Act::Subject { text } => Some(Op::Write(text.clone())),
                 _ => call.subject.clone().filter(|_| !call.inside).map(Op::Is),
             },
-            Key::Nick(of) => nick(call, of),
-            Key::Owner(of) => owner(call, of),
-            Key::Existence => {
+            RoomKey::Nick(of) => nick(call, of),
+            RoomKey::Owner(of) => owner(call, of),
+            RoomKey::Existence => {
                 let inside = matches!(call.answer(), Some(ActResult::Inside { .. }));
                 inside.then(|| Op::Is("made".to_owned()))
             }
@@ -157,11 +159,11 @@ impl Key {
     /// A room that is made, or that ends, keeps nothing of its earlier life.
     fn anew(&self, call: &RoomCall<'_>, made: bool) -> Op {
         match self {
-            Key::Affiliation(of) if made && of == call.bare() => Op::Write("owner".to_owned()),
-            Key::Affiliation(_) => Op::Write("none".to_owned()),
-            Key::Field(_) => Op::Forget,
+            RoomKey::Affiliation(of) if made && of == call.bare() => Op::Write("owner".to_owned()),
+            RoomKey::Affiliation(_) => Op::Write("none".to_owned()),
+            RoomKey::Field(_) => Op::Forget,
             // A temporary room may have ended before this without any call.
-            Key::Existence if made => Op::Write("made".to_owned()),
+            RoomKey::Existence if made => Op::Write("made".to_owned()),
             _ => Op::Write(String::new()),
         }
     }
@@ -242,12 +244,12 @@ mod tests {
     use crate::judge::linearizability::sketch::lines;
     use crate::judge::sketch::ROOM;
 
-    fn is_explained(key: &Key, history: &str) -> bool {
+    fn is_explained(key: &RoomKey, history: &str) -> bool {
         explain(key, &calls(&lines(history), ROOM)).breach.is_none()
     }
 
-    fn field(name: &str) -> Key {
-        Key::Field(name.to_owned())
+    fn field(name: &str) -> RoomKey {
+        RoomKey::Field(name.to_owned())
     }
 
     #[test]
@@ -267,7 +269,7 @@ mod tests {
         assert!(is_explained(&field("public"), history) && is_explained(&field("list"), history));
         assert!(!is_explained(&field("public"), &history.replace("public=1", "public=0")));
         let keys = keys(&calls(&lines(&history.replace("list", "passwordprotectedroom")), ROOM));
-        assert_eq!(keys.into_iter().collect::<Vec<_>>(), [field("public"), Key::Subject]);
+        assert_eq!(keys.into_iter().collect::<Vec<_>>(), [field("public"), RoomKey::Subject]);
     }
 
     #[test]
@@ -278,7 +280,7 @@ mod tests {
                  a/x asks q1 affiliations {before}\na/x told q1 jids{after}"
             )
         };
-        let b = Key::Affiliation("b".to_owned());
+        let b = RoomKey::Affiliation("b".to_owned());
         assert!(is_explained(&b, &of("member", "")) && !is_explained(&b, &of("member", " b")));
         assert!(is_explained(&b, &of("admin", " b")) && !is_explained(&b, &of("admin", "")));
     }

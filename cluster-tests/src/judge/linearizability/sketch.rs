@@ -9,13 +9,13 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 
 use crate::judge::sketch::ROOM;
-use crate::judge::{Act, ActResult, Event, History, Line, LoggedEntry, Plan, Run};
+use crate::judge::{Act, ActResult, Event, History, HistoryLine, LoggedEntry, Run, RunPlan};
 
 /// Reads a history and a journal.
 pub fn run(history: &str, journal: &str) -> Run {
     let plan = json!({"seed": 7, "traffic": "sketch", "faults": [], "promises": [], "nodes": 3, "safety_ms": 1, "liveness_ms": 1, "grace_ms": 1,
         "program": "none"});
-    let plan: Plan = serde_json::from_value(plan).expect("a plan");
+    let plan: RunPlan = serde_json::from_value(plan).expect("a plan");
     Run { plan, history: lines(history), journal: entries(journal), ..Run::default() }
 }
 
@@ -27,7 +27,7 @@ pub fn lines(text: &str) -> History {
             "told" => Event::Ok { send: words[2].to_owned(), answer: answer(&words[3..]) },
             _ => crate::judge::sketch::history(text).lines.remove(0).event,
         };
-        Line { at: at as u64, session: words[0].to_owned(), node: 1, room: ROOM.to_owned(), event }
+        HistoryLine { at: at as u64, session: words[0].to_owned(), node: 1, room: ROOM.to_owned(), event }
     };
     History { lines: text.lines().map(str::trim).filter(|line| !line.is_empty()).enumerate().map(line).collect() }
 }

@@ -9,7 +9,7 @@ use crate::judge::linearizability::applied::{LastingState, RoomStates};
 use crate::judge::linearizability::calls::RoomCall;
 use crate::judge::linearizability::keys::{is_plain, plain};
 use crate::judge::linearizability::search::{Found, Object, STEPS_MAX, Span, Stuck, search};
-use crate::judge::{Act, ActResult, Breach, Deed, Line, LoggedEntry, NewRank};
+use crate::judge::{Act, ActResult, Breach, Deed, HistoryLine, LoggedEntry, NewRank};
 
 /// A sentence shows at most this many characters of an entry. The proof has all of it.
 const DEED_CHARS_MAX: usize = 120;
@@ -59,8 +59,8 @@ enum Op<'a> {
     Change(Vec<usize>),
     /// The call is one of these entries, or the account had registered this nick already.
     Register { jid: &'a str, nick: &'a str, places: Vec<usize> },
-    /// The answer tells what the room kept. If it is known when that was, `behind` has the possible positions in the log.
-    Question { says: Vec<Says<'a>>, behind: Option<BTreeSet<usize>> },
+    /// The answer tells what the room kept. If it is known when that was, `after` has the possible positions in the log.
+    Question { says: Vec<Says<'a>>, after: Option<BTreeSet<usize>> },
 }
 
 /// One fact that an answer tells about the room.
@@ -92,8 +92,8 @@ impl<'a> Object for Witness<'a> {
                 let own = kept.nicks.get(*jid).is_some_and(|own| own == nick).then_some(*place);
                 places.contains(place).then_some(place + 1).into_iter().chain(own).collect()
             }
-            Op::Question { says, behind } => {
-                let here = behind.as_ref().is_none_or(|places| places.contains(place));
+            Op::Question { says, after } => {
+                let here = after.as_ref().is_none_or(|places| places.contains(place));
                 (here && says.iter().all(|says| says.is_true(kept))).then_some(*place).into_iter().collect()
             }
         }
@@ -115,7 +115,7 @@ impl<'a> Witness<'a> {
             (Act::Affiliation { jid, affiliation }, _) => Op::Change(self.entries(call, |deed| sets(deed, jid, affiliation))),
             (Act::Configure { fields }, _) => Op::Change(self.entries(call, |deed| configures(deed, fields))),
             (Act::Configuration, Some(ActResult::Fields { fields })) => {
-                Op::Question { says: vec![Says::Exists, Says::Fields(fields)], behind: None }
+                Op::Question { says: vec![Says::Exists, Says::Fields(fields)], after: None }
             }
             (Act::Destroy, _) => Op::Change(self.entries(call, |deed| matches!(deed, Deed::Destroy))),
             (Act::Subject { text }, _) => Op::Change(self.entries(call, |deed| is_subject(deed, text, call.answer()))),
@@ -128,11 +128,11 @@ impl<'a> Witness<'a> {
                 Op::Change(self.entries(call, gives_back))
             }
             (Act::Affiliations { affiliation }, Some(ActResult::Jids { jids })) => {
-                Op::Question { says: vec![Says::Exists, Says::List { affiliation, jids }], behind: None }
+                Op::Question { says: vec![Says::Exists, Says::List { affiliation, jids }], after: None }
             }
             (Act::Registration, Some(ActResult::Nicks { nicks })) => {
                 let nick = nicks.first().map(String::as_str);
-                Op::Question { says: vec![Says::Exists, Says::Nick { jid: call.bare(), nick }], behind: None }
+                Op::Question { says: vec![Says::Exists, Says::Nick { jid: call.bare(), nick }], after: None }
             }
             (Act::Enter { .. }, answer) => self.entering(call, answer)?,
             _ => return None,
@@ -148,12 +148,12 @@ impl<'a> Witness<'a> {
             return (answer.is_some() || !places.is_empty()).then_some(Op::Change(places));
         };
         let is_this = |entry: &&&LoggedEntry| matches!(&entry.deed, Deed::Join { jid, nick: taken, .. } if jid == call.by() && taken == nick);
-        let behind: BTreeSet<usize> = self.all.iter().filter(is_this).map(|entry| self.applied.position(entry.index)).collect();
+        let after: BTreeSet<usize> = self.all.iter().filter(is_this).map(|entry| self.applied.position(entry.index)).collect();
         // A session that was inside already is told its affiliation again, and the log has no join for that.
-        let known = !call.inside && !behind.is_empty();
+        let known = !call.inside && !after.is_empty();
         let mut says = vec![Says::Exists, Says::Affiliation { jid: call.bare(), affiliation }];
         says.extend(call.subject.as_deref().filter(|_| known).map(Says::Subject));
-        Some(Op::Question { says, behind: Some(behind).filter(|_| known) })
+        Some(Op::Question { says, after: Some(after).filter(|_| known) })
     }
 
     /// The positions of the entries that this call may be.
@@ -184,7 +184,7 @@ impl<'a> Witness<'a> {
         let unclaimed = self.applied.entries.iter().enumerate().filter(|(place, _)| !claimed.contains(place));
         let unasked = unclaimed.filter(|(_, entry)| by(entry).is_some_and(|by| sessions.contains(by)));
         let breach = |(place, entry): (usize, &&LoggedEntry)| {
-            let refused: Vec<&Line> =
+            let refused: Vec<&HistoryLine> =
                 calls.iter().filter(|placed| placed.places().contains(&place)).flat_map(|placed| placed.call.lines()).collect();
             let why = if refused.is_empty() { "nobody asked for" } else { "was refused to whoever asked for" };
             Breach::new(format!("{why} what the log has: {}", written(entry)), &refused).with(&[entry])

@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use super::html::{count, text, time};
 use crate::judge::sums::Sums;
-use crate::judge::{Plan, Run};
+use crate::judge::{Run, RunPlan};
 
 /// The plan, and the command that repeats the run.
 pub(super) fn plan(run: &Run) -> String {
@@ -32,7 +32,7 @@ pub(super) fn plan(run: &Run) -> String {
 }
 
 /// The command that repeats a run.
-pub(super) fn command(plan: &Plan) -> String {
+pub(super) fn command(plan: &RunPlan) -> String {
     let mut command = format!("chaos run --seed {} --traffic {}", plan.seed, plan.traffic);
     if !plan.faults.is_empty() {
         let _ = write!(command, " --faults {}", plan.faults.join(","));

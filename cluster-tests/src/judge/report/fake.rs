@@ -6,8 +6,8 @@ use crate::arena::runner::{Order, Row};
 use crate::dice::Dice;
 use crate::judge::sums::Sums;
 use crate::judge::{
-    Breach, Deed, Event, FaultLine, FaultStage, History, InvariantVerdict, Judgement, Line, LoggedEntry, Phase, Plan, Run,
-    RunJudgement, Sample,
+    Breach, Deed, Event, FaultLine, FaultStage, History, HistoryLine, InvariantVerdict, Judgement, LoggedEntry, Phase, Run,
+    RunJudgement, RunPlan, Sample,
 };
 
 /// Microseconds in a second.
@@ -17,7 +17,7 @@ const DAY: u64 = 1_790_000_000_000;
 const ROOM: &str = "hall@rooms.localhost";
 const SPEAKERS: u32 = 12;
 
-fn plan(seed: u64) -> Plan {
+fn plan(seed: u64) -> RunPlan {
     let plan = json!({"seed": seed, "traffic": "mixed", "faults": ["kill", "one_way_cut", "freeze"], "promises": ["I1", "I2", "I3", "I9"],
         "nodes": 3, "safety_ms": 40_000, "liveness_ms": 12_000, "grace_ms": 5000, "program": "conclave 0.1.0"});
     serde_json::from_value(plan).expect("a plan")
@@ -52,13 +52,13 @@ pub fn run(seed: u64) -> Run {
 
 struct Fake {
     dice: Dice,
-    lines: Vec<Line>,
+    lines: Vec<HistoryLine>,
     entries: Vec<LoggedEntry>,
 }
 
 impl Fake {
     fn line(&mut self, at: u64, session: &str, node: u32, room: &str, event: Event) {
-        self.lines.push(Line { at, session: session.to_owned(), node, room: room.to_owned(), event });
+        self.lines.push(HistoryLine { at, session: session.to_owned(), node, room: room.to_owned(), event });
     }
 
     fn entry(&mut self, at: u64, shard: u16, room: Option<&str>, deed: Value) {
@@ -190,7 +190,7 @@ pub fn spoil(run: &mut Run) -> (usize, usize, usize) {
     let said = |entry: &&mut LoggedEntry| matches!(entry.deed, Deed::Message { .. });
     let mut messages: Vec<&mut LoggedEntry> = run.journal.iter_mut().filter(said).collect();
     messages[5].void = true;
-    let received = |line: &Line| matches!(&line.event, Event::Received { .. }) && line.session == name(3);
+    let received = |line: &HistoryLine| matches!(&line.event, Event::Received { .. }) && line.session == name(3);
     let places: Vec<usize> = (0..run.history.lines.len()).filter(|at| received(&run.history.lines[*at])).collect();
     run.history.lines.swap(places[20], places[21]);
     let again = run.history.lines[places[30]].clone();

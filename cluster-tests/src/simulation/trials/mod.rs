@@ -49,7 +49,7 @@ pub const TRIALS: &[Trial] = &[
     trial!(rivals::of_two_that_want_a_nick_one_gets_it, 100),
     trial!(rivals::of_two_that_make_a_room_one_does, 100),
     trial!(rivals::whoever_is_banned_says_nothing_and_hears_nothing_from_then_on, 100),
-    trial!(rivals::whoever_enters_behind_a_change_of_the_password_knew_the_new_one, 100),
+    trial!(rivals::whoever_enters_after_a_change_of_the_password_knew_the_new_one, 100),
     trial!(absence::an_edge_dies_and_its_occupants_leave_once_or_come_back_unseen, 100),
     trial!(absence::a_node_that_ends_on_purpose_says_so_first_and_its_clients_come_back_unseen, 100),
     trial!(absence::a_node_that_is_taken_for_dead_by_mistake_goes_on_without_a_gap, 100),

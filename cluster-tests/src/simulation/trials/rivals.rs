@@ -76,7 +76,7 @@ pub fn whoever_is_banned_says_nothing_and_hears_nothing_from_then_on(seed: u64) 
 }
 
 /// Tests the invariant I10.
-pub fn whoever_enters_behind_a_change_of_the_password_knew_the_new_one(seed: u64) {
+pub fn whoever_enters_after_a_change_of_the_password_knew_the_new_one(seed: u64) {
     let (mut world, owner) = open_room(seed, WorldSettings::default());
     let guests: Vec<usize> = (0..6).map(|number| world.connect(&format!("g{number}"), 1 + number % 3)).collect();
     let password = |number: usize| if number.is_multiple_of(2) { None } else { Some("new") };

@@ -9,7 +9,7 @@ use super::super::client::SimulatedClient;
 use super::super::edge_task::Bound;
 use super::super::stanzas;
 use super::World;
-use crate::judge::{Event, Line};
+use crate::judge::{Event, HistoryLine};
 
 /// The distance between two session ids of a node. Ids of other nodes are in between.
 const ID_STEP: u64 = 10;
@@ -186,6 +186,6 @@ impl World {
         let client = &self.clients[client];
         // The number of the line stands in for its time.
         let at = self.history.lines.len() as u64;
-        self.history.lines.push(Line { at, session: client.label(), node: client.node, room: room.to_owned(), event });
+        self.history.lines.push(HistoryLine { at, session: client.label(), node: client.node, room: room.to_owned(), event });
     }
 }

@@ -5,7 +5,7 @@ use conclave_xmpp::Element;
 use super::scribe::Scribe;
 use crate::judge::{Act, Event};
 use crate::simulation::World;
-use crate::traffic::asking::Asking;
+use crate::traffic::requests::Asking;
 use crate::traffic::seat::{Seat, SeatState};
 use crate::traffic::sends::{Sends, Settled};
 use crate::traffic::session::{courtesy, event_of, shown};

@@ -12,7 +12,7 @@ use super::cast::Cast;
 use super::kind::TrafficKind;
 use super::profile::Profile;
 use crate::dice::Dice;
-use crate::judge::{Finding, Phase, Plan, Run};
+use crate::judge::{Finding, Phase, Run, RunPlan};
 use crate::simulation::{ALL, Chaos, World, WorldSettings};
 use person::Person;
 use scribe::Scribe;
@@ -65,9 +65,9 @@ pub fn play(profile: Profile, seed: u64) -> Run {
 }
 
 /// The plan for the judge. It names no kind of fault: the dice pick among them, so none of them must come.
-fn plan(profile: Profile, seed: u64, settings: &WorldSettings) -> Plan {
+fn plan(profile: Profile, seed: u64, settings: &WorldSettings) -> RunPlan {
     let tested = profile.promises().iter().filter(|number| !BEYOND.contains(number));
-    Plan {
+    RunPlan {
         seed,
         traffic: profile.name().to_owned(),
         faults: Vec::new(),

@@ -1,11 +1,11 @@
 //! Writes the history of a simulation. No two lines have the same time: the later line gets a microsecond more.
 
-use crate::judge::{Event, FaultLine, FaultStage, History, Line, Phase};
+use crate::judge::{Event, FaultLine, FaultStage, History, HistoryLine, Phase};
 use crate::simulation::FaultNote;
 
 #[derive(Default)]
 pub(super) struct Scribe {
-    lines: Vec<Line>,
+    lines: Vec<HistoryLine>,
     at: u64,
 }
 
@@ -13,7 +13,7 @@ impl Scribe {
     /// Writes a line. `now` is in milliseconds of the simulation.
     pub fn write(&mut self, now: u64, session: &str, node: u32, room: &str, event: Event) {
         self.at = (self.at + 1).max(now * 1000);
-        self.lines.push(Line { at: self.at, session: session.to_owned(), node, room: room.to_owned(), event });
+        self.lines.push(HistoryLine { at: self.at, session: session.to_owned(), node, room: room.to_owned(), event });
     }
 
     /// The time of the last line, in milliseconds of the simulation.

@@ -56,7 +56,7 @@ fn run(classes: &[Class]) {
     let arena = Arena::start(ground.with("CONCLAVE_DETACH_GRACE_MS", "2000")).unwrap();
     let kept = tempfile::tempdir().unwrap();
     let recorder = Recorder::to(&kept.path().join("history.jsonl")).unwrap();
-    let clients = clients::Clients::begin(&arena.doors());
+    let clients = clients::Chatters::begin(&arena.doors());
     let rooms = [clients::room()];
     let result = Injector { arena: &arena, recorder: &recorder, rooms: &rooms, spared: &[] }.run(&shortest(classes));
     let healed = arena.heal(HEALED_MAX);

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use cluster_tests::Client;
-use cluster_tests::arena::awaiting::awaited;
+use cluster_tests::ClusterClient;
+use cluster_tests::arena::wait::awaited;
 use cluster_tests::arena::{Arena, Ground};
 use cluster_tests::traffic::client::SERVICE;
 use conclave_node::shards::probes::TIME_FILE;
@@ -29,9 +29,9 @@ fn await_alarms(arena: &Arena, node: u32, names: &[&str]) -> String {
 }
 
 /// A client in a new persistent room, whose first message is in the archive.
-async fn room_at(arena: &Arena, node: u32) -> (Client, String) {
+async fn room_at(arena: &Arena, node: u32) -> (ClusterClient, String) {
     let room = (0..).map(|number| format!("dated{number}")).find(|room| arena.home(&jid(room)) == Some(node)).unwrap();
-    let mut client = Client::must_open(&arena.doors().of(node).unwrap(), "user", "clocks").await;
+    let mut client = ClusterClient::must_open(&arena.doors().of(node).unwrap(), "user", "clocks").await;
     client.create(&room, "Ann", &[("persistentroom", "1")]).await;
     client.say_and_hear(&room, "first").await;
     (client, room)
@@ -39,7 +39,7 @@ async fn room_at(arena: &Arena, node: u32) -> (Client, String) {
 
 /// For each message that the archive shows, by how many whole days its date is ahead or behind.
 async fn days_off(arena: &Arena, room: &str) -> Vec<i64> {
-    let mut reader = Client::must_open(&arena.doors().of(1).unwrap(), "user", "reader").await;
+    let mut reader = ClusterClient::must_open(&arena.doors().of(1).unwrap(), "user", "reader").await;
     reader.ask(&jid(room), "set", "<query xmlns='urn:xmpp:mam:2'/>").await;
     let stamp = |result: &str| Timestamp::parse(result.split_once(" stamp='")?.1.split_once('\'')?.0);
     let stamps: Vec<Timestamp> = reader.passed().iter().filter_map(|result| stamp(&result.to_string())).collect();
@@ -57,7 +57,7 @@ async fn a_node_that_starts_a_year_off_dates_by_the_majority() {
         arena.restart(2, BACK_MAX).unwrap();
         assert!(await_alarms(&arena, 2, &["clock_wrong"]).contains(&format!("node 2: the system clock is 365 days {side}")));
         awaited("the home back at node 2", || (arena.home(&jid(&room)) == Some(2)).then_some(()));
-        let mut client = Client::must_open(&arena.doors().of(2).unwrap(), "user2", side).await;
+        let mut client = ClusterClient::must_open(&arena.doors().of(2).unwrap(), "user2", side).await;
         client.enter(&room, side).await;
         client.say_and_hear(&room, side).await;
         assert_eq!(days_off(&arena, &room).await, vec![0; messages]);
@@ -82,7 +82,7 @@ async fn a_lone_node_follows_no_jump_and_a_command_takes_the_time_back() {
 
     // The operator believes the wrong clock, and notices it later.
     repair(&["--accept-clocks"]).unwrap();
-    let mut client = Client::must_open(&arena.doors().of(1).unwrap(), "user2", "later").await;
+    let mut client = ClusterClient::must_open(&arena.doors().of(1).unwrap(), "user2", "later").await;
     client.enter(&room, "Bob").await;
     client.say_and_hear(&room, "ahead").await;
     arena.set_clock(1, 0, 0).unwrap();

@@ -3,10 +3,10 @@
 
 use std::time::Duration;
 
-use cluster_tests::arena::awaiting::LIMIT;
 use cluster_tests::arena::passage::Passage;
+use cluster_tests::arena::wait::LIMIT;
 use cluster_tests::traffic::client::{SERVICE, codes, error_of, is_groupchat, is_presence_of, is_unavailable};
-use cluster_tests::{Client, ProcessCluster};
+use cluster_tests::{ClusterClient, ProcessCluster};
 use conclave_xmpp::{Element, ns};
 use tokio::time::Instant;
 
@@ -43,7 +43,7 @@ enum Meta {
 
 /// What happens to an occupant that waits for a message.
 #[derive(PartialEq, Eq, Debug)]
-enum RunJudgement {
+enum Outcome {
     /// The message came.
     Heard,
     /// The occupant had sent the message itself, and it came back as an error of type `wait`.
@@ -60,11 +60,11 @@ struct Scene {
     edge: u32,
     third: u32,
     /// The occupant at the home.
-    near: Client,
+    near: ClusterClient,
     /// The occupant at the third node.
-    middle: Client,
+    middle: ClusterClient,
     /// The occupant at the edge.
-    far: Client,
+    far: ClusterClient,
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -116,7 +116,7 @@ impl Scene {
         let mut far = cluster.client(edge, "user3", "cut").await;
         far.enter(&room, FAR).await;
         let mut scene = Scene { cluster, room, home, edge, third, near, middle, far };
-        assert_eq!(scene.said(NEAR, "before").await, Ok((NEAR, RunJudgement::Heard)));
+        assert_eq!(scene.said(NEAR, "before").await, Ok((NEAR, Outcome::Heard)));
         for client in [&mut scene.near, &mut scene.middle, &mut scene.far] {
             drop(client.passed());
         }
@@ -131,9 +131,9 @@ impl Scene {
             for nick in [NEAR, FAR] {
                 let outcome = self.said(nick, &format!("{nick}-{round}")).await;
                 match outcome.unwrap_or_else(|why| panic!("{what}, {:?} after the cut: {why}", start.elapsed())) {
-                    (who, RunJudgement::Told(why)) => return Some((who, why)),
-                    (_, RunJudgement::Heard) => heard += 1,
-                    (_, RunJudgement::Wait) => {}
+                    (who, Outcome::Told(why)) => return Some((who, why)),
+                    (_, Outcome::Heard) => heard += 1,
+                    (_, Outcome::Wait) => {}
                 }
             }
             if start.elapsed() > CUT_FOR {
@@ -147,7 +147,7 @@ impl Scene {
 
     /// One occupant sends a message. When the sender receives it, it is committed: all others must receive it too, or be told
     /// that they are out. Returns the outcome, and the nick of the occupant that it concerns.
-    async fn said(&mut self, nick: &'static str, id: &str) -> Result<(&'static str, RunJudgement), String> {
+    async fn said(&mut self, nick: &'static str, id: &str) -> Result<(&'static str, Outcome), String> {
         let room = self.room.clone();
         let mut clients = [(NEAR, &mut self.near), (MIDDLE, &mut self.middle), (FAR, &mut self.far)];
         clients.sort_by_key(|(other, _)| *other != nick);
@@ -155,12 +155,12 @@ impl Scene {
         for (at, (other, client)) in clients.into_iter().enumerate() {
             let outcome = outcome(client, &room, other, id).await.map_err(|why| format!("{other}, {id}: {why}"))?;
             match outcome {
-                RunJudgement::Heard => {}
-                RunJudgement::Wait if at > 0 => return Err(format!("{other} has the error of {nick}, {id}")),
-                RunJudgement::Wait | RunJudgement::Told(_) => return Ok((other, outcome)),
+                Outcome::Heard => {}
+                Outcome::Wait if at > 0 => return Err(format!("{other} has the error of {nick}, {id}")),
+                Outcome::Wait | Outcome::Told(_) => return Ok((other, outcome)),
             }
         }
-        Ok((nick, RunJudgement::Heard))
+        Ok((nick, Outcome::Heard))
     }
 
     /// The connection between the nodes is whole again. The occupant that was told that it is out enters again. The others have
@@ -180,7 +180,7 @@ impl Scene {
         for nick in [NEAR, MIDDLE, FAR] {
             for attempt in 0.. {
                 match self.said(nick, &format!("{nick}-after-{attempt}")).await.unwrap() {
-                    (_, RunJudgement::Heard) => break,
+                    (_, Outcome::Heard) => break,
                     (who, outcome) => assert!(start.elapsed() < LIMIT, "the wire is whole, and still: {who} {outcome:?}"),
                 }
             }
@@ -189,10 +189,10 @@ impl Scene {
 }
 
 /// Logs in, for as long as the node answers `wait`. A node that has just found the others again may do that.
-async fn let_in_again(door: &str, user: &str) -> Client {
+async fn let_in_again(door: &str, user: &str) -> ClusterClient {
     let start = Instant::now();
     loop {
-        match Client::open(door, user, "again").await {
+        match ClusterClient::open(door, user, "again").await {
             Ok(client) => return client,
             Err(error) => {
                 let waits = error.to_string().contains("type='wait'") && start.elapsed() < LIMIT;
@@ -229,16 +229,16 @@ fn place(cluster: &ProcessCluster, meta: Meta) -> (String, [u32; 3]) {
 }
 
 /// An error means that the occupant heard nothing in time, or received something that it must not receive.
-async fn outcome(client: &mut Client, room: &str, nick: &str, id: &str) -> Result<RunJudgement, String> {
+async fn outcome(client: &mut ClusterClient, room: &str, nick: &str, id: &str) -> Result<Outcome, String> {
     let is_it = |stanza: &Element| stanza.is("message", ns::CLIENT) && stanza.attribute("id") == Some(id);
     let own = |stanza: &Element| codes(stanza).contains(&"110") && codes(stanza).contains(&"333");
     let out = |stanza: &Element| is_presence_of(stanza, room, nick) && is_unavailable(stanza) && own(stanza);
     let ends = |stanza: &Element| is_it(stanza) || out(stanza) || stanza.is("error", ns::STREAM);
     match client.try_until(NO_SILENCE_FOR, ends).await {
-        Ok(Some(stanza)) if is_it(&stanza) && is_groupchat(&stanza) => Ok(RunJudgement::Heard),
-        Ok(Some(stanza)) if is_it(&stanza) && error_of(&stanza).starts_with("wait ") => Ok(RunJudgement::Wait),
+        Ok(Some(stanza)) if is_it(&stanza) && is_groupchat(&stanza) => Ok(Outcome::Heard),
+        Ok(Some(stanza)) if is_it(&stanza) && error_of(&stanza).starts_with("wait ") => Ok(Outcome::Wait),
         Ok(Some(stanza)) if is_it(&stanza) => Err(stanza.to_string()),
-        Ok(Some(stanza)) => Ok(RunJudgement::Told(stanza.to_string())),
+        Ok(Some(stanza)) => Ok(Outcome::Told(stanza.to_string())),
         Ok(None) => Err(format!("silence for {NO_SILENCE_FOR:?}")),
         Err(closed) => Err(format!("its connection ended without a word: {closed}")),
     }

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use cluster_tests::arena::awaiting::awaited;
+use cluster_tests::arena::wait::awaited;
 use cluster_tests::traffic::client::{SERVICE, is_presence_of, is_unavailable, stanza};
-use cluster_tests::{Client, Event, History, Line, ProcessCluster};
+use cluster_tests::{ClusterClient, Event, History, HistoryLine, ProcessCluster};
 use conclave_server::admin::cluster::NodeStands;
 use conclave_xmpp::Element;
 
@@ -95,7 +95,7 @@ async fn move_away(cluster: &ProcessCluster, leaving: u32, drained_first: bool) 
 }
 
 /// An occupant that sees real JIDs may be shown that a client has another resource now.
-fn nothing_was_seen_by(observer: &mut Client, why: &str) {
+fn nothing_was_seen_by(observer: &mut ClusterClient, why: &str) {
     let sees_jids = observer.jid().starts_with("admin@");
     let has_another = |stanza: &Element| [READY, CHANGES].iter().any(|nick| is_presence_of(stanza, ROOM, nick));
     let may_be_seen = |stanza: &Element| sees_jids && has_another(stanza) && !is_unavailable(stanza);
@@ -105,7 +105,7 @@ fn nothing_was_seen_by(observer: &mut Client, why: &str) {
     assert!(seen.is_none(), "{why}, and {} saw {}", observer.jid(), seen.unwrap());
 }
 
-async fn everybody_hears(observers: &mut [Client], id: &str) {
+async fn everybody_hears(observers: &mut [ClusterClient], id: &str) {
     observers[0].say(ROOM, id).await;
     for observer in observers {
         observer.hear(id).await;
@@ -149,7 +149,7 @@ fn unknown_to_its_sender(history: &History) -> Vec<String> {
         _ => None,
     });
     let shown: BTreeSet<&str> = shown.collect();
-    let is_shown = |line: &&Line| matches!(&line.event, Event::Unknown { send } if shown.contains(send.as_str()));
+    let is_shown = |line: &&HistoryLine| matches!(&line.event, Event::Unknown { send } if shown.contains(send.as_str()));
     history.lines.iter().filter(is_shown).map(ToString::to_string).collect()
 }
 

@@ -2,9 +2,9 @@
 
 use std::time::{Duration, Instant};
 
-use cluster_tests::arena::awaiting::LIMIT;
+use cluster_tests::arena::wait::LIMIT;
 use cluster_tests::traffic::client::{SERVICE, codes, is_error, is_presence_of, is_unavailable};
-use cluster_tests::{Client, ProcessCluster};
+use cluster_tests::{ClusterClient, ProcessCluster};
 use conclave_xmpp::{Element, ns};
 
 use super::three;
@@ -20,8 +20,8 @@ struct Scene {
     cluster: ProcessCluster,
     victim: u32,
     others: [u32; 2],
-    one: Client,
-    two: Client,
+    one: ClusterClient,
+    two: ClusterClient,
 }
 
 impl Scene {
@@ -40,7 +40,7 @@ impl Scene {
     }
 
     /// The occupant enters, and both observers have seen it.
-    async fn enter(&mut self, node: u32) -> Client {
+    async fn enter(&mut self, node: u32) -> ClusterClient {
         let mut client = self.cluster.client(node, "user3", "edge").await;
         client.enter(ROOM, "Victim").await;
         client

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cluster_tests::traffic::client::{SERVICE, error_of, is_error, is_groupchat};
-use cluster_tests::{Client, ProcessCluster};
+use cluster_tests::{ClusterClient, ProcessCluster};
 use conclave_server::admin::cluster::{ClusterHealth, ClusterStatus, NodeStands};
 use conclave_xmpp::{Element, ns};
 use tokio::sync::watch;
@@ -91,7 +91,7 @@ fn stands(status: &ClusterStatus, node: u32) -> Option<NodeStands> {
 }
 
 /// Sends one message after the other, and returns how many. Each comes back once and in its place, and none is refused.
-async fn chat(mut client: Client, stopped: watch::Receiver<bool>) -> (Client, usize) {
+async fn chat(mut client: ClusterClient, stopped: watch::Receiver<bool>) -> (ClusterClient, usize) {
     let mut said = 0;
     while !*stopped.borrow() {
         let id = format!("chat-{said}");

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster_tests::ProcessCluster;
-use cluster_tests::arena::awaiting::LIMIT;
+use cluster_tests::arena::wait::LIMIT;
 use cluster_tests::dice::Dice;
 use cluster_tests::traffic::client::SERVICE;
 use conclave_scansion::{FailureReason, Hook, Options, Script, StepAction, Targets, play};

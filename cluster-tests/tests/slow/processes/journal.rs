@@ -1,7 +1,7 @@
 //! I21: at the end, the logs of all nodes agree with each other, and with what the clients saw.
 
-use cluster_tests::arena::awaiting::awaited_while;
-use cluster_tests::judge::journal::{Deed, LoggedEntry, reading};
+use cluster_tests::arena::wait::awaited_while;
+use cluster_tests::judge::journal::{Deed, LoggedEntry, reader};
 use cluster_tests::traffic::client::SERVICE;
 
 use super::three;
@@ -24,7 +24,7 @@ async fn the_logs_of_all_nodes_tell_what_was_said() {
     nodes.iter().for_each(|node| cluster.await_end(*node));
 
     let logs = awaited_while("the logs", || {
-        let logs = reading::read(&dirs);
+        let logs = reader::read(&dirs);
         if logs.lacking.is_empty() { Ok(logs) } else { Err(logs.lacking.join("; ")) }
     });
     let room = format!("told@{SERVICE}");

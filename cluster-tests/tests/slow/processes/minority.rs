@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use cluster_tests::arena::awaiting::{LIMIT, awaited_while};
+use cluster_tests::arena::wait::{LIMIT, awaited_while};
 use cluster_tests::traffic::client::{SERVICE, error_of, is_error, is_groupchat};
-use cluster_tests::{Client, ProcessCluster};
+use cluster_tests::{ClusterClient, ProcessCluster};
 use conclave_testkit::net::request;
 use conclave_xmpp::{Element, ns};
 use tokio::time::Instant;
@@ -44,7 +44,7 @@ async fn refused_alone(cluster: &ProcessCluster, alone_is_home: bool) {
 }
 
 /// The other nodes are back, so the room takes messages again sooner or later.
-async fn speaks_again(client: &mut Client) {
+async fn speaks_again(client: &mut ClusterClient) {
     let start = Instant::now();
     for attempt in 1.. {
         let id = format!("again-{attempt}");

@@ -1,6 +1,6 @@
 //! Two clients want the same thing at the same time, through two nodes.
 
-use cluster_tests::Client;
+use cluster_tests::ClusterClient;
 use cluster_tests::traffic::client::{SERVICE, codes, error_of, is_error, is_groupchat, is_presence_of, is_unavailable};
 use conclave_xmpp::{Element, ns};
 
@@ -11,9 +11,9 @@ const ROUNDS: usize = 5;
 
 /// One client on each node.
 struct Three {
-    owner: Client,
-    rival: Client,
-    observer: Client,
+    owner: ClusterClient,
+    rival: ClusterClient,
+    observer: ClusterClient,
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -94,7 +94,7 @@ async fn of_a_join_and_a_password(three: &mut Three, room: &str) {
 }
 
 /// The room's answer to a client that wants to enter: its own presence, or an error.
-async fn admission(client: &mut Client, room: &str, nick: &str) -> Element {
+async fn admission(client: &mut ClusterClient, room: &str, nick: &str) -> Element {
     let own = |stanza: &Element| is_presence_of(stanza, room, nick) && (is_error(stanza) || codes(stanza).contains(&"110"));
     client.until("the answer to its entering", own).await
 }

@@ -1,8 +1,8 @@
 //! All nodes die at once and come back.
 
-use cluster_tests::arena::awaiting::awaited;
+use cluster_tests::arena::wait::awaited;
 use cluster_tests::traffic::client::{SERVICE, codes, error_of, is_error, is_presence_of, is_subject};
-use cluster_tests::{Client, ProcessCluster};
+use cluster_tests::{ClusterClient, ProcessCluster};
 use conclave_xmpp::{Element, ns};
 
 use super::{PROGRAM, three};
@@ -108,7 +108,7 @@ pub fn kill_and_restart_all(cluster: &ProcessCluster) {
 }
 
 /// Everything about the room that its owner can read: its configuration, and the list of each affiliation.
-async fn kept(owner: &mut Client, room: &str) -> Vec<String> {
+async fn kept(owner: &mut ClusterClient, room: &str) -> Vec<String> {
     let mut kept = vec![owner.ask(room, "get", &format!("<query xmlns='{}'/>", ns::MUC_OWNER)).await.to_string()];
     for affiliation in ["owner", "admin", "member", "outcast"] {
         kept.push(owner.ask(room, "get", &admin(&format!("affiliation='{affiliation}'"))).await.to_string());
@@ -128,7 +128,7 @@ fn registration(nick: &str) -> String {
 }
 
 /// Asks to enter, and returns the error.
-async fn refusal(client: &mut Client, nick: &str) -> String {
+async fn refusal(client: &mut ClusterClient, nick: &str) -> String {
     client.ask_to_enter(ROOM, nick, "").await;
     let answer = client.until("the answer", |stanza| is_presence_of(stanza, ROOM, nick)).await;
     assert!(is_error(&answer), "{answer}");

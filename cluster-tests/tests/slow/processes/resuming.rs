@@ -6,7 +6,7 @@ use cluster_tests::arena::passage::Passage;
 use cluster_tests::traffic::client::{
     SERVER, SERVICE, error_of, groupchat, is_error, is_groupchat, is_presence_of, is_unavailable,
 };
-use cluster_tests::{Client, ProcessCluster};
+use cluster_tests::{ClusterClient, ProcessCluster};
 use conclave_client::ConnectionError;
 use conclave_node::ticks::wall_clock;
 use conclave_server::admin::cluster::{NodeLine, NodeStands};
@@ -27,8 +27,8 @@ struct Train {
     cluster: ProcessCluster,
     /// The home, the next node, and the node of the desk.
     nodes: [u32; 3],
-    desk: Client,
-    phone: Client,
+    desk: ClusterClient,
+    phone: ClusterClient,
 }
 
 impl Train {
@@ -54,7 +54,7 @@ impl Train {
     }
 
     /// Returns the client of the former connection.
-    async fn resume_at(&mut self, node: u32) -> Client {
+    async fn resume_at(&mut self, node: u32) -> ClusterClient {
         let resumed = self.phone.resume(&self.cluster.door(node)).await.unwrap();
         std::mem::replace(&mut self.phone, resumed)
     }
@@ -80,7 +80,7 @@ impl Train {
     }
 
     /// A client at a node, of a new account whose home is the node of the desk.
-    async fn guest(&self, node: u32) -> Client {
+    async fn guest(&self, node: u32) -> ClusterClient {
         let last = self.nodes[2];
         let mut names = (0..).map(|number| format!("guest{number}"));
         let name = names.find(|name| self.cluster.home_of_account(last, name) == last).unwrap();
@@ -197,8 +197,8 @@ async fn survives_a_drain_and_the_death_of_the_target(settings: &[(&str, &str)])
     said.push("after".to_owned());
     assert!(cut.is_err() && !plain.iter().any(|stanza| stanza.is("error", ns::STREAM)), "{cut:?} after {plain:?}");
     train.await_death(train.nodes[0]);
-    said.insert(said.len() - 1, "at the heir".to_owned());
-    train.desk.say_and_hear(ROOM, "at the heir").await;
+    said.insert(said.len() - 1, "at the target".to_owned());
+    train.desk.say_and_hear(ROOM, "at the target").await;
     train.cluster.kill(train.nodes[1]);
     train.desk.say_and_hear(ROOM, "after").await;
     let resumed = wall_clock();
@@ -252,7 +252,7 @@ stories! {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn an_target_waits_beyond_the_grace_and_the_homes_of_a_dead_node_do_not() {
+async fn a_target_waits_beyond_the_grace_and_the_homes_of_a_dead_node_do_not() {
     let mut train = Train::start(&[("CONCLAVE_DETACH_GRACE_MS", "500")]).await;
     let mut plain = train.cluster.client(train.nodes[0], "user3", "r").await;
     plain.enter(ROOM, "Plain").await;

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use cluster_tests::ProcessCluster;
-use cluster_tests::arena::awaiting::LIMIT;
+use cluster_tests::arena::wait::LIMIT;
 use conclave_scansion::{Options, Targets, files, play_file};
 
 use super::{PROGRAM, more_scenarios, spec};

@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use cluster_tests::Client;
-use cluster_tests::arena::awaiting::LIMIT;
+use cluster_tests::ClusterClient;
+use cluster_tests::arena::wait::LIMIT;
 use cluster_tests::traffic::client::{error_of, is_error, stanza};
 use conclave_server::admin::cluster::NodeStands;
 use conclave_xmpp::{Element, ns};
@@ -58,7 +58,7 @@ async fn stanzas_find_their_way_between_all_nodes() {
 }
 
 /// Sends a message to the account, one to the session, and a question that the receiver answers.
-async fn between(sender: &mut Client, receiver: &mut Client) {
+async fn between(sender: &mut ClusterClient, receiver: &mut ClusterClient) {
     let (mine, theirs) = (sender.jid().to_owned(), receiver.jid().to_owned());
     let account = theirs.split('/').next().unwrap();
     for to in [account, &theirs] {
@@ -113,7 +113,7 @@ async fn sessions_end_with_their_node() {
 
 /// Sends messages until the first error comes back. The homes of accounts hear that a node is dead a moment after meta has
 /// recorded it.
-async fn refused(sender: &mut Client, message: impl Fn(&str) -> String) -> Element {
+async fn refused(sender: &mut ClusterClient, message: impl Fn(&str) -> String) -> Element {
     let start = Instant::now();
     for attempt in 0.. {
         let id = format!("attempt-{attempt}");
@@ -126,14 +126,14 @@ async fn refused(sender: &mut Client, message: impl Fn(&str) -> String) -> Eleme
     unreachable!("there are always more numbers")
 }
 
-async fn refused_once(sender: &mut Client, text: &str) -> Element {
+async fn refused_once(sender: &mut ClusterClient, text: &str) -> Element {
     sender.send(text).await;
     let id = stanza(text).attribute("id").map(str::to_owned);
     sender.until("the refusal", |answer| is_error(answer) && answer.attribute("id") == id.as_deref()).await
 }
 
 /// Sends messages until one reaches another session of the account.
-async fn redirected(sender: &mut Client, other: &mut Client, to: &str) {
+async fn redirected(sender: &mut ClusterClient, other: &mut ClusterClient, to: &str) {
     let start = Instant::now();
     for attempt in 0.. {
         let id = format!("redirected-{attempt}");

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cluster_tests::traffic::client::{SERVICE, error_of, is_error, is_presence_of, is_subject};
-use cluster_tests::{Client, ProcessCluster};
+use cluster_tests::{ClusterClient, ProcessCluster};
 use conclave_server::admin::cluster::{ClusterStatus, NodeStands};
 use tokio::time::Instant;
 
@@ -60,7 +60,7 @@ async fn the_time_after_which_a_silent_node_counts_as_dead_is_changed_while_all_
     assert!(lives.eq(expected), "another node counted as dead: {status:#?}");
 }
 
-async fn until_creation(cluster: &ProcessCluster, user: &mut Client, home: u32, expected: &str) {
+async fn until_creation(cluster: &ProcessCluster, user: &mut ClusterClient, home: u32, expected: &str) {
     let until = Instant::now() + HEARD_WITHIN;
     for attempt in 0.. {
         let came = creation(cluster, user, home, &format!("attempt-{attempt}-{expected}").replace(' ', "-")).await;
@@ -72,7 +72,7 @@ async fn until_creation(cluster: &ProcessCluster, user: &mut Client, home: u32, 
 }
 
 /// Creates a room whose home is on node `home`, and whose name begins with `name`. Returns `created`, or the error.
-async fn creation(cluster: &ProcessCluster, user: &mut Client, home: u32, name: &str) -> String {
+async fn creation(cluster: &ProcessCluster, user: &mut ClusterClient, home: u32, name: &str) -> String {
     let name = |number: u32| format!("{name}-{number}");
     let room = (0..).map(name).find(|room| cluster.home(&format!("{room}@{SERVICE}")) == home);
     let room = room.unwrap_or_default();

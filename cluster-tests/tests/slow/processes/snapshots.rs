@@ -3,11 +3,11 @@
 
 use std::time::Duration;
 
-use cluster_tests::arena::awaiting::awaited;
 use cluster_tests::arena::runner::CHECKPOINTED;
-use cluster_tests::judge::journal::{FinalReplica, reading};
+use cluster_tests::arena::wait::awaited;
+use cluster_tests::judge::journal::{FinalReplica, reader};
 use cluster_tests::traffic::client::{SERVICE, is_groupchat, is_subject};
-use cluster_tests::{Client, ProcessCluster};
+use cluster_tests::{ClusterClient, ProcessCluster};
 
 use super::restart::admin;
 use super::three;
@@ -74,7 +74,7 @@ fn lead(cluster: &ProcessCluster, room: &str, node: u32, others: [u32; 2]) {
 }
 
 /// The ids of the old messages that a client is shown when it enters.
-async fn shown(client: &mut Client, nick: &str) -> Vec<String> {
+async fn shown(client: &mut ClusterClient, nick: &str) -> Vec<String> {
     client.ask_to_enter(ROOM, nick, "").await;
     client.until("the subject", is_subject).await;
     let history = client.passed().into_iter().filter(is_groupchat);
@@ -97,7 +97,7 @@ fn agree(cluster: &ProcessCluster, away: u32, moment: Duration) -> bool {
     std::thread::sleep(moment);
     let nodes = cluster.nodes();
     nodes.iter().for_each(|node| cluster.kill(*node));
-    let replicas = reading::read(&nodes.iter().map(|node| (*node, cluster.node_dir(*node))).collect()).replicas;
+    let replicas = reader::read(&nodes.iter().map(|node| (*node, cluster.node_dir(*node))).collect()).replicas;
     let begins_late = |replica: &&FinalReplica| replica.shard.is_some() && replica.entries.is_some_and(|(first, _)| first > 100);
     let carried = replicas.iter().find(begins_late).expect("a log that does not go back to the beginning").shard;
     let states: Vec<_> = replicas.iter().filter(|replica| replica.shard == carried).collect();

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cluster_tests::traffic::client::SERVICE;
-use cluster_tests::{Client, ProcessCluster};
+use cluster_tests::{ClusterClient, ProcessCluster};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::three;
@@ -50,7 +50,7 @@ async fn what_is_said_while_no_majority_answers_is_reflected_when_it_does_again(
 }
 
 /// The client speaks while all nodes but the home are silent. Returns how long they were silent.
-async fn stall(cluster: &ProcessCluster, home: u32, client: &mut Client, word: &str) -> Duration {
+async fn stall(cluster: &ProcessCluster, home: u32, client: &mut ClusterClient, word: &str) -> Duration {
     let others: Vec<u32> = cluster.nodes().into_iter().filter(|node| *node != home).collect();
     let start = Instant::now();
     others.iter().for_each(|node| cluster.freeze(*node));

@@ -3,10 +3,10 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use cluster_tests::arena::awaiting::LIMIT;
+use cluster_tests::arena::wait::LIMIT;
 use cluster_tests::traffic::client::SERVICE;
 use cluster_tests::traffic::speaker::{LAST, Speaker, Talk, spoken};
-use cluster_tests::{CHECKERS, Client, Committed, Event, History, ProcessCluster, Recorder};
+use cluster_tests::{CHECKERS, ClusterClient, Committed, Event, History, ProcessCluster, Recorder};
 use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
@@ -85,7 +85,7 @@ impl Talking {
         judge(self.room, &self.talk.recorder)
     }
 
-    async fn end(&self, cluster: &ProcessCluster, node: u32) -> Client {
+    async fn end(&self, cluster: &ProcessCluster, node: u32) -> ClusterClient {
         let mut closer = cluster.client(node, "user2", "closer").await;
         closer.enter(self.room, "closer").await;
         let (room, recorder) = (format!("{}@{SERVICE}", self.room), &self.talk.recorder);

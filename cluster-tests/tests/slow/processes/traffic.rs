@@ -8,7 +8,9 @@ use cluster_tests::judge::Phase;
 use cluster_tests::traffic::client::{SERVICE, is_subject};
 use cluster_tests::traffic::speaker::spoken;
 use cluster_tests::traffic::{Manner, Profile, Traffic};
-use cluster_tests::{Act, ActResult, CHECKERS, Committed, Event, History, InvariantVerdict, Line, ProcessCluster, Recorder};
+use cluster_tests::{
+    Act, ActResult, CHECKERS, Committed, Event, History, HistoryLine, InvariantVerdict, ProcessCluster, Recorder,
+};
 use tokio::sync::watch;
 
 use super::talk::HISTORY_MAX;
@@ -153,7 +155,7 @@ fn of_messages(history: &History) -> History {
         _ => None,
     });
     let subjects: BTreeSet<&str> = subjects.collect();
-    let is_kept = |line: &&Line| match &line.event {
+    let is_kept = |line: &&HistoryLine| match &line.event {
         Event::Ok { send, .. } if subjects.contains(send.as_str()) => false,
         Event::Received { stanza_id, .. } | Event::Ok { answer: ActResult::Reflected { stanza_id }, .. } => {
             !retracted.contains(stanza_id)

@@ -9,8 +9,8 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use cluster_tests::Recorder;
-use cluster_tests::arena::awaiting::LIMIT;
 use cluster_tests::arena::faults::{Class, Injector, Schedule};
+use cluster_tests::arena::wait::LIMIT;
 use cluster_tests::arena::{Arena, Ground};
 use cluster_tests::dice::Dice;
 use cluster_tests::judge::{Event, FaultStage};

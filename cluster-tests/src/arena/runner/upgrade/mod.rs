@@ -11,9 +11,9 @@ use conclave_server::admin::cluster::{ClusterStatus, NodeStands};
 
 use super::{Order, Programs, run_and_judge};
 use crate::arena::Arena;
-use crate::arena::awaiting::within;
 use crate::arena::faults::Class;
 use crate::arena::versions::{told, versions};
+use crate::arena::wait::within;
 use crate::judge::{Event, FaultLine, FaultStage, Run};
 use crate::traffic::Profile;
 use crate::traffic::recorder::Recorder;

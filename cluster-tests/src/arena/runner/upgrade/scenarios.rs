@@ -7,8 +7,8 @@ use conclave_scansion::{Options, Targets, files, play_file};
 use tokio::runtime::Runtime;
 
 use super::super::Programs;
-use crate::arena::awaiting::LIMIT;
 use crate::arena::versions::told;
+use crate::arena::wait::LIMIT;
 use crate::arena::{Arena, Ground};
 
 /// The cluster is whole within this time after a change.

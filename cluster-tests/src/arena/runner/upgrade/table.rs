@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use crate::judge::silence::{Silence, silences};
-use crate::judge::{Event, FaultLine, FaultStage, History, Line, Phase};
+use crate::judge::{Event, FaultLine, FaultStage, History, HistoryLine, Phase};
 use crate::traffic::client::{codes, is_unavailable, stanza};
 
 /// The longest silence that an upgrade may cause, in microseconds. People in a chat do not notice a shorter one.
@@ -65,7 +65,7 @@ fn was_late(stalls: &[(u64, u64)], silence: &Silence<'_>) -> bool {
 
 /// When the machine or its disk was late.
 fn stalls(history: &History) -> Vec<(u64, u64)> {
-    let stall = |line: &Line| if let Event::Stalled { since } = line.event { Some((since, line.at)) } else { None };
+    let stall = |line: &HistoryLine| if let Event::Stalled { since } = line.event { Some((since, line.at)) } else { None };
     history.lines.iter().filter_map(stall).collect()
 }
 

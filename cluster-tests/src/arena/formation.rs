@@ -6,7 +6,6 @@ use std::sync::{Arc, Mutex};
 use conclave_node::membership;
 use conclave_preload::Orders;
 
-use super::awaiting::{START_LIMIT, within};
 use super::doors::Doors;
 use super::entrance::ClientProxy;
 use super::flow::lock;
@@ -14,7 +13,8 @@ use super::ground::Base;
 use super::net::Net;
 use super::place::{NodeSite, free_address};
 use super::program::Program;
-use super::{Arena, Ground, Node, asking};
+use super::wait::{START_LIMIT, within};
+use super::{Arena, Ground, Node, queries};
 use crate::traffic::ACCOUNTS;
 
 impl Arena {
@@ -72,7 +72,7 @@ impl Arena {
 
     fn add_accounts(&self) -> Result<(), String> {
         let known_at = |node: u32, name: &str| {
-            let accounts = asking::accounts(&self.node_dir(node))?;
+            let accounts = queries::accounts(&self.node_dir(node))?;
             let is_known = accounts.iter().any(|account| account.split('@').next() == Some(name));
             if is_known { Ok(()) } else { Err(format!("node {node} does not know {name}")) }
         };

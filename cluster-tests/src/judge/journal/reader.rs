@@ -115,8 +115,8 @@ fn committed(replicas: &[Inspected], unread: usize) -> BTreeMap<u64, &InspectedE
     }
     let most = (replicas.len() + unread) / 2 + 1;
     let of_most = |index: u64| holders.range((index, 0)..=(index, u64::MAX)).find(|(_, (count, _))| *count >= most);
-    let behind = (stood_for.map_or(0, |index| index + 1)..).map_while(|index| Some((index, of_most(index)?.1.1)));
-    committed.extend(behind);
+    let after = (stood_for.map_or(0, |index| index + 1)..).map_while(|index| Some((index, of_most(index)?.1.1)));
+    committed.extend(after);
     committed
 }
 

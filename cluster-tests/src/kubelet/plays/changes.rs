@@ -10,7 +10,7 @@ use crate::kubelet::account::PlayFigures;
 use crate::kubelet::pod::PodOrder;
 use crate::kubelet::secrets;
 use crate::kubelet::stage::{HEALTHY_MAX, PlayStage, SECRET};
-use crate::traffic::client::Client;
+use crate::traffic::client::ClusterClient;
 
 /// Long enough for the node to go on, if it did not wait.
 const WATCHED: Duration = Duration::from_secs(20);
@@ -99,7 +99,7 @@ pub async fn certificate(stage: &mut PlayStage) -> Result<PlayFigures, String> {
     // Each connection goes to the next pod, and all have to show the new one.
     let mut in_a_row = 0;
     while in_a_row < stage.site.pods().len() {
-        Client::must_open(&stage.service.address, "owner", "look").await.close().await;
+        ClusterClient::must_open(&stage.service.address, "owner", "look").await.close().await;
         in_a_row = if stage.service.shown() == next.to_vec() { in_a_row + 1 } else { 0 };
         if began.elapsed() > HEALTHY_MAX {
             return Err("some pod shows the old certificate".to_owned());

@@ -193,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_answered_has_a_ping_behind_it() {
+    fn what_is_not_answered_has_a_ping_after_it() {
         let whisper = sent(&Act::Whisper { to: "You".to_owned(), body: "psst".to_owned() });
         let (message, fence) = whisper.split_once('\n').expect("two stanzas");
         assert!(message.starts_with("<message ") && message.contains("r@s/You") && message.contains("psst"), "{message}");
