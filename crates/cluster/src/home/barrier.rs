@@ -169,7 +169,7 @@ impl Home {
 }
 
 /// Builds the frame for the room's current occupants, who may differ from those at the time of the decision.
-fn soft_frame(shard: &Shard, unlogged: Unlogged) -> Frame {
+pub(super) fn soft_frame(shard: &Shard, unlogged: Unlogged) -> Frame {
     let mut frame = Frame::default();
     if let Some((room, effects)) = unlogged.room {
         let seats = shard.seating.get(&room);

@@ -9,9 +9,9 @@ use std::collections::VecDeque;
 use conclave_accounts::sessions::{BoundSessions, SessionChange, Unannounced};
 use conclave_muc::Origin;
 
-use super::barrier::Unlogged;
+use super::barrier::{Unlogged, soft_frame};
 use super::requests::direct;
-use super::{Home, HomeOutput, soft_frame};
+use super::{Home, HomeOutput};
 use crate::shard::Shard;
 use crate::shard::entry::ShardChange;
 
