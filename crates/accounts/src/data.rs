@@ -66,7 +66,7 @@ impl AccountIq {
     pub const SINCE_LEVEL: u32 = 8;
 
     /// Whether the sender addressed a nick in a room. The reply must then not reveal the account's JID.
-    pub(crate) fn is_through_room(&self) -> bool {
+    pub fn is_through_room(&self) -> bool {
         self.iq.head.to.as_ref().is_some_and(|to| to.resource().is_some())
     }
 

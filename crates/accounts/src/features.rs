@@ -17,6 +17,8 @@ pub struct AccountFeature {
     pub namespace: &'static str,
     /// The first feature level that has the feature.
     pub since_level: u32,
+    /// Refuses a request that is invalid whatever the account has stored. The sender's node calls it, so the error needs no home.
+    pub check: fn(&AccountIq) -> Result<(), StanzaError>,
     pub(crate) decide: fn(&AccountData, &AccountIq) -> Result<AccountOutcome, StanzaError>,
 }
 

@@ -69,7 +69,11 @@ pub fn route(origin: StanzaOrigin, stanza: Stanza, context: &RoutingContext) -> 
         && (context.service)().feature_level >= feature.since_level
         && let Some(account) = account_at(iq.head.to.as_ref(), sender, context)
     {
-        return Destination::Account(AccountIq { account, sender: sender.clone(), iq: iq.clone() });
+        let request = AccountIq { account, sender: sender.clone(), iq: iq.clone() };
+        return match (feature.check)(&request) {
+            Ok(()) => Destination::Account(request),
+            Err(error) => Destination::Reply(stanza.error_reply(&error)),
+        };
     }
     let Some(to) = &stanza.head().to else { return to_own_account(sender, stanza) };
     if to.domain() == context.service_domain.domain() {

@@ -6,11 +6,15 @@ use super::AccountFeature;
 use crate::{AccountData, AccountIq, AccountOutcome, DataChange};
 
 /// Gets and sets of `<vCard/>`.
-pub const FEATURE: AccountFeature = AccountFeature { element: "vCard", namespace: ns::VCARD, since_level: 4, decide };
+pub const FEATURE: AccountFeature = AccountFeature { element: "vCard", namespace: ns::VCARD, since_level: 4, check, decide };
 
 /// The maximum size of a vCard as XML, because every replica of the account's shard keeps it in memory. A picture of 95 KiB fits;
 /// XEP-0153 asks clients for less than 8 KiB.
 pub const BYTES_MAX: usize = 128 * 1024;
+
+fn check(request: &AccountIq) -> Result<(), StanzaError> {
+    if request.iq.kind == IqKind::Set { decide(&AccountData::default(), request).map(drop) } else { Ok(()) }
+}
 
 fn decide(data: &AccountData, request: &AccountIq) -> Result<AccountOutcome, StanzaError> {
     match request.iq.kind {

@@ -52,7 +52,7 @@ pub enum RequestKind {
     EndSessions(Vec<Session>),
     /// An IQ that the server answers for an account. Since feature level 8.
     Account(Box<AccountIq>),
-    /// The vCard of an account. Used in place of [`RequestKind::Account`] at feature levels 4 to 7.
+    /// The vCard of an account. Used in place of [`RequestKind::Account`] for occupants, and at feature levels 4 to 7.
     VCardOf(BareJid),
     /// Replaces or deletes the vCard of the session's account, at feature levels 4 to 7. The node has validated the content.
     SetVCard(Option<Fragment>),

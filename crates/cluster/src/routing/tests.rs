@@ -20,6 +20,7 @@ const ROWS: &[Row] = &[
     // vCards
     ("iq set", "", VCARD, "account ann@host"),
     ("iq get", "bob@host", VCARD, "account bob@host"),
+    ("iq set", "bob@host", VCARD, "reply forbidden"),
     ("iq get", "bob@host/desk", VCARD, "user bob@host/desk"),
     ("iq get", "host", VCARD, "reply service-unavailable"),
     ("iq get", "hall@rooms", VCARD, "room hall@rooms"),

@@ -56,6 +56,9 @@ fn check_media(c2s: SocketAddr) {
     let (of_room, of_account) = (vcard("library@conference.localhost"), vcard("user@localhost"));
     assert!(of_room.contains(PICTURE), "{of_room}");
     assert!(of_account.contains(PICTURE) && of_account.contains("<FN>Ada of the Library</FN>"), "{of_account}");
+    // These clusters are at their release's feature level, and the older levels have another request for this.
+    owner.ask("<iq type='set' id='set'><vCard xmlns='vcard-temp'><FN>Ada</FN></vCard></iq>", "id='set' type='result'");
+    owner.ask("<iq type='get' id='get'><vCard xmlns='vcard-temp'/></iq>", "<FN>Ada</FN></vCard></iq>");
     let archived = owner.archive("library");
     assert!(archived.iter().any(|(_, body)| body == "The first book is here."), "{archived:?}");
 }

@@ -67,10 +67,14 @@ fn homes_decide(hub: &Hub) -> bool {
     hub.service().feature_level >= AccountIq::SINCE_LEVEL
 }
 
+/// This node filters the vCard of an occupant itself. At the home, parsing a large vCard for each request would delay the shard.
 fn get(hub: &Hub, request: &AccountIq) -> HomeDecision {
     let account = &request.account;
-    let kind =
-        if homes_decide(hub) { RequestKind::Account(Box::new(request.clone())) } else { RequestKind::VCardOf(account.clone()) };
+    let kind = if homes_decide(hub) && !request.is_through_room() {
+        RequestKind::Account(Box::new(request.clone()))
+    } else {
+        RequestKind::VCardOf(account.clone())
+    };
     hub.ask_own(hub.shard_of(account), kind)
 }
 
