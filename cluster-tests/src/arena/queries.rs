@@ -11,6 +11,7 @@ use conclave_server::admin::cluster::{ClusterHealth, ClusterStatus};
 use conclave_server::admin::operations::accounts::UserList;
 use conclave_server::admin::operations::rooms::RoomShow;
 use conclave_server::admin::rooms::RoomShown;
+use conclave_server::admin::safe_stop::DrainWhenSafe;
 use conclave_server::admin::{ANSWER_BYTES_MAX, AdminRequest, AdminResponse, NodeStatus, socket};
 
 /// A healthy node answers within milliseconds, and a node that cannot reach the others says so after 2 s. If a node is silent for
@@ -51,7 +52,7 @@ pub(super) fn accounts(dir: &Path) -> Result<Vec<String>, String> {
 
 /// Asks for what `conclave cluster drain --when-safe --wait` asks for. Fails until the node is drained.
 pub(super) fn drain_when_safe(dir: &Path, node: u32) -> Result<(), String> {
-    match ask(dir, &AdminRequest::DrainWhenSafe { node })? {
+    match ask(dir, &AdminRequest::DrainWhenSafe(DrainWhenSafe { node }))? {
         AdminResponse::Drains { waits, is_done: true } if waits.is_empty() => Ok(()),
         AdminResponse::Drains { waits, .. } if waits.is_empty() => Err(format!("node {node} still has clients")),
         AdminResponse::Drains { waits, .. } => Err(waits.join("; ")),

@@ -13,7 +13,7 @@ pub mod messages;
 pub mod occupants;
 pub mod rooms;
 pub mod sessions;
-pub(super) mod settings;
+pub mod settings;
 pub mod tokens;
 pub mod undrain;
 pub mod upkeep;

@@ -21,40 +21,23 @@ pub enum AdminRequest {
     UserList(accounts::UserList),
     ClusterStatus,
     Invite(cluster::Invite),
-    /// Moves leadership and clients off a node.
-    Drain {
-        node: u32,
-    },
+    Drain(cluster::DrainNode),
     Undrain(undrain::Undrain),
-    CanStop {
-        node: u32,
-    },
-    /// Drains a node if the others can do without it. A command that waits repeats the request every second.
-    DrainWhenSafe {
-        node: u32,
-    },
-    /// Sets how long a draining node fails `/readyz` before it disconnects its clients.
-    Linger {
-        seconds: u32,
-    },
+    CanStop(safe_stop::CanStop),
+    DrainWhenSafe(safe_stop::DrainWhenSafe),
+    Linger(safe_stop::Linger),
     Events,
     /// The bytes of the backup follow the response, so the listener handles this request itself.
     Backup,
     Log(upkeep::SetLogLevel),
     /// Reloads the certificate.
     Reload,
-    Remove {
-        node: u32,
-    },
+    Remove(cluster::RemoveNode),
     /// Raises the feature level to the highest that all nodes support.
     Upgrade,
     RepairTime(cluster::RepairTime),
     Settings,
-    /// Changes a cluster-wide setting. The items of a list are separated by spaces.
-    Set {
-        key: String,
-        value: String,
-    },
+    Set(settings::SetSetting),
     RoomList(rooms::RoomList),
     RoomShow(rooms::RoomShow),
     RoomCreate(rooms::RoomCreate),
@@ -112,20 +95,20 @@ impl AdminRequest {
             Self::UserList(request) => request.run(target.node()),
             Self::ClusterStatus => in_time(target.membership().status()).await.map(AdminResponse::Cluster),
             Self::Invite(request) => request.run(target.membership()).await,
-            Self::Drain { node } => in_time(target.membership().drain(node)).await.map(|()| AdminResponse::Decided),
+            Self::Drain(request) => request.run(target.membership()).await,
             Self::Undrain(request) => request.run(target.node()).await,
-            Self::CanStop { node } => Ok(safe_stop::can_stop(node, target.node()).await),
-            Self::DrainWhenSafe { node } => Ok(safe_stop::drain(node, target.node()).await),
-            Self::Linger { seconds } => Ok(safe_stop::linger(seconds, target.node())),
+            Self::CanStop(request) => Ok(request.run(target.node()).await),
+            Self::DrainWhenSafe(request) => Ok(request.run(target.node()).await),
+            Self::Linger(request) => Ok(request.run(target.node())),
             Self::Events => Ok(events::answer(target.node()).await),
             Self::Backup => Err(AdminError::unavailable("a backup is available only on the admin socket")),
             Self::Log(request) => request.run(&target.node().settings, &target.node().ended),
             Self::Reload => upkeep::reload(target.node()).await,
-            Self::Remove { node } => in_time(target.membership().remove(node)).await.map(|()| AdminResponse::Decided),
+            Self::Remove(request) => request.run(target.membership()).await,
             Self::Upgrade => in_time(target.membership().upgrade()).await.map(AdminResponse::Upgraded),
             Self::RepairTime(request) => request.run(target.node()).await,
             Self::Settings => Ok(settings::list(target.node())),
-            Self::Set { key, value } => settings::set(key, &value, target.node()).await,
+            Self::Set(request) => request.run(target.node()).await,
             Self::RoomList(request) => request.run(target.rooms()).await,
             Self::RoomShow(request) => request.run(target.rooms()).await,
             Self::RoomCreate(request) => request.run(target.rooms()).await,
@@ -156,13 +139,13 @@ impl AdminRequest {
     pub(super) fn change(&self) -> Option<String> {
         Some(match self {
             Self::Invite(invite) => format!("invite a node at {}", invite.peer),
-            Self::Drain { node } => format!("drain node {node}"),
+            Self::Drain(cluster::DrainNode { node }) => format!("drain node {node}"),
             Self::Undrain(undrain) => format!("undrain node {}", undrain.node),
-            Self::Remove { node } => format!("remove node {node}"),
+            Self::Remove(cluster::RemoveNode { node }) => format!("remove node {node}"),
             Self::Upgrade => "raise the feature level".to_owned(),
             Self::RepairTime(repair) if repair.accept_clocks => "accept the system clocks".to_owned(),
             Self::RepairTime(_) => "repair the time of the shards".to_owned(),
-            Self::Set { key, value } => format!("set {key} to {value:?}"),
+            Self::Set(settings::SetSetting { key, value }) => format!("set {key} to {value:?}"),
             Self::RoomCreate(create) => format!("create the room {}", create.room),
             Self::RoomSet(set) => {
                 format!("set {} of the room {}", set.options.keys().map(String::as_str).collect::<Vec<_>>().join(", "), set.room)

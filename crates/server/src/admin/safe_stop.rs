@@ -7,6 +7,7 @@ use std::sync::atomic::Ordering;
 use conclave_cluster::meta::{MetaRefusal, MetaRequest};
 use conclave_node::Node;
 use conclave_node::membership::MetaError;
+use serde::{Deserialize, Serialize};
 
 use super::cluster::{ClusterHealth, ClusterStatus, GroupLine, NodeStands, named};
 use super::of_node::cluster_status_now;
@@ -18,44 +19,71 @@ const LAG_MAX: u64 = 100;
 /// The first feature level whose nodes know `DrainWhenSafe`. The request writes no new record format.
 const SINCE_LEVEL: u32 = 3;
 
-pub(super) async fn can_stop(number: u32, node: &Node) -> AdminResponse {
-    AdminResponse::CanStop { reasons: cluster_status_now(node).await.against_stopping(number) }
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct CanStop {
+    pub node: u32,
 }
 
-pub(super) fn linger(seconds: u32, node: &Node) -> AdminResponse {
-    node.linger_seconds.store(seconds, Ordering::Relaxed);
-    AdminResponse::Obeyed { text: format!("clients stay connected for {seconds} s after this node starts to drain") }
-}
-
-pub(super) async fn drain(number: u32, node: &Node) -> AdminResponse {
-    let status = cluster_status_now(node).await;
-    let is_us = node.cluster.me().borrow().node == number;
-    let line = status.nodes.iter().find(|line| line.node == number);
-    let is_over = line.is_some_and(|line| matches!(line.stands, NodeStands::Drained | NodeStands::Down));
-    let is_done = is_over || is_us && node.streams_ended.initialized();
-    if is_done {
-        return AdminResponse::Drains { waits: Vec::new(), is_done };
+impl CanStop {
+    pub(super) async fn run(self, node: &Node) -> AdminResponse {
+        AdminResponse::CanStop { reasons: cluster_status_now(node).await.against_stopping(self.node) }
     }
-    let reasons = status.worth_waiting_for(number);
-    let knows = node.cluster.meta().borrow().all_speak(SINCE_LEVEL);
-    let request = match (knows, reasons.is_empty()) {
-        (true, is_safe) => MetaRequest::DrainWhenSafe { node: number, is_safe, leaving: Vec::new() },
-        (false, true) => MetaRequest::Drain { node: number },
-        (false, false) => return AdminResponse::Drains { waits: reasons, is_done },
-    };
-    match node.cluster.ask(request).await {
-        Ok(_) => AdminResponse::Drains { waits: Vec::new(), is_done },
-        Err(MetaError::Refused(refusal @ MetaRefusal::Away { .. })) => {
-            let waits = if reasons.is_empty() { vec![refusal.to_string()] } else { reasons };
-            AdminResponse::Drains { waits, is_done }
+}
+
+/// Sets how long a draining node fails `/readyz` before it disconnects its clients.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Linger {
+    pub seconds: u32,
+}
+
+impl Linger {
+    pub(super) fn run(self, node: &Node) -> AdminResponse {
+        let seconds = self.seconds;
+        node.linger_seconds.store(seconds, Ordering::Relaxed);
+        AdminResponse::Obeyed { text: format!("clients stay connected for {seconds} s after this node starts to drain") }
+    }
+}
+
+/// Drains a node if the others can do without it. A command that waits repeats the request every second.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct DrainWhenSafe {
+    pub node: u32,
+}
+
+impl DrainWhenSafe {
+    pub(super) async fn run(self, node: &Node) -> AdminResponse {
+        let (number, status) = (self.node, cluster_status_now(node).await);
+        let is_us = node.cluster.me().borrow().node == number;
+        let line = status.nodes.iter().find(|line| line.node == number);
+        let is_over = line.is_some_and(|line| matches!(line.stands, NodeStands::Drained | NodeStands::Down));
+        let is_done = is_over || is_us && node.streams_ended.initialized();
+        if is_done {
+            return AdminResponse::Drains { waits: Vec::new(), is_done };
         }
-        // Without a quorum this node serves nothing, so stopping it is safe. The others may be shutting down as well.
-        Err(MetaError::Late { .. }) if is_us && !status.is_meta_led() => {
-            AdminResponse::Drains { waits: Vec::new(), is_done: true }
+        let reasons = status.worth_waiting_for(number);
+        let knows = node.cluster.meta().borrow().all_speak(SINCE_LEVEL);
+        let request = match (knows, reasons.is_empty()) {
+            (true, is_safe) => MetaRequest::DrainWhenSafe { node: number, is_safe, leaving: Vec::new() },
+            (false, true) => MetaRequest::Drain { node: number },
+            (false, false) => return AdminResponse::Drains { waits: reasons, is_done },
+        };
+        match node.cluster.ask(request).await {
+            Ok(_) => AdminResponse::Drains { waits: Vec::new(), is_done },
+            Err(MetaError::Refused(refusal @ MetaRefusal::Away { .. })) => {
+                let waits = if reasons.is_empty() { vec![refusal.to_string()] } else { reasons };
+                AdminResponse::Drains { waits, is_done }
+            }
+            // Without a quorum this node serves nothing, so stopping it is safe. The others may be shutting down as well.
+            Err(MetaError::Late { .. }) if is_us && !status.is_meta_led() => {
+                AdminResponse::Drains { waits: Vec::new(), is_done: true }
+            }
+            // A retry is safe. A command that gave up here would let the node be stopped at the worst moment.
+            Err(error @ MetaError::Late { .. }) => AdminResponse::Drains { waits: vec![error.to_string()], is_done },
+            Err(error) => AdminError::unavailable(error.to_string()).into(),
         }
-        // A retry is safe. A command that gave up here would let the node be stopped at the worst moment.
-        Err(error @ MetaError::Late { .. }) => AdminResponse::Drains { waits: vec![error.to_string()], is_done },
-        Err(error) => AdminError::unavailable(error.to_string()).into(),
     }
 }
 

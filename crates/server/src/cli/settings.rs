@@ -5,6 +5,7 @@ use std::io::Write;
 use clap::{Args, Subcommand};
 
 use crate::admin::call::{CliError, obtain};
+use crate::admin::operations::settings::SetSetting;
 use crate::admin::{AdminRequest, AdminResponse};
 use crate::cli::args::{AsJson, WhichNode};
 use crate::cli::{listing, terminal};
@@ -45,7 +46,7 @@ pub fn run(SettingsArgs { command, node }: &SettingsArgs, out: &mut impl Write) 
             }
         }
         SettingsCommand::Set { key, values } => {
-            let ask = AdminRequest::Set { key: key.clone(), value: values.join(" ") };
+            let ask = AdminRequest::Set(SetSetting { key: key.clone(), value: values.join(" ") });
             let AdminResponse::Set { from, to } = obtain(node, &ask)? else { return Err(CliError::strange()) };
             if from == to {
                 format!("`{key}` is {to:?}, as before\n")

@@ -27,6 +27,32 @@ impl Invite {
     }
 }
 
+/// Moves leadership and clients off a node.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct DrainNode {
+    pub node: u32,
+}
+
+impl DrainNode {
+    pub(crate) async fn run(self, membership: &dyn Membership) -> AdminResult {
+        in_time(membership.drain(self.node)).await.map(|()| AdminResponse::Decided)
+    }
+}
+
+/// Moves the replicas off a node, and then removes it from the cluster.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct RemoveNode {
+    pub node: u32,
+}
+
+impl RemoveNode {
+    pub(crate) async fn run(self, membership: &dyn Membership) -> AdminResult {
+        in_time(membership.remove(self.node)).await.map(|()| AdminResponse::Decided)
+    }
+}
+
 /// Resets the time of the shards that are ahead of the system clocks.
 #[derive(Args, Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -3,6 +3,7 @@
 use conclave_cluster::meta::{MetaDone, MetaRequest};
 use conclave_config::{check_in_cluster, check_service_setting, service_keys};
 use conclave_node::Node;
+use serde::{Deserialize, Serialize};
 
 use super::in_time;
 use crate::admin::{AdminError, AdminResponse, AdminResult, SettingLine};
@@ -16,13 +17,24 @@ pub(crate) fn list(node: &Node) -> AdminResponse {
     }
 }
 
-pub(crate) async fn set(key: String, value: &str, node: &Node) -> AdminResult {
-    let meta = node.cluster.meta().borrow().clone();
-    let to = check_service_setting(&key, value).map_err(AdminError::invalid)?;
-    check_in_cluster(&key, &to, meta.service(), meta.feature_level()).map_err(AdminError::invalid)?;
-    let request = MetaRequest::Set { key, value: to.clone() };
-    match in_time(async { node.cluster.ask(request).await.map_err(|error| error.to_string()) }).await? {
-        MetaDone::Set(from) => Ok(AdminResponse::Set { from, to }),
-        _ => Err(AdminError::unavailable("unexpected response from the cluster; check that all nodes run the same version")),
+/// Changes a cluster-wide setting. The items of a list are separated by spaces.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct SetSetting {
+    pub key: String,
+    pub value: String,
+}
+
+impl SetSetting {
+    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+        let SetSetting { key, value } = self;
+        let meta = node.cluster.meta().borrow().clone();
+        let to = check_service_setting(&key, &value).map_err(AdminError::invalid)?;
+        check_in_cluster(&key, &to, meta.service(), meta.feature_level()).map_err(AdminError::invalid)?;
+        let request = MetaRequest::Set { key, value: to.clone() };
+        match in_time(async { node.cluster.ask(request).await.map_err(|error| error.to_string()) }).await? {
+            MetaDone::Set(from) => Ok(AdminResponse::Set { from, to }),
+            _ => Err(AdminError::unavailable("unexpected response from the cluster; check that all nodes run the same version")),
+        }
     }
 }

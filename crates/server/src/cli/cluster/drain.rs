@@ -11,7 +11,9 @@ use super::wait::{Pending, look, poll};
 use crate::admin::after_drain::AfterDrain;
 use crate::admin::call::{CliError, obtain};
 use crate::admin::cluster::{ClusterStatus, NodeLine};
+use crate::admin::operations::cluster::DrainNode;
 use crate::admin::operations::undrain::Undrain;
+use crate::admin::safe_stop::{CanStop, DrainWhenSafe, Linger};
 use crate::admin::{AdminRequest, AdminResponse};
 use crate::cli::args::WhichNode;
 
@@ -40,7 +42,7 @@ pub struct ClusterDrain {
 
 pub(super) fn can_stop(number: Option<u32>, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let number = number.map_or_else(|| status(which).map(|status| status.told_by), Ok)?;
-    let AdminResponse::CanStop { reasons } = obtain(which, &AdminRequest::CanStop { node: number })? else {
+    let AdminResponse::CanStop { reasons } = obtain(which, &AdminRequest::CanStop(CanStop { node: number }))? else {
         return Err(CliError::strange());
     };
     if reasons.is_empty() {
@@ -64,12 +66,12 @@ pub(super) fn drain(asked: &ClusterDrain, which: &WhichNode, out: &mut impl Writ
         }
     };
     if asked.linger > 0 {
-        obtain(which, &AdminRequest::Linger { seconds: asked.linger })?;
+        obtain(which, &AdminRequest::Linger(Linger { seconds: asked.linger }))?;
     }
     if asked.when_safe {
         drain_when_safe(number, None, which, out)?;
     } else {
-        obtain(which, &AdminRequest::Drain { node: number })?;
+        obtain(which, &AdminRequest::Drain(DrainNode { node: number }))?;
     }
     if !asked.wait {
         let said = format!("node {number} is draining; it is done when `conclave cluster status` shows `drained`");
@@ -92,7 +94,8 @@ pub(super) fn drain_when_safe(
 ) -> Result<(), CliError> {
     let (began, mut said) = (Instant::now(), Vec::new());
     loop {
-        let AdminResponse::Drains { waits, .. } = obtain(which, &AdminRequest::DrainWhenSafe { node: number })? else {
+        let AdminResponse::Drains { waits, .. } = obtain(which, &AdminRequest::DrainWhenSafe(DrainWhenSafe { node: number }))?
+        else {
             return Err(CliError::strange());
         };
         if waits.is_empty() {
@@ -115,7 +118,7 @@ pub(super) fn drain_when_safe(
 /// Waits until a node that is being drained has no clients any more.
 pub(super) fn await_drained(number: u32, which: &WhichNode) -> Result<(), CliError> {
     loop {
-        match obtain(which, &AdminRequest::DrainWhenSafe { node: number })? {
+        match obtain(which, &AdminRequest::DrainWhenSafe(DrainWhenSafe { node: number }))? {
             AdminResponse::Drains { is_done: true, .. } => return Ok(()),
             AdminResponse::Drains { .. } => sleep(AGAIN / 5),
             _ => return Err(CliError::strange()),

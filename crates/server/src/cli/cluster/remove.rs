@@ -6,6 +6,7 @@ use super::wait::{poll, settled};
 use super::{decide, say};
 use crate::admin::call::CliError;
 use crate::admin::cluster::ClusterStatus;
+use crate::admin::operations::cluster::RemoveNode;
 use crate::admin::{AdminRequest, identity};
 use crate::cli::args::WhichNode;
 
@@ -15,7 +16,7 @@ pub(super) fn remove(number: u32, wait: Option<u64>, which: &WhichNode, out: &mu
     let dir = which.directory()?;
     let has_left = || identity::removed(&dir) == Some(number);
     let said = format!("node {number} is being removed; delete its directory when `conclave cluster status` no longer lists it");
-    match (decide(which, &AdminRequest::Remove { node: number }, &said, out), wait) {
+    match (decide(which, &AdminRequest::Remove(RemoveNode { node: number }), &said, out), wait) {
         // A node without replicas may exit before it has answered.
         (Err(_), _) if has_left() => {}
         (Err(error), _) => return Err(error),

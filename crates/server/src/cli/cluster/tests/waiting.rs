@@ -18,7 +18,7 @@ fn scripted_cluster(script: impl Fn(bool, usize) -> ClusterStatus + Send + 'stat
                 AdminResponse::Cluster(script(true, looks.lock().unwrap().next().unwrap()))
             }
             AdminRequest::ClusterStatus => AdminResponse::Cluster(script(false, 0)),
-            AdminRequest::CanStop { node } => AdminResponse::CanStop { reasons: script(true, 0).against_stopping(node) },
+            AdminRequest::CanStop(asked) => AdminResponse::CanStop { reasons: script(true, 0).against_stopping(asked.node) },
             _ => {
                 drained.store(true, Ordering::Relaxed);
                 AdminResponse::Drains { waits: Vec::new(), is_done: true }
