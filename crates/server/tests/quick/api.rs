@@ -71,7 +71,7 @@ fn ask(stream: &mut BufReader<impl Read + Write>, request: &str, headers: &[&str
         assert!(stream.read_line(&mut head).unwrap() > 0, "{request} has no answer: {head:?}");
     }
     let length = head.lines().find_map(|line| line.strip_prefix("content-length: ")).map_or(0, |length| length.parse().unwrap());
-    let mut body = vec![0; length];
+    let mut body = vec![0; if request.starts_with("HEAD ") { 0 } else { length }];
     stream.read_exact(&mut body).unwrap();
     Said { status: head[9..12].parse().unwrap(), head, body: String::from_utf8(body).unwrap() }
 }
@@ -130,7 +130,10 @@ fn calls_that_cannot_be_carried_out_say_why() {
         assert_eq!(problem["status"], *status);
         assert!(problem["detail"].as_str().unwrap().contains(detail), "{request}: {problem}");
         assert_eq!(said.head.contains("www-authenticate: Bearer "), [401, 403].contains(status), "{request}: {said:?}");
+        let allow = said.head.lines().find_map(|line| line.strip_prefix("allow: "));
+        assert_eq!(allow, detail.strip_prefix("allowed methods are "), "{request}");
     }
+    assert_eq!(api.ask("HEAD /v1/accounts", &[accounts], b"").status, 200);
 }
 
 #[test]
