@@ -1,5 +1,6 @@
 //! The requests that a home refuses while a replica's disk is full. Users must still be able to join, read, moderate and delete.
 
+use conclave_muc::change::TokenChange;
 use conclave_muc::{Change, Outcome};
 use conclave_xmpp::{Condition, ErrorKind, MessageKind, Session, Stanza, StanzaError};
 
@@ -21,6 +22,8 @@ pub(super) fn adds_data(outcome: &Outcome, sender: &Session) -> bool {
         Outcome::Log(Change::Join(join)) => join.creation.is_some(),
         Outcome::Log(Change::VCard(vcard)) => vcard.is_some(),
         Outcome::Log(Change::Subject { .. } | Change::Private(_) | Change::Register { .. }) => true,
+        Outcome::Log(Change::Token(token)) => matches!(token, TokenChange::Issued(_)),
+        Outcome::Letters { first, .. } => first.is_some(),
         _ => false,
     };
     adds && sender.jid.to_bare().local().is_some()

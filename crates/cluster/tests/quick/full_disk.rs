@@ -17,6 +17,7 @@ fn only_what_adds_data_has_to_wait() {
             "<iq type='set' id='a' to='r@c'><query xmlns='http://jabber.org/protocol/muc#admin'>{item}</query></iq>"
         ))
     };
+    let invite = "<message to='r@c'><x xmlns='http://jabber.org/protocol/muc#user'><invite to='cid@h'/></x></message>";
     let destroy = "<iq type='set' id='d' to='r@c'><query xmlns='http://jabber.org/protocol/muc#owner'><destroy/></query></iq>";
     let mut bench = Bench::new();
     bench.ask_together([("ann", join("Ann")), ("ann", open())]);
@@ -27,6 +28,7 @@ fn only_what_adds_data_has_to_wait() {
         ("bob", join("Bob"), false),
         ("bob", element("<message type='chat' to='r@c/Ann'><body>psst</body></message>"), true),
         ("bob", element("<presence to='r@c/Bob'><show>away</show></presence>"), false),
+        ("ann", element(invite), true),
         ("ann", ping(), false),
         ("ann", element("<iq type='set' id='m' to='r@c'><query xmlns='urn:xmpp:mam:2'/></iq>"), false),
         ("ann", admin("<item nick='Bob' role='none'/>"), false),
@@ -43,7 +45,7 @@ fn only_what_adds_data_has_to_wait() {
     bench.put("ann", RequestKind::User(Jid::parse("bob@h").unwrap(), direct));
     let [Direct::Stanza { bytes, .. }] = &bench.last_frame.direct[..] else { panic!("{:?}", bench.last_frame) };
     assert!(String::from_utf8_lossy(bytes).contains("disk is full"));
-    assert_eq!(bench.replica.take_refused().disk, 5);
+    assert_eq!(bench.replica.take_refused().disk, 6);
 }
 
 #[test]
