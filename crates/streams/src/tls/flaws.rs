@@ -24,8 +24,7 @@ impl Tls {
         Flaws {
             expired: self.end().filter(|end| *end < now),
             starts: start_of(&self.leaf).filter(|start| *start > now),
-            // A non-ASCII domain is not checked, because a certificate stores such a name in Punycode.
-            lacks: (domain.is_ascii() && !self.is_for(domain)).then(|| domain.to_owned()),
+            lacks: (!self.is_for(domain)).then(|| domain.to_owned()),
         }
     }
 

@@ -19,6 +19,8 @@ const WARN_BEFORE: Duration = DAY.saturating_mul(14);
 const WARN_EVERY: Duration = DAY;
 
 pub(super) fn is_for(certificate: &CertificateDer<'_>, domain: &str) -> bool {
+    // A certificate has an internationalised name in Punycode (RFC 5280 §7.2).
+    let Ok(domain) = idna::domain_to_ascii(domain) else { return false };
     match (ParsedCertificate::try_from(certificate), ServerName::try_from(domain)) {
         (Ok(certificate), Ok(name)) => verify_server_name(&certificate, &name).is_ok(),
         _ => false,

@@ -109,6 +109,9 @@ fn a_certificate_is_for_its_names_only() {
     let tls = load(&directory(), "cert.pem", "key.pem").unwrap();
     assert!(tls.is_for("localhost"));
     assert!(!tls.is_for("example.org"));
+    assert!(!tls.flaws("bücher.example", std::time::SystemTime::now()).is_empty());
+    let punycode = rcgen::generate_simple_self_signed(["xn--bcher-kva.example".to_owned()]).unwrap();
+    assert!(lifetime::is_for(punycode.cert.der(), "bücher.example"));
 }
 
 /// Makes a TLS handshake in memory; `None` if the server refuses it.
