@@ -74,6 +74,12 @@ impl Clocks {
         self.used = all().find(has_majority).or(self.used).or_else(|| all().min());
     }
 
+    /// Whether a peer disagrees with the time in use, and no majority confirms that time. The node cannot tell which is right.
+    pub fn is_disputed(&self, others: &[i64], members: usize) -> bool {
+        let agreeing = others.iter().filter(|other| agree(self.used(), **other)).count();
+        agreeing < others.len() && 2 * (1 + agreeing) <= members
+    }
+
     fn read(&mut self, wall: i64, others: &[i64]) {
         let is_plausible = (-STEP_MAX_MS..=self.ahead_max).contains(&wall.saturating_sub(self.believed));
         self.believes = false;
@@ -123,6 +129,13 @@ mod tests {
             let mut clocks = Clocks::start(*wall, *saved);
             comparisons.iter().for_each(|(wall, others)| clocks.compare(*wall, others, *members));
             assert_eq!(clocks.used(), *used, "{case}");
+        }
+    }
+
+    #[test]
+    fn one_clock_against_one_is_a_dispute() {
+        for (others, is_disputed) in [(&[][..], false), (&[0], false), (&[0, DAY], false), (&[DAY], true), (&[HOUR, DAY], true)] {
+            assert_eq!(Clocks::start(0, None).is_disputed(others, 3), is_disputed, "{others:?}");
         }
     }
 

@@ -51,14 +51,18 @@ impl Time {
         let (mut clocks, wall) = (self.clocks.locked(), ticks::system_offset());
         clocks.compare(wall, others, members);
         ticks::choose_offset(clocks.used());
+        if clocks::agree(wall, clocks.used()) {
+            let dispute =
+                "the system clock differs from another node's, and no majority decides. Synchronise the clocks of all nodes";
+            return clocks.is_disputed(others, members).then(|| dispute.to_owned());
+        }
         let (off, side) = (in_words(wall.abs_diff(clocks.used())), if wall > clocks.used() { "ahead" } else { "behind" });
         let advice = if clocks.has_jumped() {
             "Correct it. If all system clocks are right, run `conclave cluster repair-time --accept-clocks`"
         } else {
             "Synchronise the clocks of all nodes"
         };
-        (!clocks::agree(wall, clocks.used()))
-            .then(|| format!("the system clock is {off} {side}, so the node ignores it. {advice}"))
+        Some(format!("the system clock is {off} {side}, so the node ignores it. {advice}"))
     }
 
     /// Returns whether the system clock has jumped. If `accepts`, the node trusts that clock from now on.
