@@ -91,8 +91,7 @@ impl Probes {
             reports.retain(|node, _| peers.contains(node));
             let mut asked: FuturesUnordered<_> = peers.iter().map(|node| probe(&cluster, *node)).collect();
             while let Some((node, report)) = asked.next().await {
-                let slow = reports.remove(&node).map_or(0, |last: Report| last.slow);
-                reports.extend(report.map(|report| (node, Report { slow: report.slow * (slow + 1), ..report })));
+                record(&mut reports, node, report);
                 // Decides as soon as a majority confirms this node's clock, so that a frozen peer does not delay the node's
                 // start.
                 if self.0.time.is_confirmed(&offsets(&reports), peers.len() + 1) {
@@ -117,13 +116,23 @@ impl Probes {
             Alarm::TimeAhead,
             (ahead > 0).then(|| format!("the time of {} is in the future, {repair}", time_repair::shards(ahead))),
         );
-        let slow = reports.iter().find(|(_, report)| report.slow >= SLOW_PROBES).map(|(node, _)| {
+        let slow = slow_peer(reports).map(|node| {
             format!(
                 "the round trip to node {node} is over {ROUND_TRIP_MAX_MS} ms, so shards may lose their homes; check the network"
             )
         });
         alarms.set(Alarm::PeerSlow, slow);
     }
+}
+
+/// Replaces a peer's report, and counts its consecutive slow answers. `None` means that the probe failed.
+fn record(reports: &mut BTreeMap<u32, Report>, node: u32, report: Option<Report>) {
+    let slow = reports.remove(&node).map_or(0, |last| last.slow);
+    reports.extend(report.map(|report| (node, Report { slow: report.slow * (slow + 1), ..report })));
+}
+
+fn slow_peer(reports: &BTreeMap<u32, Report>) -> Option<u32> {
+    reports.iter().find(|(_, report)| report.slow >= SLOW_PROBES).map(|(node, _)| *node)
 }
 
 /// The other nodes that have ever run.
@@ -163,5 +172,19 @@ impl wire::probe_server::Probe for Probes {
 
     async fn repair_time(&self, request: Request<wire::RepairRequest>) -> Result<Response<wire::RepairReply>, Status> {
         Ok(Response::new(self.repair(request.into_inner())))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_peer_is_slow_after_ten_slow_answers_in_a_row() {
+        let mut reports = BTreeMap::new();
+        for (answers, slow, found) in [(9, 1, None), (1, 0, None), (9, 1, None), (1, 1, Some(2)), (1, 0, None)] {
+            (0..answers).for_each(|_| record(&mut reports, 2, Some(Report { offset: 0, disk_full: false, slow })));
+            assert_eq!(slow_peer(&reports), found);
+        }
     }
 }
