@@ -1,14 +1,16 @@
 //! Limits the bytes that the sessions of one account send. An account may send a minute's budget in one burst.
 //!
-//! All stanzas use up the budget for long stanzas. Short stanzas are refused only if they alone exceed the limit, so a file
-//! transfer does not block chat. Unavailable presences and replies are never refused, but lose their payload if it is long.
+//! A long stanza is refused when the account's total traffic exceeds the limit. A short stanza is refused only when the short
+//! stanzas alone exceed it, so a file transfer does not block chat. Unavailable presences and replies are never refused: over the
+//! limit, long ones lose their payload instead.
 
 use conclave_xmpp::{Child, Element, Encoded, IqKind, PresenceKind, Stanza, StanzaError};
 
 /// A stanza of up to this many bytes counts as short: a few paragraphs, a presence, a query.
 const SHORT_BYTES_MAX: u64 = 2048;
 
-/// Bytes charged per element, attribute and text node, on top of its XML. In memory, an empty element takes 24 times its length.
+/// Extra bytes counted for each element, attribute and text node, in addition to its XML. A parsed empty element takes 24 times
+/// as much memory as its XML.
 const NODE_BYTES: usize = 32;
 
 const MINUTE_MS: u64 = 60_000;
@@ -16,13 +18,13 @@ const MINUTE_MS: u64 = 60_000;
 /// A leaky bucket of the bytes that one account has sent.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ByteRate {
-    /// The bytes of all stanzas that have not drained yet, multiplied by `MINUTE_MS` to avoid rounding.
+    /// The leaky bucket's level for stanzas of any size. The unit is bytes times `MINUTE_MS`, to avoid rounding.
     all: u64,
     /// Like `all`, but only for short stanzas.
     short: u64,
     /// When `all` and `short` were last updated, in milliseconds.
     at: u64,
-    /// The limit in force at that update.
+    /// The limit in bytes a minute that applied at the time `at`.
     per_minute: u64,
 }
 
@@ -44,7 +46,7 @@ impl ByteRate {
             return Ok(());
         }
         *self = self.later(per_minute, now);
-        // One stanza may overdraw the budget, so that a low limit delays a long stanza and does not forbid it.
+        // One stanza may overdraw the budget. Otherwise a stanza that is larger than the whole budget could never be sent.
         if let Some(over) = if is_short { self.short } else { self.all }.checked_sub(per_minute * MINUTE_MS) {
             return Err(over / per_minute + 1);
         }
@@ -60,7 +62,7 @@ impl ByteRate {
 
     fn later(self, per_minute: u64, now: u64) -> ByteRate {
         let paid = now.saturating_sub(self.at).saturating_mul(per_minute);
-        // When the limit is lowered, cap the debt. Otherwise it would block the account for many minutes.
+        // When the limit is lowered, cap the bucket's level. Otherwise earlier traffic would block the account for many minutes.
         let max = if per_minute < self.per_minute { per_minute * MINUTE_MS } else { u64::MAX };
         let [all, short] = [self.all, self.short].map(|bytes| bytes.saturating_sub(paid).min(max));
         ByteRate { all, short, at: now.max(self.at), per_minute }
@@ -68,14 +70,15 @@ impl ByteRate {
 }
 
 impl Excess {
-    /// Refuses or shortens a stanza that exceeds the limit. It would pass after `wait_ms`.
+    /// Refuses a stanza that exceeds the limit, or removes its payload. `wait_ms` is the time until the limit would allow the
+    /// stanza.
     pub fn of(mut stanza: Stanza, per_minute: u64, wait_ms: u64) -> Excess {
         let limit = format!("an account may send at most {per_minute} bytes a minute");
         if may_be_refused(&stanza) {
             let seconds = wait_ms.div_ceil(1000);
             return Excess::Refused(stanza.error_reply(&StanzaError::wait(format!("{limit}; try again in {seconds} s"))));
         }
-        // The requester still gets exactly one reply.
+        // Replace a reply with an error, so that the requester still gets exactly one reply.
         let error = vec![StanzaError::wait(format!("the reply was dropped, because {limit}; try again later")).to_element()];
         match &mut stanza {
             Stanza::Presence(presence) if presence.kind == PresenceKind::Unavailable => presence.payloads = Vec::new(),
@@ -87,8 +90,8 @@ impl Excess {
     }
 }
 
-/// The bytes charged for a stanza. The stanza is measured as the server writes it, because escapes and namespaces can make that
-/// many times longer than the client's input.
+/// The bytes that a stanza counts towards the limit. This measures the XML that the server writes, which escapes and namespaces
+/// can make many times longer than the client's input.
 pub fn size(stanza: &Stanza) -> u64 {
     let to = stanza.head().to.as_ref().map_or(0, |to| to.as_str().len());
     (stanza.relayed_from("").len_with(to) + NODE_BYTES * stanza.payloads().iter().map(nodes).sum::<usize>()) as u64

@@ -20,8 +20,8 @@ pub struct Accounts {
 pub struct Account {
     /// The salt and the SCRAM keys that a login is checked against.
     pub credentials: Arc<Credentials>,
-    /// Distinguishes the account from deleted accounts of the same name, which had lower generations. Sessions carry it. It is 0
-    /// for accounts created before feature level 6.
+    /// Distinguishes the account from deleted accounts of the same name, which had lower generations. Each session carries this
+    /// number. It is 0 for accounts created before feature level 6.
     pub generation: u64,
 }
 
@@ -71,7 +71,7 @@ impl Accounts {
         };
         match (request, self.accounts.get(jid)) {
             (AccountRequest::Add(_, credentials), None) => put(credentials, next),
-            // Equal credentials include an equal salt, so this is a retry: the account was added, but the reply was lost.
+            // Even the random salt is equal, so this is a retry: the account was added, but the reply was lost.
             (AccountRequest::Add(_, credentials), Some(account)) if *account.credentials == *credentials => {
                 put(credentials, account.generation)
             }
@@ -103,13 +103,14 @@ impl Accounts {
         self.accounts.get(account)
     }
 
-    /// Sets the generation of all accounts. It must be higher than all current ones, and no session may exist.
+    /// Gives every account this `generation`, which must be higher than any account's current one. No session may exist during
+    /// the call.
     pub fn raise_generations(&mut self, generation: u64) {
         self.accounts =
             self.accounts.iter().map(|(jid, account)| (jid.clone(), Account { generation, ..account.clone() })).collect();
     }
 
-    /// The accounts that sort after `account` by JID; all accounts if it is `None`.
+    /// The accounts that sort after `account` by JID; all accounts if `account` is `None`.
     pub fn after(&self, account: Option<&BareJid>) -> impl Iterator<Item = &BareJid> {
         let start = account.cloned().map_or(Bound::Unbounded, Bound::Excluded);
         self.accounts.range::<BareJid, _>((start, Bound::Unbounded)).map(|(jid, _)| jid)

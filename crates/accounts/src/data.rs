@@ -4,7 +4,8 @@ use conclave_xmpp::{BareJid, Condition, Encoded, Fragment, FullJid, Iq, StanzaEr
 
 use crate::features::FEATURES;
 
-/// The data of one account. It outlives the account's sessions. Clones must be cheap, because the home makes one per request.
+/// The data of one account. It outlives the account's sessions. Cloning must be cheap, because the home clones the data for each
+/// request.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct AccountData {
     /// The `<vCard/>` element.
@@ -18,7 +19,7 @@ pub struct AccountIq {
     pub account: BareJid,
     /// The authenticated sender.
     pub sender: FullJid,
-    /// The IQ as the client addressed it: to the account, without `to`, or to the account's nick in a room.
+    /// The IQ with its original `to`, which is absent, the account's JID, or the account's occupant JID in a room.
     pub iq: Iq,
 }
 
@@ -39,7 +40,7 @@ pub enum DataChange {
 }
 
 impl AccountData {
-    /// Decides a request by the rules of its feature.
+    /// Passes the request to the entry of `FEATURES` that handles its IQ, and returns the decision.
     pub fn decide(&self, request: &AccountIq) -> Result<AccountOutcome, StanzaError> {
         let feature = FEATURES.iter().find(|feature| feature.handles(&request.iq));
         feature.map_or(Err(StanzaError::new(Condition::ServiceUnavailable)), |feature| (feature.decide)(self, request))
@@ -54,7 +55,7 @@ impl AccountData {
         self
     }
 
-    /// The changes that turn this data into `target`. Checkpoints, snapshots and the deletion of an account derive from them.
+    /// The changes that turn this data into `target`. They are used to write checkpoints and snapshots, and to delete an account.
     pub fn changes_to(&self, target: &AccountData) -> Vec<DataChange> {
         let AccountData { vcard } = target;
         Vec::from_iter((self.vcard != *vcard).then(|| DataChange::VCard(vcard.clone())))
@@ -76,7 +77,7 @@ impl AccountIq {
 }
 
 impl DataChange {
-    /// Whether the change removes its record. A full disk admits only such changes.
+    /// Whether the change only deletes data. Only such changes are accepted while the disk is full.
     pub fn is_removal(&self) -> bool {
         match self {
             DataChange::VCard(vcard) => vcard.is_none(),

@@ -1,4 +1,5 @@
-//! The features of an account that keep data, one file each. The router, the home and discovery all read [`FEATURES`].
+//! The features that store data for an account, each in its own file. The router, the home and service discovery all read
+//! [`FEATURES`].
 
 pub mod vcard;
 
@@ -15,7 +16,7 @@ pub struct AccountFeature {
     pub element: &'static str,
     /// The namespace of the payload. The server announces it in its disco#info.
     pub namespace: &'static str,
-    /// The first feature level that has the feature.
+    /// The lowest cluster feature level at which this kind of IQ is supported.
     pub since_level: u32,
     pub(crate) decide: fn(&AccountData, &AccountIq) -> Result<AccountOutcome, StanzaError>,
 }

@@ -12,7 +12,8 @@ pub fn own(iq: &Iq) -> Result<Option<Element>, StanzaError> {
             Ok(Some(Element::new("query", ns::DISCO_ITEMS)))
         }
         (IqKind::Get, "ping", ns::PING) => Ok(None),
-        // Clients of RFC 3921 §3 ask for a session after they have bound a resource. Binding has established it already.
+        // Clients that follow RFC 3921 §3 ask for a session after they bind a resource. Binding has already established the
+        // session.
         (IqKind::Set, "session", ns::SESSION) => Ok(None),
         _ => Err(StanzaError::new(Condition::ServiceUnavailable)),
     }

@@ -1,8 +1,8 @@
 //! The bound sessions of a shard's accounts: which session holds which resource, and through which attachment. The home decides
 //! each request once and logs the decision; every replica applies it.
 //!
-//! This shard's log orders the sessions of a full JID, but rooms have other logs and cannot see that order. So a session that
-//! takes over a full JID always has a higher id than the former holder.
+//! A session that takes over a full JID always has a higher id than the session that it replaces. Rooms rely on the ids to tell
+//! which session is newer, because they cannot see the log of the account's shard.
 
 mod presences;
 mod receivers;
@@ -61,15 +61,15 @@ pub struct Resumption {
 /// A session's request to change its own binding. The caller has normalised the resource and authenticated the account.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum SessionRequest {
-    /// Binds the session's full JID, and replaces its current holder.
+    /// Binds the session's full JID, and replaces any other session that has this JID.
     Bind {
         /// The session.
         session: Session,
         /// The node incarnation that has the session's connection.
         attachment: Attachment,
     },
-    /// Binds the session again after its node was wrongly declared dead. If another session has taken the full JID meanwhile,
-    /// that session keeps it. The exception is an older session of the same node, which merely rebound first: it is replaced.
+    /// Binds the session again after its node was wrongly declared dead. This fails if another session has taken the full JID
+    /// meanwhile. However, an older session of the same node is replaced, because it merely rebound first.
     Rebind {
         /// The session.
         session: Session,
@@ -90,7 +90,8 @@ pub enum SessionRequest {
         /// `None` if the session is unavailable.
         priority: Option<i8>,
     },
-    /// Makes the session resumable at any node, or raises its shard count before it uses another shard. Since feature level 5.
+    /// Makes the session resumable at any node. The request is sent again with a higher `shards` before the session uses another
+    /// shard. Since feature level 5.
     Resumable {
         /// The session.
         session: Session,
@@ -148,7 +149,7 @@ pub enum SessionChange {
         /// How many shards may have state for the session. The stored count never decreases.
         shards: u32,
     },
-    /// An account was deleted, and the shard's rooms have dropped all references to it. Since feature level 6.
+    /// An account was deleted, and the shard's rooms have dropped all references to the account. Since feature level 6.
     Deleted {
         /// The deleted account.
         account: BareJid,
@@ -164,7 +165,7 @@ pub enum SessionChange {
 pub enum SessionRefusal {
     /// The account has reached its session limit.
     TooMany,
-    /// The current holder of the full JID has this id, which is higher than the requester's. The requester must retry with a
+    /// The session that has the full JID has this id, which is higher than the requester's. The requester must retry with a
     /// higher id, because rooms treat the higher id as the newer session.
     Behind(u64),
     /// A newer session holds the full JID.
@@ -181,8 +182,8 @@ pub struct Replaced {
 }
 
 impl BoundSessions {
-    /// Decides a request. Returns `Ok(None)` if there is nothing to log: the request would change nothing, or a session unbinds
-    /// or sends a presence after it has lost its full JID.
+    /// Decides a request. `Ok(None)` means that nothing changes, so there is nothing to log. That includes an `Unbind` or
+    /// `Presence` from a session that has lost its full JID.
     pub fn decide(&self, request: &SessionRequest, per_account_max: usize) -> Result<Option<SessionChange>, SessionRefusal> {
         match request {
             SessionRequest::Bind { session, attachment } => self.bind(session, *attachment, per_account_max),
@@ -225,7 +226,7 @@ impl BoundSessions {
         Ok(Some(SessionChange::Bound { session, attachment, priority: None, replaces }))
     }
 
-    /// The session was admitted when it first bound, so the limit does not apply again.
+    /// Does not check the account's session limit, because the session passed that check when it first bound.
     fn rebind(
         &self,
         session: &Session,
@@ -234,7 +235,7 @@ impl BoundSessions {
     ) -> Result<Option<SessionChange>, SessionRefusal> {
         let session = session.clone();
         match self.holder(&session.jid) {
-            // Compare ids only within one node. They come from a clock, and the clock of another node may be wrong.
+            // Compare session ids only if the same node issued both. Ids derive from a node's clock, and clocks may disagree.
             Some(holder) if holder.session.id < session.id && holder.attachment.node() == attachment.node() => {
                 let replaces = Some(Replaced { session: holder.session.clone(), attachment: holder.attachment });
                 Ok(Some(SessionChange::Bound { session, attachment, priority, replaces }))
@@ -295,7 +296,8 @@ impl BoundSessions {
         Vec::new()
     }
 
-    /// Returns the full JID's actual former holder, not the one in the change, so that every replaced session is notified.
+    /// Returns the session that had the full JID until now. Ignores the change's `replaces` field, so that the session that is
+    /// actually replaced always gets notified.
     fn apply_bound(&mut self, session: &Session, attachment: Attachment, priority: Option<i8>) -> Vec<Replaced> {
         let held = self.take(&session.jid);
         self.put(BoundSession { session: session.clone(), attachment, priority, resumption: None });
@@ -313,7 +315,7 @@ impl BoundSessions {
         self.data.get(account).cloned().unwrap_or_default()
     }
 
-    /// The changes that turn the data of all accounts into that of `target`.
+    /// The changes that turn each account's data in `self` into its data in `target`.
     pub fn data_changes_to(&self, target: &BoundSessions) -> Vec<(BareJid, DataChange)> {
         if self.data.ptr_eq(&target.data) {
             return Vec::new();
@@ -367,7 +369,7 @@ impl BoundSessions {
         self.len == 0
     }
 
-    /// Inserts a session, for example from a snapshot. Replaces any holder of its full JID.
+    /// Inserts a session, for example from a snapshot. Replaces any session with the same full JID.
     pub fn put(&mut self, bound: BoundSession) {
         let jid = bound.session.jid.clone();
         self.take(&jid);
@@ -381,7 +383,8 @@ impl BoundSessions {
         self.len += 1;
     }
 
-    /// The sessions that may differ from those in `other`. Skips accounts whose data both states share in memory.
+    /// The sessions that may differ from those in `other`. Skips an account if `self` and `other` point to the same map of its
+    /// sessions.
     pub fn unlike<'a>(&'a self, other: &'a BoundSessions) -> impl Iterator<Item = &'a BoundSession> {
         let same = |there: &RedBlackTreeMapSync<FullJid, BoundSession>, here: &RedBlackTreeMapSync<FullJid, BoundSession>| {
             there.ptr_eq(here)

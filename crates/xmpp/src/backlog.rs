@@ -35,7 +35,7 @@ pub enum Outgoing {
 }
 
 impl Outgoing {
-    /// Bytes on the wire for a receiver whose escaped JID has `to` bytes.
+    /// The stanza's size on the wire. `to` is the length of the receiver's escaped JID.
     pub fn len_with(&self, to: usize) -> usize {
         match self {
             Outgoing::Stanza(encoded) => encoded.len_with(to),
@@ -43,7 +43,8 @@ impl Outgoing {
         }
     }
 
-    /// This stanza with a `<delay/>` by `from` (XEP-0203). `None` if it needs none, for example because it has one already.
+    /// This stanza with a `<delay/>` (XEP-0203) that names `from`. `None` if the stanza needs no `<delay/>`, for example because
+    /// it already has one.
     pub fn delayed(&self, from: &str, sent: Timestamp) -> Option<Outgoing> {
         let whole = |bytes: &Bytes| stamped(StanzaName::of(bytes)?, bytes, from, sent).map(Bytes::from);
         Some(match self {
@@ -77,7 +78,7 @@ impl Amount {
     }
 }
 
-/// A standby's copy of a backlog, or the changes to a backlog since its last excerpt.
+/// Data for the standby: either a full copy of a backlog, or the changes since the previous `Excerpt`.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Excerpt {
     /// How many stanzas have been discarded from the front.
@@ -88,7 +89,7 @@ pub struct Excerpt {
     pub stanzas: VecDeque<Outgoing>,
     /// When each of `stanzas` was sent; zero if unknown.
     pub times: VecDeque<Timestamp>,
-    /// Whether the presences held back in earlier excerpts have been queued since, so that `held` replaces them.
+    /// If true, `held` replaces the presences of earlier excerpts, which are no longer held back. If false, `held` updates them.
     pub is_held_over: bool,
     /// Presences that are held back while the client is inactive.
     pub held: Vec<Held>,
@@ -135,7 +136,7 @@ pub struct Backlog {
     acknowledged: u64,
     /// Stanzas after this number must not be written yet.
     released: u64,
-    /// A second limit like `released`, in force until the client has sent data to this node. See [`Backlog::of`].
+    /// Stanzas after this number must not be written until the client has sent data to this node. See [`Backlog::of`].
     proven: u64,
     /// Length of the session's escaped JID.
     to_len: usize,
@@ -145,7 +146,7 @@ pub struct Backlog {
     is_counted: bool,
     /// `Some` while the client is inactive (XEP-0352).
     held_back: Option<Box<HeldBack>>,
-    /// `Some` if a standby mirrors the backlog through excerpts.
+    /// What the standby has been sent so far. `None` if no standby mirrors the backlog.
     told: Option<Box<Told>>,
     /// `Some` if the session has been resumed at this node.
     resumed: Option<Box<Resumed>>,
@@ -160,7 +161,7 @@ struct Resumed {
     domain: String,
 }
 
-/// Where the last excerpt ended, and how the held-back presences have changed since.
+/// How much of the backlog the standby has been sent, and how the held-back presences have changed since then.
 #[derive(Debug, Default)]
 struct Told {
     end: u64,
@@ -189,11 +190,11 @@ impl Backlog {
         }
     }
 
-    /// Rebuilds a backlog from another node's excerpt. The client may already have received any of the numbered stanzas.
+    /// Rebuilds a backlog from another node's excerpt. The client may already have received any stanza in `excerpt.stanzas`.
     ///
-    /// Newer stanzas are not written until [`Backlog::prove`], because the client may have abandoned this resumption. The other
-    /// node may then have sent it different stanzas under the same numbers. As long as this node has not used those numbers, it
-    /// rejects such a count as too high.
+    /// Newer stanzas are not written until [`Backlog::prove`]. The client may have abandoned this resumption, and received
+    /// different stanzas with the same numbers from the other node. While this node has not used those numbers, it rejects a
+    /// client's `h` that includes them.
     pub fn of(excerpt: Excerpt, to_len: usize) -> Backlog {
         let written_bytes = excerpt.stanzas.iter().map(|stanza| stanza.len_with(to_len)).sum();
         let (before, written) = (excerpt.before, excerpt.before + excerpt.stanzas.len() as u64);
@@ -247,7 +248,7 @@ impl Backlog {
         (self.is_counted, self.before, self.written) = (true, 0, 0);
     }
 
-    /// Stops counting: discards the written stanzas, which the client will not need again, and releases all others.
+    /// Ends stream management. Discards the written stanzas, which the client will not need again. All others may now be written.
     pub fn end_counting(&mut self) {
         self.forget(self.written);
         (self.is_counted, self.released, self.proven) = (false, u64::MAX, u64::MAX);
@@ -375,7 +376,7 @@ impl Backlog {
         Excerpt { before: self.before, end, stanzas, times, is_held_over, held }
     }
 
-    /// Resets the backlog, and returns its numbered stanzas.
+    /// Resets the backlog and returns its stanzas, except the held-back presences.
     pub fn take(&mut self) -> VecDeque<Outgoing> {
         std::mem::replace(self, Backlog::new(self.to_len)).stanzas.into_iter().map(|(stanza, _)| stanza).collect()
     }

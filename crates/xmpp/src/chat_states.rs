@@ -6,7 +6,7 @@ use crate::{Element, Message};
 /// The five states of §5.1.
 const CHAT_STATES: [&str; 5] = ["active", "composing", "gone", "inactive", "paused"];
 
-/// The maximum length of a thread id or origin id beside a chat state. RFC 6121 §5.2.5 recommends a UUID.
+/// The maximum length of the thread id or origin id in a chat state message. RFC 6121 §5.2.5 recommends a UUID.
 const ID_BYTES_MAX: usize = 128;
 
 impl Message {

@@ -3,11 +3,11 @@
 use crate::encoded::{Encoded, StanzaName};
 use crate::{Stanza, Timestamp, ns};
 
-/// Limits on the number and size of held-back presences. When one is exceeded, the client gets them all.
+/// Limits on the number and size of held-back presences. When a limit is exceeded, all these presences are sent.
 const HELD_MAX: usize = 1000;
 const HELD_BYTES_MAX: usize = 512 * 1024;
 
-/// A longer message is not parsed to see whether it is only a chat state.
+/// The size of the largest message that is parsed to check whether it is only a chat state.
 const CHAT_STATE_BYTES_MAX: usize = 1024;
 
 /// A presence that is held back, and when it was sent.
@@ -58,7 +58,7 @@ impl HeldBack {
     }
 }
 
-/// Updates a copy of [`HeldBack`]'s presences with a stanza that it has accepted. Ignores chat states.
+/// Adds `stanza` to `presences`, replacing the same occupant's older presence as [`HeldBack`] does. Ignores chat states.
 pub(crate) fn keep_newest(presences: &mut Vec<Held>, (stanza, time): Held) {
     let text = str::from_utf8(&stanza.rest).unwrap_or_default();
     let Some(from) = from_occupant(text).filter(|_| stanza.name == StanzaName::Presence) else { return };
@@ -66,14 +66,14 @@ pub(crate) fn keep_newest(presences: &mut Vec<Held>, (stanza, time): Held) {
     presences.push((stanza, time));
 }
 
-/// The prefix of an [`Encoded`] stanza through its `from` attribute, which rooms write first. `None` if `from` has no nick.
+/// The start of `rest`, up to the end of the `from` attribute. Rooms write that attribute first. `None` if `from` has no nick.
 fn from_occupant(rest: &str) -> Option<&str> {
     let (from, after) = rest.strip_prefix("' from='")?.split_once('\'')?;
     from.contains('/').then(|| &rest[..rest.len() - after.len()])
 }
 
-/// Converts a complete available or unavailable presence to the form that can be held back; `None` for other stanzas. Such a
-/// presence never bounces.
+/// Converts a serialized presence to an `Encoded`, which can be held back and never bounces. `None` unless the stanza is an
+/// available or unavailable presence.
 pub(crate) fn as_availability(whole: &[u8]) -> Option<Encoded> {
     let name = StanzaName::Presence;
     let after_head = str::from_utf8(whole.strip_prefix(name.head())?).ok()?;

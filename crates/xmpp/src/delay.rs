@@ -5,13 +5,13 @@ use crate::encoded::StanzaName;
 use crate::timestamp::Timestamp;
 use crate::{ns, start_tags};
 
-/// The `<delay/>` by which `from` marks a stanza as originally sent at `stamp`.
+/// A `<delay/>` that says that a stanza was originally sent at `stamp`. `from` is the entity that delayed it.
 pub fn delay(from: &str, stamp: Timestamp) -> Element {
     Element::new("delay", ns::DELAY).with("from", from).with("stamp", &stamp.to_string())
 }
 
-/// Appends a `<delay/>` as the last child of a serialized stanza. `text` may begin anywhere in the start tag. Returns `None` for
-/// an IQ, for a stanza that already has a timestamp, and if `stamp` is zero (unknown).
+/// Appends a `<delay/>` as the last child of a serialized stanza. `text` may lack the beginning of the start tag. Returns `None`
+/// if the stanza is an IQ or already has a timestamp, or if `stamp` is zero (unknown).
 pub(crate) fn stamped(name: StanzaName, text: &[u8], from: &str, stamp: Timestamp) -> Option<Vec<u8>> {
     let text = str::from_utf8(text).ok().filter(|_| name != StanzaName::Iq && stamp != Timestamp::default())?;
     let end = format!("</{}>", name.as_str());
@@ -25,7 +25,7 @@ pub(crate) fn stamped(name: StanzaName, text: &[u8], from: &str, stamp: Timestam
     Some(out.into_bytes())
 }
 
-/// Whether the stanza has a `<delay/>`, or an archive result, which contains its own timestamp (XEP-0313 §4.2).
+/// Whether the stanza contains a `<delay/>` or an archive result. An archive result has its own timestamp (XEP-0313 §4.2).
 fn has_time(text: &str) -> bool {
     let content = text.split_once('>').map_or("", |(_, content)| content);
     [("delay", ns::DELAY), ("result", ns::MAM)]

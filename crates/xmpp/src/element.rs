@@ -216,7 +216,8 @@ impl Element {
     }
 }
 
-/// `first` is the index of the first attribute in this namespace. That attribute declares the prefix `a{first}`.
+/// Attributes in the same namespace share the prefix `a{first}`, where `first` is the index of the first of them. If `declares`
+/// is true, the prefix's declaration is written too.
 fn write_attribute(out: &mut String, attribute: &Attribute, first: usize, declares: bool) {
     use std::fmt::Write;
     out.push(' ');

@@ -105,7 +105,7 @@ impl Encoded {
         [self.name.head(), escaped.as_bytes(), &self.rest].concat()
     }
 
-    /// The reverse of [`Encoded::for_receiver`]; `None` if the stanza has another `to`.
+    /// The reverse of [`Encoded::for_receiver`]. `None` if the stanza is not addressed to `to`.
     pub fn of_receiver(whole: &[u8], to: &str) -> Option<Encoded> {
         let (name, mut escaped) = (StanzaName::of(whole)?, String::new());
         escape_attribute(&mut escaped, to);
@@ -113,7 +113,7 @@ impl Encoded {
         rest.starts_with(b"'").then(|| Encoded { name, rest: Bytes::copy_from_slice(rest) })
     }
 
-    /// Bytes on the wire for a receiver whose escaped JID has `to` bytes.
+    /// The stanza's size on the wire. `to` is the length of the receiver's escaped JID.
     pub fn len_with(&self, to: usize) -> usize {
         self.name.head().len() + to + self.rest.len()
     }

@@ -36,7 +36,7 @@ impl JidError {
     }
 }
 
-/// Describes the first character of a JID's part that stringprep rejects.
+/// Describes the first character in `part` that stringprep rejects.
 fn refused(part: &str, place: &str, is_allowed: impl Fn(&str) -> bool) -> String {
     match part.chars().find(|c| !is_allowed(c.encode_utf8(&mut [0; 4]))) {
         Some(c) if stringprep::tables::unassigned_code_point(c) => {
@@ -80,7 +80,7 @@ impl Jid {
         let slash = text.find('/').unwrap_or(0);
         let bare_end = if slash == 0 { text.len() } else { slash };
         let at = text[..bare_end].find('@').unwrap_or(0);
-        // The parts are at most 1023 bytes each, so both positions fit.
+        // The parts are at most 1023 bytes each, so both offsets fit in a `u16`.
         Jid { text: Arc::from(text), at: at as u16, slash: slash as u16 }
     }
 

@@ -1,4 +1,4 @@
-//! Limits on the strings and lists that users send. Each is a constant beside the rule that reads the value.
+//! Limits on the strings and lists that users send. Each limit is a constant, defined next to the code that enforces it.
 
 use std::fmt;
 
@@ -37,7 +37,7 @@ impl Limit {
         Limit { what, max, unit: Unit::Bytes }
     }
 
-    /// A limit in bytes after XML escaping, which makes a character up to six times as long.
+    /// A limit in bytes after XML escaping. An escaped character takes up to six bytes.
     pub const fn xml_bytes(what: &'static str, max: usize) -> Limit {
         Limit { what, max, unit: Unit::XmlBytes }
     }

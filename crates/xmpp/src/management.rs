@@ -43,13 +43,14 @@ pub fn session_of(secret: &[u8; 32], account: &BareJid, given: &str) -> Option<u
 /// Why a client's count of received stanzas is invalid.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Miscount {
-    /// The count is too low: stanzas after it have already been discarded.
+    /// The count is too low: the server has already discarded stanzas that the client would need.
     Low,
     /// The count is too high: only this many stanzas were sent.
     High(u64),
 }
 
-/// Expands the 32-bit count `h` to 64 bits. It must lie between `before`, the number of discarded stanzas, and `sent`.
+/// Expands the 32-bit count `h` to 64 bits. Fails unless the result is in `before..=sent`. `before` is the number of discarded
+/// stanzas.
 pub(crate) fn counted(h: u32, before: u64, sent: u64) -> Result<u64, Miscount> {
     let more = i64::from(h.wrapping_sub(before as u32) as i32);
     match before.checked_add_signed(more) {

@@ -87,9 +87,9 @@ enum Phase {
     Failed(Box<StreamError>),
 }
 
-/// What a token completes.
+/// The part of the stream that ends with a token.
 enum Found {
-    /// Nothing: the current item needs more tokens.
+    /// Nothing ends here: the current stanza or header needs more tokens.
     Piece,
     Header(StreamHeader),
     /// The end of a child of the stream.
@@ -172,13 +172,13 @@ impl Parser {
         }
     }
 
-    /// How many bytes were pushed but not yet consumed. [`Parser::next`] consumes white space between stanzas at once, but white
-    /// space before a header only together with that header.
+    /// How many bytes were pushed but not yet consumed. [`Parser::next`] consumes white space between stanzas at once. White
+    /// space before a stream header counts as unread until the header is complete.
     pub fn unread(&self) -> usize {
         self.buffer.unread().len()
     }
 
-    /// The maximum size of the stream's next child. It shrinks with each child if the whole stream has a limit.
+    /// The maximum size of the next top-level element. If `stream_bytes_max` is set, this is at most what remains of that limit.
     pub(crate) fn next_bytes_max(&self) -> usize {
         self.room().0
     }
@@ -219,7 +219,7 @@ impl Parser {
         self.consume(blanks);
     }
 
-    /// The maximum size of the current item, and the limit that sets it.
+    /// The maximum size of the current stanza or header, and which limit sets that size.
     fn room(&self) -> (usize, Limit) {
         match self.stream_room() {
             room if room < self.limits.stanza_bytes_max => (room, Limit::Stream),
@@ -306,7 +306,7 @@ impl Parser {
         self.consumed = self.consumed.saturating_add(count);
     }
 
-    /// Enters a final phase, and frees the buffers.
+    /// Enters `Closed` or `Failed`, and frees the buffers.
     fn end(&mut self, phase: Phase) {
         self.phase = phase;
         self.scanner = Scanner::default();
@@ -339,7 +339,6 @@ pub struct ParserLimits {
 /// The most namespace declarations that a client may have in scope at once. Real stanzas need fewer than ten.
 pub const NAMESPACES_MAX: usize = 128;
 
-/// A stanza's expanded namespaces, summed over its elements and attributes, may take this many times `stanza_bytes_max`. A
-/// one-byte prefix can stand for a namespace of thousands of bytes, which the server stores and writes in full. Real stanzas stay
-/// below a factor of 1.
+/// The namespaces of all elements and attributes in a stanza may total this factor times `stanza_bytes_max`. Without a limit,
+/// each use of a one-byte prefix could make the server store and write thousands of bytes. Real stanzas stay below a factor of 1.
 const NAMESPACE_BYTES_FACTOR: usize = 4;

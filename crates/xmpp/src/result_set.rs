@@ -5,14 +5,15 @@ use std::ops::Range;
 
 use crate::{Condition, Element, ErrorKind, Limit, StanzaError, ns};
 
-/// Limits the key in `<after/>` or `<before/>`, which a room listing sends to every shard. The longest keys are prefixed JIDs.
+/// Limits the key in `<after/>` or `<before/>`, because a request for the room list sends that key to every shard. The longest
+/// valid key is a JID with a prefix.
 pub const KEY: Limit = Limit::bytes("an id in a result set", 4096);
 
 /// One page of a sorted list, and the `<set/>` that locates it in the list.
 pub struct Page<'a, T> {
     /// The items of the page.
     pub items: &'a [T],
-    /// The `<set/>` for the reply. `None` if the request had none and the whole list fits.
+    /// The `<set/>` for the reply. `None` if the request had no `<set/>` and the whole list fits on the page.
     pub set: Option<Element>,
 }
 
@@ -69,7 +70,7 @@ impl PageRequest {
     }
 }
 
-/// The page that `request` asks for, or the first `max` items if it is `None`. `list` is sorted by `key`.
+/// The page that `request` asks for. Without a `request`, the first `max` items. `list` must be sorted by `key`.
 pub fn page<'a, T>(
     list: &'a [T],
     key: impl Fn(&T) -> &str,

@@ -104,8 +104,8 @@ enum Running {
 }
 
 impl Exchange {
-    /// Starts an exchange. `domain` must be normalised. `nonce`, which only SCRAM uses, must be unique printable ASCII without a
-    /// comma. `binding` is what the connection offers, even if the mechanism does not use it.
+    /// Starts an exchange. `domain` must be normalised. `nonce` is for SCRAM, and must be unique printable ASCII without a comma.
+    /// Pass the connection's `binding` even if the mechanism does not use channel binding.
     pub fn new(mechanism: Mechanism, domain: &str, binding: ChannelBinding, nonce: String) -> Exchange {
         let scram = |hash: Hash| Running::Scram(Box::new(Scram::new(hash, mechanism.is_plus(), binding, nonce)));
         let running = match mechanism {
@@ -136,7 +136,8 @@ impl Exchange {
         }
     }
 
-    /// The attempt to report to the brake. `None` if `result` does not reveal whether the name and password were right.
+    /// The attempt to report to the login rate limiter (`Brake`). `None` if `result` does not reveal whether the name and
+    /// password were right.
     pub(crate) fn attempt(&self, result: &Result<SaslStep, Failure>) -> Option<Attempt> {
         let is_right = matches!(result, Ok(SaslStep::Success { .. }));
         (is_right || *result == Err(Failure::REJECTED)).then(|| Attempt { account: self.account.clone(), is_right })
@@ -147,8 +148,8 @@ impl Exchange {
 pub(crate) struct Account(BareJid);
 
 impl Account {
-    /// Maps a simple user name, which is a localpart (RFC 6120 §6.3.7), to its account. An invalid name fails at once; that leaks
-    /// nothing, because no account can have it.
+    /// Maps a SASL user name to the account with that localpart (RFC 6120 §6.3.7). An invalid name fails at once. This leaks
+    /// nothing, because no account can have such a name.
     fn named(name: &str, domain: &str) -> Result<Account, Failure> {
         let name = saslprep(name).map_err(|_| Failure::REJECTED)?;
         let account = BareJid::parse(&format!("{name}@{domain}")).map_err(|_| Failure::REJECTED)?;

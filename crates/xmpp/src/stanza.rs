@@ -240,8 +240,8 @@ impl Stanza {
 }
 
 impl Presence {
-    /// The payloads, for use without the presence's attributes. Each `<status/>` gets the `xml:lang` that it would inherit
-    /// (RFC 6120 §8.1.5). Empty if the payloads exceed [`PARTING`], so that they are not copied for each room only to be dropped.
+    /// The payloads, made independent of the `<presence/>` tag: each `<status/>` gets the `xml:lang` that it would inherit (RFC
+    /// 6120 §8.1.5). Returns no payloads if they exceed [`PARTING`], because every room would drop its copy anyway.
     pub fn payloads_alone(&self) -> Vec<Element> {
         let alone = |payload: &Element| match &self.head.lang {
             Some(lang) if payload.is("status", ns::CLIENT) => payload.clone().in_language(lang),

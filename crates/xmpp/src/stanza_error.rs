@@ -5,7 +5,8 @@ use std::borrow::Cow;
 use crate::element::Element;
 use crate::ns;
 
-/// The most characters in an error's text, which often quotes the request. The longest reason that a user may give fits.
+/// The most characters in an error's text, which often quotes the request. This is enough for the longest `<reason/>` that a user
+/// may send.
 const TEXT_CHARS_MAX: usize = 2000;
 
 macro_rules! conditions {
@@ -205,7 +206,7 @@ impl StanzaError {
     }
 }
 
-/// Shortens a long text in the middle. That is where a quoted value is, and the explanation around it must survive.
+/// Cuts out the middle of a long error text. A quoted value is in the middle, so the explanation around it survives.
 fn shortened(text: &str) -> Cow<'_, str> {
     let starts = || text.char_indices().map(|(at, _)| at);
     match (starts().nth(TEXT_CHARS_MAX / 2), starts().nth_back(TEXT_CHARS_MAX / 2 - 1)) {

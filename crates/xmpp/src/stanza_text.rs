@@ -8,7 +8,8 @@ use crate::stanza::{Stanza, StanzaFault};
 /// The stream header that the parser gets before a stanza, so that the namespaces are those of a client's stream.
 const HEADER: &[u8] = b"<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' version='1.0'>";
 
-/// The limits for stanzas from our own nodes. Anything within a client's limits must pass, even if it grew when reserialized.
+/// The parser limits for stanzas from other nodes. Every stanza that was accepted from a client must pass, even if serializing it
+/// again made it longer.
 const LIMITS: ParserLimits = ParserLimits {
     stanza_bytes_max: usize::MAX / 8,
     depth_max: usize::MAX,

@@ -4,7 +4,7 @@
 //!  client bytes ──► received ─┐                    ┌─► Send        bytes for the client
 //!  TLS is up ─────► tls_established                ├─► StartTls    answered by tls_established
 //!  account store ─► credentials ──► Stream ────────┼─► LookUp      answered by credentials
-//!  the brake ─────► admitted  ─┤                   ├─► Admit       answered by admitted
+//!  rate limiter ──► admitted  ─┤                   ├─► Admit       answered by admitted
 //!  the session ───► bound     ─┘                   ├─► Bind        answered by bound
 //!  server ends it ► fail, close                    ├─► Authenticated, Stanza
 //!                                                  └─► Closing     answered by close
@@ -47,8 +47,8 @@ pub use inline::Installation;
 pub use management::{Managing, count_too_high};
 use nonces::Nonces;
 
-/// The most bytes that are buffered while a question is open. A server that pauses reading stays far below this. The limit keeps
-/// an unauthenticated client from filling the memory of a server that does not pause.
+/// The most bytes that are buffered while the stream waits for the caller to answer an `Action`. A caller that stops reading
+/// meanwhile stays far below this. If the caller reads on, the limit keeps an unauthenticated client from exhausting memory.
 pub const WAITING_BYTES_MAX: usize = 64 * 1024;
 
 /// The login attempts allowed on one stream. RFC 6120 §6.4.5 allows 2 to 5, and clients may try each of our five mechanisms.
@@ -66,7 +66,8 @@ pub struct StreamSettings {
     pub tls: TlsPolicy,
     /// Whether PLAIN is allowed without TLS, for experiments on loopback. Has no effect with [`TlsPolicy::Required`].
     pub plain_without_tls: bool,
-    /// Whether the stream features offer stream management. Some libraries miscount if it is offered without resumption.
+    /// Whether the stream features offer stream management. Some client libraries miscount stanzas if it is offered without
+    /// resumption.
     pub offers_management: bool,
     /// The parser's limits before login.
     pub before_authentication: ParserLimits,
@@ -78,7 +79,7 @@ pub struct StreamSettings {
     pub iterations: u32,
 }
 
-/// What a stream that began without TLS offers (RFC 6120 §5).
+/// Whether a plaintext stream offers or requires STARTTLS (RFC 6120 §5).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum TlsPolicy {
     /// The client must use STARTTLS before it logs in.
@@ -117,7 +118,7 @@ enum Stage {
     Header,
     /// Expects children of the stream.
     Elements,
-    /// Waits for the caller to answer a question, and parses nothing meanwhile.
+    /// Waits for the caller to answer an `Action`, and parses nothing meanwhile.
     Waiting(Question),
     /// The client has sent its closing tag, but the server has not.
     Closing,
@@ -143,7 +144,7 @@ struct Negotiation {
     /// `Some` during a SASL2 login (XEP-0388).
     inline: Option<Box<Inline>>,
     has_brake: bool,
-    /// The result that waits for [`Stream::admitted`].
+    /// The result of the password check, withheld from the client until [`Stream::admitted`] is called.
     withheld: Option<Result<SaslStep, Failure>>,
     failed_logins: u8,
     /// The `from` of the client's header, which is not authenticated.

@@ -72,7 +72,7 @@ conditions! {
     ResourceConstraint = "resource-constraint";
     /// The stream contains forbidden XML: a DTD, a comment, a processing instruction, or an entity that is not predefined.
     RestrictedXml = "restricted-xml";
-    /// Redirects the client to another host. This server parses it but never sends it, because that needs an address.
+    /// Redirects the client to another host. This server never sends it, because `StreamError` cannot hold the host's address.
     SeeOtherHost = "see-other-host";
     /// The server is shutting down.
     SystemShutdown = "system-shutdown";

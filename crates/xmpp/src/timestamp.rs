@@ -16,7 +16,7 @@ impl Timestamp {
         Timestamp::of_nanoseconds(nanoseconds(text)?)
     }
 
-    /// Like `parse`, but rounds up, so that a lower bound admits nothing earlier.
+    /// Like `parse`, but rounds up. A range that starts at the result then includes no time before `text`.
     pub fn parse_lower_bound(text: &str) -> Option<Timestamp> {
         Timestamp::of_nanoseconds(nanoseconds(text)? + NANOSECONDS_PER_MS - 1)
     }
@@ -36,8 +36,8 @@ impl Timestamp {
     }
 }
 
-/// Parses to nanoseconds since 1970. Avoids `jiff::Timestamp`, whose range ends a day before the end of the year 9999: clients
-/// send that year's last second to mean "forever".
+/// Parses to nanoseconds since 1970. Clients send the last second of the year 9999 to mean "forever". `jiff::Timestamp` is not
+/// used, because its range ends a day earlier.
 fn nanoseconds(text: &str) -> Option<i128> {
     let pieces = Pieces::parse(text).ok()?;
     let local = pieces.date().to_datetime(pieces.time()?).duration_since(jiff::civil::date(1970, 1, 1).into());

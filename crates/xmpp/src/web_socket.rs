@@ -54,8 +54,9 @@ impl Framing {
     }
 }
 
-/// Begins the message for an element of `length` bytes: returns the frame header, followed by `start`. `start` is a prefix of the
-/// element that includes its whole name. Inserts the namespace declaration that a stream header would supply (RFC 7395 §3.3.3).
+/// Returns the WebSocket frame header for an element of `length` bytes, followed by `start`. `start` is the element's beginning,
+/// and must include its whole name. The result also declares the element's namespace, because no stream header does so (RFC 7395
+/// §3.3.3).
 pub fn message_head(start: &[u8], length: usize) -> Vec<u8> {
     let (name, rest) = start.split_at(start.iter().position(|byte| b" />".contains(byte)).unwrap_or(start.len()));
     let declaration: &[u8] = match name {
@@ -66,7 +67,7 @@ pub fn message_head(start: &[u8], length: usize) -> Vec<u8> {
     frame(TEXT, length + declaration.len(), &[name, declaration, rest])
 }
 
-/// The header of a server frame with `length` bytes of payload, followed by `first`, the start of that payload.
+/// Builds the beginning of a WebSocket frame: the header for a payload of `length` bytes, then the payload's `first` parts.
 fn frame(opcode: u8, length: usize, first: &[&[u8]]) -> Vec<u8> {
     let mut frame = Vec::with_capacity(10 + first.iter().map(|part| part.len()).sum::<usize>());
     frame.push(FINAL | opcode);
@@ -88,7 +89,7 @@ pub(crate) fn pong(payload: &[u8]) -> Vec<u8> {
     frame(PONG, payload.len(), &[payload])
 }
 
-/// `Sec-WebSocket-Accept` for a client's key; `None` if that is not 16 bytes in base64 (RFC 6455 §4.2).
+/// The `Sec-WebSocket-Accept` value for a client's `key`. `None` if `key` is not 16 bytes in base64 (RFC 6455 §4.2).
 pub fn accept(key: &str) -> Option<String> {
     STANDARD.decode(key).ok().filter(|nonce| nonce.len() == 16)?;
     Some(STANDARD.encode(Sha1::digest(format!("{key}258EAFA5-E914-47DA-95CA-C5AB0DC85B11"))))
@@ -102,11 +103,11 @@ pub(crate) enum Received {
     Close,
 }
 
-/// Parses a client's frames from input that arrives in chunks of any size.
+/// Parses a client's WebSocket frames from input that arrives in chunks of any size.
 #[derive(Default)]
 pub(crate) struct Frames {
     buffer: Vec<u8>,
-    /// Where the next frame begins in the buffer.
+    /// Where the next WebSocket frame begins in the buffer.
     at: usize,
     /// The fragments of a message that is not finished.
     message: Option<Vec<u8>>,
@@ -168,7 +169,7 @@ impl Frames {
         Ok(None)
     }
 
-    /// The first byte of the next frame, and its payload without the mask.
+    /// The first byte (flags and opcode) and the unmasked payload of the next WebSocket frame. `None` if more bytes are needed.
     fn next_frame(&mut self, bytes_max: usize) -> Result<Option<(u8, Vec<u8>)>, StreamError> {
         let [first, second, ref rest @ ..] = self.buffer[self.at..] else { return Ok(None) };
         if let Err(text) = self.check(first, second) {
@@ -218,7 +219,7 @@ pub(crate) mod tests {
 
     use super::*;
 
-    /// A frame of a client.
+    /// A masked WebSocket frame, as a client sends it. `first` holds the flags and the opcode.
     pub fn masked(first: u8, payload: &[u8]) -> Vec<u8> {
         let (mut frame, mask) = (frame(0, payload.len(), &[]), [0x37, 0xfa, 0x21, 0x3d]);
         (frame[0], frame[1]) = (first, frame[1] | MASKED);

@@ -8,7 +8,7 @@ use crate::{AccountData, AccountIq, AccountOutcome, DataChange};
 /// Gets and sets of `<vCard/>`.
 pub const FEATURE: AccountFeature = AccountFeature { element: "vCard", namespace: ns::VCARD, since_level: 4, decide };
 
-/// The maximum size of a vCard as XML, because every replica of the account's shard keeps it in memory. A picture of 95 KiB fits;
+/// The maximum size of a vCard as XML. Every replica of the account's shard keeps the vCard in memory. A picture of 95 KiB fits;
 /// XEP-0153 asks clients for less than 8 KiB.
 pub const BYTES_MAX: usize = 128 * 1024;
 
@@ -20,7 +20,8 @@ fn decide(data: &AccountData, request: &AccountIq) -> Result<AccountOutcome, Sta
     }
 }
 
-/// Validates a vCard set (§3.2), and returns the vCard to store. `None` if the vCard is empty, which removes the stored one.
+/// Validates an IQ that sets a vCard (XEP-0054 §3.2), and returns the vCard to store. `None` means that the vCard is empty, and
+/// the stored one must be removed.
 fn validate(set: &Iq) -> Result<Option<Fragment>, StanzaError> {
     let mut parts = Vec::new();
     for part in set.payload().into_iter().flat_map(Element::children) {

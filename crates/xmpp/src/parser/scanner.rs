@@ -12,7 +12,7 @@ use crate::stream_error::StreamCondition;
 const CDATA: &[u8] = b"[CDATA[";
 const INSTRUCTION: &str = "processing instructions are not allowed, except for an XML declaration at the very start";
 
-/// The scanner's progress through one item: the header with its prolog, or a child of the stream.
+/// The scanner's progress through one item. An item is the stream header with its prolog, or a top-level element.
 #[derive(Default)]
 pub(super) struct Scanner {
     at: usize,
@@ -62,14 +62,14 @@ enum State {
     Bang(usize),
     /// In a CDATA section, after this many `]`.
     CData(usize),
-    /// After `<?` and this many bytes of `xml` and the following space.
+    /// After `<?` and this many bytes of `"xml "`.
     Question(usize),
     /// In the XML declaration; true directly after a `?`.
     Declaration(bool),
 }
 
 impl Scanner {
-    /// How many bytes of the item have been scanned.
+    /// How many bytes of the current stanza or header have been scanned.
     pub fn at(&self) -> usize {
         self.at
     }
@@ -189,7 +189,7 @@ impl Scanner {
     }
 }
 
-/// The fault for a byte outside any stanza that is neither white space nor `<`.
+/// The parse error for an unexpected byte outside a stanza, where only white space and `<` are allowed.
 fn stray(at: usize, byte: u8, place: ScanContext) -> Fault {
     match byte {
         // No UTF-8 character starts with these bytes. 0xFE and 0xFF start a UTF-16 byte order mark.

@@ -6,7 +6,8 @@ use crate::stream_error::StreamCondition;
 
 const NOT_ALLOWED: &str = "this character is not allowed in XML";
 
-/// True for the bytes that are valid in any context, which covers most input.
+/// A lookup table: true for each byte that needs no further check in text or in an attribute value. Most input has only such
+/// bytes.
 const PLAIN: [bool; 256] = {
     let mut plain = [true; 256];
     let mut control = 0;

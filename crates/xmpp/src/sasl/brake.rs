@@ -1,12 +1,12 @@
-//! The brake throttles password guessing. It decides when a client learns whether its password was right.
+//! The login rate limiter, which slows down password guessing. It decides when a client learns whether its password was right.
 //!
-//! While the address and the account are within the failure rate, the client gets the result at once. Otherwise it waits, and
-//! then gets either the result or an error to try later. That choice depends neither on the password nor on whether the account
-//! exists. An attempt is counted only when the client gets its result. So an attacker gains nothing by disconnecting early, or by
-//! watching from another connection.
+//! While the IP address and the account are within the allowed failure rate, the client gets the result at once. Otherwise the
+//! client waits, and then gets either the result or an error to try later. That choice depends neither on the password nor on
+//! whether the account exists. An attempt is counted only when the client gets its result. So an attacker gains nothing by
+//! disconnecting early, or by watching from another connection.
 //!
-//! An attacker at the owner's address is indistinguishable from the owner. So attempts from private, hidden or familiar addresses
-//! are delayed, but never refused.
+//! An attacker who shares the account owner's address is indistinguishable from the owner. So an attempt may be delayed, but is
+//! never refused, if its address is private, is hidden by a proxy, or has had a recent successful login.
 
 use std::time::Duration;
 
@@ -16,21 +16,24 @@ use crate::jid::BareJid;
 /// The allowed burst: a minute's worth of failures.
 const MINUTE: Duration = Duration::from_secs(60);
 
-/// The highest bucket level of an address or an account. The brake therefore ends at most this long after the last failure.
+/// The longest time that the leaky bucket of an address or an account needs to drain. Throttling therefore ends at most this long
+/// after the last failure.
 const LEVEL_MAX: Duration = Duration::from_secs(10 * 60);
 
-/// Each pair of address and account gets this many spare tries, regardless of other failures. They allow for typos by the owner
-/// or a colleague.
+/// An address gets this many spare login attempts for each account, even when the failure rate is exceeded. They allow for typos
+/// by the account's owner or a colleague.
 const SPARE_TRIES: u32 = 3;
 
-/// How long one spare try takes to refill. It is long, because every address of a botnet gets its own spare tries.
+/// How long an address waits to regain one of its `SPARE_TRIES`. The wait is long, because every address of a botnet has its own
+/// tries.
 const SPARE_TRY_EVERY: Duration = Duration::from_secs(5 * 60);
 
-/// The longest delay of a spare try. Other attempts wait [`DELAY_FACTOR`] times as long, which is still within clients' timeouts.
+/// The longest delay of a login attempt that uses one of the `SPARE_TRIES`. Other attempts wait [`DELAY_FACTOR`] times as long,
+/// which is still within clients' timeouts.
 const DELAY_MAX: Duration = Duration::from_secs(5);
 const DELAY_FACTOR: u32 = 3;
 
-/// How long an address counts as familiar after a successful login.
+/// How long after a successful login an address is throttled less strictly.
 const FAMILIAR_FOR: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
 /// A login attempt whose password was checked. The client does not know the result yet.
@@ -51,13 +54,13 @@ pub struct Brake {
     by_source: Buckets,
     by_account: Buckets,
     by_both: Buckets,
-    /// Sources with a recent successful login. The key omits the account, or an attacker at that source could learn which
-    /// accounts exist.
+    /// Addresses with a recent successful login. They are not tracked per account, because an attacker at such an address could
+    /// then learn which accounts exist.
     familiar: Buckets,
 }
 
 impl Brake {
-    /// A brake that allows this many failures a minute; 0 means no limit.
+    /// A rate limiter that allows this many failed logins a minute; 0 means no limit.
     pub fn new(failures_per_minute: u32) -> Brake {
         Brake { interval: MINUTE.checked_div(failures_per_minute).unwrap_or_default(), ..Brake::default() }
     }
@@ -67,7 +70,7 @@ impl Brake {
     pub fn admit(&mut self, source: Option<LoginSource>, attempt: &Attempt, now: Duration) -> Result<(), Duration> {
         let account = attempt.account.as_ref();
         let has_spare_try = self.has_spare_try(source, account, now);
-        // An attack from other addresses must not delay owners at their usual address.
+        // An attack from other addresses must not delay a user who logs in from their usual address.
         let is_usual = has_spare_try && self.is_familiar(source, now);
         if self.source_is_below(MINUTE, source, now) && (is_usual || self.account_is_within_rate(account, now)) {
             self.count(source, attempt, now);
@@ -76,7 +79,7 @@ impl Brake {
         Err(self.interval.min(DELAY_MAX) * if has_spare_try { 1 } else { DELAY_FACTOR })
     }
 
-    /// Whether the client may get the result after its delay. If so, the attempt is counted.
+    /// Whether a client that has waited out its delay may learn the result of its login. If so, the attempt is counted.
     pub fn admit_delayed(&mut self, source: Option<LoginSource>, attempt: &Attempt, now: Duration) -> bool {
         let account = attempt.account.as_ref();
         let is_admitted = source.is_none_or(LoginSource::is_private)
@@ -105,7 +108,8 @@ impl Brake {
         !self.familiar.level(source, now).is_zero()
     }
 
-    /// A success clears no failures, or an attacker could reset the brake by logging in to their own account between guesses.
+    /// A successful login clears no failures. Otherwise an attacker could reset the rate limit by logging in to their own account
+    /// between guesses.
     fn count(&mut self, source: Option<LoginSource>, attempt: &Attempt, now: Duration) {
         if self.interval.is_zero() {
             return;

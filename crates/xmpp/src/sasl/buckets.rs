@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::Duration;
 
-/// The most buckets kept, which take about 2.5 MB. The emptiest is evicted first, so a flood of new keys cannot reset a full one.
+/// The maximum number of buckets (about 2.5 MB). The emptiest bucket is evicted first, so a flood of new keys cannot reset a full
+/// bucket.
 const BUCKETS_MAX: usize = 32_768;
 
 /// Leaky buckets by key. A bucket's level is the time that it needs to drain. In all methods, `now` is monotonic time.

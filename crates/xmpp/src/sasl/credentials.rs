@@ -76,7 +76,7 @@ impl Credentials {
 
     /// Whether the password is correct (RFC 4616 §4). The comparison takes constant time.
     pub fn verify_plain(&self, password: &str) -> bool {
-        // A string that is not a valid password fails for every account alike, so it may fail at once.
+        // Failing early leaks nothing: a password that SASLprep rejects is wrong for every account.
         let Ok(password) = saslprep(password) else { return false };
         if password.is_empty() {
             return false;

@@ -98,7 +98,7 @@ impl Scram {
                 .ok_or(Failure::malformed("the channel binding type is not offered in the stream features")),
             BindingFlag::Used(_) => Err(Failure::malformed("channel binding needs a mechanism whose name ends in -PLUS")),
             _ if self.plus => Err(Failure::malformed("a mechanism whose name ends in -PLUS needs channel binding")),
-            // The client saw no -PLUS although it was offered: a downgrade attack removed it from the list.
+            // The server offered -PLUS mechanisms, but the client saw none. A downgrade attack has removed them from the list.
             BindingFlag::NotOffered if self.binding.is_offered() => Err(Failure::new(
                 FailureCondition::NotAuthorized,
                 "the server offered channel binding, but the client did not see the offer",

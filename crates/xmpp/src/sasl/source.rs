@@ -1,4 +1,4 @@
-//! Groups IP addresses into the sources to which per-address limits apply.
+//! Groups client IP addresses for per-address limits. All addresses in a group share one limit.
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 

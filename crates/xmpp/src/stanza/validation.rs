@@ -12,11 +12,12 @@ use crate::limit::Limit;
 use crate::ns;
 use crate::stanza_error::{Condition, StanzaError};
 
-/// The three parts of a JID have up to 1,023 bytes each (RFC 7622 §3.1). Rooms and errors repeat `to` as the client wrote it.
+/// Limits `to` before normalisation, because rooms and error replies echo it as the client wrote it. The three parts of a JID
+/// have up to 1,023 bytes each (RFC 7622 §3.1).
 const TO: Limit = Limit::bytes("to", 3071);
 
-/// A stanza may grow to this multiple of the size limit when the server serializes it. Escapes and namespace prefixes could make
-/// it over twenty times as long, and logs and queues store the serialized form.
+/// When the server serializes a stanza, the result may be at most this factor times the stanza size limit. Logs and queues store
+/// that form, and escapes and expanded namespaces could make it over twenty times as long as the input.
 const GROWTH_MAX: usize = 2;
 
 /// A top-level element that is not a valid stanza.
@@ -24,7 +25,8 @@ const GROWTH_MAX: usize = 2;
 pub enum StanzaFault {
     /// The element is not a stanza. The stream ends with `unsupported-stanza-type` (RFC 6120 §4.9.3.24).
     Unsupported,
-    /// The stanza is invalid. Holds the error reply for its sender, or `None` if the stanza was an error or a result.
+    /// The stanza is invalid. Holds the error reply for the sender. `None` if the invalid stanza is itself an error or an IQ
+    /// result.
     Faulty(Option<Encoded>),
 }
 

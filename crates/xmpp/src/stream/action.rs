@@ -24,8 +24,8 @@ pub enum Action {
         /// The account may not exist.
         account: BareJid,
     },
-    /// Ask the brake whether the client may get the login's result, then call [`Stream::admitted`]. Only a stream made with
-    /// [`Stream::with_brake`] asks this.
+    /// Ask the login rate limiter whether the client may learn the result, then call [`Stream::admitted`]. Only a stream made
+    /// with [`Stream::with_brake`] emits this action.
     Admit(Attempt),
     /// The client has logged in. The limits for authenticated clients now apply.
     Authenticated {

@@ -17,8 +17,8 @@ const TOO_MANY_FAILURES: Failure = Failure {
 };
 
 impl Stream {
-    /// Makes the stream emit [`Action::Admit`] after each password check, and withhold the result until the
-    /// [brake](crate::sasl::Brake) admits it.
+    /// Makes the stream emit [`Action::Admit`] after each password check. The client learns the result only if the [login rate
+    /// limiter](crate::sasl::Brake) allows it.
     #[must_use]
     pub fn with_brake(mut self) -> Stream {
         self.negotiation.iter_mut().for_each(|negotiation| negotiation.has_brake = true);
@@ -81,7 +81,7 @@ impl Stream {
             Ok(mechanism) => mechanism,
             Err(failure) => return self.failed(failure, out),
         };
-        // In RFC 6120, an empty element has no initial response.
+        // In the SASL profile of RFC 6120, an empty `<auth/>` means that there is no initial response.
         let initial = match self.is_inline() {
             true => element.child("initial-response", ns::SASL2),
             false => Some(element).filter(|element| !element.nodes().is_empty()),
@@ -95,7 +95,8 @@ impl Stream {
         let nonce = negotiation.nonces.make("scram");
         negotiation.exchange = Some(Exchange::new(mechanism, &self.settings.domain, binding, nonce));
         let Some(initial) = initial else {
-            // RFC 6120 §6.4.2: all our mechanisms start with the client, so an empty challenge requests its initial response.
+            // RFC 6120 §6.4.2: the client sends first in all our mechanisms, so ask for the initial response with an empty
+            // challenge.
             out.push(send(&Element::new("challenge", self.profile())));
             return Ok(());
         };
@@ -148,7 +149,8 @@ impl Stream {
     fn logged_in(&mut self, account: BareJid, additional: Option<String>, out: &mut Vec<Action>) -> Done {
         let Some(negotiation) = &mut self.negotiation else { return Ok(()) };
         let is_inline = negotiation.inline.is_some();
-        // XEP-0388 §2.3: the header's `from` must match the account. With RFC 6120, the next header is checked instead.
+        // XEP-0388 §2.3: the stream header's `from` must match the account. After an RFC 6120 login, the header of the restarted
+        // stream is checked instead.
         if is_inline && negotiation.from.as_ref().is_some_and(|from| *from != account) {
             return self.failed(
                 Failure::new(FailureCondition::InvalidAuthzid, "the account does not match the from attribute of the stream"),

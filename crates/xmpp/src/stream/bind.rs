@@ -10,8 +10,8 @@ use crate::stanza::{Iq, IqKind, Stanza, StanzaFault};
 use crate::stanza_error::{Condition, ErrorKind, StanzaError};
 use crate::stream_error::StreamCondition;
 
-/// A resource is limited because every stanza to its session repeats it, and a room presence lists the resources of all sessions
-/// with that nick. Clients typically use a name and a random suffix.
+/// Limits a resource's length, because every stanza to the session repeats the resource. An occupant's presence also lists the
+/// resources of all its sessions. Clients typically use a name and a random suffix.
 const RESOURCE: Limit = Limit::xml_bytes("a resource", 256);
 
 /// A bind request that is not answered yet.
@@ -39,7 +39,7 @@ impl Stream {
         if element.namespace() != ns::CLIENT {
             return Err(unknown(&element));
         }
-        // RFC 6120 §8.1.2.1: ignore the client's `from`. It has no full JID yet.
+        // RFC 6120 §8.1.2.1: ignore `from`. The client has no full JID yet.
         element.remove("from");
         match Stanza::from_element(element) {
             Ok(Stanza::Iq(iq)) if asks_to_bind(&iq, account) => self.bind(account, &iq, out),

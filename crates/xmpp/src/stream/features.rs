@@ -12,7 +12,8 @@ pub(super) fn after_login(settings: &StreamSettings, is_bound: bool, is_managed:
     written(bind.into_iter().chain([Element::new("csi", ns::CSI)]).chain(management).chain([limits]))
 }
 
-/// The limits feature (XEP-0478): the maximum size of the client's next element, and the idle time after which it is pinged.
+/// The limits feature (XEP-0478): the maximum size of the client's next element, and the idle time after which the server pings
+/// the client.
 pub(super) fn limits(bytes_max: usize, idle_seconds: Option<u32>) -> Element {
     let limit = |name, value: String| Element::new(name, ns::STREAM_LIMITS).with_text(&value);
     Element::new("limits", ns::STREAM_LIMITS)
@@ -52,7 +53,7 @@ pub(super) fn before_login(settings: &StreamSettings, tls: Option<&ChannelBindin
         let named = |mechanism: Mechanism| Element::new("mechanism", ns::SASL).with_text(mechanism.as_str());
         features.push(Element::new("mechanisms", ns::SASL).with_children(mechanisms.iter().copied().map(named)));
     }
-    // XEP-0388 §5: only under TLS.
+    // XEP-0388 §5: SASL2 is offered only over TLS.
     if tls.is_some() {
         features.push(inline::feature(mechanisms.iter().map(|mechanism| mechanism.as_str()), settings.offers_management));
     }

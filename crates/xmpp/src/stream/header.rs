@@ -46,8 +46,8 @@ pub(super) fn check(header: &StreamHeader, domain: &str, account: Option<&BareJi
     Ok(Greeting { from, lang })
 }
 
-/// Writes the server's header. Its `xml:lang` names the language of the server's messages (RFC 6120 §4.7.4), so it echoes the
-/// client's `lang` only if that is a form of English.
+/// Writes the server's header. Its `xml:lang` names the language of the server's messages (RFC 6120 §4.7.4), which is English.
+/// The client's `lang` is echoed only if it is a variant of English.
 pub(super) fn write(framing: Framing, id: &str, domain: &str, to: Option<&BareJid>, lang: Option<&str>) -> String {
     let ours = lang.filter(|lang| lang.split('-').next().is_some_and(|primary| primary.eq_ignore_ascii_case(OUR_LANG)));
     let (mut out, end) = match framing {
@@ -94,8 +94,8 @@ fn check_version(version: Option<&str>) -> Result<(), StreamError> {
     }
 }
 
-/// RFC 6120 §4.7.2: the client must name the domain in `to`. Without one it cannot have verified our certificate, so the server
-/// assumes no default. A missing or invalid address is `improper-addressing` (§4.9.3.7).
+/// RFC 6120 §4.7.2: the client must name the domain in `to`. There is no default, because a client that names no domain cannot
+/// have verified our certificate. A missing or invalid `to` is `improper-addressing` (§4.9.3.7).
 fn check_to(to: Option<&str>, domain: &str) -> Result<(), StreamError> {
     let to = to.ok_or_else(|| error(StreamCondition::ImproperAddressing, format!("to: missing; this server serves {domain}")))?;
     let jid = Jid::parse(to).map_err(|e| error(StreamCondition::ImproperAddressing, format!("to: {e}")))?;

@@ -70,8 +70,8 @@ impl Stream {
         Ok(())
     }
 
-    /// During [`Action::Bind`], the client's installation, if it sent a user agent id. The caller must end the installation's
-    /// earlier sessions (XEP-0386 §3.2).
+    /// Identifies the client installation during [`Action::Bind`]. `None` if the client sent no `<user-agent/>` id. The caller
+    /// must end earlier sessions of the same installation (XEP-0386 §3.2).
     pub fn installation(&self) -> Option<Installation> {
         let agent = self.negotiation.as_ref()?.inline.as_ref()?.request.child("user-agent", ns::SASL2)?;
         let id = agent.attribute("id").filter(|id| !id.is_empty())?;
@@ -135,11 +135,11 @@ impl Stream {
     }
 }
 
-/// The length of the hash: long enough that two installations of an account do not collide by chance.
+/// The length of the hash that identifies a client installation. It is long enough to avoid chance collisions within an account.
 const HASH_BYTES: usize = 9;
 
-/// One client installation of one account. All its resources end in the same hash, whatever their tags. The hash does not reveal
-/// the user agent id (XEP-0386 §3.2.1).
+/// Identifies a client installation by a hash of its account and its user agent id. Every resource of the installation ends in
+/// this hash, whatever `<tag/>` the client sent. The hash does not reveal the user agent id (XEP-0386 §3.2.1).
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Installation(String);
 
@@ -149,12 +149,12 @@ impl Installation {
         Installation(hash[..HASH_BYTES].iter().map(|byte| format!("{byte:02x}")).collect())
     }
 
-    /// The installation's resource, without a tag.
+    /// The resource for this client installation, without the client's `<tag/>` as a prefix.
     fn into_resource(self) -> String {
         self.0
     }
 
-    /// Whether a resource of the account was made for this installation.
+    /// Whether `resource` was generated for this client installation.
     pub fn owns(&self, resource: &str) -> bool {
         resource.rsplit('/').next() == Some(self.0.as_str())
     }

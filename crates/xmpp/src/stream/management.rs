@@ -57,7 +57,7 @@ impl Stream {
             }
             ("r", _, true) => Managing::Request,
             ("a", _, true) => Managing::Acknowledged(count(element)?),
-            // Ignore these: Strophe keeps sending them in a new session without enabling stream management.
+            // Ignore `<r/>` and `<a/>`: Strophe keeps sending them in a new session without enabling stream management.
             ("r" | "a", ..) => return Ok(()),
             ("enable" | "resume", ..) => {
                 out.push(send(&failed(Condition::UnexpectedRequest)));
@@ -79,8 +79,8 @@ impl Stream {
         self.go_on(answered, out);
     }
 
-    /// Answers [`Managing::Resume`]. `Ok` holds the session, and how many of its stanzas were handled. `Err` holds that count if
-    /// it is still known; the client may then bind a resource instead.
+    /// Answers [`Managing::Resume`]. `Ok` holds the session's JID and the number of client stanzas that the server has handled.
+    /// `Err` holds that number if it is still known. After `Err`, the client may bind a resource instead.
     pub fn resumed(&mut self, token: &str, result: Result<(FullJid, u64), Option<u64>>, out: &mut Vec<Action>) {
         if self.stage != Stage::Waiting(Question::Resume) {
             return;

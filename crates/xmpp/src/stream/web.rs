@@ -1,4 +1,4 @@
-//! A stream over WebSocket (RFC 7395 §3). Converts messages to the same events that the parser yields for a TCP stream.
+//! A stream over WebSocket (RFC 7395 §3). Converts WebSocket messages to the same events that the parser yields for a TCP stream.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use crate::sasl::ChannelBinding;
 use crate::stream_error::{StreamCondition, StreamError};
 use crate::web_socket::{self, Framing, Received};
 
-/// The parser reads all messages as children of this element.
+/// A synthetic stream header. The parser reads each WebSocket message as a child of this element.
 const HEADER: &[u8] = b"<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams'>";
 
 impl Stream {
@@ -19,7 +19,7 @@ impl Stream {
         let mut stream = Stream::new(settings, seed, tls);
         stream.frames = Some(Box::default());
         stream.parser.push(HEADER);
-        // If a limit refuses the header, the parser repeats the error at the first message.
+        // An error is not lost: if `HEADER` exceeds a limit, the parser returns the error again for the first message.
         let _ = stream.parser.next();
         stream
     }
@@ -29,12 +29,12 @@ impl Stream {
         if self.frames.is_some() { Framing::Web } else { Framing::Stream }
     }
 
-    /// The next event in either framing; `None` if more bytes are needed.
+    /// The next event from the TCP stream or the WebSocket; `None` if more bytes are needed.
     pub(super) fn next_event(&mut self, out: &mut Vec<Action>) -> Result<Option<XmlEvent>, StreamError> {
         let limits = if self.is_authenticated() { self.settings.authenticated } else { self.settings.before_authentication };
         while let Some(frames) = &mut self.frames {
             let received = frames.next(limits.stanza_bytes_max);
-            // Framing overhead has a separate limit, so that the elements can use all the bytes that the features announce.
+            // WebSocket overhead is counted separately, so that the XML can use the whole limit announced in the stream features.
             if let Some(max) = limits.stream_bytes_max.filter(|max| frames.overhead > *max) {
                 let text = format!("WebSocket: more than {max} bytes of framing and blanks were sent before authentication");
                 return Err(error(StreamCondition::PolicyViolation, text));
@@ -50,7 +50,7 @@ impl Stream {
                 Some(Received::Text(message)) => {
                     let xml = without_declaration(&message).trim_ascii();
                     frames.overhead = frames.overhead.saturating_add(message.len() - xml.len());
-                    // §3.8 forbids blanks as keepalives, but they do no harm.
+                    // RFC 7395 §3.8 forbids white space keepalives, but they do no harm.
                     if !message.trim_ascii().is_empty() {
                         return self.only_element(xml).and_then(event).map(Some);
                     }
@@ -60,7 +60,7 @@ impl Stream {
         self.parser.next()
     }
 
-    /// Parses a message, which must be exactly one complete element (§3.3.3).
+    /// Parses a WebSocket message, which must be exactly one complete element (RFC 7395 §3.3.3).
     fn only_element(&mut self, xml: &[u8]) -> Result<Element, StreamError> {
         self.parser.push(xml);
         match self.parser.next()? {
@@ -74,7 +74,8 @@ fn without_declaration(message: &[u8]) -> &[u8] {
     message.strip_prefix(b"<?xml ").and_then(|rest| rest.splitn(2, |byte| *byte == b'>').nth(1)).unwrap_or(message)
 }
 
-/// Adds `stanza-too-big` to a `policy-violation`. The framing's only policy is the size of a message, which is one stanza.
+/// Adds `stanza-too-big` to a `policy-violation`. The WebSocket decoder reports that condition only for an oversized message, and
+/// each message is one stanza.
 fn with_size_condition(error: StreamError) -> StreamError {
     if error.condition == StreamCondition::PolicyViolation { error.stanza_too_big() } else { error }
 }
