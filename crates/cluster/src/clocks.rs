@@ -12,13 +12,14 @@ pub const TOLERANCE_MS: i64 = 30_000;
 /// zone, or a machine that was suspended for a night.
 const STEP_MAX_MS: i64 = 86_400_000;
 
-/// The longest downtime that a node trusts without confirmation, in milliseconds. Beyond it, a wrong clock is as likely.
+/// The longest downtime after which a node still trusts its wall clock without confirmation, in milliseconds. A longer gap is
+/// just as likely to come from a wrong clock.
 const DOWNTIME_MAX_MS: i64 = 7 * 86_400_000;
 
 /// The feature level from which a shard's time can be set back.
 pub const REWINDS_SINCE_LEVEL: u32 = 7;
 
-/// Whether the time of a shard is further ahead than two agreeing clocks can explain.
+/// Whether a shard's time is ahead of `now` by more than the tolerated clock skew can explain.
 pub fn is_ahead(shard: Timestamp, now: Timestamp) -> bool {
     shard > now.plus(2 * TOLERANCE_MS.unsigned_abs())
 }
@@ -26,13 +27,13 @@ pub fn is_ahead(shard: Timestamp, now: Timestamp) -> bool {
 /// One node's wall clock, and the time that the node uses.
 #[derive(Clone, Copy, Debug)]
 pub struct Clocks {
-    /// The last trusted reading of the wall clock. Before the first one, the time that the node saved before it stopped.
+    /// The last trusted reading of the wall clock. It starts as the time that the node saved in its previous run.
     believed: i64,
     /// How far the wall clock may be ahead of `believed` and still be trusted.
     ahead_max: i64,
     /// Whether the node trusts its wall clock now.
     believes: bool,
-    /// The time in use; `None` until the first comparison.
+    /// The time that the node uses for timestamps; `None` until the first call of `compare`.
     used: Option<i64>,
 }
 
@@ -44,7 +45,7 @@ impl Clocks {
         clocks
     }
 
-    /// The time that this node reports to its peers: its wall clock, or the time in use if the wall clock has jumped.
+    /// The time that this node reports to its peers: normally its wall clock, but `used()` if the wall clock has jumped.
     pub fn opinion(&self) -> i64 {
         if self.believes { self.believed } else { self.used() }
     }
@@ -70,7 +71,8 @@ impl Clocks {
         let own = self.opinion();
         let all = || [own].into_iter().chain(others.iter().copied());
         let has_majority = |time: &i64| 2 * all().filter(|other| agree(*time, *other)).count() > members;
-        // Without a majority, keep the time in use. At startup, take the earliest time, because it expires nothing too soon.
+        // If no majority of the clocks agrees, keep the previous choice. At startup there is no previous choice, so take the
+        // earliest time, which expires nothing too soon.
         self.used = all().find(has_majority).or(self.used).or_else(|| all().min());
     }
 

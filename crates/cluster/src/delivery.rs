@@ -50,8 +50,8 @@ impl SharedFrame {
         Arc::new(SharedFrame { encoded, bytes: OnceLock::new() })
     }
 
-    /// The frame without the stanzas addressed to single sessions on other nodes. Otherwise the queue to a slow edge would hold
-    /// the room history sent for every join at a faster edge, and no budget counts that memory.
+    /// The frame for `node`, without the stanzas that are addressed to single sessions on other nodes. Otherwise a slow edge's
+    /// queue would retain the room history for every join on other nodes. No memory limit accounts for those stanzas.
     pub fn narrowed_to(self: &Arc<Self>, node: u32) -> Arc<SharedFrame> {
         let is_foreign = |part: &RoomEvent| matches!(part, RoomEvent::Send { only: Some(only), .. } if *only != node);
         let EncodedFrame { index, time, sections, direct, answers, unseated } = &self.encoded;
@@ -147,8 +147,8 @@ impl EncodedFrame {
         }
     }
 
-    /// Whether this is a logged frame with a private message or a stanza between users. A client cannot recover those from a
-    /// room's history, so the edge acknowledges the frame at once.
+    /// Whether this frame is logged and holds a private message or a direct stanza between users. The edge acknowledges such a
+    /// frame at once, because a client cannot recover these stanzas from a room's history.
     pub fn is_for_one(&self) -> bool {
         let whisper = |part: &RoomEvent| matches!(part, RoomEvent::Send { to: Audience::Occupant(_), views: Views::Same(stanza), .. } if stanza.name == StanzaName::Message);
         self.index.is_some() && (!self.direct.is_empty() || self.sections.iter().any(|(_, parts)| parts.iter().any(whisper)))

@@ -29,14 +29,14 @@ pub const PATIENCE_MS: u64 = 4_500;
 /// The edge acknowledges its frames after this many entries, so that replicas can drop them.
 const ACKNOWLEDGE_EVERY: u64 = 64;
 
-/// Tasks for the edge's driver, which carries them out in this order.
+/// Actions for the edge's driver, which must execute them in the order in which the edge emits them.
 #[derive(Clone, PartialEq, Debug)]
 pub enum EdgeOutput {
     /// Send a request to the home.
     Ask(Request),
     /// Tell the home that the edge has all frames up to an index.
     Acknowledge(u64),
-    /// Send a stanza between users back to its sender.
+    /// Return an undeliverable user-to-user stanza to its sender.
     Bounce(Bounce),
     /// A request has been answered, or the edge has given up on it.
     Answered {
@@ -63,9 +63,9 @@ pub struct Bounce {
 /// Why a stanza could not be delivered to a session.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Undelivered {
-    /// Its queue is full, because its client reads too slowly.
+    /// The session's queue is full, because its client reads too slowly.
     Crowded,
-    /// It has ended.
+    /// The session has ended.
     Gone,
 }
 
@@ -83,7 +83,7 @@ pub struct Hole {
 pub struct Edge<H> {
     node: u32,
     rooms: BTreeMap<BareJid, Seats<H>>,
-    /// Set from a permanent loss of frames until the sessions have been told of their removal from the rooms.
+    /// `Some` while the edge is astray. It is cleared once the sessions have been told of their removal from the rooms.
     astray: Option<Astray<H>>,
     /// The index of the last applied frame; `None` before the first.
     have: Option<u64>,
@@ -110,7 +110,7 @@ struct Waiting {
 }
 
 impl<H: Clone> Edge<H> {
-    /// The edge of a node, without any frame.
+    /// Creates an edge on `node` that has received no frames yet.
     pub fn new(node: u32) -> Edge<H> {
         Edge {
             node,
@@ -195,8 +195,8 @@ impl<H: Clone> Edge<H> {
         places.into_iter().for_each(|place| self.send(place, out));
     }
 
-    /// Handles the loss of the home: it is unreachable, or no longer leads. Replies to the IQs that it relayed may be lost, so
-    /// their senders get an error.
+    /// Handles the loss of the home, which is unreachable or no longer leads. Sessions that await the reply to a relayed IQ get
+    /// an error, because the reply may be lost.
     pub fn left(&mut self, sessions: &impl Sessions<Handle = H>, out: &mut Vec<EdgeOutput>) {
         self.is_subscribed = false;
         for request in std::mem::take(&mut self.relayed).into_values() {
@@ -249,7 +249,7 @@ impl<H: Clone> Edge<H> {
         Ok(())
     }
 
-    /// Advances the edge to `index`. The entries between its last frame and that index do not concern it.
+    /// Advances the edge to `index`, past entries that do not concern this edge.
     pub fn nothing_until(&mut self, index: u64, out: &mut Vec<EdgeOutput>) {
         if self.have < Some(index) {
             self.have = Some(index);
@@ -257,7 +257,7 @@ impl<H: Clone> Edge<H> {
         }
     }
 
-    /// When the oldest request times out, so that `tick` must be called; `None` if no request can time out.
+    /// The time at which the oldest request times out; `None` if no request can time out. The caller must call `tick` then.
     pub fn patience_ends_at(&self) -> Option<u64> {
         let oldest = self.waiting.values().find(|waiting| !waiting.request.ask.is_repeated_until_answered());
         oldest.map(|waiting| waiting.since + PATIENCE_MS)
@@ -351,8 +351,8 @@ impl<H: Clone> Edge<H> {
                     if let Audience::Session(session) = to
                         && seats.get(session).is_none()
                     {
-                        // The session has no seat here, but still gets replies and the notice of its removal. While that notice
-                        // is pending, it gets only the IQs of logged frames.
+                        // A session without a seat here still gets replies, and the presence that announces its removal. Until an
+                        // astray edge has announced the removal, it drops the session's stanzas in logged frames, except for IQs.
                         let found = sessions.find(session).zip(views.single());
                         let lacks = logged && self.is_to_hear(room, session);
                         if let Some((handle, stanza)) = found.filter(|(_, stanza)| !lacks || stanza.name == StanzaName::Iq) {
@@ -373,14 +373,15 @@ impl<H: Clone> Edge<H> {
         self.astray.as_ref().is_some_and(|astray| astray.believes(room, session))
     }
 
-    /// Handles a frame that may remove this edge's occupants. Returns whether it is the last removal that the edge waits for.
+    /// If the edge is astray, checks whether the frame removes its occupants. Returns `true` if the frame completes the removal,
+    /// so that the edge can recover.
     fn hears_that_it_is_unseated(&mut self, frame: &EncodedFrame) -> bool {
         let unseated = frame.unseated.filter(|unseated| unseated.node == self.node);
         let heard = self.astray.as_mut().zip(unseated).map(|(astray, unseated)| astray.hears(frame, unseated.number));
         heard.unwrap_or(false)
     }
 
-    /// Sends the pending removal notices. They are for sessions that lost their seats in frames that this edge missed.
+    /// Ends the astray state. Sessions that lost their seats in the missed frames are now told of their removal.
     fn begin_again(&mut self, sessions: &impl Sessions<Handle = H>) {
         for (session, handle, farewell) in self.astray.take().into_iter().flat_map(Astray::untold) {
             // A session that has ended needs no notice.
@@ -441,8 +442,8 @@ impl<H: Clone> Edge<H> {
         }
     }
 
-    /// Gives up on the requests that a session made before it left all rooms. The home has decided them, but their answers were
-    /// lost. A retry would take effect after the session has left.
+    /// Gives up on a session's unanswered requests that precede `gone`, its request to leave all rooms. The home has decided
+    /// those requests, but the answers were lost. A retry would take effect after the session has left.
     fn forget_before(&mut self, gone: &Request, sessions: &impl Sessions<Handle = H>, out: &mut Vec<EdgeOutput>) {
         let is_of_node = |ask: &RequestKind| ask.is_repeated_until_answered() && !matches!(ask, RequestKind::LeaveRooms(_));
         for request in self.take_waiting(gone.session.id, gone.number, |ask| !is_of_node(ask)) {

@@ -81,7 +81,7 @@ pub const IN_FLIGHT_MAX: usize = 1024;
 /// The maximum total size of the entries in flight, in bytes.
 pub const IN_FLIGHT_BYTES_MAX: usize = 8 * 1024 * 1024;
 
-/// Tasks for the replica's driver, which carries them out in this order.
+/// Actions for the replica's driver, which must execute them in the order in which the home emits them.
 #[derive(Clone, PartialEq, Debug)]
 pub enum HomeOutput {
     /// Propose an entry to the log. If it is not committed, this activation ends.
@@ -90,7 +90,7 @@ pub enum HomeOutput {
     Barrier,
     /// Send a frame to the edges that it concerns.
     Frame(Arc<Frame>),
-    /// Send a stanza between users back to its sender.
+    /// Return an undeliverable user-to-user stanza to its sender.
     Bounce(Bounce),
     /// Deliver a room's letter to its receiver.
     Letter(Box<Letter>),
@@ -98,7 +98,7 @@ pub enum HomeOutput {
     Cleared(BareJid, u64),
     /// Run a query on the archive files, and pass the result to [`Home::was_read`].
     Read(Reading),
-    /// Find the revisions of a message in the archive files, and pass them to [`Home::looked_up`].
+    /// Look up a message and its corrections in the archive files, and pass the result to [`Home::looked_up`].
     LookUp(LookingUp),
 }
 
@@ -126,7 +126,7 @@ pub struct Home {
     pace: RoomPace,
     voice_pace: VoicePace,
     questions: RelayedIqs,
-    /// The node of each parked session that shares a nick with another session, by session id.
+    /// Maps session ids to nodes, for the parked sessions that share a nick with another session.
     parked: BTreeMap<u64, u32>,
     shared_whispers: SharedWhispers,
     presences: Presences,
@@ -136,9 +136,9 @@ pub struct Home {
     /// When the home next looks for expired history messages, in monotonic milliseconds.
     next_trim: u64,
     grace: Grace,
-    /// Bound sessions whose node has ended, in the order in which their grace periods began.
+    /// Bound sessions whose node's incarnation has ended, in the order in which their grace periods began.
     detached_sessions: VecDeque<DetachedSession>,
-    /// The new holder of each session whose move is in flight, by session id.
+    /// The new holder of each session that an uncommitted entry moves to another node, by session id.
     moving: BTreeMap<u64, Holder>,
     endings: Endings,
     /// The time of the next entry.
@@ -147,13 +147,14 @@ pub struct Home {
     clock: ClockTime,
     /// The live incarnations, according to meta.
     living: Lives,
-    /// Attachments whose end was proposed.
+    /// The attachments for which this home has proposed the entry that detaches their sessions.
     ending: BTreeSet<Attachment>,
-    /// For each attachment in `ending`, the last index that its node acknowledged to this home. Kept until the end is committed.
+    /// For each attachment in `ending`, the last log index that its node acknowledged to this home. It is kept until the entry
+    /// that detaches the sessions is committed.
     last_heard: BTreeMap<Attachment, Option<u64>>,
     /// When this activation began to serve.
     served_since: Timestamp,
-    /// Edges that have permanently missed frames, and whose occupants an entry in flight removes.
+    /// The astray edges for which the removal of occupants is proposed but not yet committed.
     losing: BTreeSet<Incarnation>,
     /// Nodes that were declared dead, but for which replicas still keep frames.
     absent: Absent,
@@ -236,7 +237,7 @@ impl Home {
         self.ahead.len()
     }
 
-    /// Whether there is room for another request.
+    /// Whether the home has capacity for another request.
     pub fn has_room(&self) -> bool {
         self.ahead.len() < IN_FLIGHT_MAX && self.ahead.bytes() < IN_FLIGHT_BYTES_MAX && self.barrier.len() < IN_FLIGHT_MAX
     }
@@ -265,8 +266,8 @@ impl Home {
         let asking = Asking { request, at: from.attachment() };
         let (session, number) = (request.session.id, request.number);
         let is_answered = self.barrier.answers(from.node, session, number) || self.answered.has(from.node, session, number);
-        // `LeaveRooms` is decided again even if it was answered. The edge may have retried an earlier join just before it, and
-        // the home has decided that join again too.
+        // Decide a retried `LeaveRooms` again, even if it was answered. The edge may have retried an earlier join too, which
+        // could have put the session back into a room.
         let is_answered = is_answered && !matches!(request.ask, RequestKind::LeaveRooms(_));
         if self.has_moved_away(shard, asking) {
             return self.tell(asking, Verdict::Moved, out);
@@ -275,15 +276,16 @@ impl Home {
             return;
         }
         if self.ahead.has(session, number) {
-            // The receiver's shard does not track the sender's moves, so the entry's answer may reach only the sender's former
-            // node. Answer the retry separately.
+            // Answer the retry separately, because the sender may have moved to another node. The receiver's shard does not track
+            // that, so the entry's own answer would go to the sender's former node.
             if matches!(request.ask, RequestKind::User(..)) && self.settings.feature_level >= journal::SINCE_LEVEL {
                 self.done(asking, out);
             }
             return;
         }
         if shard.repeats.find(session, number).is_some() && !planted::is(Bug::DuplicateCheckOff) {
-            // The request is already in the log. The edge gets its frame anyway, because it subscribes from its last frame.
+            // The request is already in the log. The edge will still get that entry's frame, because a subscription continues
+            // after the last frame received.
             return self.done(asking, out);
         }
         if matches!(request.ask, RequestKind::Room(..) | RequestKind::LeaveRooms(_) | RequestKind::Resume(_)) {
@@ -349,11 +351,11 @@ impl Home {
                 shard.rooms.values().for_each(|room| self.endings.note(room));
                 true
             }
-            // Another home has activated after this one, which ends this activation. An earlier `Activate` is ignored.
+            // An `Activate` entry after our own means that another home has taken over. One before our own is ignored.
             ShardChange::Activate { .. } if self.epoch.is_some() => return false,
             ShardChange::Activate { .. } => false,
-            // The log lost an earlier proposal of this activation, and all later ones were decided on the assumption that it
-            // commits.
+            // The log lost an earlier proposal of this activation. The activation must end, because all its later decisions
+            // assumed that the lost proposal would commit.
             _ if self.epoch == Some(entry.epoch) && applied.void => return false,
             _ => self.epoch == Some(entry.epoch),
         };
@@ -398,7 +400,8 @@ impl Home {
         true
     }
 
-    /// Handles a new subscription of an edge. IQs relayed to its sessions may have been lost with the old stream, so they fail.
+    /// Handles a new subscription of an edge. Fails the open IQs to that edge's sessions, because the IQs may have been lost with
+    /// the old stream.
     pub fn note_subscription(&mut self, shard: &Shard, node: u32, out: &mut Vec<HomeOutput>) {
         self.answered.note_subscription(node);
         let node_of = |room: &BareJid, session: &Session| {

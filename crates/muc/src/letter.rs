@@ -2,7 +2,7 @@
 
 use conclave_xmpp::{BareJid, Message};
 
-/// The maximum number of letters that one stanza causes, because each is a request to the home of another account.
+/// The maximum number of letters that one stanza may cause. Each letter costs a request to the home of another account.
 pub(crate) const LETTERS_MAX: usize = 20;
 
 /// A message from the room to an account. The account's shard delivers it, so it is not ordered with the room's other stanzas.

@@ -42,7 +42,7 @@ pub struct ListingDetails {
 /// Which public rooms a client wants to see.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct RoomQuery {
-    /// Only rooms that have all these words, which are in lower case and in NFC.
+    /// The search words, in lower case and in NFC. A room must match all of them.
     pub words: Vec<String>,
     /// The parts of a room in which to search for the words.
     pub places: WordPlaces,
@@ -102,8 +102,8 @@ impl Room {
 /// The maximum number of rooms on a page, which must fit into one stanza.
 const PAGE_ROOMS_MAX: usize = 100;
 
-/// The maximum index at which a page may start. Each home must send all its rooms up to that index, because any shard could hold
-/// them. Pages requested with `after` or `before` cost the same at any position.
+/// The maximum index at which a page may start. To serve a page at index N, every home must also send its first N rooms, because
+/// any shard could hold the preceding rooms. Pages requested with `after` or `before` cost the same at any position.
 const INDEX_MAX: usize = 2000;
 
 /// Each shard is asked for its expected share of a page plus this many standard deviations. With 16 shards, about three pages in
@@ -148,15 +148,15 @@ impl RoomQuery {
     /// The query to send to each shard. Its result includes every room of that shard that could be on the merged page.
     pub fn of_one_shard(&self) -> RoomQuery {
         let page = match self.page.place {
-            // It is not known yet how many of the rooms before the page are in this shard.
+            // Start at index 0, because the number of this shard's rooms that precede the page is not known yet.
             PageAnchor::Index(index) => PageRequest { place: PageAnchor::Index(0), max: index.saturating_add(self.page.max) },
             PageAnchor::After(_) | PageAnchor::Before(_) | PageAnchor::Last => self.page.clone(),
         };
         RoomQuery { page, ..self.clone() }
     }
 
-    /// Like `of_one_shard`, but asks only for as many rooms as one of `shards` shards is likely to have on the page. Hashing
-    /// spreads the rooms evenly, so [`RoomQuery::has_enough`] nearly always holds.
+    /// Like `of_one_shard`, but asks each shard only for its likely share of the page. Hashing spreads the rooms evenly over the
+    /// shards, so [`RoomQuery::has_enough`] nearly always holds.
     pub fn of_a_share(&self, shards: usize) -> RoomQuery {
         let mut query = self.of_one_shard();
         let share = query.page.max.div_ceil(shards.max(1));
@@ -168,7 +168,7 @@ impl RoomQuery {
     pub fn has_enough(&self, pages: &[RoomPage], joined: &RoomPage) -> bool {
         let is_forwards = matches!(self.page.place, PageAnchor::Index(_) | PageAnchor::After(_));
         let is_full = joined.rooms.len() == self.page.max;
-        // Any room that a shard omitted sorts beyond the furthest room that it returned.
+        // The rooms that a shard omitted come after the rooms that it returned, in the direction of paging.
         pages.iter().all(|page| {
             let (has_more, ends) = match is_forwards {
                 true => (page.index + page.rooms.len() < page.count, joined.rooms.last().zip(page.rooms.last())),

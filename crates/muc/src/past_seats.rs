@@ -1,4 +1,4 @@
-//! Snapshots of a room's seating. A replica uses them to reconstruct later which stanzas a session was sent.
+//! Snapshots of a room's seats. A replica uses them later to work out which stanzas were sent to a session.
 
 use std::sync::Arc;
 
@@ -27,7 +27,8 @@ impl Room {
 }
 
 impl Seated {
-    /// The effects that add this session's seat to an empty seating. Empty if the session has no seat in the snapshot.
+    /// The effects that recreate this session's seat in an empty `Seats`. Returns no effects if the session has no seat in the
+    /// snapshot.
     pub fn seat_of(&self, session: &Session) -> Vec<Effect> {
         let occupant = self.sessions.get(&session.jid).and_then(|nick| self.occupants.get(nick));
         let seat = occupant.and_then(|occupant| occupant.seat(&session.jid)).filter(|seat| seat.session == *session);

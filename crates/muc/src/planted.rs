@@ -9,7 +9,7 @@ pub use switch::plant;
 
 switch::bugs! {
     pub enum Bug {
-        /// A private message goes to the neighbour of its receiver in the order of nicks.
+        /// A private message goes to the wrong occupant: the one whose nick sorts next to the receiver's.
         WhisperAstray = "whisper-astray",
         /// The archive keeps the content of messages that were retracted.
         RetractionUnwiped = "retraction-unwiped",

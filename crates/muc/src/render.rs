@@ -13,7 +13,7 @@ use crate::features::versions::NamedVersions;
 use crate::role::Role;
 use crate::status::StatusCode;
 
-/// The namespace of hats before XEP-0317 got its current one. Older web clients still show them.
+/// The legacy namespace of hats (XEP-0317). Older web clients still use it.
 const HATS_OLD: &str = "xmpp:prosody.im/protocol/hats:1";
 
 impl What {
@@ -81,7 +81,7 @@ impl What {
     }
 }
 
-/// The presence that tells a session belatedly that it was removed because of a technical problem (§11.1).
+/// The presence that tells a session that a technical problem has removed it from the room (§11.1). It is sent after the fact.
 pub fn removed_untold(room: &BareJid, nick: &Nick) -> Encoded {
     removed(room, nick, StatusCode::Failure)
 }
@@ -185,7 +185,8 @@ fn item(shown: &Shown, jid: Option<&FullJid>, view: View) -> Element {
         .with_children(shown.reason.as_deref().map(reason_element))
 }
 
-/// The `<actor/>` of an item. Only viewers of real JIDs get the actor's JID; the affected occupant never does.
+/// The `<actor/>` of an item. It includes the actor's JID only for viewers who see real JIDs, and never for the affected
+/// occupant.
 fn actor(shown: &Shown, view: View) -> Option<Element> {
     let actor = shown.actor.as_ref()?;
     let jid = (view == View::RealJids).then(|| actor.jid.as_str());
@@ -221,8 +222,8 @@ pub(crate) fn cleaned_message(stanza: &MessageStanza) -> Fragment {
     Fragment::of(stanza.payloads.iter().filter(passes))
 }
 
-/// §7.9: whether `payload` is a `<delay/>` that the sender may include in its message. It must have a `from` that is neither the
-/// room nor its service. A subject change must not have one, because only the room dates a subject (§7.2.15).
+/// §7.9: whether `payload` is a `<delay/>` that the sender may include in its message. The delay must have a `from` other than
+/// the room or its service. A subject change may include no delay, because only the room timestamps a subject (§7.2.15).
 pub(crate) fn is_senders_stamp(stanza: &MessageStanza, payload: &Element) -> bool {
     let room = stanza.head.to.as_ref().map(Jid::to_bare);
     let is_the_rooms = |from: Jid| room.as_ref().is_some_and(|room| from.to_bare() == *room || from.as_str() == room.domain());
@@ -236,8 +237,8 @@ fn is_stanza_id(payload: &Element) -> bool {
     payload.is("stanza-id", ns::STANZA_ID)
 }
 
-/// Whether only rooms, archives and servers may send this element, such as status codes, items, delays and carbon copies. The
-/// room cannot vouch for one that comes from a client.
+/// Whether this element may come only from a room, an archive or a server. Examples are status codes, items, delays and carbon
+/// copies. A client could forge them.
 fn is_server_only(payload: &Element) -> bool {
     match payload.namespace() {
         ns::MUC

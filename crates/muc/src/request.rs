@@ -39,7 +39,7 @@ pub enum RequestBody {
     },
 }
 
-/// An IQ get or set to the bare JID of a room that the sender may see, with everything that a feature needs to decide it.
+/// An IQ get or set to a room's bare JID, with everything that is needed to decide it. The room is visible to the sender.
 #[derive(Clone, Copy)]
 pub(crate) struct RoomIq<'a> {
     pub room: &'a Room,
@@ -63,7 +63,8 @@ impl RoomIq<'_> {
     }
 }
 
-/// The inputs of `decide` that come from outside the room. The change records the decision, so `apply` needs no context.
+/// The inputs of `decide` that come from outside the room. `apply` does not need them, because the logged `Change` holds the
+/// whole decision.
 #[derive(Clone, Debug)]
 pub struct Context {
     /// The current wall-clock time.
@@ -79,7 +80,8 @@ pub struct Context {
 }
 
 impl Context {
-    /// Refuses the request if the cluster's feature level is below `since`, because older nodes could not read its log entry.
+    /// Refuses the request if the cluster's feature level is below `since`, because older nodes could not read the resulting log
+    /// entry.
     pub(crate) fn check_level(&self, since: u32) -> Result<(), Refusal> {
         if self.service.feature_level < since {
             let text = "the cluster's feature level is too low for this; `conclave cluster upgrade` raises it once all nodes run \
@@ -95,13 +97,13 @@ impl Context {
 pub struct Service {
     /// Bare JIDs of the admins of the service.
     pub admins: Vec<conclave_xmpp::BareJid>,
-    /// Whether these admins have owner rights in every room.
+    /// Whether the service admins have owner rights in every room.
     pub admins_own_rooms: bool,
-    /// Whether only these admins may create rooms.
+    /// Whether only service admins may create rooms.
     pub creation_restricted: bool,
-    /// Whether only these admins may make rooms persistent.
+    /// Whether only service admins may make rooms persistent.
     pub persistence_restricted: bool,
-    /// Whether only these admins may put rooms into the public list.
+    /// Whether only service admins may put rooms into the public list.
     pub publicity_restricted: bool,
     /// The maximum number of occupants per room. A room may set a lower limit.
     pub occupants_max: u32,
@@ -129,7 +131,7 @@ pub struct Service {
     pub web_chat: String,
 }
 
-/// A service without administrators that limits nothing.
+/// The default service has no admins and no limits.
 impl Default for Service {
     fn default() -> Service {
         Service {

@@ -77,15 +77,15 @@ pub enum Outcome {
     },
     /// Run the query with [`crate::archive::answer`], and send the resulting stanzas to the session.
     Archive(Box<Query>),
-    /// Find the revisions of a message with [`crate::archive::look_up`], then repeat the request with them. Later requests of the
-    /// session must wait until then.
+    /// Look up the corrections of a message with [`crate::archive::look_up`], then decide the request again with the result in
+    /// `revisions`. The session's later requests must wait until then.
     LookUp(Box<Lookup>),
     /// Do nothing.
     Nothing,
 }
 
 impl Room {
-    /// The address `jid`, without a room.
+    /// The state of an address at which no room exists.
     pub fn absent(jid: BareJid) -> Room {
         Room { jid, existing: None, tombstone: None, generations: Generations::default() }
     }
@@ -334,8 +334,10 @@ impl Room {
         self.occupant_of(session).map(|(_, occupant)| &occupant.nick)
     }
 
-    /// Whether the request is stale, because a newer session (one with a higher id) of the same full JID is in the room. A
-    /// detached seat never supersedes a session on another node, because that node's clock may produce lower ids.
+    /// Whether the request is stale: a session with the same full JID and a higher id has a seat in the room.
+    ///
+    /// A detached seat with another attachment does not count. Session ids derive from each node's clock, so a newer session on
+    /// another node may have a lower id.
     fn is_superseded(&self, request: &RoomRequest) -> bool {
         let session = &request.session;
         let existing = self.existing.as_deref();
@@ -351,7 +353,7 @@ impl Room {
     pub(crate) fn occupant_of(&self, session: &Session) -> Option<(&Existing, &Arc<Occupant>)> {
         let existing = self.existing.as_deref()?;
         let occupant = existing.occupants.get(existing.sessions.get(&session.jid)?)?;
-        // A client that binds its JID again starts a new session, even while the former session still has its seat.
+        // Compare the ids, because the seat may still belong to an earlier session with the same full JID.
         (occupant.seat(&session.jid)?.session.id == session.id).then_some((existing, occupant))
     }
 

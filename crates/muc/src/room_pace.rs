@@ -15,17 +15,19 @@ use crate::letter::LETTERS_MAX;
 use crate::request::Service;
 use crate::room::{Existing, Outcome, Room};
 
-/// The bytes of XML that count as one short line, the unit of cost. They include the ids and requests that clients add.
+/// The unit of cost, in bytes of XML: the size of one short message, including the ids and requests that clients add.
 const SHORT_BYTES_MAX: usize = 1024;
 
-/// The maximum cost of one message, in short lines. All occupants share the budget, so one message must not exhaust it for long.
+/// The maximum cost of one message, in units of `SHORT_BYTES_MAX`. All occupants share the room's rate limit, so one long message
+/// must not block them for long.
 const LINES_MAX: usize = 10;
 
-/// How many signals or presences a room allows for each short line. Every reader sends them, so they outnumber the messages in a
-/// busy room.
+/// The rate limits for presences and for messages without text (such as chat markers), as a multiple of the limit for text
+/// messages. Every reader sends such stanzas, so they outnumber the text messages in a busy room.
 const SIGNALS_PER_LINE: u64 = 4;
 
-/// A room allows one decline for this many short lines. Declines are rare, and non-occupants can send them.
+/// The rate limit for declined invitations is the limit for messages divided by this number. It is low because declines are rare,
+/// and non-occupants can send them.
 const LINES_PER_DECLINE: u64 = 20;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -38,8 +40,8 @@ enum Budget {
     /// Archive lookups before a retraction. They are charged even if the room then refuses the retraction.
     Lookups,
     Declines,
-    /// Affiliates are charged for invitations too, because all rooms share the node's queue of letters and any user can own a
-    /// room. They have a separate budget, which other users cannot exhaust.
+    /// Invitations. Even affiliated users are rate-limited, because any user can own a room and all rooms share the node's queue
+    /// of letters. Affiliated users have a separate budget, which other users cannot exhaust.
     Invitations {
         of_affiliates: bool,
     },
@@ -50,8 +52,8 @@ enum Budget {
 }
 
 impl Budget {
-    /// This budget's units per second in a room that allows `lines` short messages per second, and the units' name for error
-    /// messages.
+    /// Returns this budget's limit per second, and a description of what it counts, for error messages. `lines` is the room's
+    /// limit of messages per second.
     fn rate(self, lines: u64) -> (u64, &'static str) {
         match self {
             Budget::Talk => (lines, "messages"),
@@ -70,11 +72,11 @@ impl Budget {
     }
 }
 
-/// What a stanza charges to one budget.
+/// The cost of a stanza against one of a room's rate limits.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Cost {
     budget: Budget,
-    /// The number of letters, or the stanza's length in short lines.
+    /// The number of letters, or the stanza's size in units of `SHORT_BYTES_MAX`.
     units: u64,
 }
 
@@ -91,9 +93,10 @@ impl Cost {
 }
 
 impl Room {
-    /// The two costs of a stanza from `sender`: for the stanza itself, and for the letters that it causes. Members, admins and
-    /// owners pay only for letters; their sessions' rate limits cover the rest. A membership through a whole domain gives no
-    /// exemption.
+    /// The two rate-limit costs of a stanza: one for the stanza itself, and one for the letters that it causes.
+    ///
+    /// Members, admins and owners are exempt from the first cost, because their sessions' rate limits suffice. A user who is a
+    /// member only through its domain is not exempt.
     pub fn costs(&self, outcome: &Outcome, stanza: &Stanza, sender: &BareJid, service: &Service) -> [Option<Cost>; 2] {
         let Some(existing) = self.existing.as_deref() else { return [None, None] };
         let needed = if existing.affiliates.contains_key(sender) { Affiliation::Member } else { Affiliation::Admin };
@@ -166,22 +169,22 @@ impl RoomPace {
 struct Levels {
     /// For each room, the time in microseconds at which its bucket will be empty.
     levels: BTreeMap<BareJid, u64>,
-    /// The number of stored rooms at which the next sweep takes place.
+    /// When `levels` has this many entries, the empty buckets are removed.
     sweep_at: usize,
 }
 
-/// Up to this many rooms are stored without a sweep.
+/// Empty buckets are not removed while there are fewer buckets than this.
 const SWEEP_MIN: usize = 64;
 
 const SECOND: u64 = 1_000_000;
 
 impl Levels {
-    /// Charges `cost`, or returns the milliseconds until the room accepts another stanza.
+    /// Charges `cost` to the room. If the room is over its limit, the error holds the milliseconds to wait.
     fn count(&mut self, room: &BareJid, cost: Cost, per_second: u64, now: Timestamp) -> Result<(), u64> {
         let Some(unit) = SECOND.checked_div(per_second) else { return Ok(()) };
         let now = now.0.saturating_mul(1000);
         self.sweep(now);
-        // A level can exceed this upper bound only if the clock was set back.
+        // The stored time can exceed the upper bound of this clamp only if the clock was set back.
         let level = self.levels.get(room).copied().unwrap_or(0).clamp(now, now + SECOND + cost.budget.units_max() * unit);
         let ahead = level - now;
         let refused = ahead > SECOND;
@@ -189,8 +192,8 @@ impl Levels {
         if refused { Err((ahead - SECOND).div_ceil(1000)) } else { Ok(()) }
     }
 
-    /// Removes the rooms whose bucket is empty. This crate has no timer, so `count` calls this. It sweeps rarely enough to cost
-    /// almost nothing.
+    /// Removes the empty buckets once there are `sweep_at` buckets, which keeps the amortized cost low. `count` calls this,
+    /// because the crate has no timer.
     fn sweep(&mut self, now: u64) {
         if self.levels.len() >= self.sweep_at {
             self.levels.retain(|_, level| *level > now);

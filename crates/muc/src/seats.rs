@@ -1,5 +1,5 @@
-//! A room's seating, as tracked by the code that delivers its effects. It is built from effects, and resolves an audience to
-//! sessions and views.
+//! A copy of a room's seats, for the code that delivers stanzas. The room's effects keep the copy up to date. It resolves an
+//! audience to sessions and their views.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +16,7 @@ pub struct Seats<H> {
 
 #[derive(Clone, Debug)]
 struct SeatLocation<H> {
-    /// The id of the session. Its JID may have had other sessions before.
+    /// The session's id, which distinguishes it from earlier sessions with the same full JID.
     id: u64,
     nick: Nick,
     moderator: bool,

@@ -73,7 +73,7 @@ pub enum ServiceRequest {
         /// An idempotency key: the room does not broadcast a second message with the same id.
         id: Option<String>,
     },
-    /// Build an invitation. If the invitee must first become a member of a members-only room, the room grants that and replies
+    /// Build an invitation. If the room is members-only and the invitee lacks membership, the room grants membership and replies
     /// with an empty result. Repeating the request then returns the invitation.
     Invite {
         /// The account.
@@ -192,7 +192,7 @@ impl Listed {
 /// One row of the moderation log.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ListedModeration {
-    /// Later changes have greater ids.
+    /// The id of the row. Later rows have greater ids.
     pub id: String,
     /// When it was decided.
     pub time: Timestamp,

@@ -18,8 +18,8 @@ const PLACE_DIGITS: usize = 16;
 const SENDER_AT: usize = 20;
 const SEAL_AT: usize = 26;
 
-/// The log index in a stanza id. An id from another room also yields an index, so the caller must compare the id of the message
-/// that it finds there.
+/// Extracts the log index from a stanza id. This also succeeds for another room's id, so the caller must check that the message
+/// at that index has this id.
 pub fn place_of(id: &str) -> Option<u64> {
     let digits = id.get(..PLACE_DIGITS).filter(|digits| digits.bytes().all(|digit| digit.is_ascii_hexdigit()))?;
     u64::from_str_radix(digits, 16).ok()
@@ -44,12 +44,14 @@ impl Existing {
         self.sealed(&self.signed(&salted, sender.unwrap_or_default())).into()
     }
 
-    /// Whether this room issued this id at feature level 4 or later, as its seal proves.
+    /// Whether the id ends in a valid keyed hash, which proves that this room issued it. Ids from before feature level 4 never
+    /// pass.
     pub(crate) fn has_sealed(&self, id: &str) -> bool {
         id.get(..SEAL_AT).is_some_and(|signed| self.sealed(signed) == id)
     }
 
-    /// Whether the message with this sealed id was sent by `sender`, an occupant id.
+    /// Whether the message with this stanza id was sent by `sender`, an occupant id. Only ids from feature level 4 on encode
+    /// their sender.
     pub(crate) fn is_sent_by(&self, id: &str, sender: &str) -> bool {
         id.get(..SENDER_AT).is_some_and(|salted| id.starts_with(&self.signed(salted, sender)))
     }
@@ -62,7 +64,8 @@ impl Existing {
         self.extended(signed, "", 6)
     }
 
-    /// Appends to `id` the first `digits` hexadecimal digits (at most eight) of a keyed hash of `id` and `with`.
+    /// Computes a keyed hash of `id` and `with`, and appends its first `digits` hexadecimal digits to `id`. `digits` is at most
+    /// eight.
     fn extended(&self, id: &str, with: &str, digits: usize) -> String {
         let [a, b, c, d, ..] = keyed_hash(&self.occupant_key, &format!("{id} {with}"));
         format!("{id}{:0digits$x}", u32::from_be_bytes([a, b, c, d]) >> (32 - 4 * digits))

@@ -45,9 +45,9 @@ pub struct RoomState {
     pub subject: Option<Subject>,
     /// The messages that newcomers are shown, the oldest first.
     pub history: QueueSync<Arc<GroupchatMessage>>,
-    /// The ids of the latest announcements, oldest first. They serve to detect retries.
+    /// The ids of the latest messages that operators sent through the room, oldest first. They serve to detect retries.
     pub announced: QueueSync<CompactString>,
-    /// When the room was last used, accurate to an hour; `None` if it has not been used since feature level 3.
+    /// When the room was last used, accurate to an hour; `None` if it has not been used since the cluster reached feature level 3.
     pub used: Option<Timestamp>,
     /// The id of the archive, which is the log index of its first message; `None` if nothing was archived yet.
     pub archive: Option<u64>,
@@ -57,7 +57,8 @@ pub struct RoomState {
     pub invitations: Remembered,
     /// When the room was created; `None` in rooms from before feature level 4.
     pub created: Option<Timestamp>,
-    /// The account that created the room; `None` if the service did, if the account is deleted, or before feature level 7.
+    /// The account that created the room. `None` if that account is deleted, or if the room was created by the service or before
+    /// feature level 7.
     pub creator: Option<BareJid>,
     /// The room's vCard, with its picture.
     pub vcard: Option<Arc<VCard>>,
@@ -173,9 +174,9 @@ pub(crate) struct Existing {
     /// When the room unlocks automatically if no owner configures it; `None` in rooms created at feature level 1.
     pub locked_until: Option<Timestamp>,
     pub occupant_key: [u8; 32],
-    /// The ids of the latest announcements, to detect retries.
+    /// The ids of the latest messages that operators sent through the room. They serve to detect retries.
     pub announced: QueueSync<CompactString>,
-    /// When the room was last used, accurate to an hour; `None` if it has not been used since feature level 3.
+    /// When the room was last used, accurate to an hour; `None` if it has not been used since the cluster reached feature level 3.
     pub used: Option<Timestamp>,
     /// The id of the archive, which is the log index of its first message; `None` if nothing was archived yet.
     pub archive: Option<u64>,
@@ -185,7 +186,7 @@ pub(crate) struct Existing {
     pub invitations: Remembered,
     /// When the room was created; `None` in rooms from before feature level 4.
     pub created: Option<Timestamp>,
-    /// The account whose budgets the room is charged to, if any.
+    /// The account that created the room, if known. The room counts towards that account's resource limits.
     pub creator: Option<BareJid>,
     pub vcard: Option<Arc<VCard>>,
     pub hats: Hats,
@@ -258,9 +259,8 @@ impl Existing {
         if self.locked_until.is_some() {
             return self.is_locked_at(context.now);
         }
-        // A room created at feature level 1 does not store its unlock time. The service's timeout applies, but that may have
-        // changed since the room was created. Only owners can join a locked room, so any other occupant proves that it is
-        // unlocked.
+        // A room created at feature level 1 does not store its unlock time, so use the service's current timeout. That setting
+        // may have been raised after the room unlocked. So also check the occupants: only owners can join a locked room.
         let is_young = |since: Timestamp| since > context.now.minus(context.service.lock_milliseconds);
         let is_owner = |occupant: &Arc<Occupant>| self.authority(&occupant.jid, &context.service) == Affiliation::Owner;
         let owners_only = || self.occupants.values().all(is_owner);
@@ -279,8 +279,8 @@ impl Existing {
         self.is_locked_at(now) && !self.config.persistent
     }
 
-    /// The occupants whose affiliation `jid` determines. For an account, these are its own nicks. For a domain, they are the
-    /// domain's occupants that have no affiliation of their own.
+    /// The occupants that get their affiliation from `jid`. If `jid` is an account, these are the account's occupants. If it is a
+    /// domain, they are the occupants from that domain that have no affiliation of their own.
     pub fn occupants_of(&self, jid: &BareJid) -> Vec<Arc<Occupant>> {
         let governed = |occupant: &&Arc<Occupant>| {
             occupant.jid == *jid || (covers(jid, &occupant.jid) && !self.affiliates.contains_key(&occupant.jid))

@@ -27,7 +27,8 @@ pub enum Verdict {
     Reply(Encoded),
     /// The account has reached its session limit.
     TooManySessions,
-    /// The bind is refused: the session that holds the full JID has this id, and the requester needs a higher one.
+    /// The bind is refused, because the new session's id is too low. It must exceed this value, the id of the session that holds
+    /// the full JID.
     Behind(u64),
     /// A newer session holds the full JID (RFC 6120 §7.7.2.2).
     Replaced,
@@ -50,13 +51,13 @@ pub enum Verdict {
     /// The request is for the vCard of an occupant, so the node must fetch it from this account. The node must not reveal the
     /// account to the client.
     AskAccount(BareJid),
-    /// The home has not changed the account's data. The client may try again.
+    /// The home has refused to change the account's data. The client may retry.
     Declined,
     /// Letters of the room, which the requester's node must deliver to their receivers.
     Letters(Vec<Letter>),
     /// The session has moved to the node that asked to resume it.
     CaughtUp {
-        /// The edge has all its frames up to this index.
+        /// The log index up to which the edge has received all frames that concern it.
         upto: u64,
         /// The stanzas sent to the session after its snapshot was made, up to the index `upto`.
         stanzas: Vec<Outgoing>,
@@ -78,7 +79,7 @@ pub struct RoomLine {
     pub detached: u64,
     /// Whether the room persists when it is empty.
     pub persistent: bool,
-    /// Those of its other properties that apply: `members-only`, `moderated`, `password`, `hidden`, `locked`, `non-anonymous`.
+    /// The room's other properties, out of `members-only`, `moderated`, `password`, `hidden`, `locked` and `non-anonymous`.
     pub traits: Vec<String>,
 }
 
@@ -87,7 +88,7 @@ pub struct RoomLine {
 pub struct FoundRoom {
     /// The room's bare JID.
     pub jid: String,
-    /// The affiliation of the account that was searched for; empty if none was.
+    /// The account's affiliation in the room, if the search was for an account; otherwise empty.
     pub affiliation: String,
     /// The nicks under which that account is in the room.
     pub nicks: Vec<String>,

@@ -83,8 +83,9 @@ pub enum Direct {
 }
 
 impl Direct {
-    /// The `node` of a stanza for a detached session. No real node has this id, because ids start at 1. A node that was wrongly
-    /// declared dead still has the session, and delivers the stanza.
+    /// The value of `node` in a stanza for a detached session. Real node ids start at 1.
+    ///
+    /// If the session's node was wrongly declared dead, that node still has the session and delivers the stanza.
     pub const NO_NODE: u32 = 0;
 
     /// Whether `all` holds copies of one stanza for several sessions of an account.
@@ -182,8 +183,8 @@ impl Frame {
         self.nodes.binary_search(&node).is_ok()
     }
 
-    /// The approximate memory that the frame holds, in bytes. Memory shared with the room counts too, because the frame may
-    /// outlive the room's reference.
+    /// The approximate memory that the frame holds, in bytes. This includes data shared with the room, because the frame may keep
+    /// that data alive after the room has dropped it.
     pub fn weight(&self) -> usize {
         let effects = self.sections.iter().flat_map(|section| &section.effects);
         let effects: usize = effects.map(|routed| EFFECT_BYTES + said(&routed.effect)).sum();

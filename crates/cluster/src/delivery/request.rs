@@ -13,8 +13,8 @@ pub struct Request {
     pub generation: u64,
     /// The request's number. A later stanza of the client has a higher one: see [`crate::journal::numbers`].
     pub number: u64,
-    /// The edge will never retry a request of this session with a lower number at this shard. Before sending, the edge lowers
-    /// this to the number of the session's first unanswered request.
+    /// The lowest request number of this session that the edge may still retry at this shard. Before sending, the edge lowers it
+    /// to the number of the session's first unanswered request.
     pub floor: u64,
     /// The request itself.
     pub ask: RequestKind,
@@ -65,7 +65,7 @@ pub enum RequestKind {
 pub struct Resume {
     /// How often the session has moved between nodes, including this move.
     pub moves: u32,
-    /// The node has the session's stanzas of all entries up to this index.
+    /// The log index up to which the resuming node already has the session's stanzas.
     pub after: u64,
     /// Whether the request is addressed to the shard of the session's account. That shard is asked first, and grants each move to
     /// only one node.
@@ -118,8 +118,8 @@ impl RequestKind {
         }
     }
 
-    /// Whether the edge retries the request without a timeout. If it gave up on these, ended sessions would stay bound or seated,
-    /// and live sessions would stay unreachable.
+    /// Whether the edge retries the request forever. A timeout of such a request could leave an ended session bound or seated, or
+    /// a live session unreachable.
     pub fn is_repeated_until_answered(&self) -> bool {
         use SessionRequest::{Rebind, Resumable, Unbind};
         matches!(

@@ -8,17 +8,19 @@ use conclave_xmpp::{BareJid, Encoded, Nick, Session};
 
 use crate::delivery::{EncodedFrame, RoomEvent};
 
-/// The edge's state from the moment it learns of the loss until it gets the frame that removes its occupants.
+/// The state of an edge that is astray. It lasts until the frame arrives that removes the edge's occupants.
 ///
-/// That frame notifies the sessions that still had a seat. The edge itself notifies those that lost their seats in the missed
-/// frames.
+/// That frame notifies the sessions that still had a seat. The edge itself notifies the sessions that lost their seats in the
+/// missed frames.
 #[derive(Debug)]
 pub(super) struct Astray<H> {
-    /// The number of the incarnation whose removal entry the edge waits for. The entries for its earlier incarnations come first.
+    /// The incarnation number with which the edge last subscribed. The edge is astray until the home has removed this
+    /// incarnation's occupants. The home removes those of earlier incarnations first.
     life: u32,
-    /// The seats that the edge had before the loss, by room and session id. A seat is removed here once its session is notified.
+    /// The seats that the edge had before it missed frames, by room and session id. An entry is dropped once its session has been
+    /// told of the removal.
     believed: BTreeMap<(BareJid, u64), Believed<H>>,
-    /// Seats that still count against their sessions' limits, until the edge reports them to the node as vacated.
+    /// Lost seats that the edge has not yet reported to the node. Until then, they count against their sessions' limits.
     vacated: Vec<(BareJid, H)>,
 }
 
@@ -39,7 +41,7 @@ impl<H: Clone> Astray<H> {
         self.life = life;
     }
 
-    /// Moves the edge's seats here, because they may be stale.
+    /// Moves all seats out of `rooms` into this state, because the missed frames may have made them stale.
     pub fn take(&mut self, rooms: &mut BTreeMap<BareJid, Seats<H>>) {
         for (room, seats) in std::mem::take(rooms) {
             for (session, nick, handle) in seats.sitting() {
@@ -50,19 +52,19 @@ impl<H: Clone> Astray<H> {
         }
     }
 
-    /// The seats that `take` has moved here since the last call.
+    /// Returns the lost seats that the edge has yet to report to the node, and clears that list.
     pub fn take_vacated(&mut self) -> Vec<(BareJid, H)> {
         std::mem::take(&mut self.vacated)
     }
 
-    /// Whether the notice of a session's removal from a room is pending. Until it is sent, the session gets nothing from the room
-    /// but replies to earlier requests.
+    /// Whether the session has yet to be told that it was removed from the room. Until then, it gets only replies to earlier
+    /// requests from that room.
     pub fn believes(&self, room: &BareJid, session: &Session) -> bool {
         self.believed.contains_key(&(room.clone(), session.id))
     }
 
-    /// Handles a frame that removes occupants of this edge's incarnation `life`. Sessions that get a stanza in the frame count as
-    /// notified. Returns whether this is the last such frame.
+    /// Handles a frame that removes the occupants of this node's incarnation number `life`. Sessions that get a stanza in the
+    /// frame count as notified. Returns `true` if the edge expects no further removal.
     pub fn hears(&mut self, frame: &EncodedFrame, life: u32) -> bool {
         for (room, parts) in &frame.sections {
             for part in parts {

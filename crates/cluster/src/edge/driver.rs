@@ -16,12 +16,13 @@ use crate::wire::delivery::{Subscribe, ToEdge, ToHome};
 /// The base delay between two attempts to find the home, in milliseconds. It doubles with each failure.
 const PAUSE: u64 = 25;
 
-/// The maximum delay between two such attempts, in milliseconds.
+/// The maximum delay between two attempts to find the home, in milliseconds.
 const PAUSE_MAX: u64 = 200;
 
-/// The timeout for a replica's first message, in milliseconds. It is long because a new home replies only after its first commit,
-/// and a busy home replies late. It is below the 4.5 s after which requests time out. If a node does not even accept the stream,
-/// the caller gives up earlier.
+/// The timeout for a replica's first message, in milliseconds. It stays just below the request timeout of 4.5 s, because a new
+/// home replies only after its first commit, and a busy home replies late.
+///
+/// The caller has a shorter timeout for opening the stream.
 const ANSWER_MAX: u64 = 4000;
 
 /// How long the edge waits for another replica to supply the frames that the home lacks, in milliseconds.
@@ -30,15 +31,15 @@ const PULL_MAX: u64 = 300;
 /// After this many milliseconds without a home, the edge takes frames from any replica.
 const AWAY_AFTER: u64 = 1500;
 
-/// After this many milliseconds the edge switches to the next replica. A partitioned replica looks like an idle one, and the
-/// fault that isolates the home may isolate the local replica too.
+/// While the home is unreachable, the edge switches replicas at this interval, in milliseconds. It must switch because a
+/// partitioned replica looks like an idle one. Even the local replica may be partitioned.
 const AWAY_MAX: u64 = 1500;
 
 /// Deadlines that need not be exact are rounded up to a multiple of this many milliseconds, so that the edges of a node wake
 /// together.
 const GRID: u64 = 250;
 
-/// Tasks for the node or the simulation that runs the driver, in this order.
+/// Actions for the node or the simulation, which must execute them in the order in which the driver emits them.
 #[derive(Clone, PartialEq, Debug)]
 pub enum EdgeDriverOutput {
     /// Open a stream to the replica on a node, and subscribe.
@@ -74,8 +75,8 @@ pub enum EdgeDriverOutput {
     Home(Option<u32>),
     /// Log that frames are missing. The driver subscribes again to get them.
     Hole(Hole),
-    /// Frames are permanently lost. Rebind the sessions of the shard's accounts, because a lost frame may have replaced one of
-    /// them.
+    /// The edge has permanently missed frames. Rebind the sessions of the shard's accounts, because a missed frame may have said
+    /// that a newer session has replaced one of them.
     Missed,
 }
 
@@ -112,7 +113,7 @@ pub struct EdgeDriver<S: Sessions> {
     failed: u32,
     retry_at: u64,
     without_home_since: u64,
-    /// Whether the home lacks frames that another replica may have.
+    /// Whether the edge needs frames that are not in the home's ring. Another replica may still have them.
     lacks: bool,
     /// How many other replicas were asked for the frames that the home lacks.
     asked_others: usize,
@@ -199,8 +200,8 @@ impl<S: Sessions> EdgeDriver<S> {
         self.pass_on();
     }
 
-    /// The index up to which the sessions have received the stanzas of all entries; `None` before the first subscription, and
-    /// while the edge recovers from lost frames.
+    /// The log index up to which the edge has delivered all stanzas; `None` before the first subscription, and while the edge is
+    /// astray.
     pub fn position(&self) -> Option<u64> {
         self.edge.have().filter(|_| !self.edge.is_astray())
     }
@@ -306,8 +307,8 @@ impl<S: Sessions> EdgeDriver<S> {
         }
     }
 
-    /// Handles a message from a replica other than the home, which only supplies frames. If the home resends them, the edge
-    /// recognises the duplicates by their index.
+    /// Handles a message from a replica that is not the home. Such a replica only supplies frames. If the home later resends
+    /// those frames, the edge recognises the duplicates by their index.
     fn hear_away(&mut self, said: ToEdge, now: u64) {
         match said {
             ToEdge::Frame { previous, frame } => {
@@ -355,13 +356,13 @@ impl<S: Sessions> EdgeDriver<S> {
         self.leader.filter(|leader| *leader == self.me.node || self.failed < 3)
     }
 
-    /// Picks the replicas in turn, because one that is not the home may know which is.
+    /// Picks a replica round-robin. A replica that is not the home may redirect the edge to the home.
     fn any_of(&self, replicas: &[u32]) -> Option<u32> {
         replicas.get((self.failed as usize).checked_rem(replicas.len())?).copied()
     }
 
-    /// Asks the next replica for frames that the home lacks, as a home does after it has loaded a snapshot. Once the edge has
-    /// asked all replicas, it asks the home to continue without those frames.
+    /// Asks the next replica for frames that are not in the home's ring, for example because the home has loaded a snapshot.
+    /// After trying all replicas, the edge asks the home to continue without those frames.
     fn ask_others(&mut self, replicas: &[u32], now: u64) {
         self.leave_away(now);
         let other = replicas.iter().copied().filter(|node| Some(*node) != self.hint).nth(self.asked_others);

@@ -1,5 +1,5 @@
-//! Invariant I24: a request gets exactly one reply, and gets all of it. One frame carries both the reply and the answer that
-//! completes the request. So the edge accepts or rejects the whole reply before it sends any stanza of the frame.
+//! Invariant I24: a request gets exactly one complete reply. A single frame carries all stanzas of the reply, and the `Answer`
+//! that ends the request. So the edge can accept or reject the whole reply before it sends any stanza of the frame.
 
 use conclave_muc::Audience;
 use conclave_xmpp::backlog::Amount;
@@ -23,7 +23,7 @@ pub(super) struct Reply {
     /// The id of the session that asked.
     asker: u64,
     is_logged: bool,
-    /// Whether the session gets the reply. If not, it has got an error instead.
+    /// Whether to deliver the reply. It is `false` if the session has already been sent an error instead.
     pub is_wanted: bool,
 }
 
@@ -34,8 +34,8 @@ impl Reply {
         views.single().filter(|stanza| session.id == self.asker && stanza.name == StanzaName::Iq)
     }
 
-    /// The requester and the stanza, if `direct` belongs to the reply: as part of an archive page, or as an error. In a logged
-    /// frame it never does, because there it is a stanza from a user.
+    /// Returns the requester and the stanza if `direct` is part of the reply (an archive result or an error). Returns `None` for
+    /// logged frames, whose direct stanzas come from users.
     pub fn outside<'a>(&self, direct: &'a Direct) -> Option<(&'a Session, &'a [u8])> {
         let Direct::Stanza { session, bytes, .. } = direct else { return None };
         let is_torn = planted::is(Bug::PageTorn) && StanzaName::of(bytes) == Some(StanzaName::Message);
@@ -58,11 +58,13 @@ impl<H: Clone> Edge<H> {
         let waiting = self.places.get(&(answer.session, answer.number)).and_then(|place| self.waiting.get(place));
         // The edge has told the session that the outcome is unknown, and RFC 6120 §8.2.3 allows no second reply.
         let Some(Waiting { request, has_missed_frames, .. }) = waiting else { return Some(Reply { is_wanted: false, ..reply }) };
-        // Only replies to queries are replaced. The result of a change is short, and an error would falsely report a failure.
+        // An error may replace only the reply to a read-only query. After a logged change, an error would falsely report a
+        // failure, and the reply is short anyway.
         let is_query = !reply.is_logged && matches!(&request.ask, RequestKind::Room(_, Stanza::Iq(iq)) if iq.is_request());
         let Some(handle) = is_query.then(|| sessions.find(&request.session)).flatten() else { return Some(reply) };
         let error = match reply.amount(frame) {
-            // The request was a retry that the home found in its log, and the original result was in a lost frame.
+            // The reply is empty because the home recognised the request as a duplicate. The original reply was in a missed
+            // frame.
             Amount { stanzas: 0, .. } if *has_missed_frames => {
                 StanzaError::wait("the response was lost; it is not known whether the request was carried out")
             }
@@ -74,7 +76,7 @@ impl<H: Clone> Edge<H> {
     }
 }
 
-/// Sends the reply of another occupant, or an error if the queue has no room for it.
+/// Sends the requester another occupant's reply to its IQ. Sends an error instead if the reply does not fit into the queue.
 pub(super) fn relay<S: Sessions>(request: &Request, reply: &Encoded, sessions: &S) {
     let Some(handle) = sessions.find(&request.session) else { return };
     match sessions.takes_reply(&handle, Amount { stanzas: 1, bytes: reply.rest.len() }) {

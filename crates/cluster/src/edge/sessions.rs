@@ -48,11 +48,11 @@ pub trait Sessions {
         self.replaced(session);
     }
 
-    /// Releases a session that has moved to another node. `moves` is its move count after that move; the session may have moved
-    /// back since.
+    /// Releases a session that has moved to another node. `moves` counts the session's moves, including this one. It identifies a
+    /// stale call, in case the session has already moved back.
     fn moved(&self, _session: &Self::Handle, _moves: u32) {}
 
-    /// Gives a session that has moved here all stanzas that the shard has sent it since its snapshot. They replace whatever the
-    /// edge has sent it so far.
+    /// Gives a session that has moved to this node the shard's stanzas since the session snapshot. They replace any stanzas that
+    /// this edge has already queued for the session.
     fn caught_up(&self, _session: &Self::Handle, _stanzas: Vec<Outgoing>) {}
 }

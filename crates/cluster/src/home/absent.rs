@@ -1,8 +1,8 @@
-//! Nodes that were declared dead but may be alive. Replicas keep frames for them while their sessions keep their seats.
+//! Nodes that were declared dead but may be alive. Replicas keep the frames for such a node during the grace period.
 
 use std::collections::BTreeMap;
 
-/// The absent nodes, each with the time at which the home gives up on it, in the home's monotonic milliseconds.
+/// The nodes that were declared dead but may return, each with the end of its grace period in the home's monotonic milliseconds.
 #[derive(Debug, Default)]
 pub(super) struct Absent {
     /// The deadline is `None` until the next tick sets it.

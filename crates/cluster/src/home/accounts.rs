@@ -1,4 +1,5 @@
-//! IQs to accounts. The account's home decides them. For an IQ to an occupant, the room's home first names the account.
+//! IQs to accounts, which the account's home decides. If an IQ is addressed to an occupant, the room's home first resolves the
+//! occupant to its account.
 
 use conclave_accounts::{AccountIq, AccountOutcome, DataChange, SessionChange, vcard};
 use conclave_muc::Context;
@@ -48,7 +49,7 @@ impl Home {
         }
     }
 
-    /// If a stanza asks for an occupant's vCard, that occupant's account; `None` if the room handles the stanza itself.
+    /// Returns the occupant's account if the stanza requests an occupant's vCard; `None` if the room handles the stanza itself.
     pub(super) fn account_asked(
         &self,
         shard: &Shard,
@@ -60,7 +61,8 @@ impl Home {
         self.speculative_room(shard, room).account_asked(iq, asker, context)
     }
 
-    /// The vCard was the first data of accounts. The router checks the levels of later features.
+    /// Whether the feature level allows accounts to store data. This checks the level of vCards, the oldest such feature. The
+    /// router checks the levels of newer features.
     fn has_account_data(&self) -> bool {
         self.settings.feature_level >= vcard::FEATURE.since_level
     }

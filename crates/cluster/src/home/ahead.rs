@@ -13,7 +13,8 @@ use crate::shard::Shard;
 /// The entries in flight, and the state that they will produce.
 #[derive(Debug, Default)]
 pub struct Ahead {
-    /// The rooms that entries in flight change, each with the value of `proposed` after the last such entry.
+    /// Copies of rooms with the entries in flight applied. The number counts the proposals up to the last one that changed the
+    /// room.
     rooms: BTreeMap<BareJid, (Room, u64)>,
     sessions: Option<(BoundSessions, u64)>,
     in_flight: VecDeque<InFlight>,
@@ -26,7 +27,7 @@ struct InFlight {
     bytes: usize,
     /// The request that led to the entry: its session's id, and its number.
     request: Option<(u64, u64)>,
-    /// The budget that the entry has reserved for the requester's account.
+    /// The share of the requesting account's resource limits that is reserved for this entry.
     reserved: Option<Part>,
 }
 
@@ -69,7 +70,7 @@ impl Ahead {
         self.rooms.values().map(|(room, _)| room)
     }
 
-    /// The bound sessions as they will be.
+    /// The bound sessions with all entries in flight applied.
     pub fn sessions<'a>(&'a self, shard: &'a Shard) -> &'a BoundSessions {
         self.sessions.as_ref().map_or(&shard.sessions, |(sessions, _)| sessions)
     }
@@ -81,7 +82,7 @@ impl Ahead {
         self.proposed += 1;
     }
 
-    /// Holds a budget reservation until the last proposed entry is committed.
+    /// Keeps a reservation against an account's resource limits until the most recently proposed entry is committed.
     pub fn keep(&mut self, reserved: Option<Part>) {
         if let Some(last) = self.in_flight.back_mut() {
             last.reserved = reserved;
@@ -92,10 +93,10 @@ impl Ahead {
     pub fn change_room(&mut self, shard: &Shard, jid: &BareJid, change: &Change, time: Timestamp) {
         let (room, last) = self.rooms.entry(jid.clone()).or_insert_with(|| (shard.at(jid), 0));
         *last = self.proposed;
-        // Refresh the generations: in a busy room, this copy can live for a long time.
+        // Refresh the account generations, because the speculative copy of a busy room can live for a long time.
         room.learn(shard.sessions.generations());
-        // This index is a guess, because Raft may insert an entry of its own first. So no log entry and no query may use an index
-        // from this copy.
+        // This index is a guess, because Raft may insert an entry of its own first. So log entries and queries must never use an
+        // index from the speculative copy of a room.
         let index = shard.applied + self.in_flight.len() as u64;
         let change = since_then(room, change);
         room.apply(&Entry { index, time, origin: None, notes_use: true, archives: shard.has_archives, change });
@@ -108,8 +109,8 @@ impl Ahead {
         sessions.apply(change);
     }
 
-    /// Removes the oldest entry in flight, which is now committed. Drops the copies that no remaining entry changes, so that
-    /// requests are decided against the committed state again.
+    /// Removes the oldest entry in flight, which is now committed. Drops the speculative copies of rooms and sessions that no
+    /// longer differ from the committed state.
     pub fn land(&mut self) {
         let Some(entry) = self.in_flight.pop_front() else { return };
         self.bytes -= entry.bytes;
@@ -121,8 +122,8 @@ impl Ahead {
     }
 }
 
-/// Adapts an `Expire` to this copy of a room. If the seat was detached while the copy existed, the copy has only a guess of that
-/// entry's index, which `since` must match.
+/// Adapts an `Expire` to the speculative copy of a room. `since` must equal the index of the entry that detached the seat. The
+/// copy may hold only a guess of that index, so this sets `since` to the copy's value.
 fn since_then(room: &Room, change: &Change) -> Change {
     match change {
         Change::Expire { session, .. } => {

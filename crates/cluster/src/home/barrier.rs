@@ -37,7 +37,8 @@ pub struct Unlogged {
     pub reading: Option<Reading>,
     /// A lookup in the archive of a room.
     pub looking_up: Option<LookingUp>,
-    /// A resumed session and an index. On release, the answer gets the stanzas sent to that session after the index.
+    /// A resumed session and a log index. When this output is released, the session's stanzas after that index are added to the
+    /// answer.
     pub catching_up: Option<(Session, u64)>,
 }
 
@@ -75,7 +76,7 @@ impl Barrier {
         self.next = self.next.max(1);
     }
 
-    /// Takes the first item, if it can be released now that `committed` proposals are committed.
+    /// Takes the first item if it is ready for release. `committed` is the number of proposals committed so far.
     pub fn pop(&mut self, committed: u64) -> Option<Unlogged> {
         let front = self.waiting.front()?;
         let passed = self.passed >= front.barrier || planted::is(Bug::BarrierOff);
@@ -86,8 +87,8 @@ impl Barrier {
         self.waiting.pop_front().map(|waiting| waiting.unlogged)
     }
 
-    /// Whether a barrier must start now: an item waits, no barrier is running, and no later proposal will serve as proof. If so,
-    /// marks the barrier as running.
+    /// Returns whether the caller must start a barrier, and if so records it as running. Only one barrier runs at a time. A
+    /// waiting item needs no barrier if a later entry was proposed, because that entry's commit proves leadership.
     pub fn begin(&mut self, proposed: u64) -> bool {
         let needed = self.waiting.back().is_some_and(|last| last.after == proposed && last.barrier > self.passed);
         let begin = needed && !self.running;
@@ -131,7 +132,7 @@ impl Home {
         self.barrier.push(unlogged, self.ahead.proposed());
     }
 
-    /// Answers the requests whose relayed IQs are complete. The edge drops the answer if the request already has one.
+    /// Answers the requests whose relayed IQs got a reply or failed. The edge drops duplicate answers.
     pub(super) fn settle(&mut self, settled: impl IntoIterator<Item = Settled>, out: &mut Vec<HomeOutput>) {
         for Settled { asker, at, number, reply } in settled {
             let answer = Answer { session: asker.id, number, verdict: reply.map_or(Verdict::Done, Verdict::Reply) };

@@ -10,12 +10,12 @@ use crate::edge::{Bounce, Undelivered};
 use crate::incarnation::Incarnation;
 use crate::shard::Shard;
 
-/// From this feature level on, edges acknowledge each stanza to one user at once. At lower levels they acknowledge only every 64
-/// entries, which may take days.
+/// From this feature level on, an edge immediately acknowledges every stanza that is addressed to a single user. At lower levels
+/// it acknowledges only every 64 entries, which may take days.
 const SINCE_LEVEL: u32 = 2;
 
-/// How long before this activation the former home may already have been dead, in milliseconds: twice the failover time. A new
-/// home does not know what a dead edge acknowledged to the former one, so it treats frames of this period as undelivered.
+/// A new home does not know what a dead edge acknowledged to the previous home. It treats frames as undelivered if they date from
+/// at most this many milliseconds before its activation. The value is twice the failover time.
 pub(super) const UNCERTAIN_MS: u64 = 3_000;
 
 impl Home {

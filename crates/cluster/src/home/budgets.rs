@@ -1,4 +1,4 @@
-//! Checks each proposal against the budgets of the requester's account.
+//! Checks each proposal against the resource limits of the requester's account.
 
 use conclave_muc::{Budgets, Holdings, Outcome, Room, Service};
 use conclave_xmpp::{BareJid, StanzaError};
@@ -6,8 +6,8 @@ use conclave_xmpp::{BareJid, StanzaError};
 use crate::ledger::Part;
 use crate::shard::Shard;
 
-/// Reserves the budget that an outcome uses for the requester's account. Returns `None` if it uses none, or if the account has no
-/// limits.
+/// Reserves the resources that an outcome needs, against the limits of the requester's account. Returns `None` if the outcome
+/// needs no resources, or if the account has no limits.
 pub(super) fn reserve(
     shard: &Shard,
     room: &Room,

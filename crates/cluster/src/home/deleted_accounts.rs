@@ -48,9 +48,11 @@ impl Home {
         self.deleted_accounts.0 = deleted.iter().map(state).collect();
     }
 
-    /// Declines a request from a deleted account, and returns whether it did. The request may come from a connection that has not
-    /// learned of the deletion. Below feature level 6 it may also come from a new account of the same name, if this home's view
-    /// of meta is stale. Error stanzas pass, so that bounces still reach their senders.
+    /// Refuses a request from a deleted account, and returns `true` if it was refused. Error stanzas pass, so that bounces still
+    /// reach their senders.
+    ///
+    /// Such requests come from connections that have not yet learned of the deletion. Below feature level 6, a home with a stale
+    /// view of meta may also mistake a new account of the same name for the deleted one.
     pub(super) fn declines_deleted(
         &mut self,
         shard: &Shard,
@@ -91,7 +93,8 @@ impl Home {
         let accounts: Vec<(BareJid, State)> =
             self.deleted_accounts.0.iter().filter(|(_, state)| due(state)).map(|(jid, state)| (jid.clone(), *state)).collect();
         for (account, state) in accounts {
-            // Clear an account only once. Whatever is granted to the name afterwards belongs to its next account.
+            // Clear a deleted account only once. Anything granted to the JID afterwards belongs to the next account with that
+            // name.
             let is_logged = self.ahead.sessions(shard).generations().get(&account).is_some_and(|next| *next >= state.number);
             let is_cleared = is_logged || state.told.is_some();
             if !is_cleared && !self.has_room() {
@@ -118,7 +121,7 @@ impl Home {
                 continue;
             }
             for room in known {
-                // `None` if an entry in flight already makes the change.
+                // `change` is `None` if an entry in flight already removes the account from this room.
                 let change = self.speculative_room(shard, &room).forgetting(&account).filter(|_| self.has_room());
                 if let Some(change) = change {
                     self.change_room(shard, &room, None, change, out);

@@ -1,5 +1,5 @@
-//! Bound sessions whose node has ended, and whose clients may resume them (XEP-0198). Their stanzas wait in the ring for the
-//! grace period, and then bounce.
+//! Bound sessions that have lost their node, but that clients may still resume (XEP-0198). Stanzas to these sessions wait in the
+//! ring for the grace period, and then bounce.
 
 use conclave_accounts::{BoundSession, SessionChange};
 
@@ -16,7 +16,7 @@ pub(super) struct DetachedSession {
     bound: BoundSession,
     /// When the grace period ends, in the home's monotonic milliseconds.
     until: u64,
-    /// The last index that its node acknowledged; `None` if this home does not know it.
+    /// The last log index that the session's node acknowledged; `None` if this home does not know that index.
     had: Option<u64>,
 }
 

@@ -14,7 +14,8 @@ impl Home {
     }
 }
 
-/// Whether a user adds data to a room. The operator's commands come from a session without an account, and always pass.
+/// Whether the outcome adds a user's data to a room. Always `false` for the operator's commands, which come from a session
+/// without an account.
 pub(super) fn adds_data(outcome: &Outcome, sender: &Session) -> bool {
     let adds = match outcome {
         Outcome::Log(Change::Message(said)) => said.retracts.is_none(),

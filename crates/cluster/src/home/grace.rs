@@ -20,7 +20,7 @@ pub struct DetachedSeat {
     pub until: u64,
     pub room: BareJid,
     pub session: Session,
-    /// The index of the entry that detached it.
+    /// The index of the entry that detached the seat.
     pub since: u64,
 }
 
@@ -43,8 +43,8 @@ impl Home {
 }
 
 impl Grace {
-    /// Starts the grace period of a seat. All periods are equally long, so they expire in queue order. After the setting is
-    /// lowered, a shorter period may have to wait behind a longer one.
+    /// Starts the grace period of a seat. Seats expire in queue order, because all periods are equally long. If the operator
+    /// shortens the period, a new seat may expire late, because it waits behind older seats.
     pub fn begin(&mut self, seat: DetachedSeat) {
         self.running.push_back(seat);
     }

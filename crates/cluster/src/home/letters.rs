@@ -1,8 +1,9 @@
-//! Letters: stanzas from rooms to accounts. An account may belong to another shard, so a node carries the letter to that home.
+//! Letters: stanzas from rooms to accounts. The account may belong to another shard, so a node carries the letter to the
+//! account's home.
 //!
-//! A letter is sent once its change is committed. Neither the letter nor its request is logged. If the home crashes first, the
-//! edge retries the request, and the next home creates the letter again. The room sees that the change is already made, so it is
-//! not logged twice.
+//! A letter may depend on a change, such as a new membership, and is sent once that change is committed. Neither the letter nor
+//! its request is logged. If the home crashes before sending, the edge retries the request and the next home creates the letter
+//! again. The room does not log the same change twice.
 
 use conclave_muc::{Change, Effect, Letter, What};
 use conclave_xmpp::{BareJid, Stanza};
@@ -13,8 +14,9 @@ use crate::delivery::answer::{Answer, Verdict};
 use crate::home::barrier::Unlogged;
 use crate::shard::{AppliedEntry, Shard};
 
-/// From this feature level on, letters travel in the answer, and the sender's node delivers them. An edge accepts only one
-/// answer, so a crash of the home neither loses nor duplicates them. At lower levels, the home's node delivers them.
+/// From this feature level on, the home puts letters into its answer to the request, and the sender's node delivers them. An edge
+/// accepts only one answer per request, so a crash of the home neither loses nor duplicates a letter. At lower levels, the home's
+/// node delivers the letters.
 const IN_ANSWERS_SINCE_LEVEL: u32 = 4;
 
 impl Home {
@@ -44,8 +46,8 @@ impl Home {
     }
 }
 
-/// Letters that forward committed messages to the absent members whom they mention (XEP-0452). They are lost if the home crashes
-/// now, but the messages stay in the history.
+/// The letters that forward a committed message to mentioned members who are not in the room (XEP-0452). A crash of the home can
+/// lose these letters, but the message stays in the history.
 pub(super) fn to_mentioned(shard: &Shard, applied: &AppliedEntry) -> Vec<HomeOutput> {
     let sections = applied.frame.iter().flat_map(|frame| &frame.sections);
     let copies = sections.flat_map(|section| {

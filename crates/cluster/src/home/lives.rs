@@ -1,5 +1,5 @@
-//! Handles edges whose incarnation has ended or was replaced, or that have permanently missed frames. This covers seats that
-//! entries in flight create, too.
+//! Updates an edge's seats when its incarnation ends or is replaced, or when the edge is astray. This includes the seats that
+//! uncommitted entries create.
 
 use std::collections::BTreeSet;
 
@@ -26,8 +26,8 @@ impl Home {
         self.end_the_dead(shard, out);
     }
 
-    /// Detaches the sessions of all incarnations that have ended. This does nothing before the home serves, so [`Home::living`]
-    /// has to be called again then.
+    /// Detaches the sessions of all incarnations that have ended. This does nothing until `Activate` is committed, so call
+    /// [`Home::living`] again after that commit.
     pub fn end_the_dead(&mut self, shard: &Shard, out: &mut Vec<HomeOutput>) {
         if self.epoch.is_none() || planted::is(Bug::GhostSweepOff) {
             return;
@@ -64,8 +64,8 @@ impl Home {
         }
     }
 
-    /// Removes the occupants of an edge that has missed frames which no replica has any more, including those of its `former`
-    /// incarnations. Does nothing while such a removal is in flight.
+    /// Removes the occupants of an astray edge, including the occupants of its `former` incarnations. Does nothing if that
+    /// removal is already in flight.
     pub fn lost(
         &mut self,
         shard: &Shard,
@@ -101,8 +101,8 @@ impl Home {
     /// The highest index that all nodes have acknowledged, including nodes that were declared dead but may be alive. A node that
     /// has not subscribed to this home yet counts as 0.
     pub(super) fn acknowledged_by_all(&self) -> u64 {
-        // Keep all frames while a node is absent. Its sessions may be resumed from any frame, whatever its restarted process has
-        // acknowledged.
+        // Keep all frames during the grace period of a dead node, because resuming its sessions may need any frame. If the node
+        // has restarted, its new acknowledgements say nothing about those sessions.
         if self.settings.feature_level >= journal::SINCE_LEVEL && self.absent.nodes().next().is_some() {
             return 0;
         }

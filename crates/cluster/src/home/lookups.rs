@@ -1,5 +1,5 @@
-//! A retraction waits while the home's node looks up the message's revisions in the archive. Later requests of the same session
-//! queue behind it, to keep their order. Other sessions are not delayed.
+//! A retraction waits while the home's node looks up the message and its corrections in the archive. The same session's later
+//! requests queue behind the retraction, to keep their order. Other sessions are not delayed.
 
 use std::collections::BTreeMap;
 
@@ -57,8 +57,8 @@ impl Home {
         self.barrier.push(unlogged, self.ahead.proposed());
     }
 
-    /// Queues a request if its session waits for a lookup, and returns whether it did. `EdgeEnds` waits for all queued requests
-    /// of its edge.
+    /// Queues a request if its session is waiting for an archive lookup. Returns `true` if the request was queued. An `EdgeEnds`
+    /// request waits behind the queued requests of all sessions of its edge.
     pub(super) fn holds_back(&mut self, from: Incarnation, request: &Request, context: &Context) -> bool {
         let mut all = self.lookups.0.iter_mut();
         let follows = |(session, held): &(&u64, &mut Vec<Held>)| match request.ask {
@@ -81,7 +81,7 @@ impl Home {
         };
         for session in self.lookups.0.iter_mut().filter_map(is_late).collect::<Vec<u64>>() {
             for Held { from, request, context, .. } in self.lookups.0.remove(&session).unwrap_or_default() {
-                // `EdgeEnds` may have to wait for the lookup of another session too.
+                // Queue `EdgeEnds` again if another session of that edge is still waiting for an archive lookup.
                 if request.ask != RequestKind::EdgeEnds || !self.holds_back(from, &request, &context) {
                     self.judge(shard, from, (&request, Some(Vec::new())), &context, out);
                 }

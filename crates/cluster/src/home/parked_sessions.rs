@@ -1,8 +1,8 @@
-//! Sessions that wait at their node for a new connection (XEP-0198). An IQ to a nick prefers a session that is not parked.
+//! Tracks parked sessions (XEP-0198), so that an IQ to a nick can prefer a connected session.
 //!
-//! Connections break too often to log each break. Instead the node sends the home a notice, and resends it to each new home. The
-//! notice is an IQ result to a room of the shard, which homes of earlier releases ignore. A client that forges it affects only
-//! itself.
+//! Connections break too often to log each break. Instead, the node notifies the home, and notifies each new home again. The
+//! notice has the form of an IQ result to a room, so homes of earlier releases ignore it. A client that forges the notice affects
+//! only itself.
 
 use conclave_muc::RelayedIq;
 use conclave_xmpp::{BareJid, Element, Head, Iq, IqKind, Stanza};
@@ -15,8 +15,8 @@ use crate::shard::Shard;
 
 const NS: &str = "urn:conclave:parked:1";
 
-/// The request with which a node tells a room's shard whether a session is parked. The home answers [`Verdict::Declined`] if a
-/// parked session shares no nick, because the notice then has no effect.
+/// The request that tells a room's home whether a session is parked. That matters only if the session shares a nick with another
+/// session. For any other parked session, the home answers [`Verdict::Declined`].
 pub fn parking_notice(room: &BareJid, is_parked: bool) -> RequestKind {
     let head = Head { to: Some(room.clone().into()), id: Some("parking".into()), ..Head::default() };
     let payloads = is_parked.then(|| Element::new("parked", NS)).into_iter().collect();
@@ -28,8 +28,8 @@ pub(super) fn says_parked(stanza: &Stanza) -> bool {
 }
 
 impl Home {
-    /// Marks a session as parked, if it shares a nick. Otherwise no mark is needed: a session that joins under the nick later is
-    /// preferred anyway, because its presence is newer.
+    /// Records a session as parked, but only if it shares a nick with another session. If another session joins under the nick
+    /// later, IQs go to that session anyway, because its presence is newer.
     pub(super) fn note_parked(&mut self, shard: &Shard, asking: Asking<'_>, out: &mut Vec<HomeOutput>) {
         let session = &asking.request.session;
         let mut rooms = shard.rooms_by_session.get(&session.jid).into_iter().flatten();

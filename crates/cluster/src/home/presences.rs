@@ -1,8 +1,8 @@
 //! Announces each session's availability to the other sessions of its account, even when the client sends no presence (RFC 6121
 //! §4.2.2, §4.5.2).
 //!
-//! A session can end in many ways, but each is a log entry. So the home derives these presences from committed entries, in one
-//! place. A presence is lost if the home crashes before logging it.
+//! The home derives these presences from committed entries, because every end of a session is logged, whatever its cause. A
+//! presence is lost if the home crashes before logging it.
 
 use std::collections::VecDeque;
 
@@ -15,8 +15,8 @@ use super::{Home, HomeOutput, soft_frame};
 use crate::shard::Shard;
 use crate::shard::entry::ShardChange;
 
-/// The request number of an entry that no request caused. Real numbers start at 1, so the entry neither answers nor overtakes a
-/// request.
+/// The request number for an entry that no request caused. Real numbers start at 1, so this number never matches a real request,
+/// and never counts as later than one.
 const UNASKED: u64 = 0;
 
 /// The changes of availability that the home has yet to announce.
@@ -24,8 +24,8 @@ const UNASKED: u64 = 0;
 pub(super) struct Presences {
     /// The bound sessions before the next entry is applied, for comparison.
     before: BoundSessions,
-    /// Announcements that wait for capacity in the log; the end of one node can end thousands of sessions. The home admits no
-    /// request meanwhile, so the queue has at most one item for each bound session.
+    /// Presences that wait for capacity in the log, because the loss of one node can end thousands of sessions. The home admits
+    /// no request while they wait, so the queue has at most one item per bound session.
     waiting: VecDeque<Unannounced>,
 }
 
@@ -57,8 +57,8 @@ impl Home {
         else {
             return;
         };
-        // These presences follow from committed state alone, so they need no barrier. If they waited for one, a newer presence
-        // could overtake them. They are not logged, because one stanza would then cost an entry for each session of the account.
+        // Send these presences at once, so that no newer presence can overtake them. They need no barrier, because they follow
+        // from committed state alone. They are not logged, because that would cost one entry per session of the account.
         let (session, at) = (&newcomer.session, newcomer.attachment);
         let direct = others.iter().map(|other| (direct(session.clone(), at, other.for_receiver(session.jid.as_str())), at));
         out.push(HomeOutput::Frame(soft_frame(shard, Unlogged { direct: direct.collect(), ..Unlogged::default() }).into()));

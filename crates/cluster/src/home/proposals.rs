@@ -48,7 +48,7 @@ impl Home {
         proposed
     }
 
-    /// Proposes a change of everything that belongs to an attachment: seats in rooms, and bound sessions.
+    /// Proposes a change that affects all seats and bound sessions of an attachment.
     pub(super) fn change_all(&mut self, shard: &Shard, change: ShardChange, attachment: Attachment, out: &mut Vec<HomeOutput>) {
         self.propose(change.clone(), None, out);
         let mut rooms: BTreeSet<BareJid> = shard.rooms_of(attachment).into_iter().collect();

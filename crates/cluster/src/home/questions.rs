@@ -38,11 +38,12 @@ pub struct Settled {
 }
 
 impl RelayedIqs {
-    /// Records a relayed IQ. Returns whether it is new, because a retry of an open IQ must not be relayed again. Also returns the
-    /// oldest IQ, if it was evicted to make room.
+    /// Records a relayed IQ. The `bool` is `false` for a retry of an open IQ, which must not be relayed again. The `Settled` is
+    /// the addressee's oldest IQ, if it was evicted to stay within `OPEN_MAX`.
     pub fn ask(&mut self, room: &BareJid, iq: RelayedIq, number: u64, at: Attachment) -> (bool, Option<Settled>) {
         let of_room = self.open.entry(room.clone()).or_default();
-        // For a retry the room may choose another session of the account, but two sessions must not execute the same `set`.
+        // Search all sessions of the addressee's account for a duplicate. The room may route a retry to another session, and the
+        // same IQ `set` must not run twice.
         let of_account = of_room.iter_mut().filter(|(asked, _)| asked.local() == iq.asked.jid.local());
         let mut asked = of_account.flat_map(|(_, open)| open);
         if let Some(same) = asked.find(|question| question.number == number && question.iq.asker.id == iq.asker.id) {

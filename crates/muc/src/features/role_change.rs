@@ -65,7 +65,7 @@ pub(crate) fn list(existing: &Existing, asker: &Asker, role: Role) -> Result<Vec
     Ok(existing.occupants.values().filter(|occupant| occupant.role == role).map(item).collect())
 }
 
-/// Gives an occupant a role. With the role `None` the occupant leaves the room, and the status `why_removed` says why.
+/// Gives an occupant a role. `Role::None` removes the occupant from the room, with the status code `why_removed`.
 pub(crate) fn apply(
     room: &BareJid,
     existing: &mut Existing,
@@ -94,8 +94,8 @@ fn with_role(existing: &mut Existing, occupant: &Occupant, role: Role) -> Arc<Oc
     changed
 }
 
-/// An occupant that becomes a moderator sees real JIDs from now on, and a former moderator no longer does. In both cases the room
-/// sends it the presences of the others again.
+/// Resends the other occupants' presences to an occupant that has gained or lost the moderator role, and with it the right to see
+/// real JIDs.
 fn moderator_view(room: &BareJid, existing: &Existing, occupant: &Occupant, former: Role) -> Vec<Effect> {
     let moderator = occupant.role == Role::Moderator;
     if moderator == (former == Role::Moderator) {

@@ -99,8 +99,8 @@ fn contacts(existing: &Existing) -> Option<Field> {
     (!owners.is_empty()).then(|| field(owners))
 }
 
-/// The room's URL in the service's web client. Only open rooms have one, because its anonymous users cannot join
-/// members-only or password-protected rooms.
+/// The room's URL in the service's web client. Members-only and password-protected rooms have no URL, because the web client's
+/// anonymous users cannot join them.
 fn web_chat(room: &Room, existing: &Existing, context: &Context) -> Option<Field> {
     let template = Some(&context.service.web_chat).filter(|template| !template.is_empty() && existing.config.is_open_to_all())?;
     // RFC 3986 §3: an @ may stand in paths, queries and fragments.

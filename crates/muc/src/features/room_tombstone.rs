@@ -24,7 +24,8 @@ pub struct RoomTombstone {
     pub alternate: Option<BareJid>,
     /// The reason that the owner gave.
     pub reason: Option<String>,
-    /// The archive, if the owners chose to keep it. A room that an operator creates at this address inherits it.
+    /// The destroyed room's archive, if the owners chose to keep it. If an operator recreates the room, the new room inherits
+    /// this archive.
     pub kept: Option<KeptArchive>,
 }
 
@@ -37,7 +38,7 @@ pub struct KeptArchive {
     pub occupant_key: [u8; 32],
 }
 
-/// When the tombstone of a room that is destroyed now expires; `None` for a temporary room, which leaves no tombstone.
+/// The expiry time for the room's tombstone, counted from now; `None` for a temporary room, which leaves no tombstone.
 pub(crate) fn until(existing: &Existing, context: &Context) -> Option<Timestamp> {
     existing.config.persistent.then(|| context.now.plus(LASTS_MS))
 }
@@ -51,7 +52,7 @@ pub(crate) fn of(existing: &Existing, destruction: &Destruction) -> Option<Arc<R
 }
 
 impl Room {
-    /// The address `jid` with the tombstone of a destroyed room.
+    /// Creates the state of a destroyed room, which has only an address and a tombstone.
     pub fn with_tombstone(jid: BareJid, tombstone: Arc<RoomTombstone>) -> Room {
         let mut room = Room::absent(jid);
         room.tombstone = Some(tombstone);

@@ -17,8 +17,8 @@ const VAR: &str = "muc#roomconfig_slow_mode_duration";
 /// The maximum wait: a day. A room that needs a longer one should be moderated instead.
 const SECONDS_MAX: u32 = 86_400;
 
-/// The maximum number of waiting senders that a room tracks. It equals the default occupant limit. If more users send within one
-/// wait, the earliest can send again too soon.
+/// The maximum number of senders whose slow-mode wait a room tracks. It equals the default occupant limit. Beyond it, the room
+/// forgets the earliest sender, who can then send again without waiting.
 const SPEAKERS_MAX: usize = 1000;
 
 pub(crate) const FIELD: ConfigField = ConfigField {
@@ -43,8 +43,8 @@ pub struct SlowedSender {
     pub spoke: ClockTime,
 }
 
-/// Refuses a message that is sent too soon. Returns the current time if this message starts a new wait. Only messages with a body
-/// count.
+/// Refuses a message if the sender's slow-mode wait is not over. Otherwise returns the start time of the next wait, or `None` if
+/// slow mode does not apply. It applies only to messages with a body.
 pub(crate) fn check(
     existing: &Existing,
     occupant: &Occupant,
@@ -70,7 +70,7 @@ fn milliseconds(existing: &Existing) -> u64 {
     u64::from(existing.config.slow_mode_seconds) * 1000
 }
 
-/// Records that a user has sent a message, and drops those whose wait is over.
+/// Records that a user has sent a message, and forgets the senders whose wait is over.
 pub(crate) fn note(existing: &mut Existing, speaker: SlowedSender) {
     let (now, wait) = (speaker.spoke, milliseconds(existing));
     existing.speakers.enqueue_mut(speaker);

@@ -12,7 +12,8 @@ use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
 use crate::state::Subject;
 
-/// The subject is limited because every newcomer gets it, as does every discovery request to a public room. A page of rules fits.
+/// The maximum length of a subject, enough for a page of rules. It is limited because the subject is sent to every newcomer, and
+/// in every disco#info reply of a public room.
 const SUBJECT: Limit = Limit::chars("a subject", 4000);
 
 const VAR: &str = "muc#roomconfig_changesubject";
@@ -42,7 +43,8 @@ pub(crate) fn decide(existing: &Existing, occupant: &Occupant, stanza: &MessageS
     }
     let said = Said { historic: false, ..said };
     let texts = || stanza.payloads.iter().filter(|payload| payload.is("subject", ns::CLIENT)).map(Element::text);
-    // An unchanged subject is exempt from the limit: bots set it again, and an older version accepted longer ones.
+    // An unchanged subject is exempt from the length limit. Older versions accepted longer subjects, and bots resend the current
+    // subject.
     let is_new = |text: &String| existing.subject.as_ref().is_none_or(|subject| *subject.text != **text);
     texts().filter(is_new).try_for_each(|text| SUBJECT.check(&text))?;
     let text = texts().next();

@@ -31,8 +31,8 @@ const MUTED_MAX: usize = 500;
 pub struct Muted {
     /// When the mute expires.
     pub until: Expiry,
-    /// Whether the account had voice before. In a moderated room only members have voice by default, so the expiry must restore
-    /// the voice of others explicitly.
+    /// Whether the account had voice before the mute. A moderated room gives non-members no voice by default, so their voice must
+    /// be restored explicitly when the mute expires.
     pub had_voice: bool,
 }
 
@@ -105,8 +105,8 @@ pub(crate) fn element(end: Timestamp) -> Element {
     Element::new("ends", ns::MODERATION).with("at", &end.to_string())
 }
 
-/// Updates an account's timed mute after a moderator has set a role. The latest decision on voice wins. A kick does not lift the
-/// mute, and neither does repeating the current role, which any moderator may do.
+/// Starts or lifts an account's timed mute after a moderator has set a role. A change of role lifts the mute, unless it is a
+/// kick. Setting the current role again keeps the mute, because any moderator may do that.
 pub(crate) fn note_role(existing: &mut Existing, nick: &Nick, role: Role, mute: Option<&Mute>) {
     let Some(occupant) = existing.occupants.get(nick).cloned() else { return };
     if let Some(mute) = mute {
@@ -128,7 +128,7 @@ impl Room {
     pub fn ended(&self, now: ClockTime) -> Option<Change> {
         let existing = self.existing.as_deref()?;
         if let Some((_, jid)) = existing.index.ban_ends.first().filter(|(end, _)| *end <= now) {
-            // No role changes, because a banned user is not in the room.
+            // The list of role changes is empty, because a banned user is not in the room.
             return Some(affiliation_change::revocation(jid, "the time of the ban is over", Vec::new()));
         }
         let (jid, _) = existing.muted.iter().find(|(_, muted)| muted.until.clock <= now)?;
@@ -136,8 +136,8 @@ impl Room {
     }
 }
 
-/// The change that ends a timed mute. An account that had no voice before gets it only if its affiliation now has voice by
-/// default.
+/// The change that ends a timed mute. The account gets voice if it had voice before the mute, or if its current affiliation has
+/// voice by default.
 pub(crate) fn unmuted(existing: &Existing, jid: &BareJid) -> Change {
     let had_voice = existing.muted.get(jid).is_some_and(|muted| muted.had_voice);
     let has_voice = had_voice || existing.default_role(existing.affiliation(jid)) > Role::Visitor;

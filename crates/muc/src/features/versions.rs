@@ -20,8 +20,8 @@ use crate::status::StatusCode;
 pub use affiliations::{AffiliationVersions, Reaffiliated};
 pub use presences::{PresenceChange, PresenceVersions};
 
-/// The maximum number of changes that a room remembers per list. They share one record on disk. A client that has missed more
-/// gets the whole list.
+/// The maximum number of changes that a room remembers per list. The changes are stored together in one record on disk. A client
+/// that has missed more changes gets the whole list.
 const CHANGES_MAX: usize = 256;
 
 /// Identifies one state of a list. Clients see it as an opaque hexadecimal string.
@@ -108,8 +108,8 @@ impl NamedVersions {
     }
 }
 
-/// Records an entry's changes to the lists, and returns its effects with versions added. `before` is the room before the entry;
-/// `None` if it tracked no versions.
+/// Records how an entry changed the affiliation and presence lists, and adds list versions to `effects`. `before` is the room
+/// before the entry, or `None` if the room tracked no versions then.
 pub(crate) fn add(
     room: &BareJid,
     before: Option<&Existing>,
@@ -150,7 +150,7 @@ struct Rewriting<'a> {
     entry: &'a Entry,
     join: Option<&'a Join>,
     versions: Versions,
-    /// Whether the newcomer got only the changed presences, so that the full list must be dropped.
+    /// Whether the newcomer has been sent only the changed presences. If so, the effects that send it the full list are dropped.
     has_list: bool,
     out: Vec<Effect>,
 }
@@ -164,8 +164,8 @@ impl Rewriting<'_> {
                 self.welcome();
             }
             Effect::Send { to, what: What::Presence(shown) } if is_own(&to, &shown) => self.send_own(to, *shown),
-            // The presences of an occupant list carry no version: a client that disconnects midway would hold only a part of that
-            // version.
+            // The presences of the occupant list carry no version. Otherwise a client that disconnects midway would cache the
+            // version with an incomplete list.
             Effect::Send { to: Audience::Session(ref to), what: What::Presence(_) | What::Absent { .. } } => {
                 if !(self.has_list && Some(to) == newcomer) {
                     self.out.push(effect);
@@ -210,7 +210,8 @@ impl Rewriting<'_> {
         if shown.codes.contains(&StatusCode::Failure) || !occupant.seats.iter().any(|seat| seat.follows.any()) {
             return self.out.push(Effect::Send { to, what: What::Presence(Box::new(shown)) });
         }
-        // A new moderator gets the others' real JIDs only after this presence, so its version must still be the one without JIDs.
+        // A new moderator receives the real JIDs of the others only after this presence. So this presence must still carry the
+        // list version for viewers who see no real JIDs.
         let saw_jids = self.before.occupants.get(&occupant.nick).is_none_or(|former| self.before.shows_jids_to(former.role));
         let presences = presences::as_seen(self.versions.presences.current, saw_jids && self.after.shows_jids_to(occupant.role));
         let stays = self.after.occupants.get(&occupant.nick).filter(|_| shown.role != Role::None);

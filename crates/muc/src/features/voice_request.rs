@@ -109,7 +109,7 @@ fn approve(
     let visitors = who_asked(existing, form)?.into_iter().filter(|occupant| occupant.role < Role::Participant);
     let items: Vec<Element> = visitors.map(give).collect();
     if items.is_empty() {
-        // Another moderator was faster.
+        // Another moderator has already granted voice.
         return Ok(Outcome::Nothing);
     }
     let asker = admin::asker(room, existing, request, &context.service);
@@ -136,8 +136,8 @@ fn who_asked<'a>(existing: &'a Existing, form: &DataForm) -> Result<Vec<&'a Occu
     Ok(occupants)
 }
 
-/// The account's occupants that an approval applies to. The visitor may have reconnected or changed its nick since it asked. If
-/// the account has several nicks, the full JID selects one, or else the nick does. If neither matches, all of them are approved.
+/// The occupants of an account that a voice approval applies to. The visitor may have reconnected or changed its nick since it
+/// asked. So this matches by full JID first, then by nick, and falls back to all occupants of the account.
 fn of_account<'a>(existing: &'a Existing, jid: &Jid, nick: Option<&Nick>) -> Vec<&'a Occupant> {
     let account = jid.to_bare();
     let all: Vec<&Occupant> = existing.occupants.values().map(Arc::as_ref).filter(|occupant| occupant.jid == account).collect();

@@ -1,5 +1,5 @@
-//! XEP-0463, affiliation versioning. A version is a digest of the lists that a client may read: the XOR of their items' keyed
-//! hashes. So a change that the client may not see does not change its version, and the room can find earlier versions by undoing
+//! XEP-0463, affiliation versioning. A version is the XOR of the keyed hashes of all list items that a client may read. A change
+//! that is hidden from a client therefore leaves that client's version unchanged. The room finds earlier versions by undoing
 //! changes.
 
 use std::collections::BTreeMap;
@@ -42,7 +42,7 @@ pub struct Reaffiliated {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Readable([bool; 4]);
 
-/// The JIDs whose affiliation may have changed since a client's version, each with its affiliation in that version.
+/// The JIDs whose affiliation may have changed since the list version that a client has cached. Each maps to its old affiliation.
 type Outdated<'a> = BTreeMap<&'a BareJid, Affiliation>;
 
 impl AffiliationVersions {
@@ -99,8 +99,11 @@ impl AffiliationVersions {
         }
     }
 
-    /// Undoes changes until the lists have the version `known`; `None` if that version is not found. §6: the search stops at the
-    /// last change of the reader's own affiliation, because the reader may have had no right to the earlier lists.
+    /// Finds the JIDs whose affiliation changed since the version `known`, by undoing changes; `None` if that version is not
+    /// found.
+    ///
+    /// §6: the search stops at the last change of the reader's own affiliation, because the reader may have had no right to the
+    /// earlier lists.
     fn outdated(&self, existing: &Existing, readable: Readable, reader: &BareJid, known: ListVersion) -> Option<Outdated<'_>> {
         let mut changes: Vec<&Reaffiliated> = self.changes.iter().collect();
         let (mut version, mut outdated) = (self.current(readable), Outdated::new());
@@ -127,8 +130,8 @@ impl Readable {
     }
 }
 
-/// §5.2.2: notifies the sessions that use affiliation versioning of an entry's changes to the lists, or to their right to read
-/// them. The broadcasts of XEP-0045 are no substitute: they reach those who see real JIDs, not those who may read a list.
+/// §5.2.2: notifies the sessions that use affiliation versioning when an entry changes the lists, or who may read them. The
+/// broadcasts of XEP-0045 are no substitute, because their audience depends on the right to see real JIDs.
 pub(super) fn news(room: &BareJid, before: &Existing, after: &Existing, newcomer: Option<&Session>) -> Vec<Effect> {
     let Some((old, new)) = before.versions.as_deref().zip(after.versions.as_deref()) else { return Vec::new() };
     let mut outdated = Outdated::new();

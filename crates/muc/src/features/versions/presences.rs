@@ -22,7 +22,7 @@ pub struct PresenceVersions {
     pub changes: QueueSync<PresenceChange>,
 }
 
-/// The room has broadcast the presence of a nick.
+/// A record of one presence that the room has broadcast.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct PresenceChange {
     /// The version before the broadcast.
@@ -42,7 +42,8 @@ impl PresenceVersions {
     pub(super) fn note(&mut self, before: &Existing, entry: &Entry, what: &What) {
         let from = self.current;
         self.current = next(before, entry, from);
-        // Changes are recorded by nick, and an absent affiliate may have none.
+        // Changes are recorded by nick, but an affiliated user who is not in the room may have no nick. So the next client must
+        // get the full list.
         let What::Presence(shown) = what else { return self.forget() };
         let Occupant { nick, jid, .. } = shown.occupant.as_ref();
         let was_shown = shown.unavailable || shown_occupant(before, nick).is_some();
@@ -96,14 +97,14 @@ fn next(existing: &Existing, entry: &Entry, from: ListVersion) -> ListVersion {
     ListVersion::of(&existing.occupant_key, &format!("presences {from} {} {}", entry.index, entry.time.0))
 }
 
-/// Maps a version to the one for a viewer who does or does not see real JIDs. The two differ, so a client whose right to see JIDs
-/// changes gets the full list again. The function is its own inverse.
+/// Converts between the room's version and the version that a viewer gets, in either direction. The result depends on
+/// `sees_jids`, so a client gets the full list again when its right to see real JIDs changes.
 pub(super) fn as_seen(version: ListVersion, sees_jids: bool) -> ListVersion {
     ListVersion(version.0 ^ u64::from(sees_jids))
 }
 
-/// Whether an entry changed presences in a way that the per-nick records cannot express: it changed which roles are shown, or the
-/// absent affiliates.
+/// Whether an entry changed which roles are broadcast, or the presences of affiliated users who are not in the room. Such changes
+/// cannot be recorded by nick.
 pub(super) fn cannot_be_told_by_nicks(before: &Existing, after: &Existing) -> bool {
     let broadcast = &after.config.presence_broadcast;
     before.config.presence_broadcast != *broadcast || (broadcast.none && !before.affiliates.ptr_eq(&after.affiliates))
@@ -113,7 +114,8 @@ pub(super) fn element(version: ListVersion) -> Element {
     Element::new("version", ns::PRESENCE_VERSIONS).with("ver", &version.to_string())
 }
 
-/// §4.2: tells the client to discard its cached presences. Its version is the empty string (§5) until it has the whole list.
+/// §4.2: tells the client to discard its cached presences. The client's version is then the empty string (§5) until the whole
+/// list has arrived.
 pub(super) fn reset(room: &BareJid) -> What {
     let x = Element::new("x", ns::MUC_USER).with_child(Element::new("reset", ns::PRESENCE_VERSIONS).with("ver", ""));
     What::Stanza(StanzaWriter::new(StanzaName::Presence).attribute("from", room.as_str()).element(&x).finish())
