@@ -147,9 +147,9 @@ pub struct Home {
     clock: ClockTime,
     /// The live incarnations, according to meta.
     living: Lives,
-    /// The attachments for which this home has proposed the entry that detaches their sessions.
+    /// The attachments whose sessions this home has proposed to detach, or to move to a new incarnation.
     ending: BTreeSet<Attachment>,
-    /// For each attachment in `ending`, the last log index that its node acknowledged to this home. It is kept until the entry
+    /// For each dead attachment, the last log index that its node acknowledged to this home. It is kept until the entry
     /// that detaches the sessions is committed.
     last_heard: BTreeMap<Attachment, Option<u64>>,
     /// When this activation began to serve.
