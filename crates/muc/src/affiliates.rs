@@ -1,4 +1,4 @@
-//! An index over a room's affiliates, so that changing one affiliate does not require a scan of all.
+//! An index over a room's affiliations, so that changing one does not require a scan of all of them.
 
 use conclave_xmpp::{BareJid, Nick};
 use rpds::{ListSync, RedBlackTreeSetSync};
@@ -7,7 +7,7 @@ use crate::affiliation::{Affiliate, Affiliation};
 use crate::clock::ClockTime;
 use crate::room::Room;
 
-/// Derived from the affiliates, and never stored.
+/// An index computed from the room's affiliations. It is never persisted.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct AffiliateIndex {
     pub owners: usize,
@@ -15,7 +15,7 @@ pub(crate) struct AffiliateIndex {
     pub bytes: usize,
     /// The timed bans, ordered by expiry.
     pub ban_ends: RedBlackTreeSetSync<(ClockTime, BareJid)>,
-    /// The accounts and domains whose records the last entry has changed.
+    /// The accounts and domains whose `Affiliate` record was changed by the last log entry.
     pub changed: ListSync<BareJid>,
 }
 

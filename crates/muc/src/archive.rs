@@ -34,7 +34,7 @@ pub struct Query {
     pub archive: u64,
     /// The request IQ, without its payload. Every stanza of the reply is addressed to its `from`.
     pub iq: Iq,
-    /// The occupant id of the requester. Unlike the JID, it differs from that of a deleted account with the same name.
+    /// The requester's occupant id (XEP-0421). It distinguishes the requester from a deleted account that had the same JID.
     pub asker: Arc<str>,
     /// Whether the requester may see the real JIDs of all senders.
     pub sees_jids: bool,
@@ -68,7 +68,8 @@ pub struct Selection {
     pub after_id: Option<String>,
     /// Only messages before the one with this id.
     pub before_id: Option<String>,
-    /// The ids among the bounds (`after_id`, `before_id`, `page`) that this room issued. Their messages need not be archived.
+    /// Those ids in `after_id`, `before_id` and `page` that are valid stanza ids of this room. The archive may lack their
+    /// messages.
     pub issued: Vec<String>,
     /// Only the messages with these ids. If empty, this filter does not apply.
     pub ids: Vec<String>,
@@ -89,7 +90,7 @@ impl Selection {
         !bounds && self.ids.is_empty() && self.with.is_none()
     }
 
-    /// Whether `with` filters by sender. The room's bare JID matches every occupant, so it does not (§4.1.1).
+    /// Whether `with` filters by sender. False if `with` is the room's bare JID, which matches every occupant (§4.1.1).
     fn is_by_sender(&self, room: &BareJid) -> bool {
         self.with.as_ref().is_some_and(|with| with.as_str() != room.as_str())
     }
@@ -154,8 +155,8 @@ fn find<'a, S: MessageSource>(query: &'a Query, selection: &'a Selection, source
     Ok(Ok(if counts { found.counted(wanted, source)? } else { found.read(wanted, source)? }))
 }
 
-/// Resolves the page's bounds to log indexes. An unknown id is an error, because the page would not continue the client's
-/// previous one.
+/// Resolves the stanza ids that bound the page to log indexes. An unknown id is an error, because the client could otherwise miss
+/// messages between two pages.
 fn wanted<S: MessageSource>(query: &Query, selection: &Selection, source: &Retained<S>) -> Searched<Wanted, S> {
     let (after, before, newest) = match &selection.page {
         PagePosition::First => (None, None, false),
@@ -176,9 +177,10 @@ fn wanted<S: MessageSource>(query: &Query, selection: &Selection, source: &Retai
     Ok(Ok(Wanted { after, before, since: selection.since, until: selection.until, newest, max: selection.max }))
 }
 
-/// The log index that the stanza id `id` refers to; `None` if the id is unknown. Clients catch up from the last id that they saw,
-/// even if the room did not archive that message. Such an id becomes unknown once retention may have hidden a later
-/// message, so that the client learns of the gap.
+/// The log index that the stanza id `id` refers to; `None` if the id is unknown.
+///
+/// The id of a message that was not archived is accepted, because clients catch up from the last id that they saw. If retention
+/// may have hidden a later message, the result is `None`, so that the client learns of the gap.
 fn bound<S: MessageSource>(
     query: &Query,
     selection: &Selection,
@@ -243,8 +245,8 @@ fn is_of(query: &Query, selection: &Selection, kept: &ArchivedMessage) -> bool {
     })
 }
 
-/// The sender, if the requester may see its real JID. §6.1.2: ordinary users see the JIDs of others only if the room was
-/// non-anonymous when the message was sent, and still is.
+/// Returns the sender if the requester may see the sender's real JID. §6.1.2: ordinary users see the JIDs of others only if the
+/// room is non-anonymous now and was so when the message was sent.
 fn shown<'a>(query: &Query, kept: &'a ArchivedMessage) -> Option<&'a Sender> {
     let is_own = kept.message.occupant_id.as_ref() == Some(&query.asker);
     kept.sender.as_ref().filter(|sender| (sender.shown && query.is_non_anonymous) || query.sees_jids || is_own)
@@ -262,7 +264,8 @@ fn result(query: &Query, selection: &Selection, kept: &ArchivedMessage) -> Encod
     open(&mut out, &Element::new("forwarded", ns::FORWARD), ns::MAM);
     Element::new("delay", ns::DELAY).with("stamp", &message.time.to_string()).write(&mut out, ns::FORWARD);
     if is_wiped {
-        // XEP-0313 §3: a wiped message whose tombstone is unreadable still appears, with only its id and time.
+        // XEP-0313 §3: a retracted message still appears if its tombstone is unreadable. The result then has only an id and a
+        // time.
         out.push_str("</forwarded></result>");
         return finished(&out);
     }

@@ -7,8 +7,8 @@ use crate::request::{Context, RoomRequest, Service};
 use crate::room::{Existing, Room};
 
 impl Existing {
-    /// The affiliation that permission checks use: `Owner` for a service admin with rights in all rooms. The room still stores
-    /// and shows the account's real affiliation.
+    /// The affiliation that permission checks use. It is `Owner` for a service admin if `admins_own_rooms` is set. The room still
+    /// stores and shows the account's real affiliation.
     pub fn authority(&self, jid: &BareJid, service: &Service) -> Affiliation {
         if service.is_run_by(jid) { Affiliation::Owner } else { self.affiliation(jid) }
     }
@@ -22,8 +22,8 @@ impl Service {
 }
 
 impl Room {
-    /// Whether the service itself sent this request, on behalf of an operator. The sender is then the service's domain, which no
-    /// client has and no other server may use.
+    /// Whether the service itself sent this request, on behalf of an operator. Such a request has the service's domain as its
+    /// sender. Neither clients nor other servers can send from that address.
     pub(crate) fn is_asked_by_its_service(&self, request: &RoomRequest) -> bool {
         let asker = &request.session.jid;
         asker.local().is_none() && asker.domain() == self.jid().domain()

@@ -1,7 +1,7 @@
 //! Per-account resource limits (budgets), and the usage in rooms that counts against them.
 //!
-//! A room counts against its creator, not its owners. An owner can make any account an owner without its consent. If owners were
-//! counted, one account could use up another's budget, or hand its rooms over and create more.
+//! A room counts against its creator, not its owners, because an account can be made an owner without being asked. If owners were
+//! charged, one account could use up another's budget, or give rooms away and create more.
 
 use std::ops::{Add, Sub};
 
@@ -22,7 +22,7 @@ const SEAT_TEXT_BYTES_MIN: usize = 768;
 /// The memory overhead of an affiliation in bytes, excluding its strings.
 const AFFILIATE_BYTES: usize = 256;
 
-/// Seats and affiliations may each use `1 / ONE_IN` of an account's memory budget. The rest is for its queues.
+/// Seats and affiliations may each use `1 / ONE_IN` of an account's memory budget. The rest is for the account's outbound queues.
 const ONE_IN: u64 = 4;
 
 /// The resource limits of one account. 0 means no limit.
@@ -41,9 +41,9 @@ pub struct Budgets {
 pub struct Holdings {
     /// The number of rooms that the account has created.
     pub rooms: u64,
-    /// Memory of its seats, with their presences.
+    /// The memory used by the account's seats, including their presences.
     pub seat_bytes: u64,
-    /// Memory of the affiliations in the rooms that it has created.
+    /// The memory used by the affiliations in the rooms that the account has created.
     pub affiliation_bytes: u64,
 }
 
@@ -88,8 +88,8 @@ impl Service {
 }
 
 impl Budgets {
-    /// Checks that an account which uses `held` may add `more`. Only growth is refused: an account above a limit keeps what it
-    /// has.
+    /// Checks that adding `more` to the account's current usage, `held`, stays within the budgets. Only growth is refused: an
+    /// account above a limit keeps what it has.
     pub fn admit(self, held: Holdings, more: Holdings) -> Result<(), StanzaError> {
         let exceeds = |held: u64, more: u64, max: u64| max > 0 && more > 0 && held + more > max;
         let share = self.memory_bytes_max.div_ceil(ONE_IN);
@@ -118,7 +118,7 @@ fn removes_an_occupant(item: &Item) -> bool {
 }
 
 impl Room {
-    /// The room's creator, and what the room charges to its budgets, excluding seats.
+    /// The room's creator, and the usage that this room counts against the creator's budgets. Seats are not included.
     pub fn held_for_creator(&self) -> Option<(&BareJid, Holdings)> {
         let existing = self.existing.as_deref()?;
         let affiliation_bytes = (existing.affiliates.size() * AFFILIATE_BYTES + existing.index.bytes) as u64;
@@ -130,7 +130,7 @@ impl Room {
         self.held_for_creator().is_some_and(|(creator, _)| creator == account)
     }
 
-    /// What the seat of this full JID charges to its account's budgets; zero if it has no seat.
+    /// The usage that the seat of `jid` counts against the account's budgets; zero if `jid` has no seat.
     pub fn held_by_seat(&self, jid: &FullJid) -> Holdings {
         let occupant = self.existing.as_deref().and_then(|existing| existing.occupants.get(existing.sessions.get(jid)?));
         occupant.and_then(|occupant| Some(Holdings::of_seat(&occupant.nick, occupant.seat(jid)?))).unwrap_or_default()
@@ -145,7 +145,8 @@ impl Room {
             Change::Presence(seat) => {
                 return self.nick_of(&seat.session).map(|nick| self.growth_of_seat(nick, seat, None)).unwrap_or_default();
             }
-            // Other users can fill a room's affiliation lists. That must not stop the creator from banning them.
+            // Other users can exhaust the creator's budget by filling the affiliation lists. The creator must still be able to
+            // ban those users.
             Change::Moderate(moderation) if moderation.items.iter().all(removes_an_occupant) => return Holdings::default(),
             Change::Moderate(_) | Change::Invite(_) => return self.growth_of_affiliations(change, asker).unwrap_or_default(),
             Change::Configure(configuration) if configuration.ranks.is_some() => {
@@ -166,7 +167,8 @@ impl Room {
         Holdings::of_seat(nick, seat) - self.held_by_seat(replaces.unwrap_or(&seat.session.jid))
     }
 
-    /// `None` unless `asker` is the creator, so that the creator's budget never stops other admins from banning a user.
+    /// The affiliation memory that `change` would add to the creator's usage. `None` unless `asker` is the creator: the creator's
+    /// budget must not stop other admins from banning a user.
     fn growth_of_affiliations(&self, change: &Change, asker: &BareJid) -> Option<Holdings> {
         let (_, before) = self.held_for_creator().filter(|(creator, _)| *creator == asker)?;
         let (mut after, time, change) = (self.clone(), Timestamp::default(), change.clone());

@@ -51,12 +51,12 @@ pub struct Origin {
     pub attachment: Attachment,
     /// The number of this request among all requests of the session.
     pub number: u64,
-    /// The session's lowest request number that was still unanswered at that time.
+    /// The lowest request number that the session was still waiting for when it sent this request.
     pub floor: u64,
     /// The `id` of the IQ, if the stanza is one. The session gets the result once the change is committed.
     pub iq: Option<CompactString>,
-    /// The `id` of the presence, if the stanza is one. The room repeats it in the presence that it sends back to the session, so
-    /// that the client can match the two.
+    /// If the stanza is a presence, its `id`. The room copies the id into the self-presence, so that the client can match the
+    /// reply to its request.
     pub presence: Option<CompactString>,
 }
 
@@ -97,8 +97,8 @@ pub enum Change {
     Private(Private),
     /// §8, §9: roles and affiliations change. The items are applied atomically.
     Moderate(Moderation),
-    /// §9, §10: an admin request whose items all repeat the current affiliations. Nothing changes, and the sender only gets the
-    /// IQ result. It is logged so that a retry cannot undo a later change. Since feature level 6.
+    /// §9, §10: an admin request that sets affiliations to their current values. Nothing changes, and the sender only gets the IQ
+    /// result. The request is logged so that a retry cannot undo a later change. Since feature level 6.
     Reaffirm(Vec<Item>),
     /// A timed mute expires. Since feature level 4.
     Unmute(Unmute),
@@ -111,8 +111,8 @@ pub enum Change {
         /// The affiliation that the account has afterwards.
         affiliation: Affiliation,
     },
-    /// §7.10: an admin or owner gives up its reserved nick. A member that unregisters also loses its affiliation, so that is
-    /// logged as [`Change::Moderate`].
+    /// §7.10: an admin or owner gives up its reserved nick. A member's unregistration is logged as [`Change::Moderate`] instead,
+    /// because the member also loses its affiliation.
     Unregister {
         /// The account.
         jid: BareJid,
@@ -147,7 +147,7 @@ pub enum Change {
         /// The index of the entry that detached it.
         since: u64,
     },
-    /// Stanzas for a node incarnation were lost and cannot be resent. Its sessions leave with status 333.
+    /// Stanzas for a node incarnation were lost and cannot be resent. That node's sessions are removed with status 333.
     Lost {
         /// The incarnation that missed the stanzas.
         attachment: Attachment,
@@ -165,11 +165,11 @@ pub struct Join {
     pub role: Role,
     /// Whether the room assigned a different nick than the client requested.
     pub renamed: bool,
-    /// The full JID of the session, under the same nick, whose seat this join takes over; `None` if the join adds a new seat.
+    /// If the join takes over an existing seat under the same nick, that seat's full JID. `None` if the join adds a new seat.
     pub replaces: Option<FullJid>,
     /// The part of the history that the client wants.
     pub history: HistoryWish,
-    /// The list versions that the client has cached from an earlier visit. Since feature level 4.
+    /// The versions of the room's presence and affiliation lists that the client has cached. Since feature level 4.
     pub known: NamedVersions,
     /// Present if this join creates the room.
     pub creation: Option<Box<Creation>>,
@@ -243,14 +243,14 @@ pub struct Said {
     pub historic: bool,
     /// Whether the content has its own `<delay/>` (§7.9). The room then adds none.
     pub dated: bool,
-    /// Whether the stanza id includes a keyed hash, which makes it unguessable. At feature level 1, the id is only the log index,
-    /// which restarts in a new cluster.
+    /// Whether the stanza id includes a keyed hash, which makes it unguessable. At feature level 1 the id is only the log index,
+    /// so a new cluster would repeat ids.
     pub keyed_id: bool,
-    /// The time of sending, if slow mode makes the sender wait before its next message (XEP-0500). Since feature level 4.
+    /// When the message was sent; set only if slow mode (XEP-0500) applies to the sender. Since feature level 4.
     pub slowed: Option<ClockTime>,
     /// The stanza id of the message that this one retracts (XEP-0424). Since feature level 4.
     pub retracts: Option<CompactString>,
-    /// The revisions of the retracted message that the home found, including the message itself. Since feature level 6.
+    /// The retracted message and its corrections, as far as the home found them. Since feature level 6.
     pub revisions: Vec<Retracted>,
     /// Whether the message is archived but left out of the history. Since feature level 6.
     pub skips_history: bool,
@@ -267,7 +267,7 @@ pub struct Retraction {
     pub by: Nick,
     /// The reason that the moderator gave.
     pub reason: Option<String>,
-    /// The revisions of the message that the home found, including the message itself. Since feature level 6.
+    /// The retracted message and its corrections, as far as the home found them. Since feature level 6.
     pub revisions: Vec<Retracted>,
 }
 
@@ -276,7 +276,7 @@ pub struct Retraction {
 pub struct Retracted {
     /// The stanza id that the room assigned.
     pub stanza_id: CompactString,
-    /// The sender's nick at that time; `None` if the room itself sent the message, or if the sender is unknown.
+    /// The nick under which the message was sent; `None` if the room itself sent it, or if the sender is unknown.
     pub nick: Option<Nick>,
     /// The occupant id of that sender.
     pub occupant_id: Option<Arc<str>>,
@@ -306,7 +306,8 @@ pub struct Destruction {
     pub password: Option<String>,
     /// The reason that the owner gave.
     pub reason: Option<String>,
-    /// When the room tombstone expires; `None` if the room leaves no tombstone, as a temporary room does. Since feature level 4.
+    /// When the room tombstone expires. `None` if there is no tombstone, for example because the room was temporary. Since
+    /// feature level 4.
     pub tombstone_until: Option<Timestamp>,
 }
 
@@ -352,11 +353,11 @@ pub struct Announcement {
 /// An invitation that an occupant has sent through the room.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Invited {
-    /// The invitation's key in the room. A new invitation gets a higher number than all remembered ones.
+    /// Identifies the invitation within the room. A new invitation gets a higher number than all stored ones.
     pub number: u64,
     /// The account that invited.
     pub inviter: BareJid,
-    /// The nick that the inviter had then.
+    /// The inviter's nick at the time of the invitation.
     pub nick: Nick,
     /// The account that was invited.
     pub invitee: BareJid,
@@ -364,7 +365,7 @@ pub struct Invited {
     pub until: Timestamp,
 }
 
-/// The room remembers or forgets invitations.
+/// A change to the room's stored invitations.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Invitations {
     /// The memberships that the new invitations grant in a members-only room.

@@ -98,8 +98,8 @@ fn split(query: &str) -> Vec<String> {
     words.filter(|word| !word.is_empty()).map(searchable).collect()
 }
 
-/// The parts of a room to search in. XEP-0433 calls the address field `sinaddr` in its examples and `sinaddress` in its table, so
-/// both count.
+/// Which room details to search: name, description, address. XEP-0433 calls the address field `sinaddr` in its examples and
+/// `sinaddress` in its table, so both names are accepted.
 fn places(form: &DataForm) -> Result<WordPlaces, StanzaError> {
     Ok(WordPlaces {
         name: is_set(form, "sinname", true)?,
@@ -148,7 +148,8 @@ pub(crate) fn item(room: &Listing) -> Element {
         .with_children((!lang.is_empty()).then(|| text("language", lang)))
         .with_child(text("nusers", &occupants.to_string()))
         .with_child(text("service-type", MUC))
-        // Some clients read the element's mere presence as true, as in the standard's example. So it is omitted for false.
+        // Omit `<is-open/>` for a closed room. Some clients treat the element as true whatever its text, as the XEP's example
+        // suggests.
         .with_children(open.then(|| text("is-open", "true")))
         .with_child(text("anonymity-mode", if *non_anonymous { NOT_ANONYMOUS } else { SEMI_ANONYMOUS }))
 }

@@ -20,6 +20,6 @@ impl ClockTime {
 pub struct Expiry {
     /// The expiry on the shard clock. This one is enforced.
     pub clock: ClockTime,
-    /// The same instant on the wall clock of the home that decided it. Users see this one.
+    /// The expiry as shown to users. It comes from the wall clock of the home that decided the ban or mute.
     pub shown: Timestamp,
 }

@@ -55,7 +55,7 @@ pub struct RoomConfig {
     pub archive_days: u32,
     /// The maximum number of messages that the archive shows; 0 means no limit. Since feature level 4.
     pub archive_messages: u32,
-    /// Whether the room tombstone keeps the archive when the room is destroyed. Since feature level 4.
+    /// Whether the archive survives the room's destruction, for as long as the room tombstone exists. Since feature level 4.
     pub keeps_archive: bool,
     /// Whether an account with a reserved nick must use it.
     pub enforce_nick: bool,
@@ -95,7 +95,7 @@ pub struct PresenceBroadcast {
     pub participant: bool,
     /// Visitors are shown.
     pub visitor: bool,
-    /// Affiliates who are not in the room are shown as unavailable.
+    /// Affiliated users who are not in the room are shown as unavailable.
     pub none: bool,
 }
 
@@ -192,8 +192,8 @@ pub const FIELDS: &[ConfigField] = &[
     room_info::LOGS,
 ];
 
-/// Fields that the room accepts but omits from its form. `ALLOW_MEMBER_INVITES` is an alias, and a submission with both
-/// names would be ambiguous. `LOGGING` allows only one value.
+/// Fields that the room accepts but omits from its form. `ALLOW_MEMBER_INVITES` is an alias of another field, so showing both
+/// would invite conflicting values. `LOGGING` allows only one value.
 const NOT_SHOWN: &[ConfigField] = &[members_only::ALLOW_MEMBER_INVITES, configure::LOGGING];
 
 /// The fields that all nodes of the service can read.
@@ -207,8 +207,8 @@ pub fn short_name(var: &str) -> &str {
     var.strip_prefix("muc#roomconfig_").unwrap_or(var)
 }
 
-/// Expands the short field names in an operator's form to full names. Unknown fields are an error here, unlike in a client's
-/// form, because an operator expects every field to take effect.
+/// Expands short field names such as `roomname` in an operator's form to full names. An unknown field is an error, because an
+/// operator expects every field to take effect. (In a client's form it is ignored.)
 pub(crate) fn fully_named(mut form: DataForm, service: &Service) -> Result<DataForm, FormError> {
     for field in &mut form.fields {
         let mut all = known(FIELDS, service).chain(known(NOT_SHOWN, service)).map(|known| known.var);
@@ -220,7 +220,7 @@ pub(crate) fn fully_named(mut form: DataForm, service: &Service) -> Result<DataF
             ));
         };
         field.var = var.to_owned();
-        // An empty string means "no value": no list has an empty item.
+        // Treat an empty string as "no value". It is never a valid item of a list field.
         field.values.retain(|value| !value.is_empty());
     }
     Ok(form)

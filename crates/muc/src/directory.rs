@@ -1,4 +1,5 @@
-//! The public rooms of one shard, kept sorted in each order that clients can request, so that a page reads only its own rooms.
+//! The public rooms of one shard. They are kept sorted in every order that clients can request, so that serving a page does not
+//! scan all rooms.
 
 use std::sync::Arc;
 
@@ -9,7 +10,7 @@ use crate::listing::{Listing, RoomOrder, RoomPage, RoomQuery};
 /// The public rooms of one shard.
 #[derive(Debug, Default)]
 pub struct Directory {
-    /// Both lists are vectors, because a page reports its index in the whole list.
+    /// Both lists are sorted vectors, because a reply must state the page's position in the whole list.
     by_address: Vec<Arc<Listing>>,
     by_occupants: Vec<Arc<Listing>>,
 }

@@ -25,8 +25,8 @@ enum Answer {
     Rooms(RoomQuery),
 }
 
-/// Replies to a stanza that is addressed to the service, or returns the room query that the reply needs. `name` is an unused,
-/// unguessable localpart, for a client that requests a unique room name.
+/// Replies to a stanza that is addressed to the service, or returns the room query that the reply needs. If the client requests a
+/// unique room name, it gets `name`, which must be an unused, unguessable localpart.
 pub fn reply(stanza: &Stanza, contacts: &Contacts, name: &str) -> ServiceReply {
     ServiceReply::Now(match stanza {
         Stanza::Iq(iq) if iq.is_request() => match answer(iq, contacts, name) {

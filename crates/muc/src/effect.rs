@@ -1,4 +1,4 @@
-//! Effects: what to send, to whom, and in which view. An effect refers to the data that it shows; it is encoded only when it is
+//! Effects: what to send, to whom, and in which view. An effect holds the data for a stanza, which is encoded only when it is
 //! sent.
 
 use std::sync::Arc;
@@ -16,7 +16,7 @@ use crate::status::StatusCode;
 /// One consequence of a change. Effects are sent in their order.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Effect {
-    /// The seating changes. The code that delivers effects tracks it in [`crate::seats::Seats`].
+    /// The room's seats change. The code that delivers effects tracks them in [`crate::seats::Seats`].
     Seat(SeatChange),
     /// A stanza is sent.
     Send {
@@ -27,7 +27,7 @@ pub enum Effect {
     },
 }
 
-/// A change of the seating, that is, of which sessions are in the room.
+/// A change to which sessions are in the room, or to whether they see real JIDs.
 #[derive(Clone, PartialEq, Debug)]
 pub enum SeatChange {
     /// A session takes a seat under a nick. This also reports a change of nick, or a move to another node.
@@ -51,7 +51,7 @@ pub enum SeatChange {
     RealJidsForAll(bool),
 }
 
-/// The recipients of a stanza. They are resolved against the seating as it is after all earlier effects.
+/// The recipients of a stanza. An audience is resolved to sessions after all earlier seat changes have been applied.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Audience {
     /// Every session in the room.
@@ -66,7 +66,7 @@ pub enum Audience {
     Session(Session),
     /// The listed sessions, except those without a seat.
     Sessions(Arc<[Session]>),
-    /// The sessions of an audience that use presence versioning (XEP-0436), or those that do not.
+    /// A subset of another audience, selected by whether a session uses presence versioning (XEP-0436).
     Part {
         /// The whole audience.
         of: Box<Audience>,
@@ -91,11 +91,12 @@ pub enum View {
 pub enum What {
     /// The presence of an occupant that is in the room or leaves it.
     Presence(Box<Shown>),
-    /// An affiliate who is not in the room (presence broadcast `none`).
+    /// The presence of an affiliated user who is not in the room. It is sent if the `presencebroadcast` option includes the role
+    /// `none`.
     Absent {
         /// The room.
         room: BareJid,
-        /// The affiliate.
+        /// The affiliated user.
         jid: BareJid,
         /// Its occupant id (XEP-0421).
         id: Arc<str>,
@@ -104,7 +105,8 @@ pub enum What {
         /// Its reserved nick.
         nick: Option<Nick>,
     },
-    /// A `Presence` or an `Absent`, with list versions added.
+    /// A `Presence` or an `Absent` that also carries the versions of the room's presence and affiliation lists (XEP-0436,
+    /// XEP-0463).
     Versioned(Box<What>, NamedVersions),
     /// A groupchat message, live or as history.
     Message {
@@ -160,28 +162,28 @@ pub enum What {
     Stanza(Encoded),
 }
 
-/// The presence of an occupant, with everything that a view may show of it.
+/// An occupant's presence, with all the data needed to encode any view of it.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Shown {
     /// The room.
     pub room: BareJid,
     /// The occupant as it is, or as it was before it left.
     pub occupant: Arc<Occupant>,
-    /// The `id` of the client's presence that caused this one. Only the copy for that client's session has it.
+    /// The `id` of the client's presence that caused this stanza. It is included only in the copy sent back to that client.
     pub id: Option<CompactString>,
     /// The payloads that the occupant sent in its presence.
     pub presence: Fragment,
-    /// `xml:lang` of that content.
+    /// The `xml:lang` of the occupant's presence.
     pub lang: Option<CompactString>,
     /// Whether the presence is of type `unavailable`.
     pub unavailable: bool,
-    /// The affiliation in the item.
+    /// The `affiliation` attribute of the `<item/>`.
     pub affiliation: Affiliation,
-    /// The role in the item.
+    /// The `role` attribute of the `<item/>`.
     pub role: Role,
-    /// The status codes that precede the item. They are the same in every view.
+    /// The status codes that are written before the `<item/>`. They are the same in every view.
     pub codes: Vec<StatusCode>,
-    /// The actor that caused this, for example by a kick.
+    /// The user who caused this presence, for example the moderator in a kick.
     pub actor: Option<Actor>,
     /// The reason that the actor gave.
     pub reason: Option<String>,
@@ -217,7 +219,7 @@ pub struct GroupchatMessage {
 }
 
 impl SeatChange {
-    /// The change that seats a session under its occupant's nick.
+    /// The `SeatChange` that gives a session its seat under the occupant's nick.
     pub(crate) fn taken(occupant: &Occupant, seat: &Seat) -> SeatChange {
         SeatChange::Taken {
             session: seat.session.clone(),

@@ -16,7 +16,7 @@ pub struct Unannounced {
 }
 
 impl BoundSessions {
-    /// The sessions that `change` made available or unavailable without a presence of their own. `before` is the state before the
+    /// The sessions that `change` made available or unavailable although they sent no presence. `before` is the state before the
     /// change. A detached session stays available, because its client may resume it.
     pub fn unannounced(&self, before: &BoundSessions, change: &SessionChange) -> Vec<Unannounced> {
         let sessions = match change {
@@ -32,8 +32,8 @@ impl BoundSessions {
         sessions.iter().filter_map(changed).collect()
     }
 
-    /// The receivers and the presence that announce the change on the session's behalf (§4.5.2). `None` if the account has no
-    /// other available session, or if the full JID's availability has changed again.
+    /// Builds the presence that the server sends on the session's behalf (§4.5.2), and returns it with its receivers. `None` if
+    /// the account has no other available session, or if the full JID's availability has changed again.
     pub fn announcement(&self, unannounced: &Unannounced) -> Option<(Vec<Session>, Encoded)> {
         let jid = &unannounced.session.jid;
         let priority = self.holder(jid).and_then(|bound| bound.priority);

@@ -33,8 +33,10 @@ impl BoundSessions {
         self.of(&account).filter(|bound| is_for(bound)).cloned().collect()
     }
 
-    /// §4.5.2: a session that has just become unavailable still gets its own unavailable presence. A presence from a session that
-    /// has lost its full JID is dropped, because it would arrive after the announcement of that session's end.
+    /// The receivers of a presence that a session sends to its own account. A sender that has just become unavailable is among
+    /// them (§4.5.2).
+    ///
+    /// If the sender no longer holds its full JID, the presence is dropped: the server has already announced that session's end.
     fn receivers_of_own_presence(&self, from: &Session, stanza: &Stanza) -> Vec<BoundSession> {
         if self.get(from).is_none() {
             return Vec::new();
@@ -55,7 +57,7 @@ impl BoundSessions {
 }
 
 impl BoundSession {
-    /// Whether the session's node is down, and its client may still resume it.
+    /// Whether the session is waiting for its client to resume it after its node went down.
     pub fn is_detached(&self) -> bool {
         self.resumption.is_some_and(|resumption| resumption.is_detached)
     }
@@ -82,10 +84,10 @@ fn goes_to_account(message: &Message, from: &FullJid, to: &Jid) -> bool {
     }
 }
 
-/// The stanza as the service relays it: from the sender's full JID, and without elements that only servers may send. `to` stays
-/// as the sender wrote it (§8.5.2.1).
+/// The stanza as the server relays it. `from` is the sender's full JID, and `to` is unchanged (§8.5.2.1). Elements that only
+/// servers may send are removed.
 ///
-/// All clients are at the accounts' domain, so a sender at another domain is a room. Its `from` is its bare JID.
+/// A sender outside the accounts' domain is a room. In that case `from` is the room's bare JID.
 pub fn relayed(from: &FullJid, stanza: &Stanza) -> Encoded {
     let stanza = without_servers_words(stanza);
     let sender = from.to_bare();

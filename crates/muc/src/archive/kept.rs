@@ -43,13 +43,13 @@ pub struct ArchivedMessage {
 /// The sender of an archived message, at the time of sending.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Sender {
-    /// Its account.
+    /// The sender's account.
     pub jid: BareJid,
-    /// The full JID of its session; `None` in messages from before feature level 6.
+    /// The sender's full JID; `None` in messages from before feature level 6.
     pub session: Option<FullJid>,
-    /// Its affiliation.
+    /// The sender's affiliation.
     pub affiliation: Affiliation,
-    /// Its role.
+    /// The sender's role.
     pub role: Role,
     /// Whether the room was non-anonymous when the message was sent.
     pub shown: bool,
@@ -100,7 +100,7 @@ impl Archived {
 }
 
 impl ArchivedMessage {
-    /// This record with its message replaced by `tombstone`. It keeps its log index and its time, and loses its sender.
+    /// Returns a copy of this record with `tombstone` as its message. The copy has the same log index and time, and no sender.
     #[must_use]
     pub fn replaced_by(&self, tombstone: &GroupchatMessage) -> ArchivedMessage {
         ArchivedMessage {

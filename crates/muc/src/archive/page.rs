@@ -11,15 +11,15 @@ use super::{ArchivedMessage, LOOKED_AT_MAX, MessagePage, MessageSource, PagePosi
 /// never fills the client's queue.
 const PAGE_BYTES_MAX: usize = 256 * 1024;
 
-/// A search stops after scanning this many bytes of content. With only [`LOOKED_AT_MAX`], long messages could keep the reading
-/// thread busy for seconds.
+/// A search stops after scanning this many bytes of content. [`LOOKED_AT_MAX`] limits only the number of messages, and long
+/// messages could keep the reading thread busy for seconds.
 const LOOKED_AT_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 /// A page of results under construction.
 pub(super) struct Found<'a> {
     query: &'a Query,
     selection: &'a Selection,
-    /// Each message with its stanza id, in the direction of the search.
+    /// Each message with its stanza id, in the order in which the search found them.
     results: Vec<(CompactString, Encoded)>,
     bytes: usize,
     /// The stanza id of the last message that the search scanned.
@@ -79,8 +79,8 @@ impl<'a> Found<'a> {
         self.results.into_iter().map(|(_, stanza)| stanza).chain([fin]).collect()
     }
 
-    /// The `<fin/>` element. A search that stops before its first match yields an empty, incomplete page. Its first and last id
-    /// then name the last scanned message, so the client can continue paging as usual (XEP-0313 §4.3).
+    /// The `<fin/>` element. If the search stopped before finding a match, the page is empty and incomplete. `<first/>` and
+    /// `<last/>` then name the last scanned message, so the client can continue paging (XEP-0313 §4.3).
     fn fin(&self) -> Element {
         let text = |name, text: &str| Element::new(name, ns::RSM).with_text(text);
         let reached = self.reached.as_ref().filter(|_| !self.complete);
@@ -93,8 +93,8 @@ impl<'a> Found<'a> {
     }
 }
 
-/// Visits up to `max` messages in the direction of the query, until `visit` returns false. Returns whether `visit` accepted every
-/// message within the bounds, and the id of the last message read.
+/// Visits up to `max` messages in the direction of the query, until `visit` returns false. Returns `(complete, id of the last
+/// message read)`. `complete` means that `visit` accepted every message in the range `wanted`.
 fn search<S: MessageSource>(
     mut wanted: Wanted,
     max: usize,

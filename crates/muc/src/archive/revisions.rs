@@ -16,8 +16,8 @@ use crate::effect::GroupchatMessage;
 /// because any occupant can send an id that matches nothing.
 const RECENT_MAX: usize = 1000;
 
-/// The maximum number of revisions that one retraction wipes, so that their ids fit into one log entry. Another retraction wipes
-/// the next ones.
+/// The maximum number of revisions (a message and its corrections) that one retraction wipes. Their ids must fit into one log
+/// entry. Repeating the retraction wipes further revisions.
 const REVISIONS_MAX: usize = 100;
 
 /// A request to find the revisions of a message in the archive.
@@ -36,14 +36,14 @@ pub struct Lookup {
 /// The metadata of a message or of one of its corrections.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Revision {
-    /// The fields that its tombstone keeps.
+    /// The fields of the message that a tombstone would keep.
     pub(crate) message: Retracted,
     origin_id: Option<CompactString>,
-    /// The id of the message that it corrects.
+    /// If this message is a correction, the id of the corrected message.
     corrects: Option<CompactString>,
-    /// Whether a tombstone has already replaced it.
+    /// Whether a tombstone has already replaced this message.
     pub(crate) is_wiped: bool,
-    /// Whether it retracts another message.
+    /// Whether this message retracts another one.
     pub(crate) is_retraction: bool,
 }
 
@@ -72,8 +72,8 @@ pub fn look_up<S: MessageSource>(lookup: &Lookup, source: &S) -> Result<Vec<Revi
 }
 
 impl Lookup {
-    /// Picks the target's revisions from `all`: the named one first, then the others, newest first. Empty if `all` lacks the
-    /// named one.
+    /// Picks from `all` the message that `self.id` names, followed by its other revisions, newest first. Returns an empty list if
+    /// that message is not in `all`.
     pub(crate) fn among(&self, mut all: Vec<Revision>) -> Vec<Revision> {
         // Stanza ids sort in log order.
         all.sort_by(|one, other| one.message.stanza_id.cmp(&other.message.stanza_id));
@@ -86,14 +86,17 @@ impl Lookup {
         let originals = originals(&all);
         let is_other = |place: &usize| *place != named && originals[*place] == originals[named];
         let mut others: Vec<usize> = (0..all.len()).rev().filter(is_other).collect();
-        // Wiped revisions only link the others together, so the limit drops them first.
+        // Sort wiped revisions last, so that the limit drops them first. They were needed only to follow the chain of
+        // corrections.
         others.sort_by_key(|place| all[*place].is_wiped);
         std::iter::once(named).chain(others).take(REVISIONS_MAX).map(|place| all[place].clone()).collect()
     }
 }
 
-/// For each message in `all`, the position of its original. A correction refers to the original or to an earlier correction, by
-/// any of its ids. Clients reuse ids, so an id refers to the sender's latest message with that id.
+/// For each message in `all`, the position of its uncorrected original.
+///
+/// A correction may name any id of the original or of an earlier correction. Clients reuse ids, so an id means the sender's
+/// latest message with that id.
 fn originals(all: &[Revision]) -> Vec<usize> {
     let mut by_id = BTreeMap::new();
     let original = |(place, revision): (usize, &'_ Revision)| {

@@ -58,7 +58,7 @@ pub trait MessageSource {
     fn page(&self, wanted: &Wanted) -> Result<MessagePage, Self::Damage>;
     /// The message with this log index.
     fn at(&self, index: u64) -> Result<Option<ArchivedMessage>, Self::Damage>;
-    /// The start and the number of the messages that `retention` leaves visible.
+    /// Where the messages visible under `retention` begin, and how many there are.
     fn extent(&self, retention: Retention) -> Result<Extent, Self::Damage>;
 }
 

@@ -11,10 +11,10 @@ pub struct HatChange {
     pub step: HatStep,
 }
 
-/// Identifies one execution of a command in its result.
+/// Identifies one execution of an ad-hoc command (XEP-0050). The IQ result repeats these fields.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Execution {
-    /// The node of the command.
+    /// The command's `node` attribute.
     pub node: String,
     /// The `sessionid` of the execution, chosen by the client or else by the room.
     pub session_id: String,

@@ -22,7 +22,8 @@ pub struct Moderation {
 pub struct Mute {
     /// When the mute expires.
     pub until: Expiry,
-    /// Whether the account had voice, and so regains it on expiry. If false, the default role of its affiliation decides.
+    /// Whether the account had voice before the mute. If true, it regains voice when the mute expires. If false, it regains voice
+    /// only if its affiliation has voice by default.
     pub had_voice: bool,
     /// The other nicks of the same account, which lose their voice, too.
     pub others: Vec<Nick>,
@@ -40,9 +41,9 @@ pub struct Unmute {
 /// The user who changes a role or an affiliation.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Actor {
-    /// Its nick, if it is in the room.
+    /// The actor's nick, if the actor is in the room.
     pub nick: Option<Nick>,
-    /// Its full JID. Only viewers who see real JIDs get it.
+    /// The actor's full JID. It is sent only to occupants who may see real JIDs.
     pub jid: FullJid,
 }
 
@@ -66,11 +67,11 @@ pub enum Item {
         jid: BareJid,
         /// Its new affiliation.
         affiliation: Affiliation,
-        /// The nick that is reserved for it from now on.
+        /// The nick that is reserved for the account from now on.
         nick: Option<Nick>,
         /// The reason. The room keeps it and shows it in lists.
         reason: Option<String>,
-        /// The occupant of another account that uses the newly reserved nick, and is therefore removed.
+        /// The occupant to remove because it uses the newly reserved nick but belongs to another account.
         evicted: Option<Nick>,
         /// The new roles of all affected occupants. The role `None` removes the occupant.
         roles: Vec<(Nick, Role)>,

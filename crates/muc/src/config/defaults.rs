@@ -11,17 +11,17 @@ const WITHOUT_DEFAULT: [(&[&str], &str); 2] = [
     (&["roomsecret", "passwordprotectedroom"], "a creator would not know the password of its own room"),
 ];
 
-/// The options of new rooms that differ from the built-in ones.
+/// The operator's overrides of the built-in configuration for new rooms.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct RoomDefaults {
-    /// Each option as `OPTION=VALUE`, with its short name.
+    /// Each option as `OPTION=VALUE`, without the prefix `muc#roomconfig_`.
     words: Vec<String>,
     config: RoomConfig,
 }
 
 impl RoomDefaults {
-    /// The feature level from which the defaults apply. Below it, a new room's configuration would depend on the software version
-    /// of its home.
+    /// The feature level from which the defaults apply. Older nodes do not know them, so applying them earlier would make a new
+    /// room's configuration depend on which node is its home.
     pub const SINCE_LEVEL: u32 = 6;
 
     /// Parses strings of the form `OPTION=VALUE`, and validates them like a room's configuration form. Repeating an option gives
@@ -39,7 +39,7 @@ impl RoomDefaults {
         Ok(RoomDefaults { words: pairs.iter().map(|(name, value)| format!("{name}={value}")).collect(), config })
     }
 
-    /// The options in the form that [`RoomDefaults::parse`] accepts. They contain no spaces.
+    /// The options as `OPTION=VALUE` strings, which [`RoomDefaults::parse`] accepts. They contain no spaces.
     pub fn words(&self) -> &[String] {
         &self.words
     }
@@ -58,7 +58,7 @@ fn pair(word: &str) -> Result<(&str, &str), FormError> {
 }
 
 impl RoomConfig {
-    /// The configuration of a new room: the defaults, without anything that the service would not let `creator` set in the form.
+    /// The configuration of a new room. It uses the operator's defaults, except for values that `creator` is not allowed to set.
     pub(crate) fn at_creation(service: &Service, creator: &BareJid) -> RoomConfig {
         let applies = service.feature_level >= RoomDefaults::SINCE_LEVEL;
         let mut config = if applies { service.room_defaults.config.clone() } else { RoomConfig::default() };

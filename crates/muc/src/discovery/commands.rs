@@ -1,8 +1,8 @@
-//! XEP-0050, the service's ad-hoc commands: service admins destroy rooms and set affiliations without joining. The commands and
-//! their fields use Prosody's names, because clients and scripts know those.
+//! The service's ad-hoc commands (XEP-0050), with which service admins destroy rooms and set affiliations without joining. The
+//! commands and their fields use Prosody's names, because clients and scripts know those.
 //!
-//! The service keeps no state between the steps of a command, so a client may send the form with its first request. Each room
-//! makes the remaining checks itself.
+//! The service keeps no state between the steps of a command, so a client may send the form with its first request. A command
+//! becomes requests to rooms, and each room checks its request against its own state.
 
 use conclave_xmpp::{
     BareJid, Condition, DataForm, Element, Encoded, ErrorKind, Field, FieldKind, FormKind, Iq, IqKind, Stanza, StanzaError, ns,
@@ -39,7 +39,7 @@ pub struct CommandPlan {
     pub result: Encoded,
 }
 
-/// Rooms, each with the request that it gets.
+/// Pairs of a room and the request to send to it.
 pub type RoomRequests = Vec<(BareJid, ServiceRequest)>;
 
 struct Command {
@@ -94,7 +94,7 @@ pub fn check_answer(room: &BareJid, answer: &[u8], done: usize) -> Result<(), St
     let Some(error) = error else { return Err(StanzaError::wait(format!("{room}: the outcome is not known{others}"))) };
     let condition = StanzaError::condition_of(error);
     let why = error.child("text", ns::STANZA_ERRORS).map_or_else(|| condition.as_str().to_owned(), Element::text);
-    // `gone` would tell the client that the service itself has moved.
+    // Do not pass on a room's `gone` error: the client would conclude that the service itself has moved.
     let condition = if condition == Condition::Gone { Condition::ItemNotFound } else { condition };
     Err(StanzaError::new(condition).text(format!("{room}: {why}{others}")))
 }

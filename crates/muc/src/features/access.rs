@@ -22,8 +22,8 @@ impl Viewer {
     }
 }
 
-/// XEP-0313 §6.1.2: only users who could join now may read. Only a join can carry a password, so a password-protected room
-/// refuses non-occupants. Owners are exempt, because they can read the password in the configuration form.
+/// XEP-0313 §6.1.2: only users who could join now may read the room's messages. A password-protected room refuses non-occupants,
+/// because only a join can carry the password. Owners are exempt: they can see the password in the configuration form.
 pub(crate) fn check(existing: &Existing, viewer: Viewer) -> Result<(), Refusal> {
     match viewer {
         Viewer::Outside(Affiliation::Outcast) => Err(Refusal::forbidden("you are banned from this room")),

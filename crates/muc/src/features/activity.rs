@@ -36,7 +36,7 @@ fn per_hour(existing: &Existing, now: Timestamp) -> f64 {
     counted as f64 / hours
 }
 
-/// Whether a message has a body and is not a correction (§5). A substring search is safe, because text in the content is escaped.
+/// Whether a message has a body and is not a correction (§5). Searching the XML for tags is safe, because `<` in text is escaped.
 fn is_new_text(message: &GroupchatMessage) -> bool {
     let content = message.content.as_str();
     let corrects = content.contains(&format!("<replace xmlns='{}'", ns::CORRECT));

@@ -18,16 +18,18 @@ use crate::status::StatusCode;
 
 /// All items of a request must fit into one log entry.
 const ITEMS: Limit = Limit::items("the request", 200, "items");
-/// Each item broadcasts the occupant's presence, and may resend all other presences to that occupant. A legitimate request needs
-/// three: for the role, the account's affiliation and the domain's affiliation.
+/// Limits the traffic that one request causes: each item broadcasts the occupant's presence, and may resend all other presences
+/// to that occupant. A legitimate request needs at most three items per occupant: role, account affiliation and domain
+/// affiliation.
 const ITEMS_PER_OCCUPANT: Limit = Limit::items("the request", 4, "items that concern the same occupant");
 /// A reason is limited because it is stored with an affiliation or in the archive, or is broadcast.
 pub const REASON: Limit = Limit::chars("a reason", 1000);
 
-/// The maximum number of affiliates in a room, of all kinds together. They stay in memory while the room exists, and a list of
-/// them is one stanza.
+/// The maximum number of affiliations in a room, including bans. They stay in memory while the room exists, and each list must
+/// fit into one stanza.
 const AFFILIATES_MAX: usize = 20_000;
-/// The affiliation slots that only admins and owners can fill, so that members cannot block bans by filling the lists.
+/// How many of the `AFFILIATES_MAX` affiliations only admins and owners can add. Otherwise members could prevent bans by filling
+/// the lists.
 const AFFILIATES_RESERVE: usize = 200;
 /// The maximum total bytes of the affiliates' JIDs, nicks and reasons, so that a list fits into a session's queue.
 const AFFILIATES_BYTES_MAX: usize = 2 * 1024 * 1024;
@@ -37,14 +39,15 @@ const AFFILIATES_BYTES_RESERVE: usize = 128 * 1024;
 /// The feature level from which nodes can read [`Change::Reaffirm`].
 const REAFFIRM_SINCE: u32 = 6;
 
-/// The sender of an admin request. Its authority applies even outside the room; it has a role only as an occupant.
+/// The sender of an admin request. The rights of its affiliation apply even if it has not joined. It has a role only if it has
+/// joined.
 pub(crate) struct Asker<'a> {
     pub jid: BareJid,
     pub authority: Affiliation,
     pub occupant: Option<&'a Occupant>,
     /// Whether this is the service itself. It moderates without being in the room.
     pub is_the_service: bool,
-    /// The service's settings, which say whether its admins have authority in the room.
+    /// The service's settings, which say whether service admins have owner rights in the room.
     pub service: &'a Service,
 }
 
@@ -91,7 +94,7 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
 struct Judged {
     /// The items that the room applies and announces.
     news: Moderation,
-    /// The items that only repeat a current affiliation.
+    /// The items that set an affiliation to its current value.
     repeated: Vec<Item>,
 }
 
@@ -118,14 +121,14 @@ impl From<Refusal> for RefusedSet<'_> {
     }
 }
 
-/// Checks items that the room built itself, for example from a form or an invitation. None of them expires.
+/// Checks admin items that the room built itself, for example from a form or an invitation. Such items have no expiry time.
 pub(crate) fn decide_items(room: &Room, asker: &Asker, actor: Actor, items: &[&Element]) -> Result<Moderation, Refusal> {
     let lasting: Vec<_> = items.iter().map(|item| (*item, None)).collect();
     judge(room, asker, actor, &lasting).map(|judged| judged.news).map_err(|refused| refused.why)
 }
 
-/// Checks each item, with its optional expiry, on a room with the earlier items applied. The sender keeps the authority and
-/// role that it had before the request. Checking continues after a refused item, so that the error can list all offending items.
+/// Checks the items in order, each against a copy of the room with the earlier items applied. The sender keeps the rights that it
+/// had before the request. Checking continues after a refused item, so that the error can list all offending items.
 fn judge<'a>(
     room: &Room,
     asker: &Asker,
@@ -186,7 +189,8 @@ fn check_whole(before: &Room, after: &Room) -> Result<(), Refusal> {
             "a room's affiliation lists may have at most {AFFILIATES_BYTES_MAX} bytes of JIDs, nicknames and reasons; remove some entries first"
         )));
     }
-    // A room may have lost its owners in another way, such as the deletion of an account. Its admins can still moderate it.
+    // Refuse only a request that removes the last owner. A room may already have none, for example after an account deletion, and
+    // its admins must still be able to moderate.
     if before.is_some_and(has_owner) && !after.is_some_and(has_owner) {
         return Err(Refusal::conflict("§10.4: a room must keep an owner"));
     }
@@ -197,8 +201,8 @@ fn has_owner(existing: &Existing) -> bool {
     existing.index.owners > 0
 }
 
-/// Refuses new members that would use the slots reserved for admins. This applies to memberships that no admin grants, such as
-/// those from invite tokens.
+/// Refuses new members if they would use the list capacity that is reserved for changes by admins. Call this for memberships that
+/// no admin grants, such as those from invite tokens.
 pub(crate) fn check_places(existing: &Existing, members: usize) -> Result<(), Refusal> {
     let is_long = existing.index.bytes > AFFILIATES_BYTES_MAX - AFFILIATES_BYTES_RESERVE;
     if is_long || existing.affiliates.size() + members > AFFILIATES_MAX - AFFILIATES_RESERVE {

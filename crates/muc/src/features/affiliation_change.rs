@@ -18,13 +18,13 @@ use crate::room::Existing;
 use crate::status::StatusCode;
 
 pub(crate) fn decide(existing: &Existing, asker: &Asker, item: &Element, affiliation: Affiliation) -> Result<Item, Refusal> {
-    // Check this first: the errors below would tell a sender without authority which nicks are in the room.
+    // Check the sender's rights first. Otherwise the errors below would tell an unauthorized sender which nicks are in the room.
     asker.authority.may_change(Affiliation::None, Affiliation::None)?;
     let jid = target(existing, item)?;
     if affiliation == Affiliation::Outcast {
         check_ban(asker, &jid)?;
     }
-    // This compares the target's real affiliation, not its authority. `check_ban` already protects service admins.
+    // Use the target's stored affiliation, even if the target is a service admin. `check_ban` already protects service admins.
     asker.authority.may_change(existing.affiliation(&jid), affiliation)?;
     check_domain(&jid, affiliation)?;
     let nick = nick_after(existing, asker, item, &jid, affiliation)?;
@@ -34,9 +34,12 @@ pub(crate) fn decide(existing: &Existing, asker: &Asker, item: &Element, affilia
     Ok(with_consequences(existing, asker.service, jid, affiliation, nick, reason))
 }
 
-/// Whether an item changes nothing and needs no announcement. Some clients set `none` before each invitation, and announcing that
-/// would report the loss of a membership that never existed. Repeating any other affiliation of an occupant does resend its
-/// presence, as on other servers, because clients wait for it.
+/// Whether an item changes nothing and needs no announcement.
+///
+/// Some clients set `none` before each invitation. Announcing that would report the loss of a membership that never existed.
+///
+/// If an item repeats an occupant's affiliation other than `none`, the result is false. Other servers resend the presence in that
+/// case, and clients wait for it.
 pub(crate) fn is_no_news(existing: &Existing, item: &Item) -> bool {
     let Item::Affiliation { jid, affiliation, nick, reason, evicted, roles, until } = item else { return false };
     let after = Affiliate { affiliation: *affiliation, nick: nick.clone(), reason: reason.clone(), until: *until };
@@ -102,7 +105,7 @@ fn role_after(existing: &Existing, role: Role, old: Affiliation, new: Affiliatio
 /// The account or domain that an item names by its JID, or by the nick of an occupant.
 fn target(existing: &Existing, item: &Element) -> Result<BareJid, Refusal> {
     if let Some(jid) = item.attribute("jid") {
-        // §10.3: a full JID stands for its bare one.
+        // §10.3: a full JID is reduced to its bare JID.
         return Jid::parse(jid).map(|jid| jid.to_bare()).map_err(|e| Refusal::new(Condition::JidMalformed, e.to_string()));
     }
     let nick = admin::nick(item)?.ok_or_else(|| Refusal::bad_request("an item must have a jid or a nick"))?;
@@ -110,7 +113,8 @@ fn target(existing: &Existing, item: &Element) -> Result<BareJid, Refusal> {
     Ok(occupant.jid.clone())
 }
 
-/// A whole domain can be a member or an outcast, but not an admin or owner. Accounts of the domain keep their own affiliations.
+/// A whole domain can be a member or an outcast, but not an admin or owner. An account's own affiliation overrides that of its
+/// domain.
 fn check_domain(jid: &BareJid, affiliation: Affiliation) -> Result<(), Refusal> {
     if jid.local().is_none() && affiliation > Affiliation::Member {
         return Err(Refusal::not_allowed("§5.2: only accounts can be admins or owners"));
@@ -148,8 +152,9 @@ fn nick_after(
     Ok(Some(nick))
 }
 
-/// Admins and owners may read the lists of their own rank and below. Members may read the lists of members, admins and owners if
-/// the room is for members only and shows everybody real JIDs. The configuration may let further roles read the list of members.
+/// Whether a user with the affiliation `rank` may read `list`. Admins and owners may read the lists of their own affiliation and
+/// below. In a members-only, non-anonymous room, members may read the member, admin and owner lists. The configuration may open
+/// the member list to further roles.
 pub(crate) fn may_read(config: &RoomConfig, rank: Affiliation, role: Role, list: Affiliation) -> bool {
     let by_rank = rank >= Affiliation::Admin && list <= rank;
     let by_membership = rank >= Affiliation::Member && config.members_only && config.non_anonymous && list > Affiliation::None;
@@ -177,9 +182,9 @@ pub(crate) fn list(existing: &Existing, asker: &Asker, affiliation: Affiliation)
     Ok(existing.affiliates.iter().filter(|(_, affiliate)| affiliate.affiliation == affiliation).map(item).collect())
 }
 
-/// Evicts any occupant whose nick is now reserved for another account, stores the new affiliation, and announces it. The
-/// announcement is the presences of the affected occupants, or a notice if there are none. The affiliation is stored first, so
-/// that the presences of removed occupants show it.
+/// Evicts any occupant whose nick is now reserved for another account, and stores the new affiliation. Then broadcasts the
+/// presences of the affected occupants, or sends a message if no occupant is affected. Storing comes before the broadcast, so
+/// that the presences of removed occupants show the new affiliation.
 pub(crate) fn apply(room: &BareJid, existing: &mut Existing, item: &Item, actor: Option<&Actor>) -> Vec<Effect> {
     let Item::Affiliation { jid, affiliation, nick, reason, evicted, roles, until } = item else { return Vec::new() };
     let mut effects = evicted.as_ref().map(|nick| evict(room, existing, nick)).unwrap_or_default();
@@ -198,8 +203,8 @@ pub(crate) fn apply(room: &BareJid, existing: &mut Existing, item: &Item, actor:
     effects
 }
 
-/// §5.2.2: broadcasts the change of an absent affiliate, if the room shows absent affiliates. `former` is the affiliate's record
-/// before the change.
+/// §5.2.2: broadcasts a presence for a user who is not in the room and whose affiliation changed. Does nothing unless the room is
+/// configured to show such users. `former` is the user's record before the change.
 pub(crate) fn show_absent(room: &BareJid, existing: &Existing, jid: &BareJid, former: Option<&Affiliate>) -> Vec<Effect> {
     let is_present = || existing.occupants.values().any(|occupant| occupant.jid == *jid);
     // A domain cannot join, so it has no presence.
@@ -208,7 +213,7 @@ pub(crate) fn show_absent(room: &BareJid, existing: &Existing, jid: &BareJid, fo
     }
     let shown = |affiliate: &&Affiliate| affiliate.affiliation > Affiliation::None;
     let now = existing.affiliates.get(jid).map(Arc::as_ref).filter(shown);
-    // Occupants may know the affiliate by a nick that is no longer reserved for it. They must see that nick leave.
+    // Occupants may still list the absent user under a formerly reserved nick. Send a presence that removes that nick.
     let is_gone = |former: &&Affiliate| now.is_none_or(|now| former.nick.is_some() && former.nick != now.nick);
     let left_with = if now.is_some() { Affiliation::None } else { existing.affiliation(jid) };
     let gone = former.filter(shown).filter(is_gone).map(|former| (left_with, former.nick.clone()));

@@ -14,7 +14,7 @@ use crate::room::{Outcome, Room};
 /// How many announcement ids a room remembers to detect retries. Programs retry within seconds or minutes.
 const REMEMBERED_MAX: usize = 64;
 
-/// The limit for an announcement's id. Even in UTF-8, such an id fits the byte limit for the ids of stanzas.
+/// The limit for an announcement's id. Even at four bytes per character, the id fits the byte limit of a stanza's `id` attribute.
 pub const ID: Limit = Limit::chars("a message id", 255);
 
 /// An announcement with a remembered id is a retry: it succeeds without being broadcast again.

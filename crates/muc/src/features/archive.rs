@@ -26,7 +26,8 @@ pub const SINCE_LEVEL: u32 = 4;
 const PAGE_DEFAULT: usize = 50;
 const PAGE_MAX: usize = 250;
 
-/// Every result message repeats the `queryid`. Some clients reuse their IQ's id for it, so it has the same limit.
+/// The `queryid` is limited because every result message repeats it. The limit equals that of an IQ's id, because some clients
+/// use one value for both.
 const QUERY_ID: Limit = Limit::bytes("a queryid", ID_BYTES_MAX);
 
 /// The disco features of a room with an archive.
@@ -207,7 +208,7 @@ impl Room {
         effects
     }
 
-    /// The message that an entry with these effects adds to the archive.
+    /// The message that `entry` adds to the archive, if any. `effects` is the result of applying `entry`.
     fn kept(&self, entry: &Entry, effects: &[Effect]) -> Option<ArchivedMessage> {
         let existing = self.existing.as_deref().filter(|existing| entry.archives && existing.config.archiving)?;
         let archive = existing.archive.filter(|_| is_archived(&entry.change))?;
@@ -227,15 +228,15 @@ impl Room {
         Some(ArchivedMessage { archive, index: entry.index, message, sender })
     }
 
-    /// Starts the archive of a room that has none, and returns the history as its first messages. Their real senders are no
-    /// longer known.
+    /// Starts the archive of a room that has none. Returns the history messages, which become the first records. They have no
+    /// `sender`, because the history stores no real JIDs.
     pub fn begin_archive(&mut self) -> Vec<ArchivedMessage> {
         let Some(existing) = self.existing.as_deref_mut().filter(|existing| existing.config.archiving) else { return Vec::new() };
         if existing.archive.is_some() || existing.history.is_empty() {
             return Vec::new();
         }
         let mut places = existing.history.iter().filter_map(|message| Some((place_of(&message.stanza_id)?, message)));
-        // A log index belongs to one room only, so it is unique as an archive id.
+        // The first message's log index becomes the archive id. It is unique, because each log entry concerns only one room.
         let Some((archive, first)) = places.next() else { return Vec::new() };
         let kept = |(index, message)| ArchivedMessage { archive, index, message: std::sync::Arc::clone(message), sender: None };
         let kept = std::iter::once((archive, first)).chain(places).map(kept).collect();

@@ -14,8 +14,8 @@ use crate::request::RoomIq;
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
 
-/// The maximum length of the moderation log, which equals the maximum number of items in one request. The log stays in memory
-/// while the room exists.
+/// The maximum number of records in the moderation log, enough for all items of one request. The records stay in memory while the
+/// room exists.
 const KEPT_MAX: usize = 200;
 
 /// One moderation action.
@@ -84,8 +84,8 @@ impl Moderated {
     }
 }
 
-/// Applies the changes, and adds them to the moderation log if `is_noted` is set. Entries from before feature level 4 never set
-/// it.
+/// Applies the changes, and adds them to the moderation log if `is_noted` is true. It is false in entries from before feature
+/// level 4.
 pub(crate) fn apply(room: &mut Room, moderation: &Moderation, entry: &Entry) -> Vec<Effect> {
     let address = room.jid().clone();
     let actor = moderation.actor.as_ref().filter(|_| moderation.is_noted);
@@ -102,7 +102,7 @@ pub(crate) fn apply(room: &mut Room, moderation: &Moderation, entry: &Entry) -> 
             last = news.number;
             existing.moderated.enqueue_mut(Arc::new(news));
         }
-        // Apply each item before the next is compared, because the next may repeat or undo it.
+        // Apply this item before checking whether the next one changes anything: the next may repeat or undo this one.
         effects.extend(admin::apply_item(&address, existing, item, Some(actor)));
     }
     while existing.moderated.len() > KEPT_MAX {

@@ -42,7 +42,8 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     if iq.stanza.kind == IqKind::Get {
         let result = match &existing.vcard {
             Some(kept) => iq.stanza.result_of(&kept.content),
-            // XEP-0054 §3.1 also allows an error, but an owner who has emptied the vCard expects to read it back.
+            // Return an empty vCard. XEP-0054 §3.1 also allows an error, but an owner who has emptied the vCard expects to read
+            // it back.
             None => iq.stanza.result(Some(&Element::new("vCard", ns::VCARD))),
         };
         return Ok(answer(request, result));
@@ -121,14 +122,16 @@ pub(crate) fn presence(room: &BareJid, hash: &str) -> Encoded {
     StanzaWriter::new(StanzaName::Presence).attribute("from", room.as_str()).element(&update).finish()
 }
 
-/// XEP-0486 §3.3: the field of `muc#roominfo`, if the room has a picture.
+/// XEP-0486 §3.3: the `muc#roominfo` field with the avatar's hashes; `None` if the room has no avatar.
 pub(crate) fn info(existing: &Existing) -> Option<Field> {
     let hashes = existing.vcard.as_ref().map(|vcard| vcard.hashes.clone()).filter(|hashes| !hashes.is_empty())?;
     Some(Field::multi(FieldKind::TextMulti, "muc#roominfo_avatarhash", hashes).label("Hash of the room's picture"))
 }
 
-/// XEP-0153 §4.1: adds an empty `vcard-temp:x:update` element to a presence that lacks one. Below feature level 4 it adds
-/// nothing, because an older home would mistake the client's rejoin for a change of presence.
+/// XEP-0153 §4.1: adds an empty `vcard-temp:x:update` element to a presence that lacks one.
+///
+/// Below feature level 4 nothing is added. A home running an older version does not add the element, so it would mistake a rejoin
+/// for a change of presence.
 pub(crate) fn with_update(content: Fragment, stanza: &Presence, context: &Context) -> Fragment {
     if context.service.feature_level < SINCE || stanza.payloads.iter().any(|payload| payload.is("x", ns::VCARD_UPDATE)) {
         return content;

@@ -33,10 +33,10 @@ pub(crate) struct Command {
     pub run: Run,
 }
 
-/// Runs one step of a command. The form is `None` in a first request, unless the client already knows the fields.
+/// Runs one step of a command. The second argument is the submitted form, or `None` if the client has not sent one yet.
 pub(crate) type Run = fn(&Call, Option<&DataForm>) -> Result<Step, Refusal>;
 
-/// All commands, in the order of the list.
+/// All commands, in the order in which service discovery lists them.
 const COMMANDS: &[Command] = &[
     hat_commands::CREATE,
     hat_commands::DESTROY,
@@ -90,7 +90,7 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     if is_cancelled(asked)? {
         return Ok(iq.result(Some(&execution.to_element("canceled"))));
     }
-    // §3.5.1: only the action cancels a command. A form of type `cancel` counts as submitted.
+    // §3.5.1: only `action='cancel'` cancels a command. A form of type `cancel` counts as submitted.
     let form = asked.child("x", ns::DATA).map(|x| DataForm::submitted(x, command.form_type)).transpose();
     let form = form.map_err(|error| bad_payload(error.into()))?;
     let call = Call { existing, execution };
@@ -99,7 +99,7 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     let result = match step {
         Step::Log(change) => return Ok(Outcome::Log(change)),
         Step::Form(form) => {
-            // §3.4: there is one form, so sending it completes the command.
+            // §3.4: every command has at most one form, so the only next action is `complete`.
             let complete = Element::new("complete", ns::COMMANDS);
             let actions = Element::new("actions", ns::COMMANDS).with("execute", "complete").with_child(complete);
             element("executing").with_child(actions).with_child(form.to_element())

@@ -168,7 +168,8 @@ fn check_kind(old: &RoomConfig, new: &RoomConfig, owner: &BareJid, service: &Ser
     Ok(())
 }
 
-/// Gives visitors voice when the room stops being moderated, because no moderator would think of doing that manually.
+/// Gives visitors voice when the room stops being moderated. Moderators would not expect to have to grant voice in an unmoderated
+/// room.
 fn voices(existing: &Existing, config: &RoomConfig) -> impl Iterator<Item = (Nick, Role)> {
     let opens = existing.config.moderated && !config.moderated;
     let silent = existing.occupants.values().filter(move |occupant| opens && occupant.role == Role::Visitor);
@@ -176,13 +177,14 @@ fn voices(existing: &Existing, config: &RoomConfig) -> impl Iterator<Item = (Nic
     silent.map(|occupant| (occupant.nick.clone(), Role::Participant))
 }
 
-/// §10.1.3: if an owner cancels the first configuration of a new room, the room is destroyed. It stays if a service admin who is
-/// not an owner cancels. An unlocked room also stays, because it may have other occupants.
+/// §10.1.3: destroys a new room when its owner cancels the first configuration. A cancellation by a service admin who is not an
+/// owner does nothing. An unlocked room is never destroyed this way, because it may have other occupants.
 fn cancelled(iq: &RoomIq) -> Outcome {
     let RoomIq { existing, request, context, .. } = *iq;
     let is_its_own = existing.affiliation(&request.session.jid.to_bare()) == Affiliation::Owner;
     if is_its_own && existing.is_locked(context) {
-        // The room may have inherited a destroyed room's archive. Only a room tombstone preserves that for the next room.
+        // The room may have inherited a destroyed room's archive. Leave a room tombstone in that case, so that the next room with
+        // this JID can inherit the archive too.
         let keeps_archive = existing.config.keeps_archive && existing.archive.is_some();
         let tombstone_until = room_tombstone::until(existing, context).filter(|_| keeps_archive);
         Outcome::Log(Change::Destroy(Destruction { tombstone_until, ..Destruction::default() }))
@@ -220,12 +222,13 @@ pub(crate) fn apply(room: &mut Room, configuration: &Configuration, entry: &Entr
     effects
 }
 
-/// §10.2.1: the status codes that announce a change of configuration. 104 covers only changes that have no code of their own. 102
-/// and 103 are sent only without 104: other servers send 104 alone, and test scripts expect the same codes.
+/// §10.2.1: the status codes that announce a change of configuration. 104 covers changes that have no code of their own. When 104
+/// is sent, 102 and 103 are omitted: other servers do the same, and test scripts expect it.
 fn codes(old: &RoomConfig, new: &RoomConfig) -> Vec<StatusCode> {
     let switched = |(was_on, is_on): (bool, bool), on, off| (was_on != is_on).then_some(if is_on { on } else { off });
     let anonymity = switched((old.non_anonymous, new.non_anonymous), StatusCode::NonAnonymous, StatusCode::SemiAnonymous);
-    // For 170 and 171, public logs take precedence over the archive: the room must not announce 171 while public logs continue.
+    // Status 170 (logging on) and 171 (logging off) cover both public logs and the archive. Disabling the archive must not send
+    // 171 while public logs continue.
     let published = (!old.logs.is_empty(), !new.logs.is_empty());
     let tells_of_archive = published == (false, false) || (!published.1 && !old.archiving && new.archiving);
     let logged = if tells_of_archive { (old.archiving, new.archiving) } else { published };

@@ -41,8 +41,9 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, seat: Seat, asked: Nick, co
     Ok(Join { seat, nick, role: Role::Moderator, renamed, replaces: None, history, known, creation })
 }
 
-/// The initial configuration. A room that inherits a destroyed room's archive must not expose it, nor wipe it when the creator
-/// leaves. Such a room ignores the service's defaults, which could hide the archive or reveal its real JIDs.
+/// The initial configuration. A room that inherits a destroyed room's archive must keep that archive private, and must not wipe
+/// it when the creator leaves. Such a room ignores the service's defaults, which could hide archived messages or reveal their
+/// senders' real JIDs.
 fn first_config(room: &Room, creator: &BareJid, context: &Context) -> RoomConfig {
     let service = &context.service;
     match room.kept_archive(context.now) {
@@ -123,8 +124,10 @@ pub(crate) fn open(creation: &Creation, seat: &Seat, entry: &Entry) -> Existing 
     existing
 }
 
-/// Clears the expired lock of a public room. The room directory has no clock, so it omits every room whose `locked` is set.
-/// Entries from before feature level 6 apply as they always did: a locked room could not be public then.
+/// Clears `locked` in a public room once the lock has expired. The room directory has no clock, so it omits the room until
+/// `locked` is cleared.
+///
+/// This does not affect entries from before feature level 6, when a locked room could not be public.
 pub(crate) fn list_if_open(existing: &mut Existing, now: Timestamp) {
     if existing.config.public && !existing.is_locked_at(now) {
         existing.locked = None;

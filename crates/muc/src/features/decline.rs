@@ -40,7 +40,7 @@ pub(crate) fn decide(
         // Send no error if the inviter is absent, because outsiders must not learn who is in the room.
         return Ok(Outcome::Nothing);
     }
-    // If several accounts have invited under the same nick, the room cannot tell for whom the reason is meant.
+    // Drop the reason if several accounts sent invitations under the same nick: the room cannot tell which one is meant.
     let reason = reason.filter(|_| inviters.len() == 1 && may_give_reason(existing, &decliner, context));
     let reason = reason.map(|reason| Element::new("reason", ns::MUC_USER).with_text(&reason));
     let declined = Element::new("decline", ns::MUC_USER).with("from", decliner.as_str()).with_children(reason);
@@ -52,9 +52,8 @@ pub(crate) fn decide(
     Ok(Outcome::Send(vec![Effect::Send { to: Audience::Sessions(sessions.into()), what: What::Stanza(told) }]))
 }
 
-/// Whether the room forwards the reason of a decline. Declines can be repeated, so their reasons could serve as private messages.
-/// The sender must therefore have a rank that may send those. In a password-protected room, an outsider must also be affiliated
-/// or invited.
+/// Whether the room forwards the reason of a decline. Repeated declines could serve as private messages, so the sender must be
+/// allowed to send private messages. In a password-protected room, a non-occupant must also be affiliated or invited.
 fn may_give_reason(existing: &Existing, decliner: &BareJid, context: &Context) -> bool {
     let authority = existing.authority(decliner, &context.service);
     let is_invited = || inviters::valid(existing, context.now).any(|invited| invited.invitee == *decliner);
@@ -64,15 +63,16 @@ fn may_give_reason(existing: &Existing, decliner: &BareJid, context: &Context) -
     role.is_some_and(|role| private_message::may_send(existing, decliner, role))
 }
 
-/// The accounts that a decline is for. Invitations name the inviter by its occupant JID in semi-anonymous rooms, and by its real
-/// JID in others. A nick resolves to the accounts that sent an invitation under it, not to its present holder.
+/// The accounts that should receive a decline addressed to `to`. In semi-anonymous rooms `to` is the inviter's occupant JID; in
+/// others it is a real JID. An occupant JID resolves to the accounts that invited under that nick, whoever has the nick now.
 fn inviters(room: &Room, existing: &Existing, decliner: &BareJid, to: &Jid, context: &Context) -> BTreeSet<BareJid> {
     let mut invitations = inviters::valid(existing, context.now).filter(|invited| invited.invitee == *decliner);
     let account = to.to_bare();
     if account == *room.jid() {
         let nick = Nick::of(to).and_then(Result::ok);
         if context.service.feature_level < inviters::SINCE {
-            // At this level the room remembers no invitations. The nick's current holder is nearly always the inviter.
+            // At this feature level the room stores no invitations. The occupant who now has the nick is nearly always the
+            // inviter.
             return nick.and_then(|nick| existing.occupants.get(&nick)).map(|bearer| bearer.jid.clone()).into_iter().collect();
         }
         return invitations

@@ -1,5 +1,7 @@
-//! Detached sessions: sessions that have lost their connection. XEP-0045 has no such state. They keep their seats for a grace
-//! period, which the caller times. They either return unnoticed, or leave like any other session.
+//! Detached sessions: sessions that have lost their connection. XEP-0045 has no such state.
+//!
+//! They keep their seats for a grace period; the caller runs that timer. If a session returns in time, other occupants notice
+//! nothing. Otherwise it leaves like any other session.
 
 use std::sync::Arc;
 
@@ -14,7 +16,8 @@ use crate::planted::{self, Bug};
 use crate::room::{Existing, Room};
 use crate::status::StatusCode;
 
-/// Detaches all sessions of a node incarnation that has ended. A session that is already detached keeps its earlier log index.
+/// Detaches all sessions of a node incarnation that has ended. Each seat records the index of `entry`, unless it is already
+/// detached.
 pub(crate) fn detach(room: &mut Room, attachment: Attachment, entry: &Entry) -> Vec<Effect> {
     let Some(existing) = room.existing.as_deref_mut() else { return Vec::new() };
     for occupant in with_seats_at(existing, attachment) {
@@ -46,8 +49,8 @@ pub(crate) fn reattach(room: &mut Room, session: &Session, attachment: Attachmen
     effects.into_iter().collect()
 }
 
-/// A session was detached for too long and leaves. The others see it leave like any other session. The session itself is sent
-/// status 333, in case it ever reads that.
+/// Removes a session whose grace period has ended. Other occupants see an ordinary leave. The session itself is sent status 333,
+/// in case it is still reachable.
 pub(crate) fn expire(room: &mut Room, session: &Session, since: u64) -> Vec<Effect> {
     let occupant = room.occupant_of(session).map(|(_, occupant)| occupant.clone());
     let waits = |occupant: &Arc<Occupant>| {
@@ -63,8 +66,8 @@ pub(crate) fn expire(room: &mut Room, session: &Session, since: u64) -> Vec<Effe
     }
 }
 
-/// Removes all sessions of a node incarnation, because stanzas to them were lost. Each is addressed separately, because that node
-/// no longer knows the seating.
+/// Removes all sessions of a node incarnation, because stanzas to them were lost. Each session is addressed directly, because its
+/// node no longer knows who is in the room.
 pub(crate) fn lose(room: &mut Room, attachment: Attachment) -> Vec<Effect> {
     let jid = room.jid().clone();
     let Some(existing) = room.existing.as_deref_mut() else { return Vec::new() };
@@ -94,8 +97,8 @@ pub(crate) fn comes_back(existing: &Existing, session: &Session, nick: &Nick) ->
     Some(seat.session.jid.clone())
 }
 
-/// Tells the replaced session that `join` has taken over its seat. That session may be on another device, or be an earlier one of
-/// the same full JID. No other occupant is notified.
+/// Tells the replaced session that `join` has taken over its seat. The replaced session may be on another device, or be an
+/// earlier session with the same full JID. No other occupant is notified.
 pub(crate) fn give_way(room: &BareJid, existing: &mut Existing, occupant: &Arc<Occupant>, join: &Join) -> Vec<Effect> {
     let replaced = join.replaces.as_ref().and_then(|jid| occupant.seat(jid));
     let Some(seat) = replaced.filter(|seat| seat.session != join.seat.session) else { return Vec::new() };

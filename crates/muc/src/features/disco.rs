@@ -34,8 +34,8 @@ pub(crate) fn info(iq: &RoomIq) -> Result<Outcome, Refusal> {
         Some(OWN_NICK) => own_nick(iq.existing, iq.request),
         Some(node) => {
             let of_command = commands::info(node, &iq.asker());
-            // §18.1.1: a client may query a node for the room's allowable traffic. This exact error means that all traffic is
-            // allowed.
+            // §18.1.1: this error also answers a query for the room's allowable traffic. There, `service-unavailable` means that
+            // all traffic is allowed, so the condition must not change.
             of_command.ok_or_else(|| Refusal::service_unavailable("the room has no such node"))??
         }
     };
@@ -52,7 +52,7 @@ pub(crate) fn check_occupant(iq: &Iq, is_occupant: bool) -> Result<(), Refusal> 
 }
 
 /// §6.5: answers disco#items with the occupants whose presence the room broadcasts. The list is empty unless an owner has enabled
-/// it. The commands node lists the commands instead.
+/// it. A query for the XEP-0050 disco node gets the ad-hoc commands instead.
 pub(crate) fn items(iq: &RoomIq) -> Result<Outcome, Refusal> {
     check_get(iq.stanza)?;
     let items = match iq.payload.attribute("node") {
@@ -78,7 +78,7 @@ fn check_get(iq: &Iq) -> Result<(), Refusal> {
     if iq.kind == IqKind::Get { Ok(()) } else { Err(Refusal::bad_request("a service discovery request must be an IQ get")) }
 }
 
-/// The nick that the client has registered, not the one that it uses now.
+/// The reply that tells a user its reserved nick, which may differ from the nick that it currently uses.
 fn own_nick(existing: &Existing, request: &RoomRequest) -> Element {
     let identity = |name: &str| {
         Element::new("identity", ns::DISCO_INFO).with("category", "conference").with("name", name).with("type", "text")
@@ -135,7 +135,7 @@ fn since_level_4(service: &Service) -> &'static [&'static str] {
     if service.feature_level < 4 { &[] } else { &ALL }
 }
 
-/// §16.3: the features that describe the room type, one from each pair of opposites.
+/// §16.3: the disco features that describe the room type, such as `muc_public` or `muc_hidden`.
 fn kind_of_room(existing: &Existing) -> [&'static str; 6] {
     let config = &existing.config;
     let either = |is: bool, yes, no| if is { yes } else { no };

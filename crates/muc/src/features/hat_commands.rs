@@ -22,9 +22,10 @@ const WORN_MAX: usize = 8;
 /// A title must be short, because clients show it beside the nick.
 const TITLE_CHARS_MAX: usize = 50;
 const URI_CHARS_MAX: usize = 200;
-/// Clients that compute a hue send all 17 digits of a double, plus leading zeros if it is small.
+/// The maximum length of a hue. Some clients send a computed double with all 17 significant digits, plus leading zeros.
 const HUE_CHARS_MAX: usize = 32;
-/// The list of assignments is one stanza, and repeats the hat for each wearer. About 6,000 typical rows fit.
+/// The size limit of the reply that lists who wears which hat. That reply is one stanza, with one row per hat and wearer. About
+/// 6,000 typical rows fit.
 const ASSIGNED: Limit = Limit::xml_bytes("the list of who wears which hat", 2 * 1024 * 1024);
 /// The bytes of XML markup in one row of the list of assignments.
 const ROW_TAGS_BYTES: usize = 200;
@@ -107,7 +108,7 @@ fn assign(call: &Call, form: Option<&DataForm>) -> Result<Step, Refusal> {
     Ok(logged(call, HatStep::Assign { jid, uri: uri.clone() }))
 }
 
-/// The size of the rows of these wearers in [`list_assigned`].
+/// The bytes that these wearers of `hat` add to the reply of [`list_assigned`].
 fn rows_bytes<'a>(uri: &str, hat: &Hat, wearers: impl Iterator<Item = &'a BareJid>) -> usize {
     let repeated = ROW_TAGS_BYTES + escaped_len(uri) + escaped_len(&hat.title) + hue_of(hat).len();
     wearers.map(|jid| repeated + jid.as_str().len()).sum()

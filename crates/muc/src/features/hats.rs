@@ -22,7 +22,7 @@ const HASH_BYTES: usize = 20;
 pub struct Hat {
     /// The name that clients display.
     pub title: String,
-    /// The angle of its colour in degrees (XEP-0392), as the admin wrote it.
+    /// The hat's colour as a hue angle in degrees (XEP-0392), exactly as the admin submitted it.
     pub hue: Option<String>,
     /// The accounts that wear it, whether they are in the room or not.
     pub wearers: BTreeSet<BareJid>,
@@ -85,7 +85,7 @@ fn element((uri, hat): (&String, &Arc<Hat>)) -> Element {
     Element::new("hat", ns::HATS).with("title", &hat.title).with("uri", uri).with_some("hue", hat.hue.as_deref())
 }
 
-/// §2: the field of `muc#roominfo`, if the room has hats. Its value changes whenever the list does.
+/// §2: the `muc#roominfo` field with a hash of the room's list of hats; `None` if the room has no hats.
 pub(crate) fn info(existing: &Existing) -> Option<Field> {
     let listed: Vec<Element> = existing.hats.iter().map(element).collect();
     if listed.is_empty() {

@@ -43,8 +43,8 @@ pub(crate) const DEFAULT: ConfigField = ConfigField {
     },
 };
 
-/// The history that a joining client requests, with relative times resolved. The service's current limit and the archive's
-/// retention limits cap it, even if the room keeps more.
+/// The history that a joining client requests, with relative times resolved. The request is capped by the service's current
+/// history limit and the archive's retention limits, even if the room holds more messages.
 pub(crate) fn wish(stanza: &Presence, config: &RoomConfig, context: &Context) -> HistoryWish {
     let wish = asked_for(stanza, config, context.now);
     let kept = retention::in_force(config, context);
@@ -60,7 +60,7 @@ fn asked_for(stanza: &Presence, config: &RoomConfig, now: Timestamp) -> HistoryW
     let number = |name| history.attribute(name).and_then(|value| value.parse::<u64>().ok());
     let seconds = number("seconds").map(|seconds| now.minus(seconds.saturating_mul(1000)));
     let since = history.attribute("since").and_then(Timestamp::parse_lower_bound);
-    // The narrower of the two bounds, if both are given.
+    // If the client gives both `seconds` and `since`, the later start time applies.
     let wish = HistoryWish { chars: number("maxchars"), stanzas: number("maxstanzas"), since: seconds.max(since) };
     if wish == HistoryWish::default() { by_default } else { wish }
 }

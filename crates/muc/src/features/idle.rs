@@ -22,15 +22,15 @@ impl Existing {
 }
 
 impl Room {
-    /// When the room was last used, if it has no occupants and has been idle for `days` days.
+    /// The time of last use if the room is empty and has been idle for `days` days; otherwise `None`.
     pub fn idle_for(&self, days: u32, now: Timestamp) -> Option<Timestamp> {
         let existing = self.existing.as_deref().filter(|existing| existing.occupants.is_empty())?;
         let latest = now.minus(u64::from(days) * DAY_MS + EXACT_TO_MS);
         existing.used.filter(|used| *used <= latest)
     }
 
-    /// Whether the time of last use is unknown, as in rooms from before feature level 3. The last message is no substitute: a
-    /// room may keep no history, and its occupants may only read.
+    /// Whether the time of last use is unknown, as in rooms from before feature level 3. The time of the last message cannot
+    /// stand in for it: a room might keep no history, or have occupants who never write.
     pub fn lacks_time_of_use(&self) -> bool {
         self.existing.as_deref().is_some_and(|existing| existing.used.is_none())
     }

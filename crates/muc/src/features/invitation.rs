@@ -1,5 +1,5 @@
-//! Direct invitations (XEP-0249) that the room builds on behalf of operators. The service delivers them. [`membership`] applies
-//! both to these and to the invitations of occupants.
+//! Direct invitations (XEP-0249) that the room builds on behalf of operators. The service delivers them. Mediated invitations
+//! from occupants also use this module's [`membership`].
 
 use conclave_xmpp::{BareJid, Condition, Element, ns};
 
@@ -10,8 +10,8 @@ use crate::refusal::Refusal;
 use crate::request::{RoomIq, Service};
 use crate::room::{Existing, Outcome};
 
-/// Returns the invitation in the IQ result. If the invitee could not join a members-only room, this first grants membership and
-/// returns an empty result. The service then repeats the request to get the invitation.
+/// Returns the invitation in the IQ result. If the room is members-only and the invitee is not a member, grants membership and
+/// returns an empty result instead. The service then repeats the request to get the invitation.
 pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     let RoomIq { room, existing, payload: asked, request, context, .. } = *iq;
     let jid = BareJid::parse(asked.attribute("jid").unwrap_or_default());

@@ -46,8 +46,8 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     }
 }
 
-/// A token grants membership, even in an open room. So only admins and owners may issue one, and members if the configuration
-/// lets them invite.
+/// Whether a user may issue invite tokens. Admins and owners may; members may if the configuration lets them invite. This also
+/// holds in an open room, because a token grants membership.
 fn may_invite(existing: &Existing, authority: Affiliation) -> bool {
     authority >= Affiliation::Admin || (authority == Affiliation::Member && existing.config.allow_invites)
 }
@@ -105,7 +105,8 @@ fn valid(existing: &Existing, now: Timestamp) -> impl Iterator<Item = &InviteTok
     existing.invite_tokens.iter().filter(move |token| token.until > now)
 }
 
-/// The token with which an unaffiliated user joins. A token becomes invalid when its creator loses the right to invite.
+/// The valid invite token that an unaffiliated user sent with its join, if any. A token becomes invalid when its creator loses
+/// the right to invite.
 pub(crate) fn given<'a>(
     existing: &'a Existing,
     stanza: &Presence,

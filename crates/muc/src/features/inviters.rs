@@ -1,4 +1,5 @@
-//! §7.8.2: the room remembers who invited whom. A decline names the inviter by a nick, which another user may hold by then.
+//! §7.8.2: the room remembers who invited whom, in order to route declines. A decline names the inviter by nick, and another user
+//! may have taken that nick since the invitation.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -16,8 +17,8 @@ use crate::room::{Existing, Room};
 /// The feature level from which nodes can read [`Change::Invite`].
 pub(crate) const SINCE: u32 = 6;
 
-/// The maximum number of invitations that a room remembers. It equals the default occupant limit. Three nodes keep them in
-/// memory.
+/// The maximum number of invitations that a room remembers. It equals the default occupant limit. All three replicas keep the
+/// invitations in memory.
 const REMEMBERED_MAX: usize = 1000;
 
 /// How long a room remembers an invitation: a week. Only online users receive invitations, so most answer immediately.
@@ -61,8 +62,8 @@ pub(crate) fn decide(
     Some(Change::Invite(Invitations { memberships, remembered, forgotten }))
 }
 
-/// The numbers of the invitations to evict at the limit. The inviter with the most invitations loses its oldest, so one account
-/// cannot evict those of an account that has fewer.
+/// Chooses the invitations to evict when the room has too many, and returns their `number` fields. The inviter with the most
+/// invitations loses its oldest first. So an account cannot push out the invitations of an account that has fewer.
 fn evicted(all: Vec<&Invited>) -> Vec<u64> {
     let mut counts: BTreeMap<&BareJid, usize> = BTreeMap::new();
     // An invitation's rank is its position among its inviter's invitations, newest first.
@@ -96,7 +97,8 @@ pub(crate) fn apply(room: &mut Room, change: &Invitations, entry: &Entry) -> Vec
     change.memberships.iter().flat_map(|memberships| audit::apply(room, memberships, entry)).collect()
 }
 
-/// Drops the expired invitations. They expire in the order of their numbers, because the times of entries never decrease.
+/// Drops the expired invitations. Lower-numbered invitations always expire first, because the timestamps of log entries never
+/// decrease.
 pub(crate) fn expire(existing: &mut Existing, now: Timestamp) {
     while let Some(number) = existing.invitations.first().filter(|(_, oldest)| oldest.until <= now).map(|(number, _)| *number) {
         existing.invitations.remove_mut(&number);

@@ -25,7 +25,8 @@ use crate::status::StatusCode;
 /// with capabilities and a signature takes about one kilobyte.
 const PRESENCE: Limit = Limit::xml_bytes("a presence in a room", 8 * 1024);
 
-/// Runs the admission checks. An invisible nick is refused first. A nick that is not a valid resourcepart never reaches the room.
+/// Runs the admission checks. The first check refuses a nick without visible characters. A nick that is not a valid resourcepart
+/// never reaches the room.
 pub(crate) fn decide(room: &Room, stanza: &Presence, request: &RoomRequest, context: &Context) -> Result<Outcome, Refusal> {
     let asked = addressed_nick(stanza.head.to.as_ref()).map_err(|refusal| refusal.by(By::Room))?.ok_or_else(no_nick)?;
     let jid = request.session.jid.to_bare();
@@ -71,8 +72,8 @@ pub(crate) fn is_asked_for(stanza: &Presence) -> bool {
     stanza.payloads.iter().any(|payload| payload.is("x", ns::MUC)) || Follows::of(stanza).presences
 }
 
-/// §17.3: an occupant that joins again has lost track of the room. The room resends the full join sequence, even if the nick
-/// changes.
+/// §17.3: handles a join from a session that is already in the room. The client has lost its state, so the room resends the full
+/// join sequence, even if the join also changes the nick.
 pub(crate) fn decide_again(
     existing: &Existing,
     stanza: &Presence,
@@ -105,8 +106,8 @@ pub(crate) fn seat(stanza: &Presence, request: &RoomRequest, context: &Context) 
     Ok(Seat { session, attachment: request.attachment, detached: None, presence, lang, follows: Follows::of(stanza) })
 }
 
-/// Keeps the stored presence if a client rejoins with an unchanged one. A seat from before feature level 4 lacks the element that
-/// [`avatar::with_update`] adds, and adding it now would look like a change of presence.
+/// Keeps the stored presence if a client rejoins with the same presence. Presences stored before feature level 4 lack the element
+/// that [`avatar::with_update`] adds. Adding that element now would look like a change of presence.
 fn as_before(existing: &Existing, nick: &Nick, replaces: Option<&FullJid>, seat: Seat, stanza: &Presence) -> Seat {
     match replaces.and_then(|jid| existing.occupants.get(nick)?.seat(jid)) {
         Some(former) if former.presence == cleaned(&stanza.payloads) => Seat { presence: former.presence.clone(), ..seat },
@@ -159,7 +160,7 @@ fn codes(existing: &Existing, join: &Join) -> Vec<StatusCode> {
     let created = join.creation.is_some().then_some(StatusCode::Created);
     let anonymity = existing.config.non_anonymous.then_some(StatusCode::RealJidsForAll);
     let renamed = join.renamed.then_some(StatusCode::NickAssigned);
-    // §7.2.12 is about public logs, and the archive is not a public log.
+    // Send status 170 (§7.2.12) only if the room has public logs. The archive does not count as one.
     let logging = (!existing.config.logs.is_empty()).then_some(StatusCode::Logging);
     [created, anonymity, logging, renamed].into_iter().flatten().collect()
 }
@@ -207,7 +208,8 @@ pub(crate) fn occupant_list<'a>(
         .map(move |occupant| Effect::to_session(to, What::Presence(Box::new(Shown::of(room, existing, occupant)))))
 }
 
-/// §7.2.4: sends the newcomer the absent affiliates, if the room shows them, except those that the newcomer may not see.
+/// §7.2.4: sends the newcomer the presences of affiliated users who are not in the room, if the room is configured to show them.
+/// Users that the newcomer may not see are left out.
 fn absent_list(room: &BareJid, existing: &Existing, occupant: &Occupant, to: &Session) -> Vec<Effect> {
     let sees_jids = existing.shows_jids_to(occupant.role);
     let is_for = |what: &What| sees_jids || presence::absent_audience(what) == Audience::Everyone;

@@ -16,8 +16,8 @@ use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
 use crate::status::StatusCode;
 
-/// Handles an unavailable presence to the sender's occupant JID, or to the room's bare JID, as some clients send it. It is
-/// ignored if the session is not in the room.
+/// Handles an unavailable presence to the sender's occupant JID. Some clients address the room's bare JID instead, which also
+/// works. The presence is ignored if the session is not in the room.
 pub(crate) fn decide(room: &Room, stanza: &Presence, request: &RoomRequest) -> Outcome {
     gone(room, request, &stanza.payloads, stanza.head.lang.as_ref())
 }
@@ -30,8 +30,8 @@ pub(crate) fn gone(room: &Room, request: &RoomRequest, presence: &[Element], lan
     leave(room, Leave { session: request.session.clone(), presence, lang, failed: false })
 }
 
-/// Removes the session if its error shows that it is unreachable. An error presence always counts: a client in a room may reject
-/// a message, but never a presence.
+/// Removes a session that returned an error showing that it is unreachable. Every error presence shows that: a client in a room
+/// may reject a message, but never a presence.
 pub(crate) fn bounced(room: &Room, payloads: &[Element], request: &RoomRequest) -> Outcome {
     let error = payloads.iter().find(|payload| payload.is("error", ns::CLIENT));
     let condition = error.map_or(Condition::UndefinedCondition, StanzaError::condition_of);
@@ -65,9 +65,10 @@ fn has_word(text: &str, word: &str) -> bool {
     })
 }
 
-/// Handles an error in reply to a message from `nick`, and removes the session if it is unreachable. For a groupchat message,
-/// `service-unavailable` is how another server reports that the session is gone. For a private message, it may only mean that the
-/// client accepts none, so the session stays.
+/// Handles an error that a session returned for a message from `nick`, and removes that session if it is unreachable.
+///
+/// For a groupchat message, `service-unavailable` is how another server reports that the session is gone. For a private message,
+/// the same error can mean that the client refuses private messages, so the session stays.
 pub(crate) fn bounced_message(room: &Room, stanza: &Message, nick: &Nick, request: &RoomRequest) -> Outcome {
     let error = stanza.payloads.iter().find(|payload| payload.is("error", ns::CLIENT));
     let refuses = error.is_some_and(|error| StanzaError::condition_of(error) == Condition::ServiceUnavailable);
@@ -113,7 +114,7 @@ pub(crate) fn apply(room: &mut Room, leave: &Leave, entry: &Entry) -> Vec<Effect
 /// The details of the unavailable presences that are sent when sessions leave.
 #[derive(Clone, Default)]
 pub(crate) struct Parting {
-    /// The content of their last presence.
+    /// The payloads of the unavailable presence.
     pub presence: Fragment,
     /// `xml:lang` of that presence.
     pub lang: Option<CompactString>,
@@ -124,12 +125,12 @@ pub(crate) struct Parting {
     pub never_opened: bool,
     /// The status codes for the sessions that leave.
     pub own: Vec<StatusCode>,
-    /// The status codes for the others, if no session of the nick stays.
+    /// The status codes for the other occupants. They are used only if the occupant's last session leaves.
     pub others: Vec<StatusCode>,
 }
 
 impl Parting {
-    /// The parting of sessions that have become unreachable (status 333).
+    /// The presence details for sessions that are removed as unreachable (status 333).
     pub fn failed() -> Parting {
         Parting { own: vec![StatusCode::Failure], others: vec![StatusCode::Failure], ..Parting::default() }
     }
@@ -163,8 +164,8 @@ pub(crate) fn vacate(
     effects
 }
 
-/// Like [`vacate`], but addresses each leaving session separately, even if all sessions of the nick leave. This is for an edge
-/// that may have lost track of the seating.
+/// Like [`vacate`], but addresses each leaving session directly, never by nick. Use this when an edge may no longer know which
+/// sessions have the nick.
 pub(crate) fn vacate_untracked(
     room: &BareJid,
     existing: &mut Existing,
@@ -192,7 +193,8 @@ pub(crate) fn farewell(room: &BareJid, existing: &Existing, occupant: &Occupant,
     [Effect::to_session(&seat.session, What::Presence(Box::new(own))), Effect::Seat(left)]
 }
 
-/// An occupant leaves with all its sessions, for the reason in `shown`. Its own sessions are told first, then the others.
+/// Removes an occupant with all its sessions. The unavailable presence `shown` goes to those sessions first, then to the other
+/// occupants.
 pub(crate) fn depart(existing: &mut Existing, shown: Shown) -> Vec<Effect> {
     depart_told(existing, shown.clone(), shown)
 }

@@ -16,7 +16,7 @@ use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
 
 const INVITATIONS: Limit = Limit::items("a message", LETTERS_MAX, "invitations");
-/// The limit for the thread id of the chat that an invitation continues. The letter contains it twice.
+/// The limit for the thread id in an invitation's `<continue/>` (§7.9). The message to the invitee contains that id twice.
 const THREAD: Limit = Limit::bytes("a thread id", ID_BYTES_MAX);
 
 /// One invitation, as the occupant wrote it.
@@ -105,11 +105,12 @@ fn memberships(
     if !is_admin {
         admin::check_places(existing, items.len())?;
     }
-    // A member that may invite may also make members in this way.
+    // Treat the inviter as an admin here: a member who may invite may also grant the membership that the invitation needs.
     let asker = Asker { authority: asker.authority.max(Affiliation::Admin), ..asker };
     let actor = Actor { nick: Some(inviter.nick.clone()), jid: request.session.jid.clone() };
     let moderation = admin::decide_items(room, &asker, actor, &items.iter().collect::<Vec<_>>())?;
-    // Log only the invitations of admins, so that members cannot push moderators' actions out of the moderation log.
+    // Record the memberships in the moderation log only if an admin or owner invited. Otherwise members could push moderators'
+    // actions out of that log.
     Ok(Some(Moderation { is_noted: is_admin, ..moderation }))
 }
 

@@ -23,8 +23,8 @@ pub(crate) const FIELD: ConfigField = ConfigField {
 };
 
 impl Room {
-    /// The copies of a message for the absent members that it mentions (XEP-0372). The message must already be applied, because
-    /// the copies include its stanza id.
+    /// Builds a copy of `message` for each absent member that it mentions (XEP-0372). Call this after applying the message,
+    /// because the copies include its stanza id.
     pub fn copies_for_mentioned(&self, message: &std::sync::Arc<GroupchatMessage>) -> Vec<Letter> {
         let wanted = self.existing.as_deref().filter(|existing| existing.config.forward_mentions);
         let Some(existing) = wanted.filter(|_| message.content.as_str().contains(ns::REFERENCE)) else { return Vec::new() };

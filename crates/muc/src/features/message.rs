@@ -17,7 +17,8 @@ use crate::request::{Context, RoomRequest};
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
 
-/// The limit for a client-assigned message id. A retraction keeps thousands of them in memory while it searches for corrections.
+/// The size limit for a client-assigned message id. The search for a retracted message's corrections holds thousands of these ids
+/// in memory.
 pub(crate) const ID: Limit = Limit::bytes("a message id", ID_BYTES_MAX);
 
 pub(crate) fn decide(room: &Room, stanza: &MessageStanza, request: &RoomRequest, context: &Context) -> Result<Outcome, Refusal> {
@@ -41,7 +42,7 @@ pub(crate) fn decide(room: &Room, stanza: &MessageStanza, request: &RoomRequest,
     Ok(Outcome::Log(Change::Message(said)))
 }
 
-/// The message id in a payload, for those namespaces whose ids the room uses.
+/// The `id` attribute of a payload that identifies a message, such as a correction or a retraction; `None` for other payloads.
 fn message_id(payload: &Element) -> Option<&str> {
     payload.attribute("id").filter(|_| matches!(payload.namespace(), ns::STANZA_ID | ns::CORRECT | ns::RETRACT | ns::FASTEN))
 }
@@ -63,7 +64,7 @@ pub(crate) fn check_size(content: &Fragment, context: &Context) -> Result<(), Re
 
 /// The message for the log, without elements that only a room may send.
 pub(crate) fn said(existing: &Existing, occupant: &Occupant, stanza: &MessageStanza, context: &Context) -> Said {
-    // §7.9: only an owner's time stamp replaces the room's own.
+    // §7.9: only an owner may supply a `<delay/>` that replaces the room's timestamp.
     let is_owner = existing.authority(&occupant.jid, &context.service) == Affiliation::Owner;
     Said {
         nick: occupant.nick.clone(),

@@ -32,8 +32,8 @@ pub(crate) fn admitted(existing: &Existing, jid: &BareJid, asked: &Nick) -> Nick
     own_reserved(existing, jid).filter(|_| existing.config.enforce_nick).cloned().unwrap_or_else(|| as_read(existing, jid, asked))
 }
 
-/// The nick in normalized form, which prevents impersonation by lookalikes. A nick that the account already uses or has reserved
-/// stays as it is, because older rooms have nicks in other forms.
+/// Normalizes the requested nick, to prevent impersonation by lookalikes. A nick that the account already uses or has reserved is
+/// left unchanged, because rooms from older versions may have unnormalized nicks.
 pub(crate) fn as_read(existing: &Existing, jid: &BareJid, asked: &Nick) -> Nick {
     if is_own(existing, jid, asked) { asked.clone() } else { asked.as_read() }
 }
@@ -42,7 +42,8 @@ fn is_own(existing: &Existing, jid: &BareJid, nick: &Nick) -> bool {
     existing.reserved.get(nick) == Some(jid) || existing.occupants.get(nick).is_some_and(|occupant| occupant.jid == *jid)
 }
 
-/// Refuses a long nick, unless the account already uses it or has reserved it: older rooms have longer ones.
+/// Refuses a nick that is too long, unless the account already uses it or has reserved it. Rooms from older versions may have
+/// nicks above the limit.
 pub(crate) fn check_length(existing: Option<&Existing>, jid: &BareJid, nick: &Nick) -> Result<(), Refusal> {
     if existing.is_some_and(|existing| is_own(existing, jid, nick)) {
         return Ok(());
@@ -59,7 +60,7 @@ pub(crate) fn is_reserved_for_others(existing: &Existing, jid: &BareJid, nick: &
     existing.reserved.iter().any(|(reserved, owner)| owner != jid && reserved.reads_like(nick))
 }
 
-/// The occupant of another account that uses this nick or a lookalike.
+/// The occupant who uses `nick` or a lookalike and does not belong to the account `jid`, if any.
 pub(crate) fn other_bearer<'a>(existing: &'a Existing, jid: &BareJid, nick: &Nick) -> Option<&'a Arc<Occupant>> {
     existing.occupants.values().find(|occupant| occupant.jid != *jid && occupant.nick.reads_like(nick))
 }
@@ -112,8 +113,8 @@ pub(crate) fn decide(
     Ok(Outcome::Log(Change::Rename(Rename { seat, from: before.nick.clone(), to, renamed })))
 }
 
-/// A session moves to another nick. If other sessions stay under the old nick, only this session moves. If the account already
-/// has the new nick, the session joins the sessions there.
+/// Moves one session to another nick. The account's other sessions stay under the old nick. If the account already has sessions
+/// under the new nick, the moved session shares the nick with them.
 pub(crate) fn apply(room: &mut Room, rename: &Rename, entry: &Entry) -> Vec<Effect> {
     let jid = room.jid().clone();
     let Some(existing) = room.existing.as_deref_mut() else { return Vec::new() };
@@ -133,8 +134,8 @@ pub(crate) fn apply(room: &mut Room, rename: &Rename, entry: &Entry) -> Vec<Effe
     effects
 }
 
-/// Removes a session from its old nick, and sends it the unavailable presence with status 303. The other occupants get that
-/// presence only if no session remains under the old nick. Otherwise they get the old nick's presence without this session.
+/// Removes a session from its old nick, and sends the session an unavailable presence with status 303. If the old nick is now
+/// unused, the other occupants get that presence too. Otherwise they get an available presence for the nick's remaining sessions.
 pub(crate) fn leave_for(
     room: &BareJid,
     existing: &mut Existing,
@@ -159,9 +160,9 @@ pub(crate) fn leave_for(
     effects
 }
 
-/// The presences to resend to a session after its change of nick. If the change makes it a moderator, it gets all other
-/// occupants' presences, now with real JIDs (§7.2.4). Otherwise it gets only the presence of its old nick, if sessions remain
-/// there.
+/// The presences to resend to a session after its change of nick. A session that thereby becomes a moderator gets all other
+/// occupants' presences, now with real JIDs (§7.2.4). Any other session gets only its old nick's presence, if other sessions
+/// still use that nick.
 fn presences_to_resend(
     room: &BareJid,
     existing: &Existing,

@@ -89,7 +89,7 @@ pub(crate) fn apply(room: &mut Room, seat: &Seat, entry: &Entry) -> Vec<Effect> 
     let Some(occupant) = existing.sessions.get(&seat.session.jid).and_then(|nick| existing.occupants.get(nick)).cloned() else {
         return Vec::new();
     };
-    // Keep the seat's connection state; only other kinds of entries change it.
+    // Update only the presence. The seat keeps its attachment, and stays detached if it was.
     let Some(former) = occupant.seat(&seat.session.jid) else { return Vec::new() };
     let (presence, lang) = (seat.presence.clone(), seat.lang.clone());
     let occupant = Arc::new(occupant.with_seat(Seat { presence, lang, ..former.clone() }));
@@ -133,8 +133,8 @@ impl Shown {
     }
 }
 
-/// Sends the presence to all of the occupant's own sessions. Only the copy for `asker`, the session that caused it, has `id` and
-/// `codes`.
+/// Sends the presence to all of the occupant's own sessions. `asker` is the session that caused the presence. Only its copy has
+/// `id` and `codes`.
 pub(crate) fn to_itself(shown: &Shown, asker: &Session, id: Option<CompactString>, codes: Vec<StatusCode>) -> Vec<Effect> {
     let answer = Shown { id, codes, ..shown.clone() };
     let copy = |seat: &Seat| {
@@ -152,8 +152,8 @@ pub(crate) fn announce(existing: &Existing, shown: Shown, former_role: Role) -> 
     effects
 }
 
-/// Sends the presence to the others, if the room shows occupants of this role. If the room showed the occupant in its former role
-/// and no longer does, the others see it leave.
+/// Sends the presence to the other occupants, if the room broadcasts presence for this role. If the occupant changed from a
+/// visible role to a hidden one, they get an unavailable presence instead.
 pub(crate) fn to_others(existing: &Existing, shown: Shown, former_role: Option<Role>) -> Option<Effect> {
     let broadcast = &existing.config.presence_broadcast;
     let was_shown = former_role.is_some_and(|role| broadcast.shows(role));
@@ -180,8 +180,8 @@ pub(crate) fn to_other_real_jid_viewers(existing: &Existing, shown: &Shown) -> V
     existing.occupants.values().filter(sees).map(to).collect()
 }
 
-/// The affiliates who are not in the room, if the room shows them. An affiliate without a reserved nick is known only by its JID,
-/// which not everybody may see.
+/// The presences of affiliated users who are not in the room; empty unless the room is configured to show them. A user without a
+/// reserved nick appears under its real JID, which not every occupant may see.
 pub(crate) fn absent_affiliates<'a>(room: &'a BareJid, existing: &'a Existing) -> impl Iterator<Item = What> + 'a {
     let shown = existing.config.presence_broadcast.none;
     let occupants = existing.occupants.values().filter(move |_| shown);
@@ -216,7 +216,8 @@ pub(crate) fn rebroadcast(room: &BareJid, existing: &Existing, old: &PresenceBro
     occupants.chain(absent).collect()
 }
 
-/// §7.2.4: an affiliate without a nick is shown by its JID, so only viewers who see real JIDs get it.
+/// §7.2.4: who gets the presence of an absent affiliated user. A user without a reserved nick appears under its real JID, so that
+/// presence goes only to occupants who see real JIDs.
 pub(crate) fn absent_audience(what: &What) -> Audience {
     match what {
         What::Absent { nick: None, .. } => Audience::RealJidViewers,

@@ -34,7 +34,7 @@ pub(crate) const FIELD: ConfigField = ConfigField {
         CHOICES.iter().fold(field, |field, (label, value, _)| field.option(label, value))
     },
     set: |config, field, _| {
-        // Other servers name the roles in the singular.
+        // Also accept the singular role names that other servers use as values.
         let value = match field.value()? {
             "visitor" => "anyone",
             "participant" => "participants",
@@ -75,8 +75,9 @@ pub(crate) fn decide(room: &Room, stanza: &MessageStanza, to: &Nick, request: &R
     })))
 }
 
-/// Relays the error reply to a private message to that message's sender, without logging it. An error from the service itself
-/// reports an undelivered invitation, and is relayed from the room's bare JID.
+/// Relays an error reply to the occupant who sent the private message. The error is not logged.
+///
+/// The service also uses this path to report an undelivered invitation. That error is sent from the room's bare JID.
 pub(crate) fn relay_error(room: &Room, stanza: &MessageStanza, to: &Nick, request: &RoomRequest) -> Outcome {
     let from = match room.nick_of(&request.session) {
         Some(nick) => room.jid().with_nick(nick).to_string(),
@@ -130,7 +131,7 @@ pub(crate) fn apply(room: &Room, private: &Private) -> Vec<Effect> {
     vec![Effect::Send { to: Audience::Occupant(to), what }]
 }
 
-/// For a planted bug: the nick that follows `nick` in sort order, wrapping around.
+/// The nick that follows `nick` in sort order, wrapping around. Used only by a bug that tests inject on purpose.
 fn neighbour(room: &Room, nick: &Nick) -> Nick {
     let nicks = || room.existing.iter().flat_map(|existing| existing.occupants.keys());
     nicks().find(|other| *other > nick).or_else(|| nicks().next()).unwrap_or(nick).clone()

@@ -25,8 +25,8 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, request: &RoomRequest) -> R
     let what = match (existing.occupants.get(&nick).filter(is_seen), existing.reserved.get(&nick)) {
         (Some(occupant), _) => {
             let what = What::Presence(Box::new(Shown::of(room.jid(), existing, occupant)));
-            // Omit status 110: it marks the echo of a presence that the occupant just sent, and a probe's reply repeats an older
-            // one.
+            // Omit status 110 when an occupant probes itself. That code marks the echo of a presence that was just sent, but this
+            // reply repeats an older presence.
             if occupant.nick == asker.nick { What::Stanza(what.encode(View::RealJids)) } else { what }
         }
         (None, Some(jid)) => presence::absent(room.jid(), existing, jid, existing.affiliation(jid), Some(nick)),

@@ -44,7 +44,8 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     }
     nickname::check_length(Some(existing), &jid, &nick)?;
     check_available(existing, &jid, &nick)?;
-    // An account that is a member only through its domain needs a new record, which counts against the limit.
+    // If the account is a member only through its domain, registering adds an affiliation record, which counts against the room's
+    // limit.
     if !existing.affiliates.contains_key(&jid) {
         admin::check_places(existing, 1)?;
     }

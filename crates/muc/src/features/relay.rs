@@ -12,7 +12,7 @@ use crate::refusal::Refusal;
 use crate::request::{Context, RoomRequest};
 use crate::room::{Existing, Outcome, Room, addressed_nick, answer};
 
-/// The length of the mark, a prefix on a relayed IQ's id that routes the reply back to the requesting session.
+/// The length of the prefix that the room adds to a relayed IQ's id. The prefix routes the reply back to the requesting session.
 const MARK_DIGITS: usize = 16;
 
 pub(crate) fn decide(room: &Room, iq: &Iq, nick: &Nick, request: &RoomRequest, context: &Context) -> Result<Outcome, Refusal> {
@@ -33,11 +33,11 @@ pub(crate) fn decide(room: &Room, iq: &Iq, nick: &Nick, request: &RoomRequest, c
     }
     let target = existing.occupants.get(nick).ok_or_else(|| Refusal::item_not_found("no occupant has that nickname"))?;
     if iq.payload().is_some_and(|payload| matches!(payload.namespace(), ns::VCARD | ns::PUBSUB)) {
-        // These requests are for the account, not its client. Accounts have no PubSub nodes. The home has already diverted
-        // permitted vCard requests, using `Room::account_asked`.
+        // These requests are for the occupant's account, not its client, and accounts have no PubSub nodes. Permitted vCard
+        // requests never get here: the home sends them to the account (see `Room::account_asked`).
         return Err(Refusal::new(Condition::ServiceUnavailable, "this account does not support the request"));
     }
-    // A detached session could answer only after its connection is back, if ever.
+    // Skip detached sessions: they cannot answer until they reconnect, which may never happen.
     let Some(seat) = target.seats.iter().rfind(|seat| seat.detached.is_none()) else {
         return Err(Refusal::new(Condition::RecipientUnavailable, "the recipient is disconnected; try again later"));
     };
@@ -56,8 +56,10 @@ fn question(room: &Room, (existing, sender): (&Existing, &Occupant), iq: &Iq, as
 }
 
 impl Room {
-    /// Redirects an IQ from a parked session (XEP-0198) to a connected session of the same nick. The caller supplies `is_parked`,
-    /// because parking is not logged. `None` means that the IQ stays with the chosen session, and waits if that is parked.
+    /// If the recipient of `chosen` is parked (XEP-0198), readdresses the IQ to a connected session of the same nick. `None`
+    /// means that the recipient stays the same; an IQ for a parked session then waits.
+    ///
+    /// The caller supplies `is_parked`, because parking is not logged.
     pub fn redirected(&self, iq: &Iq, chosen: &RelayedIq, is_parked: impl Fn(&Session) -> bool) -> Option<RelayedIq> {
         let (_, target) = self.occupant_of(&chosen.asked).filter(|_| is_parked(&chosen.asked))?;
         let seat = target.seats.iter().rfind(|seat| seat.detached.is_none() && !is_parked(&seat.session))?;
@@ -65,7 +67,7 @@ impl Room {
         Some(question(self, (existing, sender), iq, &chosen.asker, &seat.session))
     }
 
-    /// Whether a session is in the room under the same nick as another one.
+    /// Whether `session` shares its nick in the room with another session.
     pub fn shares_nick(&self, session: &Session) -> bool {
         self.occupant_of(session).is_some_and(|(_, occupant)| occupant.seats.len() > 1)
     }
@@ -80,23 +82,23 @@ impl Room {
     }
 }
 
-/// An IQ that one session sends another through the room. It is not logged. The home makes sure that the asker gets an answer.
+/// An IQ that one session sends another through the room. It is not logged. The home makes sure that the sender gets a reply.
 #[derive(Clone, PartialEq, Debug)]
 pub struct RelayedIq {
-    /// The session that asks.
+    /// The session that sent the IQ.
     pub asker: Session,
-    /// The session that is asked.
+    /// The session that receives the IQ.
     pub asked: Session,
     /// The IQ's id as the recipient sees it. The reply carries the same id.
     pub id: String,
-    /// The IQ, as the asked session gets it.
+    /// The IQ, as the recipient gets it.
     pub stanza: Encoded,
-    /// The error for the asker if the asked session leaves before it answers.
+    /// The error for the sender if the recipient leaves before it replies.
     pub unanswered: Option<Encoded>,
 }
 
-/// Routes an IQ reply to the session whose mark starts its id, even if either session has since changed its nick. Drops a reply
-/// without a valid mark.
+/// Routes an IQ reply back to the requesting session. A prefix in the reply's id identifies that session, so routing survives a
+/// change of nick on either side. A reply without a valid prefix is dropped.
 fn route_reply(room: &Room, existing: &Existing, sender: &Occupant, iq: &Iq, asker: &Nick, request: &RoomRequest) -> Outcome {
     let marked = iq.head.id.as_deref().unwrap_or_default();
     let Some((led_by, id)) = marked.split_at_checked(MARK_DIGITS) else { return Outcome::Nothing };
@@ -112,7 +114,7 @@ fn route_reply(room: &Room, existing: &Existing, sender: &Occupant, iq: &Iq, ask
     }
 }
 
-/// The mark for an IQ from `asker` to `asked`. It identifies `asker` without revealing its real JID.
+/// The prefix for the id of an IQ relayed from `asker` to `asked`. It identifies `asker` without revealing the real JID.
 fn mark(existing: &Existing, asker: &FullJid, asked: &FullJid) -> String {
     let hash = keyed_hash(&existing.occupant_key, &format!("iq {asker} {asked}"));
     hash.iter().take(MARK_DIGITS / 2).map(|byte| format!("{byte:02x}")).collect()

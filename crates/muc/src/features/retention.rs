@@ -1,5 +1,5 @@
-//! Archive retention. Messages beyond a limit are hidden immediately. They stay on disk until their file exceeds the service's
-//! retention period; until then, raising the limit makes them visible again.
+//! Archive retention. Messages beyond a limit are hidden immediately, but stay on disk until their segment is older than the
+//! service's retention period. Until then, raising the limit makes them visible again.
 
 use conclave_xmpp::{Field, FieldKind, Timestamp};
 

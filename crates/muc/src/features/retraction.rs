@@ -21,7 +21,7 @@ use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
 use crate::stanza_id;
 
-/// The feature level since which a retraction also wipes the other revisions of its message.
+/// The feature level from which a retraction wipes a message together with all its corrections.
 const REVISIONS_SINCE_LEVEL: u32 = 6;
 
 /// The id that a payload retracts, in either version of XEP-0424.
@@ -48,8 +48,8 @@ fn shown<'a>(existing: &'a Existing, id: &str) -> Option<&'a Arc<GroupchatMessag
     existing.history.iter().chain(subject).find(|message| message.stanza_id == id)
 }
 
-/// The lookup for the message that `stanza` retracts; `None` if it is not a retraction. Some clients name the message by their
-/// own id instead of the stanza id.
+/// Builds the archive lookup for the message that `stanza` retracts; `None` if `stanza` is not a retraction. Some clients name
+/// the message by its client-assigned id instead of its stanza id.
 pub(crate) fn named(
     room: &Room,
     existing: &Existing,
@@ -81,8 +81,10 @@ fn lookup(room: &Room, existing: &Existing, id: &str) -> Lookup {
     Lookup { room: room.jid().clone(), archive: existing.archive.unwrap_or_default(), id: id.into(), given_by: None }
 }
 
-/// The revisions of a message, the named one first; `None` if an archive lookup is needed first. The history supplies revisions
-/// that were not archived. An uncommitted revision may have a wrong stanza id here; wiping that id has no effect.
+/// A message's revisions (the original and its corrections), starting with the one that `lookup` names. `None` if the archive
+/// must be searched first. Revisions that were not archived come from the history.
+///
+/// An uncommitted revision may have a wrong stanza id here. Wiping that id has no effect.
 fn revisions(existing: &Existing, lookup: &Lookup, request: &RoomRequest) -> Option<Vec<Revision>> {
     let archived = request.revisions.clone().or_else(|| existing.archive.is_none().then(Vec::new))?;
     let recent = existing.history.iter().chain(existing.subject.as_ref().map(|subject| &subject.message));
@@ -94,11 +96,12 @@ fn to_wipe(revisions: Vec<Revision>, context: &Context) -> Vec<Retracted> {
     revisions.into_iter().filter(|revision| can_log && !revision.is_wiped).map(|revision| revision.message).collect()
 }
 
-/// On a full disk, a retraction keeps its content only up to this size. That is enough for the fallback text of clients.
+/// On a full disk, a retraction stanza with more content than this is reduced to the bare retraction. The usual fallback text of
+/// clients fits.
 const FULL_DISK_BYTES_MAX: usize = 1024;
 
-/// Decides an occupant's retraction of its own message. `turn` is the result of the voice and slow-mode checks for a new message:
-/// a refusal, or the time that slow mode would record.
+/// Decides an occupant's retraction of its own message. `turn` says whether voice and slow mode would allow an ordinary message
+/// now: `Err` is the refusal, and `Ok` holds the send time for slow mode to record, if any.
 pub(crate) fn decide_own(
     existing: &Existing,
     lookup: Lookup,
@@ -127,8 +130,8 @@ pub(crate) fn decide_own(
     Ok(Outcome::Log(Change::Message(said)))
 }
 
-/// Whether the retraction's target is a message that is not yet wiped and not itself a retraction. On a full disk, any other
-/// retraction is refused, because it would only grow the archive.
+/// Whether the retraction wipes a message: the target exists, is not yet wiped, and is not itself a retraction. On a full disk,
+/// returns a refusal instead of false, because such a retraction would only grow the archive.
 fn wipes_a_message(revisions: &[Revision], context: &Context) -> Result<bool, Refusal> {
     let wipes = revisions.first().is_some_and(|named| !named.is_wiped && !named.is_retraction);
     if context.disk_full && !wipes {
@@ -229,8 +232,10 @@ pub(crate) fn apply(room: &mut Room, retraction: &Retraction, entry: &Entry) -> 
     effects
 }
 
-/// Additional notices for the first and the last revision. A client knows a corrected message by one of those ids, and the
-/// moderator may have named another. These notices have no stanza id, because an entry archives only one message.
+/// Additional moderation notices for a corrected message, naming the original and the latest correction. Clients know the message
+/// by one of those two ids, but the moderator may have named a different revision.
+///
+/// These notices have no stanza id, because an entry archives only one message.
 fn further_announcements(room: &Room, existing: &Existing, retraction: &Retraction) -> Vec<Effect> {
     let ids = || retraction.revisions.iter().map(|revision| &revision.stanza_id);
     let ends: BTreeSet<_> = ids().min().into_iter().chain(ids().max()).filter(|id| **id != retraction.id).collect();
@@ -276,9 +281,9 @@ pub(crate) fn tombstones(room: &Room, entry: &Entry) -> Vec<Tombstone> {
     revisions.iter().cloned().chain(unlisted).filter_map(tombstone).collect()
 }
 
-/// The tombstone's fields for an entry that lists no revisions. All replicas must build the same tombstone, even those that lack
-/// a part of the archive. So it names the sender only if the room's state does: the message is recent, or its sender is an
-/// occupant.
+/// The tombstone's fields for a retraction whose log entry lists no revisions. They come from the room's state only, because all
+/// replicas must build the same tombstone and some may lack part of the archive. The sender is therefore known only if the
+/// message is recent or the sender is in the room.
 fn as_remembered(existing: &Existing, id: &str) -> Retracted {
     if let Some(message) = shown(existing, id) {
         let GroupchatMessage { stanza_id, nick, occupant_id, id, .. } = GroupchatMessage::clone(message);
