@@ -17,7 +17,7 @@ use questions::Questions;
 /// The feature level from which sessions can be resumed on other nodes.
 pub const SINCE_LEVEL: u32 = 5;
 
-/// The sustained rate limit for moves of one session, in milliseconds per move. It exists because each move costs log entries.
+/// A session may move between nodes once in this many milliseconds, on average. Moves are limited because they cost log entries.
 const MOVE_EVERY_MS: u64 = 1000;
 
 /// The burst size of the rate limit for moves.
@@ -28,7 +28,7 @@ const MOVES_BURST: u64 = 20;
 pub struct Batch {
     /// The batch's sequence number, which increases within one process.
     pub number: u64,
-    /// For each shard whose edge has advanced: the index of the last entry that it has delivered.
+    /// By shard: the index of the last entry that the node's edge has delivered. Unchanged indexes are omitted.
     pub positions: BTreeMap<u16, u64>,
     /// The sessions that have changed, by id; `None` if the node no longer has the session.
     pub pages: Vec<(u64, Option<SessionUpdate>)>,
@@ -73,8 +73,8 @@ pub struct SnapshotHeader {
     pub seconds: u32,
     /// The priority of its presence; `None` if it is unavailable.
     pub priority: Option<i8>,
-    /// The shard of its account, and the shards of all rooms that it has sent requests to. Each has the index of the last entry
-    /// whose stanzas the session has; `None` stands for the position of the node's edge.
+    /// The keys are the shard of the account and the shards of all rooms that the session has sent requests to. The value is the
+    /// log index up to which the session has received that shard's stanzas. `None` means as far as the node's edge has delivered.
     pub shards: BTreeMap<u16, Option<u64>>,
     /// The state of the rate limit for moves: the time at which the leaky bucket is empty again.
     pub moves_level: Timestamp,
@@ -85,8 +85,8 @@ pub struct SnapshotHeader {
 pub struct Handled {
     /// The number of stanzas before the first unhandled one.
     pub count: u64,
-    /// Stanzas after those that were handled out of order, by [`numbers::of_stanza`]. The client resends them, and they must not
-    /// be executed twice.
+    /// The request numbers ([`numbers::of_stanza`]) of stanzas beyond `count` that are already handled. The client resends these
+    /// stanzas, and they must not be executed twice.
     pub early: Vec<u64>,
 }
 

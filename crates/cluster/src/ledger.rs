@@ -26,16 +26,16 @@ pub struct Ledger {
 #[derive(Default)]
 struct Sums {
     here: ByAccount,
-    /// The rooms in shards without a replica on this node, as of the last count.
+    /// How many rooms each account has created in shards without a replica on this node, as those shards last reported.
     elsewhere: ByAccount,
     refused: u64,
 }
 
-/// Holdings by account. An account that holds nothing has no entry.
+/// The rooms, seats and affiliations that count against each account's budgets. An account that has none has no entry.
 #[derive(Debug, Default)]
 struct ByAccount(BTreeMap<BareJid, Holdings>);
 
-/// The share of one replica or one proposal in a ledger. Dropping it subtracts the share.
+/// The budget usage that one replica or one proposal has added to a ledger. Dropping the `Part` subtracts it again.
 #[derive(Debug, Default)]
 pub(crate) struct Part {
     ledger: Arc<Ledger>,
@@ -43,7 +43,7 @@ pub(crate) struct Part {
 }
 
 impl Ledger {
-    /// An account's holdings in the replicas of this node, including what the local homes have reserved.
+    /// An account's budget usage in the replicas of this node, including what the local homes have reserved.
     pub fn of(&self, account: &BareJid) -> Holdings {
         self.sums().here.of(account)
     }
@@ -84,7 +84,7 @@ impl Part {
         &self.ledger
     }
 
-    /// Records that a seat or a room now counts as `after` instead of `before` for an account.
+    /// Records that the budget which one seat or room costs `account` has changed from `before` to `after`.
     pub fn note(&mut self, account: &BareJid, before: Holdings, after: Holdings) {
         if before != after {
             let change = |held| held + after - before;
@@ -93,7 +93,7 @@ impl Part {
         }
     }
 
-    /// Reserves `more` for an account in the same ledger, if its budgets allow that.
+    /// Reserves `more` for an account, if its budgets allow that. The reservation is a new `Part` of this part's ledger.
     pub fn reserve(&self, account: &BareJid, more: Holdings, budgets: Budgets) -> Result<Part, StanzaError> {
         if more.rooms > 0 && budgets.rooms_max > 0 {
             self.ledger.watcher.get().inspect(|watcher| watcher(account));

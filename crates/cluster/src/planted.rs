@@ -30,11 +30,11 @@ switch::bugs! {
         RefusalOvertakes = "refusal-overtakes",
         /// The home decides a retried request again, though it is in the log.
         DuplicateCheckOff = "duplicate-check-off",
-        /// The rules judge the committed state, without the entries in flight.
+        /// The home decides requests on the committed state, without the entries in flight.
         JudgedByCommitted = "judged-by-committed",
         /// An edge loses a frame now and then, and counts it as applied.
         FrameDropped = "frame-dropped",
-        /// Replicas keep four frames, and do not say that the others are gone.
+        /// A ring keeps only four frames, and does not report that older frames are missing.
         RingTooShort = "ring-too-short",
         /// An edge is told that it has missed frames for good, though other replicas have them.
         GapPullOff = "gap-pull-off",
@@ -61,11 +61,11 @@ switch::bugs! {
         RepeatsForgotten = "repeats-forgotten",
         /// The home accepts requests from a node that no longer holds their session.
         FormerNodeHeard = "former-node-heard",
-        /// The answer to a presence probe leaves after the next entry, which may take that presence back.
+        /// The answer to a presence probe is sent after the next entry, although that entry may make the answer stale.
         ProbeOvertaken = "probe-overtaken",
-        /// A resumption does not clear the note that a session has left messages untaken.
+        /// The home bounces a session's messages as undelivered, even though the session has since been resumed.
         UntakenAfterResume = "untaken-after-resume",
-        /// A crowded session is refused the messages of a page one by one.
+        /// When a session's queue is half full, the edge refuses single messages of an archive page instead of the whole page.
         PageTorn = "page-torn",
     }
 }
@@ -114,7 +114,7 @@ pub(crate) fn acknowledge_before_commit(replica: &mut Replica, out: &mut Vec<Hom
     }
 }
 
-/// The entry as a replica applies it. With this bug, replicas that are not the home leave out bans.
+/// The entry as a replica applies it. With `Bug::BanUnseen`, replicas other than the home leave out bans.
 #[cfg(debug_assertions)]
 pub(crate) fn as_applied(mut entry: ShardEntry, is_home: bool) -> ShardEntry {
     if is(Bug::BanUnseen)

@@ -36,7 +36,7 @@ pub struct Replica {
     /// How many activations this replica has begun.
     activations: u64,
     living: Lives,
-    /// Deleted accounts that some shard has yet to clear.
+    /// Deleted accounts that some shard has yet to remove from its rooms.
     deleted_accounts: Vec<DeletedAccount>,
     /// The changes of archives since the last call of [`Replica::take_archived`].
     archived: Vec<Archived>,
@@ -55,7 +55,7 @@ pub enum Subscription {
     Joined {
         /// The epoch in force; `None` if this replica is not the home.
         epoch: Option<u64>,
-        /// The edge counts as having all its frames up to this index.
+        /// The log index after which the stream starts. The edge gets no frames up to this index.
         from: u64,
         /// Whether the edge has permanently missed frames. If so, all that it knows of the shard's rooms is stale.
         reset: bool,
@@ -144,17 +144,20 @@ impl Replica {
         self.activate(me, now, false, out);
     }
 
-    /// The earliest timestamp that the next entry can have. In an idle home, this may be later than the newest entry's.
+    /// The earliest timestamp that the next entry can have. In an idle home, it may be later than the timestamp of the newest
+    /// entry.
     pub fn time(&self) -> Timestamp {
         self.home.as_ref().map_or(self.shard.time, Home::time)
     }
 
-    /// Whether the shard's time is ahead of `now`, and the feature level allows setting it back.
+    /// Whether the shard's entry timestamps are ahead of the wall-clock time `now`, and the feature level allows setting them
+    /// back.
     pub fn may_rewind(&self, now: Timestamp) -> bool {
         clocks::is_ahead(self.time(), now) && self.settings.feature_level >= clocks::REWINDS_SINCE_LEVEL
     }
 
-    /// Like [`Replica::begin`]. If `rewinds` is true, the shard's time is set back to `now`.
+    /// Like [`Replica::begin`]. If `rewinds` is true, new entries are dated from `now`, even if earlier entries have later
+    /// timestamps.
     pub fn activate(&mut self, me: Incarnation, now: Timestamp, rewinds: bool, out: &mut Vec<HomeOutput>) {
         self.activations += 1;
         let age = now.0.saturating_sub(self.shard.time.0);
@@ -220,7 +223,8 @@ impl Replica {
         {
             return Subscription::Missing;
         }
-        // The frames for an astray edge may already include the removal of its occupants. The home must not log it again.
+        // The frames that an astray edge is about to get may already remove its occupants. The home must not log that removal
+        // again.
         let hears = |frames: &Vec<Arc<Frame>>| frames.iter().any(|frame| frame.unseated == Some(edge));
         let is_lost = match &missed {
             Some((_, frames)) => subscribe.astray && !hears(frames),
@@ -232,8 +236,8 @@ impl Replica {
         let subscription = match missed {
             Some((from, frames)) => Subscription::Joined { epoch, from, reset: false, frames },
             None => {
-                // The edge may have missed an earlier reset. Send all its frames in the ring, because one of them may remove its
-                // occupants.
+                // The home may have removed this edge's occupants earlier, without the edge learning of it. Send every frame that
+                // the ring has for the edge, because one of them may carry that removal.
                 let (from, frames) = match after.filter(|_| at_home) {
                     Some(_) => shard.ring.all_of(edge.node),
                     None => (shard.applied(), Vec::new()),
@@ -244,8 +248,8 @@ impl Replica {
         if let (Some(home), Subscription::Joined { from, .. }) = (home, &subscription) {
             home.acknowledged(edge.node, *from);
             if at_home {
-                // This must follow `home.lost`, which removes the occupants who missed frames. Otherwise they would be reattached
-                // first, and would get stanzas before the notice of their removal.
+                // Call `home.moved` only after `home.lost`, which removes the occupants who missed frames. Otherwise those
+                // occupants would be reattached first, and would get stanzas before the notice of their removal.
                 former.for_each(|former| home.moved(shard, former, edge, out));
                 home.note_subscription(shard, edge.node, out);
             }
@@ -287,7 +291,7 @@ impl Replica {
         }
     }
 
-    /// Takes meta's list of deleted accounts that some shard has yet to clear.
+    /// Takes meta's list of deleted accounts that some shard has yet to remove from its rooms.
     pub fn note_deleted_accounts(&mut self, accounts: Vec<DeletedAccount>) {
         if self.deleted_accounts != accounts {
             self.deleted_accounts = accounts;

@@ -21,8 +21,8 @@ pub enum StanzaOrigin<'a> {
     Client(&'a FullJid),
 }
 
-/// What routing needs to know about the server. The last three are functions, because a stanza to a room needs none of them, and
-/// must not pay for a lock or a system call.
+/// What routing needs to know about the server. `service`, `now` and `random` are functions because they cost a lock or a system
+/// call, and a stanza to a room needs none of them.
 pub struct RoutingContext<'a> {
     /// The domain of the accounts.
     pub domain: &'a BareJid,
@@ -39,7 +39,7 @@ pub struct RoutingContext<'a> {
 /// What the caller does with a stanza.
 #[derive(Debug)]
 pub enum Destination {
-    /// Send this answer to the origin. `None`: drop the stanza.
+    /// Send this answer to the stanza's sender. `None` means: drop the stanza without an answer.
     Reply(Option<Encoded>),
     /// Send the stanza to the home of this room.
     Room(BareJid, Stanza),
@@ -47,18 +47,19 @@ pub enum Destination {
     User(Jid, Stanza),
     /// Send the IQ to the home of the account, which answers it from the account's data.
     Account(AccountIq),
-    /// Broadcast the origin's presence to the sessions of its account.
+    /// Broadcast the sender's presence to the sessions of its account.
     Broadcast {
         /// A presence without `to`.
         presence: Presence,
-        /// The origin's new priority. `None`: it becomes unavailable.
+        /// The sender's new priority; `None` if the sender becomes unavailable.
         priority: Option<i8>,
-        /// If set, the origin then leaves all its rooms, with these payloads in its unavailable presence.
+        /// If set, the sender then leaves all its rooms, with these payloads in its unavailable presence.
         leave_rooms: Option<Vec<Element>>,
     },
-    /// Send the plan's requests to the rooms in the name of this account, and then answer the stanza.
+    /// Run an ad-hoc command: send the requests of the `CommandPlan` to the rooms on behalf of this account, then answer the
+    /// stanza.
     Command(BareJid, CommandPlan, Stanza),
-    /// Query the public rooms of all shards, and answer the stanza with the page.
+    /// Query the public rooms of all shards, and answer the stanza with the requested page of that list.
     RoomList(Box<RoomQuery>, Stanza),
 }
 

@@ -39,13 +39,13 @@ pub struct Shard {
     /// The number of nicks in use, over all rooms.
     occupants: usize,
     pub(crate) seating: BTreeMap<BareJid, Seats<Attachment>>,
-    /// The rooms in which each full JID sits.
+    /// The rooms in which each full JID has a seat.
     pub(crate) rooms_by_session: BTreeMap<FullJid, BTreeSet<BareJid>>,
     pub(crate) sessions: BoundSessions,
     pub(crate) repeats: Repeats,
     /// The index of the newest `Activate`; 0 before the first.
     pub(crate) epoch: u64,
-    /// The number of the newest entry in that epoch; 0 if there was none.
+    /// The sequence number of the newest entry within `epoch`; 0 if the epoch has no entry yet.
     pub(crate) number: u64,
     /// The time of the newest entry. Only an operator's command sets it back; a clock that jumps does not.
     pub(crate) time: Timestamp,
@@ -69,7 +69,7 @@ pub struct AppliedEntry {
     pub frame: Option<Arc<Frame>>,
     /// The rooms that it changed.
     pub rooms: Vec<BareJid>,
-    /// Its changes of the archives of rooms, in their order.
+    /// The entry's changes to room archives, in order.
     pub archived: Vec<Archived>,
     /// Whether the entry is void and changed nothing. That is so if it was decided in another epoch, or if an earlier entry of
     /// its own epoch is missing.
@@ -97,7 +97,7 @@ impl Shard {
         self.rooms.get(jid)
     }
 
-    /// The room at an address. If none exists, an absent room, with its tombstone if there is one.
+    /// The room at `jid`. If there is no such room, returns its room tombstone, or else `Room::absent`.
     pub(crate) fn at(&self, jid: &BareJid) -> Room {
         // This is cheap: a clone shares all memory.
         let known = self.rooms.get(jid).or_else(|| self.tombstones.get(jid));
@@ -143,8 +143,8 @@ impl Shard {
                 if entry.notes_use {
                     self.begin_to_note_use();
                 }
-                // Copy the histories into the archives only once. Later, a history may hold messages sent while its room had
-                // archiving off.
+                // Copy each room's recent history into its archive only once. A later copy could include messages that were sent
+                // while the room had archiving turned off.
                 if entry.archives && !self.has_archives {
                     self.has_archives = true;
                     applied.archived.extend(self.begin_to_archive().into_iter().map(Archived::Kept));
@@ -165,7 +165,7 @@ impl Shard {
             ShardChange::Lost(attachment) => {
                 let change = Change::Lost { attachment: *attachment };
                 self.apply_all(*attachment, (index, entry.notes_use), &mut frame, &mut applied, |_| vec![change.clone()]);
-                // Notify the edge even if it has no seats here, because it may believe that it has.
+                // Notify the edge even if the shard has no seats for it, because the edge may still list seats that are gone.
                 frame.unseated = Some(Incarnation::of(*attachment));
                 frame.concern(*attachment);
             }
@@ -188,15 +188,15 @@ impl Shard {
             ShardChange::User { origin, to, stanza } => {
                 for bound in to.iter().filter_map(|session| self.sessions.get(session)) {
                     frame.concern(bound.attachment);
-                    // Do not name a detached session's node: its restarted process would bounce the stanza, which must wait in
-                    // the ring.
+                    // A stanza for a detached session must wait in the ring, so it is addressed to no node. The session's former
+                    // node may have restarted, and would bounce it.
                     let node = if bound.is_detached() { Direct::NO_NODE } else { Incarnation::of(bound.attachment).node };
                     frame.direct.push(Direct::Stanza { session: bound.session.clone(), node, bytes: stanza.clone() });
                 }
                 self.answer(Some(origin), noted, &mut frame);
             }
         }
-        // Append these last, because the archive requires a message to be the first record of its entry.
+        // Append the ends of archives last. The archive requires a message to be the first record of its entry.
         applied.archived.extend(ended.into_iter().map(|archive| Archived::Ended { archive, index, time: self.time }));
         self.archived = applied.archived.iter().map(Archived::index).fold(self.archived, u64::max);
         self.ring.trim(entry.acknowledged, if entry.resumes { JOURNAL_LAG_MS } else { 0 });
@@ -263,7 +263,7 @@ impl Shard {
         applied.rooms.push(jid.clone());
     }
 
-    /// Removes expired room tombstones. Returns the archives that were kept with them.
+    /// Removes expired room tombstones. Returns the ids of the archives of those rooms.
     fn free_addresses(&mut self) -> Vec<u64> {
         let mut archives = Vec::new();
         while let Some(room) = self.tombstones.take_over(self.time) {
@@ -273,7 +273,8 @@ impl Shard {
         archives
     }
 
-    /// Changes every room that has seats with this attachment. `changes` maps the sessions of those seats to the room's changes.
+    /// Changes every room that has seats with this attachment. For each room, `changes` gets the sessions in those seats and
+    /// returns the changes to apply.
     fn apply_all(
         &mut self,
         attachment: Attachment,
@@ -304,8 +305,8 @@ impl Shard {
         }
     }
 
-    /// Starts the archive of each room from before feature level 4 with the messages of its history. Returns them in log order,
-    /// which the archive requires.
+    /// Starts an archive for each room from before feature level 4, from the room's recent history. Returns the messages to
+    /// archive in log order, as the archive requires.
     fn begin_to_archive(&mut self) -> Vec<ArchivedMessage> {
         let lacking: Vec<BareJid> =
             self.rooms.values().filter(|room| room.lacks_archive()).map(|room| room.jid().clone()).collect();
@@ -326,7 +327,7 @@ impl Shard {
         self.rooms.values().filter(sits).map(|room| room.jid().clone()).collect()
     }
 
-    /// Adds the answer to the request that caused an entry, and remembers the request to recognise retries.
+    /// Adds to `frame` the answer to the request that caused an entry. Remembers the request, to recognise retries.
     fn answer(&mut self, origin: Option<&Origin>, (index, time): (u64, Timestamp), frame: &mut Frame) {
         if let Some(origin) = origin {
             self.repeats.note(origin, index, time);

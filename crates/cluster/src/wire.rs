@@ -15,8 +15,8 @@ use std::fmt;
 
 pub(crate) type Decoded<T> = Result<T, Undecodable>;
 
-/// Bytes that this version cannot decode: a log entry, a stored record, or a peer's message. A replica stops at such an entry,
-/// because it must not skip it.
+/// Bytes that this version cannot decode: a log entry, a stored record, or a peer's message. A replica stops at an undecodable
+/// entry, because no entry may be skipped.
 #[derive(Debug, PartialEq, Eq)]
 pub struct Undecodable {
     what: String,

@@ -32,7 +32,7 @@ impl GroupState {
         self.from
     }
 
-    /// Reads all pairs from the file, and verifies it again. The iterator ends after an error.
+    /// Reads all key-value pairs from the file, and verifies the file again. The iterator ends after an error.
     pub fn pairs(&self) -> impl Iterator<Item = io::Result<Pair>> + use<> {
         self.file.pairs().map(|pair| pair.map_err(io::Error::other))
     }

@@ -1,4 +1,4 @@
-//! A frame: the unit in which a log writes and syncs.
+//! A disk frame: the unit in which a log writes and syncs.
 //!
 //! ```text
 //! length u32 | checksum u32 | number u64 | kind u32 | zero u32 | body | zeros up to 8 bytes
@@ -9,38 +9,39 @@
 
 use std::ops::{Range, RangeInclusive};
 
-/// The length of a frame's header.
+/// The length of a disk frame's header.
 pub const HEAD_BYTES: usize = 24;
 
-/// Frames begin at multiples of this.
+/// Disk frames begin at file offsets that are multiples of this.
 pub const ALIGN_BYTES: usize = 8;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u32)]
 pub enum FrameKind {
-    /// The first frame of a segment. It repeats the log's state from earlier segments, so that those can be removed.
+    /// The first disk frame of a segment. It repeats the log's state from earlier segments, so that those segments can be
+    /// removed.
     Start = 1,
     Changes = 2,
-    /// The last frame of a segment. Another segment follows.
+    /// The last disk frame of a segment. Another segment follows.
     Last = 3,
-    /// Marks all earlier frames as synced. The next frame overwrites it and reuses its number.
+    /// Records that all earlier disk frames are synced. The next disk frame overwrites this one and reuses its number.
     Seal = 4,
     /// A kind that a newer version wrote. This version never writes it.
     Unknown = u32::MAX,
 }
 
-/// Binds frames to their segment: the storage id and the segment's number seed each frame's checksum.
+/// Binds disk frames to their segment: the data directory's id and the segment's number seed each checksum.
 #[derive(Debug, Clone)]
 pub struct Binding(crc32fast::Hasher);
 
-/// A frame whose checksum was verified.
+/// One checksummed write in a segment file. Its checksum has been verified.
 #[derive(Debug, PartialEq, Eq)]
 pub struct DiskFrame {
     pub number: u64,
     pub kind: FrameKind,
     /// The byte range of the body within the segment.
     pub body: Range<usize>,
-    /// The offset at which the next frame begins.
+    /// The offset at which the next disk frame begins.
     pub end: usize,
 }
 
@@ -77,7 +78,7 @@ pub fn finish(buffer: &mut Vec<u8>, kind: FrameKind, number: u64, binding: &Bind
     buffer[4..8].copy_from_slice(&sum.to_le_bytes());
 }
 
-/// A frame without a body.
+/// Encodes a disk frame without a body.
 pub fn bare(kind: FrameKind, number: u64, binding: &Binding) -> Vec<u8> {
     let mut buffer = Vec::with_capacity(HEAD_BYTES);
     begin(&mut buffer);
@@ -85,7 +86,7 @@ pub fn bare(kind: FrameKind, number: u64, binding: &Binding) -> Vec<u8> {
     buffer
 }
 
-/// The frame that begins at `offset`, if it is valid.
+/// The disk frame that begins at `offset`, if it is valid.
 pub fn read(segment: &[u8], offset: usize, binding: &Binding) -> Option<DiskFrame> {
     let head = segment.get(offset..offset.checked_add(HEAD_BYTES)?)?;
     let kind = kind(word(head, 16))?;
@@ -95,7 +96,7 @@ pub fn read(segment: &[u8], offset: usize, binding: &Binding) -> Option<DiskFram
     (binding.sum(whole) == word(head, 4)).then(|| DiskFrame { number: number(head), kind, body, end })
 }
 
-/// The first valid frame at or after `from` that has one of these numbers.
+/// Finds the first valid disk frame at or after offset `from` whose number is in `numbers`. Returns it with its offset.
 pub fn find(segment: &[u8], from: usize, numbers: RangeInclusive<u64>, binding: &Binding) -> Option<(usize, DiskFrame)> {
     let plausible =
         |offset: &usize| segment.get(*offset..*offset + HEAD_BYTES).is_some_and(|head| numbers.contains(&number(head)));
@@ -125,7 +126,7 @@ pub fn padded(length: usize) -> usize {
     length.next_multiple_of(ALIGN_BYTES)
 }
 
-/// Zeros are unwritten space, not a frame.
+/// Decodes the kind of a disk frame. Returns `None` for 0, because zeros are unwritten space.
 fn kind(number: u32) -> Option<FrameKind> {
     let known =
         [FrameKind::Start, FrameKind::Changes, FrameKind::Last, FrameKind::Seal].into_iter().find(|kind| *kind as u32 == number);

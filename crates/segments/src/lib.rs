@@ -1,9 +1,9 @@
-//! Append-only files of checksummed frames. A frame is valid only in the segment for which it was written, so a reader can
-//! distinguish it from the debris of a crash or a failing disk.
+//! Segments: append-only files of checksummed records, called *disk frames*. A disk frame is valid only in the segment for which
+//! it was written, so a reader can distinguish it from bytes left by a crash or a failing disk.
 //!
-//! This crate writes, syncs and reads the files. The caller decides what the frames mean.
+//! This crate writes, syncs and reads the files. The caller decides what the disk frames mean.
 //!
-//! The crate keeps invariant I3 of `docs/guarantees.md`: a synced frame is either read back or reported as damaged.
+//! The crate keeps invariant I3 of `docs/guarantees.md`: a synced disk frame is either read back or reported as damaged.
 
 pub mod error;
 pub mod frame;

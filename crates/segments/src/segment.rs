@@ -1,4 +1,4 @@
-//! One file of frames.
+//! A segment: one file of disk frames.
 //!
 //! The file is preallocated to its full size, because syncing a growing file costs a third more. It starts with this header:
 //!
@@ -70,7 +70,7 @@ impl BadHeader {
 }
 
 impl Segment {
-    /// Creates a segment with its first frames. When this returns, the segment is on disk under its final name.
+    /// Creates a segment with its first disk frames. When this returns, the segment is on disk under its final name.
     pub fn create(dir: &Path, header: &Header, frames: &[u8]) -> Result<Self, SegmentError> {
         let temporary = dir.join(TEMPORARY);
         let file = open_new(&temporary).map_err(SegmentError::io(&temporary, "create"))?;

@@ -137,9 +137,10 @@ impl Home {
         }
     }
 
-    /// Removes a session from all rooms of the shard. That may take many entries, so they carry no origin, and the log cannot
-    /// detect a retry. Instead the home ignores the request if a later one of the session is logged. A retry therefore never
-    /// undoes a later join.
+    /// Removes a session from all rooms of the shard.
+    ///
+    /// That may take many entries, so the entries carry no request number and the log cannot detect a retry. Instead, the home
+    /// ignores this request if it has logged a later request of the session. A retry therefore never undoes a later join.
     pub(super) fn leave_all(
         &mut self,
         shard: &Shard,

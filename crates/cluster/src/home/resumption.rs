@@ -35,8 +35,8 @@ impl Home {
         let (holder, may_move) = if resume.of_account {
             let bound = self.ahead.sessions(shard).get(session);
             let holder = bound.and_then(|bound| Some(Holder { node: bound.attachment.node(), moves: bound.resumption?.moves }));
-            // The snapshot is stale if the holder has used another shard since making it. That shard would not learn of the move,
-            // and would still accept the former holder's requests.
+            // The snapshot is stale if the session began to use another shard after the snapshot was made. That shard would not
+            // learn of the move, and would still accept the former holder's requests.
             let is_stale = bound.and_then(|bound| bound.resumption).is_some_and(|resumption| resumption.shards > resume.shards);
             (holder, !is_stale && holder.is_some_and(|holder| holder.moves.checked_add(1) == Some(next.moves)))
         } else {

@@ -11,8 +11,8 @@ use conclave_xmpp::{BareJid, Condition, Message, MessageKind, Nick, Stanza, Stan
 
 use crate::delivery::request::Request;
 
-/// The maximum number of remembered messages: about a megabyte. That allows ten a second over the five minutes after which a
-/// parked session bounces them. If one account sends more, other senders may get needless errors, but lose no message.
+/// The maximum number of remembered messages, which take about a megabyte. A parked session bounces its messages after five
+/// minutes, so this covers ten messages a second. Above that rate, senders may get needless errors, but no message is lost.
 const REMEMBERED_MAX: usize = 4096;
 
 /// The most recent private messages to shared nicks in all rooms of the shard, oldest first.
@@ -35,7 +35,7 @@ struct Receiver {
 }
 
 impl SharedWhispers {
-    /// Notes a committed private message.
+    /// Remembers a committed private message if it went to several sessions.
     pub fn note(&mut self, room: &Room, private: &Private) {
         let seats = room.seats_of(&private.to);
         if seats.len() < 2 {
@@ -49,12 +49,12 @@ impl SharedWhispers {
         self.0.push_back(Whisper { room: room.jid().clone(), from: private.from.clone(), id, receivers });
     }
 
-    /// Records the bounce, if `stanza` bounces a private message. Returns true if another session has not bounced that message,
-    /// so that the error should be dropped.
+    /// If `stanza` bounces a private message, records the bounce. Returns true if the home should drop the error, because another
+    /// receiving session has not bounced that message.
     pub fn bounces_in_vain(&mut self, room: &BareJid, stanza: &Stanza, request: &Request) -> bool {
         let Some((sender, id)) = bounced(stanza) else { return false };
-        // Clients may omit or reuse ids, so search from the newest message. A session bounces its newest messages, each with a
-        // separate request.
+        // Several messages may match, because clients may omit or reuse ids. A session bounces its newest messages, one per
+        // request, so take the newest match that no other request of the session has bounced.
         let is_open = |receiver: &Receiver| {
             receiver.session == request.session.id && receiver.bounced_by.is_none_or(|number| number == request.number)
         };

@@ -1,8 +1,8 @@
-//! Requests that the home has answered without a log entry. It remembers them for each edge, until the edge opens a new stream.
+//! Requests that the home has answered without a log entry. The home remembers them per edge, until that edge opens a new stream.
 //!
-//! An edge that subscribes again retries its unanswered requests. A retry may cross with its answer on the new stream. Deciding
-//! it again could commit a request that the client has already seen refused. Answers sent on an earlier stream may be lost, so
-//! those requests are decided again.
+//! An edge that subscribes again retries its unanswered requests. The answer to one of them may already be in flight on the new
+//! stream. If the home decided that retry, it could commit a request that the client has seen refused. Answers sent on an earlier
+//! stream may be lost, so the home does decide those requests again.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -22,7 +22,7 @@ struct Edge {
 }
 
 impl UnloggedAnswers {
-    /// Notes that a request of a session on this node was answered.
+    /// Records that the home has answered request `number` of `session`, which is on `node`.
     pub fn note(&mut self, node: u32, session: u64, number: u64) {
         let edge = self.0.entry(node).or_default();
         if edge.known.insert((session, number)) {

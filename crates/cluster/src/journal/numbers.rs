@@ -25,10 +25,11 @@ pub fn floor(before: u64) -> u64 {
     STANZAS + (before << 16)
 }
 
-/// The number of a stanza that follows `before` earlier stanzas. It is even; a second request to the same shard adds 1.
+/// The request number of a stanza that follows `before` earlier stanzas. The number is even. If the stanza causes a second
+/// request to the same shard, that request takes the odd number after it.
 ///
-/// Some clients do not resend their unacknowledged stanzas. The number includes a hash of `to` and `id`, so that their next
-/// stanza is not mistaken for a duplicate.
+/// Some clients send new stanzas instead of resending the unacknowledged ones. The number includes a hash of `to` and `id`, so
+/// that a new stanza is not mistaken for a duplicate.
 pub fn of_stanza(before: u64, stanza: &Stanza) -> u64 {
     let head = stanza.head();
     let named = [head.to.as_ref().map(|to| to.as_str()), head.id.as_deref()];
@@ -36,8 +37,8 @@ pub fn of_stanza(before: u64, stanza: &Stanza) -> u64 {
     floor(before) + u64::from(u16::from_be_bytes([hash[0], hash[1] & !1]))
 }
 
-/// The session id under which a request's letter at position `place` is sent. Every node computes the same id, so the receiver's
-/// shard recognises a duplicate.
+/// The session id under which a letter is sent. `place` is the letter's index among the letters that request `number` caused.
+/// Every node computes the same id, so the receiver's shard recognises a duplicate.
 pub fn of_letter(session: u64, number: u64, place: usize) -> u64 {
     let hash = Sha256::digest([session, number, place as u64].map(u64::to_be_bytes).as_flattened());
     hash.iter().take(8).fold(0, |id, byte| id << 8 | u64::from(*byte))

@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 
 use conclave_xmpp::{Encoded, Stanza, StanzaError};
 
-/// Changes of open IQs, by request number: the error to send after a move, or `None` if the IQ is now answered.
+/// Changes of open IQs, by request number. `Some` is a new IQ, with the error that the client gets if the session moves to
+/// another node. `None` means that the IQ is now answered.
 pub type News = BTreeMap<u64, Option<Encoded>>;
 
 /// The open IQs of one session.
@@ -50,7 +51,8 @@ impl Questions {
         if is_whole { self.open.iter().map(|(number, error)| (*number, Some(error.clone()))).collect() } else { untold }
     }
 
-    /// Applies changes from another node. They also count as changes for this node's standby, in case the session moves here.
+    /// Applies changes from another node. They are also queued for this node's own standby, which needs them if the session moves
+    /// here.
     pub fn apply(&mut self, news: News) {
         for (number, error) in news {
             match error {

@@ -39,7 +39,7 @@ pub enum ApiRight {
 pub struct ApiToken {
     /// SHA-256 of the token.
     pub digest: [u8; 32],
-    /// What its holder may do.
+    /// What a caller with this token may do.
     pub may: BTreeSet<ApiRight>,
     /// When it expires, in seconds since 1970.
     pub until: u64,

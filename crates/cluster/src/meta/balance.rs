@@ -17,8 +17,9 @@ impl Meta {
         self.preferred_homes().get(&shard).copied()
     }
 
-    /// The preferred home of every shard. First the shards are spread evenly as if all nodes were up. The nodes that are up keep
-    /// those shards, and share the rest. So an outage moves only the failed node's shards, and they move back when it returns.
+    /// The preferred home of every shard. First the shards are spread evenly, as if all nodes were up. Then the shards of the
+    /// nodes that are down are divided among the running nodes. So an outage moves only the failed node's shards, and they move
+    /// back when it returns.
     pub fn preferred_homes(&self) -> BTreeMap<u16, u32> {
         let targets: Candidates = self.placements.iter().map(|(shard, placement)| (*shard, placement.target.clone())).collect();
         let mut whole = Homes::none(&targets);
@@ -39,7 +40,7 @@ impl Meta {
         homes.of
     }
 
-    /// Whether `other` has the same placements and the same nodes that may lead, and therefore the same preferred homes.
+    /// Whether `other` yields the same preferred homes. It does if the placements are equal and the same nodes may lead.
     pub fn has_homes_of(&self, other: &Meta) -> bool {
         let leaders = |meta: &Meta| -> Vec<u32> {
             meta.nodes.iter().filter(|(_, entry)| entry.may_lead()).map(|(node, _)| *node).collect()
@@ -102,15 +103,16 @@ impl<'a> Homes<'a> {
         }
     }
 
-    /// Applies chains of moves until none is left; the spread is then as even as possible. The loop ends because each chain
-    /// brings two nodes' counts closer together.
+    /// Reassigns shards from fuller to emptier nodes until the spread is as even as possible. The loop ends because each pass
+    /// brings the shard counts of two nodes closer together.
     fn even_out(&mut self) {
         while let Some(chain) = self.chain() {
             chain.into_iter().for_each(|(shard, home)| self.put(shard, home));
         }
     }
 
-    /// Finds a chain of moves whose net effect is to shift one shard from a node to another that has at least two fewer.
+    /// Finds a chain of reassignments, each a shard and its new node. In total, one node loses a shard, and a node that has at
+    /// least two shards fewer gains one.
     fn chain(&self) -> Option<Vec<(u16, u32)>> {
         let least = self.led.values().map(BTreeSet::len).min()?;
         let counts = self.led.iter().map(|(node, led)| (led.len(), *node));
@@ -119,7 +121,7 @@ impl<'a> Homes<'a> {
         fullest.into_iter().find_map(|(led, node)| self.chain_from(node, led))
     }
 
-    /// The shortest chain that begins at a node.
+    /// The shortest chain of reassignments that takes a shard away from node `start`.
     fn chain_from(&self, start: u32, most: usize) -> Option<Vec<(u16, u32)>> {
         // For each node that the search has reached: the shard that would move there, and the node that it would come from.
         let mut reached: BTreeMap<u32, (u16, u32)> = BTreeMap::new();

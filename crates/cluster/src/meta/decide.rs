@@ -131,7 +131,7 @@ impl Meta {
             return Ok(Vec::new());
         }
         self.check_not_last(node)?;
-        // This node may already have created the shard's group, so the task cannot pass to another node.
+        // A node that was chosen to create a shard's Raft group may already have done so. No other node can take over that task.
         if self.placements.values().any(|placement| placement.maker == Some(node)) {
             return Err(MetaRefusal::Making(node));
         }
@@ -156,8 +156,8 @@ impl Meta {
         if another { Ok(()) } else { Err(MetaRefusal::LastNode(node)) }
     }
 
-    /// Refuses a removal unless each affected group has a running majority of both its current and its future voters. It needs
-    /// the first to change its membership, and the second to work afterwards.
+    /// Refuses to remove `node` if an affected group would lack a running majority. A group needs a majority of its current
+    /// voters to change its membership, and a majority of its future voters to work afterwards.
     fn check_majorities(&self, node: u32, leaving: &[MetaChange]) -> Result<(), MetaRefusal> {
         let mut after = self.clone();
         leaving.iter().for_each(|change| after.apply(change));

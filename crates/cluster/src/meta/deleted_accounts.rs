@@ -31,12 +31,12 @@ pub struct DeletedAccount {
     pub account: BareJid,
     /// As in [`Deletion`].
     pub number: u64,
-    /// Whether this shard has yet to clear it.
+    /// Whether this shard has yet to remove the account from its rooms.
     pub here: bool,
 }
 
 impl Meta {
-    /// All deleted accounts that any shard has yet to clear. Every home declines requests in their names.
+    /// The deleted accounts that some shard has yet to remove from its rooms. Every home declines requests from these accounts.
     pub fn deleted_accounts(&self, shard: u16) -> Vec<DeletedAccount> {
         let seen = |(account, deletion): (&BareJid, &Deletion)| DeletedAccount {
             account: account.clone(),
@@ -46,13 +46,13 @@ impl Meta {
         self.deleted_accounts.iter().map(seen).collect()
     }
 
-    /// Whether an account was deleted, and some shard has yet to clear it.
+    /// Whether an account was deleted, and some shard has yet to remove it from its rooms.
     pub fn is_being_deleted(&self, account: &BareJid) -> bool {
         self.deleted_accounts.contains_key(account)
     }
 
-    /// The generation for a new account: the number of deletions so far. Shards refuse generations below the number of a name's
-    /// last deletion.
+    /// The generation for a new account: the number of account deletions so far. Deletions are numbered by the same counter, and
+    /// a shard refuses an account whose generation is lower than the last deletion of its name.
     pub(super) fn next_generation(&self) -> u64 {
         if self.feature_level() >= GENERATIONS_SINCE_LEVEL { self.deletions } else { 0 }
     }

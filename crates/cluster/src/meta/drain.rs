@@ -44,7 +44,8 @@ impl StopWishes {
         self.0.keys().copied().collect()
     }
 
-    /// Forgets a granted request. Otherwise, if the node restarted at once, it would still count as wanting to stop.
+    /// Forgets a node's request to stop once it is granted. Otherwise a node that restarts at once would still count as wanting
+    /// to stop.
     pub fn granted(&mut self, node: u32) {
         self.0.remove(&node);
     }

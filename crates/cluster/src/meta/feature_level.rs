@@ -19,8 +19,8 @@ impl Meta {
         self.feature_level.max(FEATURE_LEVEL_FIRST)
     }
 
-    /// The level that an upgrade should request: the highest that all nodes support, if that is above the current one. Otherwise
-    /// the highest that any node supports, so that the refusal names the outdated nodes.
+    /// The level that an upgrade should request: the highest that all nodes support. If the cluster is already at that level,
+    /// returns the highest that any node supports. Meta's refusal of that request then names the outdated nodes.
     pub fn feature_level_to_ask_for(&self) -> u32 {
         let spoken = || self.came().map(|(_, entry)| entry.speaks());
         let all = spoken().min().unwrap_or_default();

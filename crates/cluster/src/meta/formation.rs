@@ -68,7 +68,8 @@ impl Forming {
         }
     }
 
-    /// The step if any seed belongs to a cluster. One such seed is enough, even if the others do not reply.
+    /// The next step if any seed belongs to a cluster, and `None` otherwise. One such seed is enough, even if the others do not
+    /// reply.
     fn enter(&self, answers: &BTreeMap<String, SeedReply>) -> Option<FormationStep> {
         let members = answers.iter().filter_map(|(seed, answer)| match answer {
             SeedReply::Member { cluster, domain, service_domain } => Some((seed, cluster, domain, service_domain)),
@@ -112,7 +113,8 @@ impl Forming {
             answers.iter().filter_map(|(seed, answer)| if let SeedReply::New(new) = answer { Some((seed, new)) } else { None })
         };
         new().try_for_each(|(seed, new)| self.check(seed, new))?;
-        // If two seed addresses resolve to one node, a real seed was not asked, and it may belong to a cluster.
+        // If two seed addresses resolve to the same node, one of the intended seeds was never asked. That seed may belong to a
+        // cluster.
         if let Some((one, other)) = new().find_map(|(seed, new_one)| {
             new().find(|(other, new)| *other > seed && new.id == new_one.id).map(|(other, _)| (seed, other))
         }) {
@@ -132,7 +134,8 @@ impl Forming {
         }
     }
 
-    /// Checks that a new node advertises the seed's host, and has the same seeds and domains as this node.
+    /// Checks the new node that replied at the address `seed`. It must advertise the host of that address, and have the same
+    /// seeds and domains as this node.
     fn check(&self, seed: &str, new: &Newcomer) -> Result<(), String> {
         let sorted = |seeds: &[String]| {
             let mut seeds = seeds.to_vec();

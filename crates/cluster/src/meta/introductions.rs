@@ -1,11 +1,11 @@
-//! How a node with an outdated node register learns from its peers which nodes have joined and which were removed.
+//! How a node with an outdated copy of meta learns from its peers which nodes have joined and which were removed.
 
 use std::collections::BTreeMap;
 
 use super::Meta;
 use super::invitations::INVITED_MAX;
 
-/// The node register of a peer, as the peer reports it.
+/// The nodes of the cluster according to a peer's copy of meta.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Acquaintance {
     /// The address of each node.
@@ -14,15 +14,17 @@ pub struct Acquaintance {
     pub last_node: u32,
 }
 
-/// Node ids are assigned in order and never reused. So a node was removed if its id was assigned but is not in the register.
+/// Whether `node` was removed: its id was assigned, but is not in `nodes`. Ids are assigned in order and never reused.
 fn is_gone<T>(node: u32, nodes: &BTreeMap<u32, T>, last_node: u32) -> bool {
     node <= last_node && !nodes.contains_key(&node)
 }
 
 impl Meta {
-    /// The addresses of nodes that this register does not know yet. `told` has those that peers reported earlier, and `by` has
-    /// the peers' current registers. Nodes that any peer knows to be removed are left out. So are ids up to this register's
-    /// `last_node`, for which it is authoritative. The result has at most as many nodes as can be invited at once.
+    /// The addresses of nodes that peers know, but this copy of meta does not know yet. `told` has the addresses that peers
+    /// reported earlier, and `by` has their current reports.
+    ///
+    /// The result omits nodes that any peer knows to be removed. It also omits ids up to `self.last_node`, because this copy
+    /// knows those. It has at most `INVITED_MAX` nodes.
     pub fn introduced(&self, told: &BTreeMap<u32, String>, by: &[Acquaintance]) -> BTreeMap<u32, String> {
         let gone = |node: &u32| by.iter().any(|other| is_gone(*node, &other.nodes, other.last_node));
         let all = told.iter().chain(by.iter().flat_map(|other| &other.nodes));
@@ -31,7 +33,7 @@ impl Meta {
         new.into_iter().take(INVITED_MAX).collect()
     }
 
-    /// Whether this register knows that a node was removed: its id was assigned, but it has no entry.
+    /// Whether this copy of meta knows that a node was removed: its id was assigned, but it has no entry.
     pub fn is_gone(&self, node: u32) -> bool {
         is_gone(node, &self.nodes, self.last_node)
     }

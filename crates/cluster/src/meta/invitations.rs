@@ -6,7 +6,7 @@ use std::time::Duration;
 use super::decide::Decided;
 use super::{Meta, MetaChange, MetaDone, MetaRefusal, NodeEntry, NodeState};
 
-/// The maximum number of open invitations. Each costs a certificate, and an entry in every node's register.
+/// The maximum number of open invitations. Each costs a certificate, and an entry in every replica of meta.
 pub(super) const INVITED_MAX: usize = 64;
 
 impl Meta {

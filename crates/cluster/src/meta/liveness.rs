@@ -25,7 +25,8 @@ pub struct Liveness {
 pub struct LivenessLimits {
     /// The timeout for a node that sends no heartbeat.
     pub silent: Duration,
-    /// The timeout for a node whose process is proven dead. It allows for a restart, which ends the incarnation anyway.
+    /// The timeout for a node whose process is proven dead. It gives the process time to restart; a restart ends the old
+    /// incarnation without this detector.
     pub dead: Duration,
 }
 

@@ -89,8 +89,8 @@ impl GroupView {
     }
 }
 
-/// The learners that should leave the group, and since when. They keep replicating for a while, so that they learn of their
-/// removal. Times are the leader's monotonic time.
+/// The learners that should leave the group, each with the leader's monotonic time at which it became unwanted. They keep
+/// replicating for a while, so that they learn of their removal.
 #[derive(Debug, Default)]
 pub struct Leaving(BTreeMap<u32, Duration>);
 

@@ -69,7 +69,7 @@ pub struct Meta {
     pub(crate) accounts: Accounts,
     /// How many accounts were deleted, counted since feature level 2.
     pub(crate) deletions: u64,
-    /// Deleted accounts that some shard has yet to clear.
+    /// Deleted accounts that some shard has yet to remove from its rooms.
     pub(crate) deleted_accounts: BTreeMap<BareJid, Deletion>,
     pub(crate) service: ServiceSettings,
     /// The tokens for the HTTP API, by name.
@@ -112,7 +112,7 @@ pub enum MetaChange {
         /// The cluster's CA.
         authority: Authority,
     },
-    /// Sets the register entry of a node.
+    /// Sets the `NodeEntry` of the node with this id.
     Node(u32, NodeEntry),
     /// Removes a node. Its id is never reused.
     Forget(u32),
@@ -120,13 +120,13 @@ pub enum MetaChange {
     MetaVoters(Vec<u32>),
     /// A shard has this placement from now on.
     Place(u16, Placement),
-    /// Raises the feature level. All nodes support it, and may now write its records.
+    /// Raises the feature level. All nodes support the new level, and may now write the records that it introduced.
     FeatureLevel(u32),
     /// A change of the accounts.
     Account(AccountChange),
     /// These settings of the service have new values from now on. The others stay.
     Service(ServiceSettings),
-    /// An account was deleted, or shards have cleared a deleted account. Since feature level 2.
+    /// An account was deleted, or more shards have removed a deleted account from their rooms. Since feature level 2.
     Deletion(BareJid, Deletion),
     /// Sets the API token of this name; `None` deletes it. Since feature level 3.
     ApiToken(String, Option<ApiToken>),

@@ -23,8 +23,8 @@ impl Meta {
             targets(self.shards, &nodes, |shard| self.placements.get(&shard).map(|placement| placement.target.as_slice()));
         let changed = targets.into_iter().filter_map(|(shard, target)| {
             let former = self.placements.get(&shard).cloned().unwrap_or_default();
-            // The designated node may be creating the group right now. No other node may be designated until it has finished, or
-            // two groups could exist for one shard.
+            // The node `maker` may be creating the shard's Raft group right now. If meta gave that task to another node
+            // meanwhile, two groups could exist for one shard.
             let is_being_made = former.maker.is_some_and(|maker| nodes.contains(&maker));
             if former.target == target || is_being_made {
                 return None;
@@ -59,9 +59,9 @@ impl Meta {
     }
 }
 
-/// Computes the target nodes of all shards. Each shard keeps its nodes while they exist, and fills up with the least loaded ones.
-/// Then replicas move from the fullest node to the emptiest until the shares are even. Rendezvous hashing breaks ties, so the
-/// result is deterministic.
+/// Computes which nodes should have the replicas of each shard. A shard keeps its former nodes that are still in `nodes`, and its
+/// missing replicas go to the least loaded nodes. Then replicas move from the fullest node to the emptiest until the shares are
+/// even. Rendezvous hashing breaks ties, so the result is deterministic.
 fn targets<'a>(shards: u16, nodes: &[u32], former: impl Fn(u16) -> Option<&'a [u32]>) -> BTreeMap<u16, Vec<u32>> {
     let replicas = REPLICAS.min(nodes.len());
     let mut targets = Targets { of: BTreeMap::new(), load: nodes.iter().map(|node| (*node, 0)).collect() };

@@ -1,6 +1,6 @@
-//! The register of nodes.
+//! What meta records about each node.
 
-/// The entry of a node in the register.
+/// Meta's record of one node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct NodeEntry {
     /// Where other nodes reach it, `host:port`.
@@ -9,9 +9,10 @@ pub struct NodeEntry {
     pub state: NodeState,
     /// The number of its newest incarnation; 0 if it has never registered.
     pub incarnation: u32,
-    /// Whether that incarnation is live, as far as meta knows.
+    /// Whether the node's newest incarnation is live, as far as meta knows.
     pub lives: bool,
-    /// Whether that incarnation ended because the node was drained. Its process still runs, and its replicas still count.
+    /// Whether a drain ended the node's newest incarnation. The process of a drained node still runs, and its replicas still
+    /// count toward majorities.
     pub drained: bool,
     /// Whether the node is handing over its work, and accepts no new work.
     pub draining: bool,
@@ -25,7 +26,7 @@ pub struct NodeEntry {
     pub runs_out: bool,
     /// The highest feature level that it supports; 0 if it reported none, or has never registered.
     pub feature_level: u32,
-    /// The node that it was invited to replace: one that was down and had the same address.
+    /// The old node that this node replaces. When this node was invited, the old one was down and had the same address.
     pub succeeds: Option<u32>,
 }
 

@@ -74,7 +74,7 @@ pub enum MetaRequest {
     DrainWhenSafe {
         /// The node.
         node: u32,
-        /// Whether all its groups keep a majority without it, according to their leaders.
+        /// Whether every Raft group of the node keeps a majority without the node, according to the groups' leaders.
         is_safe: bool,
         /// The nodes that have recently made the same request. The meta leader fills this in.
         leaving: Vec<u32>,
@@ -97,7 +97,7 @@ pub enum MetaRequest {
     Cleared {
         /// The account.
         account: BareJid,
-        /// The deletion, and the shards that have cleared the account.
+        /// The number of the deletion, and the shards that have removed the account from their rooms.
         cleared: Deletion,
     },
     /// Changes a service setting.
@@ -183,7 +183,7 @@ pub enum MetaRefusal {
     TooFewRun {
         /// The node that was to be removed.
         node: u32,
-        /// The nodes of those shards that are down, ascending.
+        /// The nodes that are down and have replicas of the affected shards, ascending.
         silent: Vec<u32>,
     },
     /// Too many invitations are open.
@@ -237,7 +237,7 @@ pub enum MetaRefusal {
     NoSuchApiToken(String),
     /// The maximum number of tokens is reached.
     TooManyApiTokens {
-        /// That maximum.
+        /// The maximum number of tokens.
         max: u32,
     },
     /// The request needs records of a higher feature level than that of the cluster.

@@ -24,9 +24,11 @@ pub struct NewCluster {
     pub peer: String,
     /// The shards whose states were restored. The others begin empty.
     pub shards: BTreeSet<u16>,
-    /// The highest node id in any restored record. The backup of meta may be older than that node.
+    /// The highest node id in any restored record. The restored meta may not know this id, if the node joined after meta was
+    /// backed up.
     pub last_node: u32,
-    /// The highest generation in any restored record. The backup of meta may be older than that deletion.
+    /// The highest account generation in any restored record. The restored meta may not know this generation, if an account was
+    /// deleted after meta was backed up.
     pub last_generation: u64,
     /// When the backup was made, in seconds since 1970.
     pub backed_up: u64,
@@ -47,7 +49,7 @@ impl Meta {
         let backed_up = if self.feature_level() >= api_tokens::SINCE_LEVEL { new.backed_up } else { 0 };
         let mut meta = Meta {
             cluster: new.name,
-            // The node places the remaining shards when it registers.
+            // The shards that were not restored are placed as soon as the first node registers.
             wait_for: 1,
             authority: Some(new.authority),
             last_node: node,
@@ -57,8 +59,8 @@ impl Meta {
             last_backup: backed_up,
             ..self
         };
-        // An account that was deleted during the backup may exist again. Raise the generations, so that the shards do not refuse
-        // it.
+        // If an account was deleted during the backup, meta may still have it while the shards have logged its deletion. Raise
+        // the generations of the accounts, so that the shards do not refuse such an account.
         if new.last_generation > meta.deletions {
             meta.deletions = new.last_generation;
             meta.accounts.raise_generations(new.last_generation);
@@ -77,8 +79,8 @@ pub fn for_backup(key: &[u8], value: &[u8]) -> Result<Vec<u8>, Undecodable> {
     Ok(wire::meta::encode_head(&meta))
 }
 
-/// Adapts a shard's record for a new cluster whose archive of that shard ends at index `upto`. `None` means that the backup has
-/// no archive: each room then starts a new one from its history.
+/// Adapts a shard's record to the restored archive, which ends at log index `upto`. If `upto` is `None`, the backup has no
+/// archive, and each room starts a new archive from its recent history.
 pub fn with_archive(key: &[u8], value: &[u8], upto: Option<u64>) -> Result<Vec<u8>, Undecodable> {
     if is_room(key) && upto.is_none() {
         return room::without_archive(value);
@@ -87,7 +89,7 @@ pub fn with_archive(key: &[u8], value: &[u8], upto: Option<u64>) -> Result<Vec<u
         return Ok(value.to_vec());
     }
     let head = wire::shard::decode_head(value)?;
-    // Otherwise a replica would try forever to fetch entries that the restored archive lacks.
+    // Cap the index at the end of the restored archive. Otherwise a replica would try forever to fetch the missing entries.
     let archived = head.archived.min(upto.unwrap_or(0));
     Ok(wire::shard::encode_head(&wire::shard::ShardHeader {
         archived,
@@ -133,8 +135,8 @@ pub fn last_change(shard: &Shard) -> Timestamp {
     shard.time
 }
 
-/// Whether a key is that of the given part of a room. A name cannot cause a false match: it has no zero byte, except before the
-/// hex digits of a hash.
+/// Whether `key` belongs to a room record of the kind `part`. A name in the key cannot match by accident: `part` starts with a
+/// zero byte, and in a name only the hex digits of a hash can follow a zero byte.
 fn is_room_part(key: &[u8], part: &[u8]) -> bool {
     key.starts_with(b"room/") && key.windows(part.len()).any(|piece| piece == part)
 }

@@ -18,7 +18,7 @@ const DEPARTED: &[u8] = b"departed/";
 const API_TOKEN: &[u8] = b"token/";
 
 impl Meta {
-    /// The whole state, as the pairs of a checkpoint.
+    /// The whole state, as key-value pairs for a checkpoint.
     pub fn records(&self) -> Vec<StoredPair> {
         let mut records = self.records_but_accounts();
         let of_accounts = self.accounts.changes().filter(|change| !matches!(change, AccountChange::Begin(_)));

@@ -2,18 +2,18 @@
 
 use super::{Meta, NodeEntry, NodeState};
 
-/// The feature level from which the register records the node that a new node replaces.
+/// The feature level from which meta records which old node a new node replaces.
 const SINCE_LEVEL: u32 = 3;
 
 impl Meta {
-    /// The next node to remove because it was replaced: it is down, and its successor runs at its address. A node that merely has
-    /// another's address, because two machines swapped theirs, is not a successor.
+    /// The next node to remove because it was replaced: it is down, and the node invited to replace it runs at its address. Two
+    /// nodes that merely swapped addresses do not replace each other.
     pub fn succeeded(&self) -> Option<u32> {
         let successors = self.nodes.values().filter(|entry| entry.lives && entry.state == NodeState::Member);
         successors.filter_map(|entry| entry.succeeds.filter(|node| self.is_absent_at(*node, &entry.peer))).min()
     }
 
-    /// The newest member that is down and had this address. Always `None` below the feature level that introduced successors.
+    /// The newest member that is down and had the address `peer`. Always `None` while the feature level is below `SINCE_LEVEL`.
     pub(super) fn absent_at(&self, peer: &str) -> Option<u32> {
         let mut nodes = self.nodes.keys().rev().filter(|_| self.feature_level() >= SINCE_LEVEL);
         nodes.find(|node| self.is_absent_at(**node, peer)).copied()

@@ -1,8 +1,8 @@
 //! Batches the entries of a busy shard. A Raft round, and a write to each occupant, cost nearly the same for one entry as for
 //! fifty. So a home waits briefly until it has as many entries as it last had in flight. A quiet shard never waits.
 
-/// The home waits one millisecond for this many expected entries. So batches keep growing, up to the longest wait, only in a
-/// shard with more than 2000 entries a second.
+/// The expected batch size divided by this number is the home's wait in milliseconds. So batches keep growing only in a shard
+/// with more than 2000 entries a second, until the wait reaches `WAIT_MS_MAX`.
 const ENTRIES_PER_MS: usize = 2;
 
 /// The longest wait, in milliseconds. It is too short to notice in a conversation.
@@ -14,7 +14,8 @@ pub struct BatchDelay {
     waiting: usize,
     /// When the first entry of the batch was proposed.
     since: u64,
-    /// The peak number of entries in flight while the previous batch was collected. `most` is the peak since then.
+    /// The expected batch size: the peak number of entries in flight while the previous batch was collected. `most` is the same
+    /// peak for the current batch.
     expected: usize,
     most: usize,
 }

@@ -1,12 +1,13 @@
 //! The shard clock, which measures elapsed time. Bans, mutes and slow mode expire by it.
 //!
 //! The wall clocks of two nodes may be hours apart. If the home used its wall clock, bans could end early after a failover. So
-//! each replica adds its own monotonic time to the clock of the newest entry, and a new home continues from that sum.
+//! each replica takes the shard clock recorded in the newest entry, and adds the monotonic time that has passed since. A new home
+//! continues from that sum.
 
 use conclave_muc::ClockTime;
 
-/// The longest time that a replica spends replaying old entries after startup, in milliseconds. An entry that arrives later
-/// counts as fresh.
+/// For this many milliseconds after startup, a replica may still be replaying old entries. After that, it assumes that each entry
+/// it applies was just written.
 const CATCHING_UP_MS: u64 = 60_000;
 
 /// The clock of a shard, as one replica knows it.
@@ -28,16 +29,16 @@ impl Clock {
         self.time
     }
 
-    /// Adopts the clock of the newest entry, while another replica is the home. The local value is replaced even if it is ahead,
-    /// because it may count from a different origin.
+    /// Sets the shard clock to the value in the newest entry, while another replica is the home. This may set the clock back,
+    /// because the local value may count from a different starting point.
     pub fn follow(&mut self, entry: ClockTime, now: u64) {
         self.at(now);
         self.time = entry;
         self.is_set |= self.looked.is_some_and(|(first, last)| last - first > CATCHING_UP_MS);
     }
 
-    /// Advances to the clock of an entry, but never backwards. This is for the home, which may also apply entries of an earlier
-    /// home.
+    /// Advances the shard clock to the value in an entry, but never sets it back. The home uses this, because it may also apply
+    /// entries of an earlier home.
     pub fn pass(&mut self, entry: ClockTime, now: u64) {
         self.time = self.at(now).max(entry);
     }

@@ -35,7 +35,8 @@ pub const REST: u64 = 10_000;
 /// their unanswered requests.
 const STUCK_MAX: u64 = 6000;
 
-/// Tasks for the node or the simulation that runs the driver, in this order. `O` identifies one period of Raft leadership.
+/// An action for the node or simulation that runs the driver. Actions must be executed in order. `O` identifies one period of
+/// Raft leadership.
 #[derive(Clone, PartialEq, Debug)]
 pub enum ReplicaDriverOutput<O> {
     /// Append an entry to the log, if this node still holds the given leadership.
@@ -229,8 +230,8 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         self.work(at);
     }
 
-    /// Ends the activation after the log has refused a proposal, because later decisions depend on that entry. If this node still
-    /// leads, the next tick begins a new activation. An immediate retry would be refused for the same reason.
+    /// Ends the activation after the log has refused a proposal, because later decisions depend on the refused entry. If this
+    /// node still leads, it begins a new activation at the next tick; the log would refuse an immediate attempt too.
     pub fn refused(&mut self, leadership: O, at: Moment) {
         if self.leadership == Some(leadership) {
             self.resign();
@@ -238,7 +239,8 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         }
     }
 
-    /// Sets the shard's time back to the present, if this replica is the home and that time is ahead.
+    /// If this replica is the home and its entry timestamps are ahead of the wall clock, dates new entries by the wall clock
+    /// again.
     pub fn rewind_time(&mut self, at: Moment) {
         if let Some(leadership) = self.leadership.filter(|_| self.replica.serves().is_some() && self.replica.may_rewind(at.time))
         {
@@ -267,15 +269,16 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         }
     }
 
-    /// Takes meta's lists of live incarnations, and of deleted accounts that some shard has yet to clear.
+    /// Takes two lists from meta: the live incarnations, and the deleted accounts that some shard has yet to remove from its
+    /// rooms.
     pub fn note_meta(&mut self, living: Lives, deleted_accounts: Vec<DeletedAccount>, at: Moment) {
         self.replica.living(living, &mut self.decided);
         self.replica.note_deleted_accounts(deleted_accounts);
         self.work(at);
     }
 
-    /// Uses these settings from now on. A higher feature level ends the activation, because the next `Activate` entry upgrades
-    /// the existing rooms.
+    /// Uses these settings from now on. If the feature level has risen, the activation ends, so that the next `Activate` entry
+    /// upgrades the existing rooms.
     pub fn set(&mut self, settings: HomeSettings, service: Arc<Service>) {
         if settings.feature_level > self.replica.feature_level() && self.leadership.is_some() {
             self.resign();
@@ -321,8 +324,8 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         self.work(at);
     }
 
-    /// Whether the next tick can wait for [`REST`]; call this after a tick. If an event arrives earlier, the caller must tick
-    /// first.
+    /// Whether the replica is idle, so that the next tick can be delayed by [`REST`]. Call this after a tick. If an event arrives
+    /// during the delay, the caller must tick before passing it in.
     pub fn can_rest(&self) -> bool {
         self.replica.can_rest(REST + TICK)
     }

@@ -39,7 +39,8 @@ pub enum ShardChange {
         home: Incarnation,
         /// Distinguishes this activation from others of the same incarnation.
         activation: u64,
-        /// Whether the shard's time is set back to this entry's time. Since feature level 7.
+        /// Whether entry timestamps restart from this entry's time, even if earlier entries have later ones. Since feature level
+        /// 7.
         rewinds: bool,
     },
     /// One change of one room.

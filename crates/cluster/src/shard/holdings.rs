@@ -1,4 +1,4 @@
-//! Keeps the shard's share of the node's ledger in step with its rooms.
+//! Updates the node's ledger of account budgets when the rooms of this shard change.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -10,7 +10,7 @@ use super::Shard;
 use crate::ledger::{Ledger, Part};
 
 impl Shard {
-    /// Moves this shard's share from its former ledger to `ledger`.
+    /// Counts the budget usage of this shard's rooms in `ledger`, and removes it from the former ledger.
     pub(crate) fn count_in(&mut self, ledger: Arc<Ledger>) {
         self.holdings = Part::of(ledger);
         for room in self.rooms.values() {
@@ -19,7 +19,8 @@ impl Shard {
         }
     }
 
-    /// Updates the ledger after a change. It checks only the seats that the change names, because a room may have thousands.
+    /// Updates the ledger of account budgets after a room has changed. A room may have thousands of seats, so only those that the
+    /// change names are checked.
     pub(super) fn note_holdings(&mut self, before: &Room, after: &Room, change: &Change, effects: &[Effect]) {
         let mut seats: BTreeSet<&FullJid> = effects.iter().filter_map(seat_of).collect();
         if let Change::Presence(seat) = change {
@@ -49,7 +50,7 @@ fn seat_of(effect: &Effect) -> Option<&FullJid> {
 fn note<'a>(part: &mut Part, before: &Room, after: &Room, seats: impl Iterator<Item = &'a FullJid>) {
     seats.for_each(|jid| part.note(&jid.to_bare(), before.held_by_seat(jid), after.held_by_seat(jid)));
     let (had, has) = (before.held_for_creator(), after.held_for_creator());
-    // No change replaces one creator with another, so either side names the account.
+    // No change replaces a room's creator with another, so `had` and `has` never name different accounts.
     if let Some((creator, _)) = had.or(has) {
         let [had, has] = [had, has].map(|held| held.map_or_else(Holdings::default, |(_, held)| held));
         part.note(creator, had, has);

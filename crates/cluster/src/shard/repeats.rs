@@ -11,12 +11,12 @@ use crate::planted::{self, Bug};
 /// The maximum number of remembered requests of one session. A session never has more unanswered requests than this.
 pub const UNANSWERED_MAX: usize = 64;
 
-/// A session is forgotten this many entries after its last one. An edge retries within seconds, and no shard logs that many
-/// entries in such a time.
+/// The shard forgets a session's requests once this many entries have followed the session's last entry. An edge retries within
+/// seconds, and no shard logs that many entries so quickly.
 const REMEMBERED_ENTRIES: u64 = 100_000;
 
-/// If sessions are resumable, a session is also remembered for at least this many milliseconds. Its client resends stanzas when
-/// it resumes, and a parked session may wait much longer than the grace period.
+/// If sessions are resumable, the shard also remembers a session's requests for at least this many milliseconds. A client resends
+/// stanzas when it resumes, which may be long after the grace period.
 const REMEMBERED_MS: u64 = 600_000;
 
 /// The logged requests that may still be retried.
@@ -83,14 +83,13 @@ impl Repeats {
         logged
     }
 
-    /// The entry to which a request has led, if it was logged.
+    /// The index of the entry that a request caused; `None` if no such entry is remembered.
     pub fn find(&self, session: u64, number: u64) -> Option<u64> {
         let logged = self.sessions.get(&session)?;
         logged.numbers.iter().find(|(logged, _)| *logged == number).map(|(_, index)| *index)
     }
 
-    /// Whether a later request of the session was logged. If so, the home has already decided all its earlier requests to this
-    /// shard.
+    /// Whether a request of the session with a higher number was logged. If so, the home has already decided request `number`.
     pub fn has_later(&self, session: u64, number: u64) -> bool {
         self.sessions.get(&session).is_some_and(|logged| logged.numbers.last().is_some_and(|(last, _)| *last > number))
     }
@@ -110,8 +109,8 @@ impl Repeats {
         self.sessions.get(&session)
     }
 
-    /// Sets timestamps in the future back to `now`, because they would block the expiry of all later sessions. Returns the ids of
-    /// the changed sessions.
+    /// Sets timestamps that lie in the future back to `now`. Sessions expire in log order, so one such timestamp would keep all
+    /// later sessions from expiring. Returns the ids of the changed sessions.
     pub fn rewind(&mut self, now: Timestamp) -> Vec<u64> {
         let mut changed = Vec::new();
         for (session, logged) in self.sessions.iter_mut().filter(|(_, logged)| logged.time > now) {

@@ -44,11 +44,11 @@ impl Shard {
         seat.or_else(|| Some(self.sessions.get(session)?.attachment)).map(Attachment::node)
     }
 
-    /// The stanzas that entries after index `after` have sent to a session, on any node; `None` if the ring does not reach back
-    /// that far. Each is marked as delayed, with the time of its entry.
+    /// The stanzas that the entries after index `after` sent to a session, whichever node held it. Each stanza gets a `<delay/>`
+    /// with the time of its entry. Returns `None` if the ring does not reach back that far.
     pub fn said_to(&self, session: &Session, after: u64) -> Option<Vec<Outgoing>> {
         let frames = self.ring.after(after)?;
-        // Find each room's seats at index `after`: the first frame that changes them has the earlier state.
+        // Find each room's seats as of index `after`. The first frame that changes a room's seats has them in `section.before`.
         let mut first: BTreeMap<&BareJid, &Seated> = BTreeMap::new();
         for section in frames.clone().flat_map(|frame| &frame.sections) {
             if let Some(before) = &section.before {
@@ -80,7 +80,7 @@ impl Shard {
     }
 }
 
-/// What a move changes in the bound sessions of an account.
+/// The changes to an account's bound sessions when `session` is resumed on another node.
 pub(crate) fn resumed(session: &Session, attachment: Attachment, moves: u32) -> [SessionChange; 2] {
     [
         SessionChange::Moved { session: session.clone(), attachment },
@@ -88,7 +88,7 @@ pub(crate) fn resumed(session: &Session, attachment: Attachment, moves: u32) -> 
     ]
 }
 
-/// The seats of a room, reduced to one session.
+/// A copy of a room's seats that has only the seat of `session`, if there is one.
 fn seat_of(session: &Session, seated: &Seated) -> Seats<()> {
     let mut seats = Seats::default();
     for effect in seated.seat_of(session) {
@@ -99,7 +99,8 @@ fn seat_of(session: &Session, seated: &Seated) -> Seats<()> {
     seats
 }
 
-/// Replays an effect for one session, as an edge would: tracks its seat, and collects its stanzas.
+/// Replays an effect for one session, as an edge would. Updates the session's seat in `seats`, and adds the stanzas for the
+/// session to `said`.
 fn follow(session: &Session, seats: &mut Seats<()>, routed: &Routed, said: &mut Vec<Outgoing>) {
     match &routed.effect {
         Effect::Seat(change) => seats.apply(change, |taken| (taken == session).then_some(())),

@@ -16,8 +16,8 @@ const WEIGHT_MAX: usize = 8 * 1024 * 1024;
 /// has since broken without the home noticing.
 const FRAMES_MIN: usize = 256;
 
-/// How long acknowledged frames are kept if sessions are resumable, in milliseconds. A node's journal records its position only
-/// once a second, so it may lag behind the node's acknowledgement.
+/// How long acknowledged frames are kept if sessions are resumable, in milliseconds. A node writes the index of its last frame to
+/// its journal only once a second. So a resumed session may need frames that its former node has acknowledged.
 pub const JOURNAL_LAG_MS: u64 = 5_000;
 
 /// Frames in the order of their entries, without gaps after `floor`.
@@ -45,7 +45,8 @@ impl Ring {
         }
     }
 
-    /// Drops the frames up to `acknowledged`, which all edges have. Keeps those within `kept_ms` of the last acknowledged frame.
+    /// Drops the frames up to index `acknowledged`, which all edges have. A frame stays if it is less than `kept_ms` older than
+    /// the last acknowledged frame.
     pub fn trim(&mut self, acknowledged: u64, kept_ms: u64) {
         let known = self.frames.partition_point(|frame| frame.index <= Some(acknowledged));
         let Some(last) = known.checked_sub(1).and_then(|last| self.frames.get(last)).map(|frame| frame.time) else { return };

@@ -17,7 +17,7 @@ pub type StoredPair = (Vec<u8>, Vec<u8>);
 /// A changed record: its key, and its new value or `None` if it was deleted.
 pub type RecordChange = (Vec<u8>, Option<Vec<u8>>);
 
-/// The key of the shard's epoch, number and time.
+/// The key of the shard's header record, which has the epoch, and the sequence number and time of the newest entry.
 const HEAD: &[u8] = b"head";
 
 /// The keys of remembered requests begin with this. The id of their session follows.
@@ -28,7 +28,7 @@ const REPEATS: &[u8] = b"repeat/";
 pub struct Dirty {
     /// The changed rooms, as they were at the checkpoint; `None` for a room that was not stored.
     rooms: BTreeMap<BareJid, Option<Room>>,
-    /// The changed affiliates of each changed room that has existed continuously since the checkpoint.
+    /// By room: the JIDs whose affiliation has changed. Only rooms that have existed ever since the checkpoint are listed.
     affiliates: BTreeMap<BareJid, BTreeSet<BareJid>>,
     /// All bound sessions, as they were at the checkpoint.
     sessions: BoundSessions,
@@ -46,7 +46,7 @@ impl Dirty {
         }
     }
 
-    /// Notes the affiliates that an entry has just changed.
+    /// Records the JIDs whose affiliation in `room` an entry has just changed.
     pub(crate) fn reaffiliated(&mut self, room: &Room) {
         if room.is_absent() {
             self.affiliates.remove(room.jid());
@@ -62,7 +62,7 @@ impl Shard {
         wire::shard::encode_head(&wire::shard::ShardHeader { epoch, number, time, clock, archived, has_archives })
     }
 
-    /// The records that have changed since the last call. The log's checkpoints ask for them.
+    /// The records that have changed since the last call. A checkpoint writes them to the state store.
     pub fn changes(&mut self) -> Vec<RecordChange> {
         let mut changes = vec![(HEAD.to_vec(), Some(self.head()))];
         for (jid, before) in std::mem::take(&mut self.dirty.rooms) {

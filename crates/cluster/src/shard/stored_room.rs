@@ -26,17 +26,17 @@ const HAT: &str = "hat/";
 const MODERATED: &str = "moderated/";
 const INVITED: &str = "invited/";
 
-/// The maximum length of a JID, nick or URI in a key, in bytes. A key contains up to two, and the store allows keys of 1024
-/// bytes.
+/// The maximum length of a JID, nick or URI in a key, in bytes. A key contains up to two such names, and must fit the state
+/// store's limit of 1024 bytes.
 const NAME_BYTES_MAX: usize = 480;
 
-/// The records that differ between two versions of a room. A `None` argument is a room that does not exist, and a `None` value is
-/// a deleted record. Parts that both versions share in memory are skipped.
+/// The records that differ between two versions of a room. `before` or `after` is `None` if the room does not exist in that
+/// version. In the result, `None` marks a deleted record. Parts that both versions share in memory are skipped.
 pub fn changes(before: Option<&Room>, after: Option<&Room>) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
     changes_among(before, after, None)
 }
 
-/// Like `changes`. If `affiliates` is given, only those affiliates are compared.
+/// Like `changes`. If `affiliates` is given, the affiliations of all other JIDs are assumed to be unchanged.
 pub(crate) fn changes_among(
     before: Option<&Room>,
     after: Option<&Room>,
@@ -145,7 +145,8 @@ impl Difference {
         }
     }
 
-    /// The history is sorted by stanza id, as `differing` requires: an id starts with the log index in a fixed number of digits.
+    /// Compares the histories of two versions of a room. `differing` needs them sorted by stanza id. They are, because a stanza
+    /// id starts with the fixed-width log index.
     fn of_histories(&mut self, before: Option<&RoomState>, after: Option<&RoomState>) {
         let all = [before, after].map(|state| state.into_iter().flat_map(|state| state.history.iter()));
         let [before, after] = all.map(|history| history.map(|message| (&message.stanza_id, message)));
@@ -154,7 +155,7 @@ impl Difference {
         }
     }
 
-    /// Compares a part that a room has at most once.
+    /// Compares two versions of a part of a room that is stored as a single record.
     fn of_part<T>(&mut self, part: &str, [before, after]: [Option<&Arc<T>>; 2], encode: impl Fn(&T) -> Vec<u8>) {
         if before.map(Arc::as_ptr) != after.map(Arc::as_ptr) {
             self.put(part, "", after.map(|after| encode(after)));
@@ -180,7 +181,8 @@ impl Difference {
         }
     }
 
-    /// The ids sort like the moderations' numbers, so they are in the order that `differing` requires.
+    /// Compares the moderations of two versions of a room. `differing` needs them sorted by id. They are, because the ids sort in
+    /// the same order as the moderations' sequence numbers.
     fn of_moderations(&mut self, before: Option<&RoomState>, after: Option<&RoomState>) {
         let all = [before, after].map(|state| state.into_iter().flat_map(|state| state.moderated.iter()));
         let [before, after] = all.map(|all| all.map(|moderated| (moderated.id(), moderated)));
@@ -190,7 +192,8 @@ impl Difference {
     }
 }
 
-/// The items of `after` that are new or changed, and `None` for each key that only `before` has. Both must be sorted by key.
+/// The items of `after` that are new or changed, and `None` for each key that only `before` has. Both iterators must be sorted by
+/// key.
 fn differing<'a, K: Ord, V: 'a>(
     before: impl Iterator<Item = (K, &'a Arc<V>)>,
     after: impl Iterator<Item = (K, &'a Arc<V>)>,
@@ -234,7 +237,7 @@ fn is_of_occupant(key: &[u8]) -> bool {
     part.is_some_and(|part| part.starts_with(OCCUPANT.as_bytes()))
 }
 
-/// The room and the part that a key names.
+/// Splits a key, without its prefix, into the room's name and the name of the record within that room.
 fn split(rest: &[u8]) -> Option<(&[u8], &[u8])> {
     // Skip the first byte: a zero there starts a hashed room name, and is not the separator.
     let end = rest.iter().skip(1).position(|byte| *byte == 0)? + 1;

@@ -10,7 +10,7 @@ const PREFIX: &[u8] = b"session/";
 
 const VCARD_PREFIX: &[u8] = b"vcard/";
 
-/// The key prefix of the generations of deleted accounts' names.
+/// The key prefix of the records that store a generation for each deleted account name.
 pub(crate) const GENERATION_PREFIX: &[u8] = b"generation/";
 
 /// All records. Each one is encoded when the caller takes it.

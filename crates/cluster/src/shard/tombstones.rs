@@ -41,7 +41,7 @@ impl RoomTombstones {
         Some(room)
     }
 
-    /// Removes and returns the tombstone that expires first, if it has expired or there are too many.
+    /// Removes and returns the tombstone that expires first, if it has expired or the shard has more than `TOMBSTONES_MAX`.
     pub fn take_over(&mut self, now: Timestamp) -> Option<Room> {
         let (until, jid) = self.ends.first()?;
         let is_over = *until <= now || self.rooms.len() > TOMBSTONES_MAX;

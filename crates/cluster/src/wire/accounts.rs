@@ -11,8 +11,8 @@ mod proto {
     include!(concat!(env!("OUT_DIR"), "/conclave.accounts.v1.rs"));
 }
 
-/// A record of an account that this version cannot read. A node that meets one in its log or its state stops, because it must not
-/// skip it.
+/// A record of an account that this version cannot read. Such a record must not be skipped, so a node stops if its log or state
+/// contains one.
 #[derive(Debug, PartialEq, Eq)]
 pub struct UndecodableAccount {
     what: String,
@@ -93,7 +93,8 @@ fn to_credentials(credentials: Option<proto::Credentials>) -> Decoded<Credential
     })
 }
 
-/// Refuses keys of another length. They are damaged: no proof would match them, so the account could never log in.
+/// Decodes SCRAM keys, and refuses them unless they are `length` bytes long. Keys of another length are damaged: no client proof
+/// would match them, so the account could never log in.
 fn to_keys(keys: Option<proto::ScramKeys>, length: usize) -> Decoded<ScramKeys> {
     let keys = keys.ok_or_else(|| lacks("the keys for a hash algorithm"))?;
     if keys.stored_key.len() != length || keys.server_key.len() != length {

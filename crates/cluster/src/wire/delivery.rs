@@ -48,13 +48,13 @@ pub struct Subscribe {
     pub shard: u16,
     /// The number of the edge's incarnation.
     pub incarnation: u32,
-    /// The numbers of all incarnations of the edge's process.
+    /// The numbers of all incarnations that the edge's node has had since its process started.
     pub lives: Vec<u32>,
     /// The index of the last frame that the edge has; `None` before its first subscription.
     pub after: Option<u64>,
     /// Whether the edge wants frames even if this replica is not the home.
     pub away_from_home: bool,
-    /// Whether the edge has already asked all other replicas for the frames that the home lacks, without success.
+    /// Whether the edge has already asked all other replicas for its missed frames, without success.
     pub asked_others: bool,
     /// Whether the edge has permanently missed frames, and still waits for the frame that removes its occupants.
     pub astray: bool,
@@ -86,7 +86,7 @@ pub enum ToEdge {
     },
     /// The edge has all its frames up to this index.
     Position(u64),
-    /// The home lacks frames that the edge lacks, too. Other replicas may have them.
+    /// The edge has missed frames, and the home's ring does not have them. Other replicas may have them.
     Missing,
 }
 
@@ -149,8 +149,8 @@ impl ToEdge {
         proto::ToEdge { previous: 0, what: Some(what) }.encode_to_vec()
     }
 
-    /// Decodes a message, and copies each stanza into its own allocation. As a slice, a short stanza in a session's queue would
-    /// keep the stream's whole buffer alive, which no queue limit counts.
+    /// Decodes a message, and copies each stanza into its own allocation. Without the copy, a short stanza in a session's queue
+    /// would keep the stream's whole buffer in memory, and no queue limit would count that buffer.
     pub fn decode(mut bytes: impl bytes::Buf) -> Decoded<ToEdge> {
         use proto::to_edge::What;
         let said = proto::ToEdge::decode(&bytes.copy_to_bytes(bytes.remaining())[..]).map_err(Undecodable::garbled)?;
@@ -175,7 +175,8 @@ fn with_previous(previous: u64, frame: &[u8]) -> Vec<u8> {
     bytes
 }
 
-/// Encodes a frame for all edges, or for one node. The frame for one node has no stanzas for single sessions on other nodes.
+/// Encodes a frame for the edge on `node`, or for all edges if `node` is `None`. The frame for one node omits stanzas that are
+/// addressed only to a session on another node.
 pub(crate) fn encode_frame(frame: &EncodedFrame, node: Option<u32>) -> Vec<u8> {
     let goes = |part: &&RoomEvent| match (part, node) {
         (RoomEvent::Send { only: Some(only), .. }, Some(node)) => *only == node,
@@ -296,8 +297,8 @@ fn encode_request(request: &Request) -> proto::Request {
     }
 }
 
-/// A request that cannot be decoded becomes [`RequestKind::Unreadable`], and gets an answer. If it ended the stream instead, the
-/// edge would retry it forever, and block all other requests.
+/// Decodes a request. An undecodable one becomes [`RequestKind::Unreadable`], which the home answers. An error would end the
+/// stream, and the edge would then retry that request forever and block all others.
 fn decode_request(request: proto::Request) -> Decoded<Request> {
     let session = read_session(request.session)?;
     let ask = request.ask.and_then(|ask| decode_ask(ask, &session).ok()).unwrap_or(RequestKind::Unreadable);

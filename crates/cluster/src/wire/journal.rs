@@ -44,7 +44,7 @@ pub fn decode(bytes: &[u8]) -> Decoded<Batch> {
     })
 }
 
-/// The distinct stanzas of a batch. All sessions in a room share a stanza's memory, so its address identifies duplicates.
+/// The distinct stanzas of a batch. All sessions in a room share one allocation per stanza, so duplicates are found by pointer.
 #[derive(Default)]
 struct Stanzas {
     all: Vec<proto::Stanza>,

@@ -29,8 +29,8 @@ fn lacks(what: &str) -> Undecodable {
     Undecodable::lacks(what)
 }
 
-/// Encodes an entry for the log of a cluster of this feature level. Fields of later levels are left out. Replicas that do not
-/// know such a field would drop it, and then differ from the others.
+/// Encodes a log entry for a cluster at feature level `level`. Fields of later levels are left out, because older replicas would
+/// drop them and then diverge from newer replicas.
 pub fn encode(entry: &ShardEntry, level: u32) -> Vec<u8> {
     use proto::entry::Change as To;
     let (mut room, mut from) = (String::new(), None);

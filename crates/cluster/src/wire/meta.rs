@@ -230,7 +230,7 @@ pub(crate) fn decode_api_token_record(bytes: &[u8]) -> Decoded<(String, ApiToken
     decode_api_token(proto::ApiToken::decode(bytes).map_err(Undecodable::garbled)?)
 }
 
-/// Encodes meta's header record, which has all its singleton fields.
+/// Encodes meta's header record, which has all fields that are not stored in records of their own.
 pub(crate) fn encode_head(meta: &Meta) -> Vec<u8> {
     let begin = meta.authority().map(|authority| encode_begin(meta.cluster(), meta.shards(), meta.wait_for, authority));
     let meta_voters = meta.meta_voters.clone();

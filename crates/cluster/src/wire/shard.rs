@@ -12,11 +12,11 @@ mod proto {
     include!(concat!(env!("OUT_DIR"), "/conclave.shard.v1.rs"));
 }
 
-/// A shard's header record, which has its singleton fields.
+/// A shard's header record, which has the fields that describe the shard as a whole.
 pub struct ShardHeader {
     /// The index of the newest `Activate`.
     pub epoch: u64,
-    /// The number of the newest entry in that epoch.
+    /// The sequence number of the newest entry within `epoch`.
     pub number: u64,
     /// The time of the newest entry.
     pub time: Timestamp,

@@ -65,7 +65,7 @@ fn malformed(error: codec::Malformed) -> Status {
     Status::invalid_argument(error.to_string())
 }
 
-/// Rejects a request whose vote names another node than the authenticated caller. No correct node sends one.
+/// Rejects a request unless its vote names the authenticated caller. A correct node never sends another node's vote.
 fn claims(vote: Option<&wire::Vote>, caller: &Caller) -> Result<(), Status> {
     match vote {
         Some(vote) if vote.node != caller.node.0 => {
@@ -75,8 +75,8 @@ fn claims(vote: Option<&wire::Vote>, caller: &Caller) -> Result<(), Status> {
     }
 }
 
-/// Whether the replica may vote: either no lease binds it, or it is `released` because the leader is dead or is transferring its
-/// leadership. A replica that may vote grants no new lease until it hears from a leader again.
+/// Whether the replica may vote. It may if no lease forbids it, or if `released` says that the leader is dead or is transferring
+/// its leadership. After a true result, the replica grants no lease until it hears from a leader again.
 fn is_free_to_vote(replica: &Replica, released: bool) -> bool {
     let (vote, mut leases) = (replica.vote(), replica.leases());
     let is_free = released || !(replica.may_have_granted_lease() || leases.binds(vote, Instant::now()));
@@ -111,8 +111,8 @@ impl wire::raft_server::Raft for Service {
             return Ok(Response::new(wire::VoteReply { unknown_group: true, ..Default::default() }));
         };
         let mut vote = codec::read_vote_request(&request).map_err(malformed)?;
-        // The voter ignores a recently heard leader only if that leader asked for the election, or if the voter has its own proof
-        // of the leader's death. A candidate's claim that the leader is dead is no proof.
+        // A voter that recently heard from its leader votes in only two cases: the leader asked for the election, or the voter
+        // has its own proof of the leader's death. A candidate's claim that the leader is dead is no proof.
         vote.leadership_transfer = vote.leadership_transfer || failover::leader_is_dead(&replica, caller.node).await;
         if replica.forgot_more_than(vote.last_log_id) || !is_free_to_vote(&replica, vote.leadership_transfer) {
             return Ok(Response::new(self.not_granted(&replica)));

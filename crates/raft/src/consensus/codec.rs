@@ -111,7 +111,7 @@ fn read_entry(entry: wire::Entry) -> Result<Entry, Malformed> {
     Ok(Entry { log_id: read_log_id(id), payload })
 }
 
-/// Encodes a log id, for example as the note of a purge.
+/// Encodes a log id, for example to record the last entry that a purge removed from the log.
 pub(crate) fn encode_log_id(id: &LogId) -> Bytes {
     write_log_id(id).encode_to_vec().into()
 }
@@ -128,7 +128,7 @@ pub(crate) fn decode_vote(bytes: Bytes) -> Result<Vote, Malformed> {
     read_vote(Some(&wire::Vote::decode(bytes).map_err(|error| Malformed::new("vote", error))?))
 }
 
-/// Encodes the last log id and the membership, as the note of a checkpoint or snapshot.
+/// Encodes the last log id and the membership, which are stored as the metadata of a checkpoint or snapshot.
 pub(crate) fn encode_applied(meta: &SnapshotMeta) -> Bytes {
     let id = meta.last_log_id.as_ref().map(write_log_id);
     wire::Applied { id, membership: Some(write_stored_membership(&meta.last_membership)) }.encode_to_vec().into()
@@ -142,7 +142,7 @@ pub(crate) fn decode_applied(bytes: Bytes) -> Result<SnapshotMeta, Malformed> {
     })
 }
 
-/// Builds the note of a checkpoint at the log id `purged`, with `node` as the only voter.
+/// Encodes the metadata of a checkpoint whose last log id is `purged` and whose only voter is `node`.
 pub(crate) fn alone_at(purged: Bytes, node: crate::NodeId) -> Result<Bytes, Malformed> {
     let id = decode_log_id(purged)?;
     let membership = Membership::new_with_defaults(vec![BTreeSet::from([node.0])], []);
@@ -155,7 +155,7 @@ pub(crate) fn beginning_at(index: u64) -> Bytes {
     encode_log_id(&LogId::new(LeaderId { term: 0, node_id: 0 }, index))
 }
 
-/// Decodes the term and index of a checkpoint's last entry from its note.
+/// Decodes the term and index of a checkpoint's last entry from `note`, the checkpoint's metadata.
 pub(crate) fn position(note: Bytes) -> Result<Option<(u64, u64)>, Malformed> {
     Ok(decode_applied(note)?.last_log_id.map(|id| (id.leader_id.term, id.index)))
 }

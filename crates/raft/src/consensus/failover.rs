@@ -24,7 +24,8 @@ const ROUNDS: usize = 5;
 /// The timeout for asking a survivor for its last log id.
 const ANSWER_MAX: Duration = Duration::from_millis(50);
 
-/// A voter whose connection to the leader has just broken waits this long for its own proof before it answers a candidate.
+/// How long a voter waits for its own proof of the leader's death before it answers a candidate. This applies if the voter's
+/// connection to the leader has just broken.
 pub(crate) const OWN_PROOF_MAX: Duration = Duration::from_millis(50);
 
 /// Starts a failover if `dead` was the leader of this group.
@@ -47,8 +48,9 @@ pub(crate) async fn on_death(replica: Arc<Replica>, dead: NodeId) {
     }
 }
 
-/// Starts a failover after the leader with `vote` has been silent since `since`. All followers notice that at the same moment, so
-/// they choose one candidate. It starts with a pre-vote, because the others may still hear the leader.
+/// Starts a failover because the leader, identified by `vote`, has been silent since `since`. All followers notice the silence at
+/// the same moment, so they choose a single candidate. The candidate starts with a pre-vote, because other nodes may still hear
+/// the leader.
 pub(super) async fn on_silence(replica: Arc<Replica>, vote: Vote, since: Instant) {
     let timing = replica.timing;
     // Wait at least one pulse interval: if this node itself stalled, a pulse may be waiting in its socket.
@@ -67,9 +69,11 @@ pub(super) async fn on_silence(replica: Arc<Replica>, vote: Vote, since: Instant
     pulse::set_clock(&replica);
 }
 
-/// Chooses the candidate: a survivor with the longest log, since no other could win and a second candidate would split the vote.
-/// Ties are broken by group, so that one node does not get all groups of the dead node. If a survivor does not answer in time,
-/// they take turns: otherwise two could each assume they are the only candidate and split the vote repeatedly.
+/// Chooses a single candidate among the surviving voters, because two would split the vote. It is the voter with the longest log,
+/// since no other could win. The group id breaks ties, so that one node does not get all groups of the dead node.
+///
+/// If a voter does not answer in time, the candidacy rotates with `round` instead. Otherwise two voters could each choose
+/// themselves, and split the vote repeatedly.
 async fn first_in_line(replica: &Replica, gone: NodeId, round: usize) -> NodeId {
     let survivors: Vec<NodeId> =
         replica.voters().into_iter().filter(|voter| *voter != gone && !replica.transport.is_dead(*voter)).collect();
@@ -110,6 +114,6 @@ pub(crate) async fn leader_is_dead(replica: &Replica, candidate: NodeId) -> bool
     let suspects: Vec<NodeId> = heard.map_or_else(|| others().collect(), |leader| vec![leader]);
     let proofs = suspects.iter().map(|suspect| replica.transport.dies(*suspect, OWN_PROOF_MAX));
     let proven = futures_util::future::join_all(proofs).await;
-    // A new leader may have appeared during the wait, and the proofs do not cover it.
+    // A new leader may have appeared during the wait, and that leader is not proven dead.
     !proven.is_empty() && proven.into_iter().all(|dead| dead) && replica.heard_leader() == heard
 }

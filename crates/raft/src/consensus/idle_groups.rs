@@ -8,11 +8,11 @@ use openraft::async_runtime::watch::WatchReceiver as _;
 use super::trial::{Trial, follow};
 use crate::{Group, GroupId, Leader, NodeId, Timing, planted};
 
-/// About eight ticks of openraft's timer, each of which updates its metrics. Shorter than the interval between the liveness
-/// checks of the core.
+/// How long the test expects no metrics update. A running openraft timer would cause about eight in this time. It is shorter than
+/// the interval between the liveness checks of openraft's core task.
 const QUIET: Duration = Duration::from_millis(750);
 
-/// More metrics updates than a group's start causes, but fewer than its timer would cause in twenty seconds.
+/// A limit on metrics updates. Starting a group causes fewer, but a running openraft timer would exceed it within twenty seconds.
 const NEWS_MAX: usize = 200;
 
 async fn rests(group: &Group) {

@@ -1,4 +1,4 @@
-//! Watches the leader of a group. It names this node only while no other node can have been elected.
+//! Watches the leader of a group. The watch reports this node as the leader only while no other node can have been elected.
 
 use std::sync::Arc;
 
@@ -76,7 +76,8 @@ impl View {
     }
 }
 
-/// Waits until a majority confirms this leader. Leases do not update the metrics, so this also polls at the pulse interval.
+/// Waits until a majority confirms this node as the leader. A new lease does not update openraft's metrics, so this also polls at
+/// the pulse interval.
 async fn confirmed(replica: &Replica) {
     let mut metrics = replica.raft.metrics();
     while matches!(view(replica), View::Unconfirmed) {
@@ -86,16 +87,17 @@ async fn confirmed(replica: &Replica) {
     }
 }
 
-/// Wakes the watches of a leader that has lost its majority.
+/// Wakes every `LeaderWatch` of this replica if it is the Raft leader but has lost its majority.
 pub(super) fn tell_if_unconfirmed(replica: &Replica) {
     if matches!(view(replica), View::Unconfirmed) {
         replica.leading_changed.notify_waiters();
     }
 }
 
-/// This node counts as leader while a majority is bound not to vote for another node.
+/// What this replica knows of the leader. It counts itself as the leader only while a majority may not vote for another node.
 ///
-/// A follower is bound for the longest election timeout. The leader counts from its request, less a margin for clock drift.
+/// A follower may not do so for the longest election timeout after it heard from the leader. The leader measures that period from
+/// when it sent its request, and subtracts a margin for clock drift.
 fn view(replica: &Replica) -> View {
     let us = replica.node;
     let (vote, is_alone) = {
@@ -112,7 +114,7 @@ fn view(replica: &Replica) -> View {
         if replica.is_leaving() || metrics.running_state.is_err() {
             return View::Known(Leader::Nobody);
         }
-        // openraft publishes these metrics just after the server metrics, so they may still describe an earlier leadership.
+        // openraft publishes `metrics` just after its server metrics, so `metrics` may still describe an earlier leadership.
         if metrics.vote != vote {
             return View::Unconfirmed;
         }

@@ -19,7 +19,8 @@ pub(crate) struct Leases {
     got: BTreeMap<NodeId, Got>,
     /// The leader's vote and the send time of the latest pulse that a majority has answered with leases.
     supported: Option<(Vote, Instant)>,
-    /// When a heartbeat was last answered locally instead of being sent. openraft mistakes that for a real acknowledgement.
+    /// When the leader last skipped a heartbeat and made up the follower's reply. openraft takes such a reply for a real
+    /// acknowledgement.
     excused: Option<Instant>,
     /// A barrier is in progress, so heartbeats must really reach the followers.
     pub is_proving: bool,
@@ -33,10 +34,11 @@ struct Heard {
     vote: Vote,
     /// When the follower last accepted an append or granted a lease.
     at: Instant,
-    /// The last entry that the core knows to be committed.
+    /// The last entry that openraft knows to be committed.
     committed: Option<LogId>,
     granted_at: Option<Instant>,
-    /// False from the moment the follower becomes free to vote, until the core accepts another append from the leader.
+    /// Whether the follower may grant a lease. Cleared when it becomes free to vote, and set when openraft accepts another append
+    /// from the leader.
     may_grant_lease: bool,
     is_missed: bool,
 }
@@ -53,7 +55,7 @@ impl Leases {
         Leases { timing, heard: None, got: BTreeMap::new(), supported: None, excused: None, is_proving: false, core_asked: None }
     }
 
-    /// Records that the core accepted an append that arrived at time `at`. Returns true if it came from a new leader.
+    /// Records that openraft accepted an append that arrived at time `at`. Returns true if the append came from a new leader.
     pub fn appended(&mut self, vote: Vote, committed: Option<LogId>, at: Instant) -> bool {
         match &mut self.heard {
             Some(heard) if heard.vote == vote => {
@@ -69,8 +71,8 @@ impl Leases {
         }
     }
 
-    /// Grants a lease in reply to a pulse. Refuses if the leader has been silent for so long that this replica may have voted.
-    /// Returns whether `committed` is new to the core, or `None` if no lease is granted.
+    /// Grants a lease in reply to a pulse, and returns whether openraft has yet to learn of `committed`. Returns `None` if it
+    /// refuses the lease, for example because the leader was silent for so long that this replica may have voted.
     pub fn grant(&mut self, vote: Vote, committed: Option<LogId>, now: Instant) -> Option<bool> {
         let lease = self.timing.lease();
         let heard = self.heard.as_mut().filter(|heard| heard.vote == vote && heard.may_grant_lease && now < heard.at + lease)?;
@@ -79,7 +81,8 @@ impl Leases {
         Some(is_news)
     }
 
-    /// Whether a lease forbids this replica to vote: one that it granted, or those that it holds as the leader.
+    /// Whether leases forbid this replica to vote. A follower is bound by the lease that it granted. A leader is bound while it
+    /// holds the leases of a majority.
     pub fn binds(&self, vote: Vote, now: Instant) -> bool {
         let granted_at = self.heard.as_ref().and_then(|heard| heard.granted_at);
         granted_at.is_some_and(|at| now < at + trusted(self.timing.election_max)) || self.is_supported(vote, now)
@@ -92,7 +95,7 @@ impl Leases {
         }
     }
 
-    /// Whether the follower monitors the leader with this vote by pulses, instead of by openraft's timer.
+    /// Whether the follower monitors its leader by pulses instead of by openraft's timer. `vote` identifies the leader.
     pub fn follows(&self, vote: Vote) -> bool {
         self.heard.as_ref().is_some_and(|heard| heard.vote == vote)
     }
@@ -148,7 +151,8 @@ impl Leases {
         self.supported_at(vote).is_some_and(|at| now < at + trusted(self.timing.lease()))
     }
 
-    /// Whether the follower's lease lets the leader answer a heartbeat locally instead of sending it. If so, records the time.
+    /// Whether the leader may skip a heartbeat to follower `to` and make up the reply, because it holds that follower's lease. If
+    /// so, records the time.
     pub fn excuse(&mut self, to: NodeId, vote: Vote, now: Instant) -> bool {
         let is_excused = !self.is_proving && self.holds(to, vote, now) && self.is_supported(vote, now);
         if let Some(got) = self.got.get_mut(&to).filter(|_| is_excused) {
@@ -157,8 +161,8 @@ impl Leases {
         is_excused
     }
 
-    /// When a majority last confirmed the leader. `acknowledged` is openraft's value, which is ignored if it may stem from a
-    /// locally answered heartbeat.
+    /// When a majority last confirmed the leader. `acknowledged` is that time according to openraft. It is ignored if it may stem
+    /// from a heartbeat that the leader answered itself instead of sending it.
     pub fn confirmed(&self, vote: Vote, acknowledged: Option<Instant>) -> Option<Instant> {
         acknowledged.filter(|at| Some(*at) > self.excused).max(self.supported_at(vote))
     }

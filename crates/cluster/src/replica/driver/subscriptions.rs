@@ -1,4 +1,4 @@
-//! The edges that subscribe to a replica: it accepts them, sends them frames, and disconnects them.
+//! A replica accepts the subscriptions of edges, sends frames to those edges, and disconnects them.
 
 use super::{KnownLeader, ReplicaDriver, ReplicaDriverOutput};
 use crate::delivery::frame::Frame;
@@ -63,7 +63,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         self.subscribers.iter().any(|subscriber| subscriber.stream_id == stream_id)
     }
 
-    /// Sends a frame to the edges that it concerns. It is encoded only if there are any.
+    /// Sends a frame to the edges that it concerns. If there is no such edge, the frame is not encoded.
     pub(super) fn send(&mut self, frame: &Frame) {
         let mut prepared = None;
         for subscriber in self.subscribers.iter_mut().filter(|subscriber| frame.concerns(subscriber.edge.node)) {
@@ -101,8 +101,8 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
 }
 
 impl Subscriber {
-    /// Returns the index of the edge's previous frame, or `None` if the edge should not get this frame. It never gets a frame
-    /// twice, and gets unlogged frames only from the home.
+    /// Returns the index of the edge's previous frame, or `None` if the edge should not get this frame. An edge never gets a
+    /// frame twice, and gets unlogged frames only from the home.
     fn takes(&mut self, frame: &Frame) -> Option<u64> {
         let previous = self.last;
         match frame.index {

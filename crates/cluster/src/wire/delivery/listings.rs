@@ -77,7 +77,7 @@ pub(super) fn decode_query(query: proto::RoomQuery) -> Decoded<RoomQuery> {
     })
 }
 
-/// Saturates, which is safe: no shard has more than `usize::MAX` rooms.
+/// Converts a number of rooms to `usize`. Saturating is safe, because no shard has more than `usize::MAX` rooms.
 fn size(number: u64) -> usize {
     usize::try_from(number).unwrap_or(usize::MAX)
 }

@@ -47,7 +47,8 @@ pub(super) fn decode_event(part: proto::Part) -> Decoded<RoomEvent> {
     })
 }
 
-/// Returns the base audience, and the `versioned` filter if only a part of it is addressed.
+/// Encodes an audience. The second value narrows it to the sessions that use presence versioning (XEP-0436) if true, or to the
+/// other sessions if false. `None` means the whole audience.
 fn encode_audience(to: &Audience) -> (proto::send::To, Option<bool>) {
     use proto::send::To;
     let to = match to {

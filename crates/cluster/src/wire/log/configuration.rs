@@ -6,8 +6,9 @@ use conclave_xmpp::BareJid;
 
 use super::{Decoded, lacks, proto};
 
-/// This needs no feature level. Below the level that introduced a field, rooms have its default value, so protobuf must omit that
-/// default. The test `levels` detects a field that is written too early.
+/// Encodes a room's configuration, in the same way at every feature level. Until the cluster reaches the level that introduced a
+/// field, every room has that field's default, which must encode to no bytes. The test `levels` detects a field that is written
+/// too early.
 pub(crate) fn encode_config(config: &RoomConfig) -> proto::RoomConfig {
     let allow_pm = match config.allow_pm {
         AllowPm::Anyone => proto::AllowPm::Anyone,
