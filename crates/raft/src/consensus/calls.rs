@@ -65,7 +65,7 @@ fn malformed(error: codec::Malformed) -> Status {
     Status::invalid_argument(error.to_string())
 }
 
-/// Rejects a request unless its vote names the authenticated caller. A correct node never sends another node's vote.
+/// Rejects a request whose vote names a node other than the authenticated caller. No correct node sends such a request.
 fn claims(vote: Option<&wire::Vote>, caller: &Caller) -> Result<(), Status> {
     match vote {
         Some(vote) if vote.node != caller.node.0 => {
