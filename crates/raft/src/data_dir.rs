@@ -1,4 +1,4 @@
-//! The data directory: the identity file that names its node and counts its starts, and the lock that excludes other processes.
+//! The data directory. Its identity file names the node and counts the node's starts. Its lock excludes other processes.
 
 use std::fs::{self, File};
 use std::io::{self, Write as _};
@@ -35,7 +35,7 @@ pub(crate) struct Record {
     pub storage: [u8; 16],
     /// Starts so far, this one included.
     pub incarnation: u64,
-    /// The log and the state have been created; before that, no data can be lost.
+    /// Whether the log and the state store have been created. Until then, the node has no data to lose.
     pub complete: bool,
     /// The node has never had a peer, so its data has no other replica.
     pub alone: bool,
@@ -83,7 +83,7 @@ impl DataDir {
         self.write()
     }
 
-    /// Records that the log and the state exist. From now on, their absence counts as corruption.
+    /// Records that the log and the state store exist. From now on, their absence counts as corruption.
     pub fn set_complete(&mut self) -> Result<(), OpenError> {
         self.record.complete = true;
         self.write()
@@ -121,7 +121,7 @@ fn lock(path: &Path) -> Result<File, OpenError> {
     }
 }
 
-/// Creates a new identity. Fails if a log or a state exists, because then the identity file was lost.
+/// Creates a new identity. Fails if a log or a state store exists, because that means the identity file was lost.
 fn fresh(path: &Path, cluster: &str, node: NodeId, accept_loss: &str) -> Result<Record, OpenError> {
     if path.join("log").exists() || path.join("state").exists() {
         let reason = "the file is missing, but the directory contains a log or a state database".to_owned();
@@ -143,7 +143,8 @@ fn render(record: &Record) -> String {
     format!("{body}checksum = {checksum:08x}\n")
 }
 
-/// Returns the format version and the lines between it and the checksum. `None` if the text is corrupt.
+/// Returns the identity file's format version, and the lines between the version line and the checksum line. Returns `None` if
+/// the text is corrupt.
 fn open_text(text: &str) -> Option<(u32, std::str::Lines<'_>)> {
     let (body, checksum) = text.strip_suffix('\n')?.rsplit_once("checksum = ")?;
     if format!("{:08x}", crc32fast::hash(body.as_bytes())) != checksum {

@@ -151,7 +151,7 @@ pub(crate) fn read_state(dir: &Path, log: &Log) -> Result<(StateStore, BTreeMap<
 }
 
 /// Deletes snapshots that were received but not installed before the last exit; the leader sends new ones. Installing one now
-/// could conflict with log entries that had to be truncated first.
+/// would be unsafe, because the log may still have entries that conflict with it.
 fn drop_pending(dir: &Path) -> Result<(), OpenError> {
     let backups = dir.join(BACKUPS);
     match std::fs::remove_dir_all(&backups) {

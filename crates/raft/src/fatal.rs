@@ -35,7 +35,7 @@ pub enum Cause {
 }
 
 impl Cause {
-    /// Finds the system's error number in the text, because sled passes on some errors only as text, in the form of `Debug`.
+    /// Finds the OS error number in the error's text, because sled passes on some errors only as `Debug` output.
     pub fn of(error: &dyn Display) -> Cause {
         let text = error.to_string();
         let names = |errno: Errno| {

@@ -1,8 +1,10 @@
 //! Detects data written by a newer version. Such data is not corrupt and must stay untouched.
 //!
-//! Every format therefore keeps its version and the checksum over it in a fixed place: the first and last line of the identity
-//! file, a segment's header, a slot of the save counter, a snapshot's header. Opening the state database writes to it, so a
-//! format change inside the database must also raise the version of the save counter.
+//! Every file format therefore keeps its version, and a checksum that covers the version, in a fixed place. The identity file
+//! uses its first and last line. Segments and snapshots use their headers.
+//!
+//! The state database cannot be opened without writing to it, so its version is in the separate file `state.saves`. A format
+//! change inside the database must raise that version.
 
 use std::path::Path;
 

@@ -33,7 +33,7 @@ impl Group {
 
     /// Confirms with a majority that this node still leads (ReadIndex). Concurrent calls share one round of heartbeats.
     ///
-    /// Returns an index that includes every entry acknowledged before the call. Answer a read only after applying the steps of
+    /// Returns a log index that covers every entry acknowledged before the call. Before answering a read, apply the entries from
     /// [`crate::Applied`] up to that index.
     pub fn read_barrier(&self) -> Later<'_, Result<u64, GroupRefusal>> {
         Box::pin(async move { self.0.barrier.pass().await })
@@ -94,7 +94,8 @@ impl std::fmt::Debug for Group {
 pub struct ReplicaStatus {
     /// Raft's term.
     pub term: u64,
-    /// The last known leader, which may be outdated. [`Group::leader`] is stricter.
+    /// The last known leader, which may be outdated. [`Group::leader`] names this node only if a majority has recently confirmed
+    /// it.
     pub leader: Option<NodeId>,
     /// The index of the last entry in the log.
     pub last: Option<u64>,

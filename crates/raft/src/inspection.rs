@@ -35,10 +35,11 @@ pub struct InspectedEntry {
     pub proposal: Option<Bytes>,
 }
 
-/// Reads the directory of a stopped node. Repairs what a start would, such as a torn last frame, but keeps the incarnation.
+/// Reads the directory of a stopped node. Makes the same repairs as a start, such as dropping a torn last write, but does not
+/// increment the incarnation.
 ///
 /// # Errors
-/// As [`crate::RaftNode::open`], if the directory is in use, is corrupt, or is not a data directory.
+/// Fails like [`crate::RaftNode::open`] if the directory is in use, is corrupt, or is not a data directory.
 pub fn inspect(dir: &Path) -> Result<(NodeId, Vec<Inspected>), OpenError> {
     let data_dir = DataDir::inspect(dir)?;
     formats::refuse_newer(dir)?;

@@ -4,7 +4,7 @@ use std::fmt;
 
 use crate::NodeId;
 
-/// One node's period as leader. A proposal names the leadership that it expects, and any other leadership refuses it.
+/// One node's period as leader. Each proposal names a `Leadership`, and is refused if that is not the current one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Leadership {
     pub(crate) term: u64,

@@ -1,4 +1,4 @@
-//! Stores what this node knows of its peers in its own log, to detect a peer that restarts with lost data.
+//! Stores records about the peers in this node's log. They reveal a peer that restarts with lost data.
 
 use std::pin::Pin;
 
@@ -9,10 +9,10 @@ use crate::log::{Log, sync_signal};
 use crate::transport::{Memory, Remembered};
 use crate::{GroupId, NodeId, wire};
 
-/// The reserved group id under which the log stores the peers. Each peer's id is its slot number.
+/// The reserved group id under which the log stores a record about each peer, keyed by the peer's id.
 pub(crate) const PEERS: u32 = GroupId::RESERVED;
 
-/// Keeps the transport's records of peers in slots of the log.
+/// Stores the transport's records about peers in the log.
 pub(crate) struct PeerMemory(pub Log);
 
 impl Memory for PeerMemory {
@@ -26,7 +26,7 @@ impl Memory for PeerMemory {
             self.0.room().await;
             match self.0.set(PEERS, node.0, encode(&peer), done) {
                 Ok(()) => drop(synced.await),
-                // The record is far smaller than a slot's limit, so this happens only if the log is closed.
+                // The record is far below the log's size limit, so this happens only if the log is closed.
                 Err(error) => tracing::error!(%node, %error, "could not store a peer's identity"),
             }
         })

@@ -84,8 +84,11 @@ impl RaftNode {
     }
 
     /// Sets the allowed peers and their addresses (`host:port`). This node may be among them. A peer that is no longer listed is
-    /// disconnected. `last` is the highest node id assigned so far. Ids are never reused, so an unlisted node with an id up to
-    /// `last` was removed, and is rejected permanently ([`RaftNode::failed`]). With `None`, an unlisted node may retry forever.
+    /// disconnected.
+    ///
+    /// `last` is the highest node id assigned so far. Ids are never reused, so an unlisted node with an id up to `last` must have
+    /// been removed. Such a node is rejected permanently (see [`RaftNode::failed`]). If `last` is `None`, an unlisted node may
+    /// retry forever.
     pub fn set_peers(&self, peers: BTreeMap<NodeId, String>, last: Option<NodeId>) {
         let others: BTreeMap<_, _> = peers.into_iter().filter(|(node, _)| *node != self.0.id).collect();
         if !others.is_empty() {
@@ -94,7 +97,8 @@ impl RaftNode {
         self.0.transport.set_peers(others, last);
     }
 
-    /// Sets fallback addresses (`host:port`) to try while a peer does not answer at its own. The peer is authenticated there too.
+    /// Sets fallback addresses (`host:port`) to try while a peer does not answer at its listed address. The peer must
+    /// authenticate at these addresses too.
     pub fn set_hints(&self, peer: NodeId, addresses: Vec<String>) {
         self.0.transport.set_hints(peer, addresses);
     }
@@ -104,8 +108,8 @@ impl RaftNode {
         self.0.transport.status()
     }
 
-    /// Changes whenever this node rejects an authenticated node that [`RaftNode::set_peers`] did not list, unless that node is
-    /// known to be removed. It may be a new member that this node has not learned of yet.
+    /// Reports each authenticated node that was rejected because [`RaftNode::set_peers`] did not list it. Such a node may be a
+    /// new member. Nodes that are known to be removed are not reported.
     pub fn strangers(&self) -> watch::Receiver<Option<NodeId>> {
         self.0.transport.strangers()
     }
@@ -184,7 +188,7 @@ impl RaftNode {
     }
 
     /// Waits for a fatal failure and returns the reason; the caller should then exit. Either a group has failed, or a peer has
-    /// rejected this node permanently because it was removed or lost data.
+    /// rejected this node permanently. Peers do that if this node was removed or has lost data.
     pub async fn failed(&self) -> String {
         reason(&self.0.failure).await
     }

@@ -38,7 +38,8 @@ struct Stored {
 }
 
 impl Stopped {
-    /// Opens the directory. This repairs what a start would repair, such as a torn last frame, and does not count as a start.
+    /// Opens the directory. Makes the same repairs as a start, such as dropping a torn last write, but does not increment the
+    /// incarnation.
     ///
     /// # Errors
     /// [`OpenError`], if the directory is in use, was written by a newer version, or is not a data directory.
@@ -78,7 +79,8 @@ impl Stopped {
         self.replicas.iter().map(|(group, stored)| (*group, stored.last)).collect()
     }
 
-    /// The index and pairs of a group's last checkpoint. Without one, returns `None` and no pairs; the log is then complete.
+    /// Returns the index and the key-value pairs of a group's last checkpoint. If there is no checkpoint, returns `None` and no
+    /// pairs; the log then has all of the group's entries.
     ///
     /// # Errors
     /// The checkpoint is corrupt or cannot be read.
@@ -127,7 +129,8 @@ impl Stopped {
         }
     }
 
-    /// The last entry of the log; `None` unless the log continues the checkpoint without a gap or a conflict.
+    /// The position of the log's last entry. Returns `None` if the log conflicts with the checkpoint, or if entries between the
+    /// two are missing.
     fn last_after(&self, group: u32, checkpoint: Option<Position>) -> Option<Position> {
         let log = self.log.as_ref()?;
         let extent = log.extent(group);
@@ -135,7 +138,7 @@ impl Stopped {
         let last = extent.last.filter(|last| *last >= next && extent.first <= next)?;
         let at =
             |index: u64| consensus::entries(log, group, index, 1).ok()?.first().filter(|entry| entry.index == index).cloned();
-        // If the log has another term at the checkpoint's index, its entries from that index on were never committed.
+        // If the log's entry at the checkpoint's index has a different term, that entry and all later ones were never committed.
         let contradicts = |checkpoint: Position| at(checkpoint.index).is_some_and(|entry| entry.term != checkpoint.term);
         if checkpoint.is_some_and(contradicts) {
             return None;

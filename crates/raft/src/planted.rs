@@ -6,7 +6,7 @@ mod switch;
 #[cfg(debug_assertions)]
 pub use switch::plant;
 
-/// The name of the bug. In this crate's unit tests, an environment variable of this name plants it.
+/// The name of the planted bug. In this crate's unit tests, an environment variable of this name turns the bug on.
 #[cfg(any(test, debug_assertions))]
 pub const PULSE_TRUSTED: &str = "pulse-trusted";
 

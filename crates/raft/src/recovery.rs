@@ -14,14 +14,17 @@ use crate::{GroupId, NodeId, wire};
 /// The pause after every peer has failed to supply the state.
 const ROUND: Duration = Duration::from_millis(500);
 
-/// The fetch gives up after this many consecutive rounds in which no peer runs the group. Peers get half a minute to start.
+/// The fetch gives up after asking all peers this many times in a row and finding none that runs the group. This gives the peers
+/// half a minute to start.
 const STRANGE_ROUNDS_MAX: u32 = 60;
 
 /// The error with which a peer answers if it does not run the group.
 pub(crate) const NOT_HERE: &str = "this node does not run the group";
 
-/// Asks the peers in turn for a state that includes the entry `at_least`. There is no timeout, because the replica cannot run
-/// without it. Any replica's state will do, since it holds only committed entries. `None` if no peer runs the group.
+/// Asks the peers in turn for a snapshot that includes the entry `at_least`. Returns `None` if no peer runs the group.
+///
+/// Any peer's snapshot will do, since it holds only committed entries. There is no timeout, because this replica cannot run
+/// without a state.
 pub(crate) async fn fetch(transport: &Transport, dir: &Path, group: GroupId, at_least: u64) -> Option<SnapshotFile> {
     let (mut rounds, mut strange) = (0_u32, 0);
     while strange < STRANGE_ROUNDS_MAX {
@@ -49,7 +52,8 @@ pub(crate) async fn fetch(transport: &Transport, dir: &Path, group: GroupId, at_
     None
 }
 
-/// Fetches from `node` a state that includes the entry `at_least`, or with `None`, every entry acknowledged before this call.
+/// Fetches a snapshot from `node` that includes the entry `at_least`. If `at_least` is `None`, the snapshot includes every entry
+/// acknowledged before this call.
 pub(crate) async fn fetch_from(
     transport: &Transport,
     dir: &Path,

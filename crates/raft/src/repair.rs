@@ -84,7 +84,8 @@ fn repair_state(data_dir: &DataDir, log: &Log, loss: &mut Loss) -> Result<(), Op
     };
     for group in log.groups().into_iter().filter(|group| *group < GroupId::RESERVED) {
         let extent = log.extent(group);
-        // The group lost even its first entry, which named the voters. It could neither elect a leader nor be created again.
+        // The group lost even its first entry, which named the voters. Without this repair, the group could neither elect a
+        // leader nor be created again.
         if extent.purged.is_none() && extent.last.is_none() && !stored.contains_key(&group) {
             log.purge(group, 0, consensus::beginning_at(0), None).map_err(|error| disk::log_error(error, ""))?;
         }

@@ -9,14 +9,14 @@ use crate::state::{StateError, StateStore};
 use crate::steps::Pair;
 use crate::{GroupId, NodeId, OpenError, Sizes, consensus, disk, fatal};
 
-/// A data directory under construction. Unless [`Restoring::finish`] succeeds, it is removed with its parent directory, even if a
-/// disk failure ends the process.
+/// A data directory under construction. Unless [`Restoring::finish`] succeeds, the directory and its parent are removed. That
+/// also happens if a disk failure ends the process.
 pub struct Restoring {
     around: PathBuf,
     data_dir: DataDir,
     log: Log,
     state: StateStore,
-    /// The last entry in the state of each group.
+    /// For each group, the index of the last entry that its restored state includes.
     groups: BTreeMap<GroupId, u64>,
     is_finished: bool,
 }
@@ -55,7 +55,7 @@ impl Restoring {
                 StateError::Closed
             })
         });
-        // The checkpoint's note stays empty until `finish`, because it contains the node id.
+        // The checkpoint's metadata needs the node id, so it stays empty until `finish`.
         let put = self.state.replace(group.0, index, bytes::Bytes::new(), pairs);
         failed.map_or(Ok(()), Err)?;
         put.map_err(|error| disk::state_error(&self.data_dir.path, error))?;

@@ -28,15 +28,19 @@ pub struct Timing {
     /// The shortest election timeout; it should be three heartbeats. After the leader falls silent, a follower waits for
     /// `election_max` and then for an election timeout before it starts an election.
     pub election_min: Duration,
-    /// Elect at once if the leader's connection breaks and a reconnect is refused, which proves that its process is gone. Turn it
-    /// off if something else can refuse the reconnect, such as a firewall that sends resets or an address that moves.
+    /// Whether followers start an election at once when the leader's connection breaks and a reconnect is refused. The refusal
+    /// counts as proof that the leader's process is gone.
+    ///
+    /// Turn this off if a refusal can have other causes, such as a firewall that sends resets or an address that moves.
     pub elect_on_death: bool,
-    /// The longest election timeout; see [`Timing::election_min`]. A follower that hears its leader refuses votes this long.
+    /// The longest election timeout; see [`Timing::election_min`]. After hearing from its leader, a follower refuses to vote for
+    /// this long.
     pub election_max: Duration,
 }
 
 impl Timing {
-    /// How long a majority's confirmation rules out another leader. It is 10% less than `election_max`, to allow for clock drift.
+    /// How long after a majority's confirmation no other leader can be elected. It is 10% less than `election_max`, to allow for
+    /// clock drift.
     pub(crate) fn lease(self) -> Duration {
         self.election_max * 9 / 10
     }
@@ -61,10 +65,11 @@ impl Default for Timing {
 /// The checkpoint intervals and the size limits of the log. They may differ between nodes.
 #[derive(Debug, Clone, Copy)]
 pub struct Sizes {
-    /// A group writes a checkpoint after this many entries. After a crash, it applies at most twice as many again.
+    /// A group writes a checkpoint after this many entries. After a crash, the group replays at most twice this number of
+    /// entries.
     pub checkpoint_entries: u64,
-    /// A group with fewer new entries writes a checkpoint at this interval. All groups of a node do so at the same moment, to
-    /// share a sync. After a crash, a group applies the entries of at most this interval again.
+    /// The time between checkpoints while a group has fewer than `checkpoint_entries` new entries. After a crash, a group replays
+    /// at most one interval's entries. All groups of a node write at the same moment, to share a sync.
     pub checkpoint_interval: Duration,
     /// The number of entries kept before a checkpoint, for lagging followers. A follower that lags further gets a snapshot.
     pub keep_entries: u64,

@@ -3,7 +3,8 @@
 use bytes::Bytes;
 use tokio::sync::{mpsc, oneshot};
 
-/// The capacity of the queue of steps. While it is full, the group stops applying and then stops proposing; no step is dropped.
+/// The capacity of the `Step` queue to the application. While it is full, the group stops applying entries, and eventually stops
+/// proposing. Nothing is dropped.
 pub(crate) const STEPS_MAX: usize = 1024;
 
 /// A piece of a group's state: key and value, both opaque. Keys up to 1 KiB, values up to 16 MiB.
@@ -12,10 +13,10 @@ pub type Pair = (Bytes, Bytes);
 /// A key that changed since the last checkpoint, with its new value, or `None` if it was deleted.
 pub type KeyChange = (Bytes, Option<Bytes>);
 
-/// The pairs of a state that no longer changes, in any order.
+/// The key-value pairs of an immutable copy of a state, in any order.
 pub type Frozen = Box<dyn Iterator<Item = Pair> + Send>;
 
-/// An instruction for the state machine that uses the group. It must execute the steps in order.
+/// An instruction from the group to the application's state machine, which must execute these instructions in order.
 #[derive(Debug)]
 pub enum Step {
     /// Replace your state with this one. This is always the first step. It recurs whenever the leader sends a snapshot.

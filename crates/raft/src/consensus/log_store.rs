@@ -13,14 +13,17 @@ use super::types::{Entry, LogId, Payload, Proposal, Types, Vote};
 use crate::log::{Log, sync_signal};
 use crate::{GroupId, InspectedEntry};
 
-/// The slot of a group that holds its vote.
+/// The key under which the shared log stores a group's vote.
 const VOTE: u64 = 1;
 
-/// The reserved group that keeps each forgotten group's vote in a slot. A replica that rejoins must not vote twice in a term.
+/// A reserved group id. Under it, the log keeps the vote of each replica that `forget` has deleted, because a replica that
+/// rejoins must not vote twice in a term.
 const FORGOTTEN: u32 = GroupId::RESERVED + 1;
 
-/// The reserved group that keeps the last log ids of forgotten groups. A removed replica may rejoin empty while an outdated node
-/// still counts it as a voter. It must then refuse candidates that lack entries which it once acknowledged.
+/// A reserved group id. Under it, the log keeps the last log id of each replica that `forget` has deleted.
+///
+/// This node may rejoin the group with an empty log while an outdated peer still counts it as a voter. This node must then refuse
+/// any candidate that lacks an entry which the deleted replica acknowledged.
 const FORGOTTEN_LAST: u32 = GroupId::RESERVED + 2;
 
 /// The maximum bytes of entries in one message to a peer. It leaves room for overhead below the gRPC message limit.
@@ -46,7 +49,7 @@ impl GroupLog {
         if let Some(vote) = self.log.slot(self.group, VOTE) {
             self.set(FORGOTTEN, u64::from(self.group), vote).await;
         }
-        // Keep the maximum: a replica that rejoined may be forgotten again before it has caught up.
+        // Keep the higher log id: a replica that rejoined may be deleted again before it has caught up.
         if let Some(last) = self.last()?.max(self.forgotten_last()?) {
             self.set(FORGOTTEN_LAST, u64::from(self.group), codec::encode_log_id(&last)).await;
         }
@@ -56,7 +59,7 @@ impl GroupLog {
         Ok(())
     }
 
-    /// The last log id of this node's earlier, forgotten replica of the group, if there was one.
+    /// If this node once deleted its replica of the group, returns the last log id of that replica.
     pub fn forgotten_last(&self) -> io::Result<Option<LogId>> {
         Ok(self.log.slot(FORGOTTEN_LAST, u64::from(self.group)).map(codec::decode_log_id).transpose()?)
     }
@@ -81,8 +84,8 @@ impl GroupLog {
         self.truncate(u64::MAX).await
     }
 
-    /// Drops the whole log if it conflicts with a state whose last entry is `state`. The conflicting entry and all later ones
-    /// were never committed, and the state includes the earlier ones.
+    /// Drops the whole log if it conflicts with `state`, the id of the last applied entry. Nothing is lost: the entries from the
+    /// conflict on were never committed, and the earlier ones are already applied.
     pub async fn agree_with(&self, state: &LogId) -> io::Result<()> {
         let extent = self.log.extent(self.group);
         if extent.last.is_none_or(|last| last < state.index) || state.index < extent.first {
@@ -96,14 +99,14 @@ impl GroupLog {
         self.log.slot(self.group, VOTE).is_some()
     }
 
-    /// Restores the vote of an earlier, forgotten replica of this group, unless the group has a vote.
+    /// If the group has no stored vote, restores the vote that `forget` kept when it deleted an earlier replica.
     pub async fn remember(&self) {
         if let (None, Some(vote)) = (self.log.slot(self.group, VOTE), self.log.slot(FORGOTTEN, u64::from(self.group))) {
             self.set(self.group, VOTE, vote).await;
         }
     }
 
-    /// Writes a slot, and waits until it is on disk. False when the log has been closed.
+    /// Stores `value` under the key `slot`, and waits until it is on disk. Returns false if the log is closed.
     async fn set(&self, group: u32, slot: u64, value: Bytes) -> bool {
         let (done, synced) = sync_signal();
         self.log.room().await;

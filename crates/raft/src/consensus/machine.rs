@@ -1,8 +1,8 @@
-//! openraft's state machine. It forwards entries to the group's user, and asks the user for checkpoint and snapshot data.
+//! openraft's state machine. It forwards entries to the application, and asks the application for checkpoint and snapshot data.
 //!
-//! openraft's "snapshot" is two things here. To purge old entries, it needs to know that the state up to an entry is durable:
-//! that is a checkpoint in the state store. To catch up a replica that is behind the start of the log, it needs the state itself:
-//! that is a file written from memory, on demand.
+//! openraft's "snapshot" is two things here. To purge old entries, openraft needs to know that the state up to an entry is
+//! durable: that is a checkpoint in the state store. To catch up a replica that is behind the start of the log, openraft needs
+//! the state itself: that is a file written from memory, on demand.
 
 use std::io;
 use std::path::PathBuf;
@@ -25,7 +25,7 @@ use crate::steps::{AnswerSender, KeyChange, Pair, Step};
 pub(crate) struct Machine {
     pub group: u32,
     pub steps: mpsc::Sender<Step>,
-    /// The last entry sent to the user, and the membership at that entry.
+    /// The last entry sent to the application, and the membership at that entry.
     pub position: SnapshotMeta,
     pub progress: Arc<Progress>,
     pub log: GroupLog,
@@ -36,11 +36,11 @@ pub(crate) struct Machine {
     /// Held while a checkpoint is being written, so that an old checkpoint cannot overwrite a newly installed snapshot.
     pub saving: Arc<Mutex<()>>,
     pub retention: Arc<Retention>,
-    /// Cancelled when the group stops. The machine then sends no more steps and writes nothing.
+    /// Cancelled when the group stops. After that, nothing is sent to the application or written to disk.
     pub stop: CancellationToken,
     /// The number of entries after which a checkpoint is due.
     pub checkpoint_entries: u64,
-    /// False during openraft's startup: it asks for a snapshot then, but does not need the state itself.
+    /// False while openraft starts. At startup, openraft asks for a snapshot but needs only its metadata.
     pub started: Arc<std::sync::atomic::AtomicBool>,
 }
 
@@ -54,7 +54,7 @@ impl Machine {
         sent.ok_or_else(stopped)?.map_err(|_| stopped())
     }
 
-    /// Asks the user for the current state, and writes it to a snapshot file in the background.
+    /// Asks the application for the current state, and writes it to a snapshot file in the background.
     async fn freeze(&self) -> io::Result<Outgoing> {
         let (answer, frozen) = AnswerSender::new();
         self.step(Step::Freeze(answer)).await?;
@@ -64,7 +64,7 @@ impl Machine {
         Ok(outgoing)
     }
 
-    /// Replaces the stored state and the user's state with a snapshot file.
+    /// Loads a snapshot file, replacing both the stored state and the application's state.
     async fn install(&mut self, file: SnapshotFile, meta: &SnapshotMeta) -> io::Result<()> {
         let _alone = self.saving.clone().lock_owned().await;
         if self.stop.is_cancelled() {
@@ -136,7 +136,7 @@ impl RaftStateMachine<Types> for Machine {
 
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, snapshot: Snapshot) -> io::Result<()> {
         let file = match snapshot {
-            // The machine already has this state: openraft only returns the snapshot that it was given at startup.
+            // Nothing to install: openraft is handing back the checkpoint that this machine reported at startup.
             Snapshot::Checkpoint => return Ok(()),
             Snapshot::Outgoing(outgoing) => outgoing.file().await.ok_or_else(stopped)?,
             Snapshot::Received(file) => file,
@@ -161,7 +161,7 @@ impl RaftStateMachine<Types> for Machine {
     }
 }
 
-/// A pending checkpoint. It waits for the user's changes and writes them to the state store.
+/// A pending checkpoint. It waits for the application's changes and writes them to the state store.
 pub(crate) struct Checkpoint {
     group: u32,
     position: SnapshotMeta,

@@ -1,4 +1,5 @@
-//! Membership changes. They run one at a time, each through committed entries, and always leave a majority that has the log.
+//! Membership changes. They run one at a time and are committed through the log. After each change, a majority of the voters
+//! still has the log.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -17,10 +18,11 @@ use crate::{GroupRefusal, NodeId, NotCommitted};
 
 type Change = ChangeMembers<u64, EmptyNode>;
 
-/// A learner that lags by more entries is not promoted: it would enlarge the quorum without helping to commit.
+/// The most entries by which a learner may lag when it is promoted. A lagging voter enlarges the quorum without helping to
+/// commit.
 const LAG_MAX: u64 = 1000;
 
-/// How long a promotion waits for a learner that is further behind.
+/// How long a promotion waits for the learner to get within `LAG_MAX` entries of the leader.
 const CATCH_UP_MAX: Duration = Duration::from_secs(60);
 
 /// A change that is not committed within this time has an unknown outcome.
@@ -89,8 +91,10 @@ fn refused(why: impl Into<String>) -> NotCommitted {
     GroupRefusal::Membership(why.into()).into()
 }
 
-/// Takes the lock for one change. If a previous leader left a joint configuration, completes that and refuses the request: the
-/// caller saw old and new voters as one set, so its change could leave the final voters without a majority.
+/// Takes the lock for one membership change.
+///
+/// If a previous leader left a joint configuration, this completes that older change and refuses the new one. The caller saw the
+/// old and new voters as one set, so the new change could leave the group without a majority.
 async fn begin(replica: &Arc<Replica>) -> Result<MutexGuard<'_, ()>, NotCommitted> {
     let alone = replica.membership.lock().await;
     if finish(replica).await? {
@@ -187,8 +191,8 @@ async fn finish(replica: &Arc<Replica>) -> Result<bool, NotCommitted> {
 async fn change(replica: &Replica, change: Change, retain: bool) -> Result<(), NotCommitted> {
     let said_by = || *replica.raft.server_metrics().borrow_watched().membership_config.log_id();
     let before = said_by();
-    // A node elected during its own removal still leads briefly after the removal commits. A membership change at that point
-    // would make openraft stop the core.
+    // A node that was elected during its own removal still leads briefly after the removal commits. If it changed the membership
+    // then, openraft would stop the replica.
     if !members(replica).1.contains(&replica.node) {
         return Err(refused("this node is no longer a member: retry with the next leader"));
     }

@@ -30,14 +30,16 @@ use crate::wire::raft_client::RaftClient;
 /// The size of a snapshot chunk, well below the gRPC message limit.
 pub(crate) const CHUNK_BYTES: usize = 1024 * 1024;
 
-/// The timeout after which entries and snapshot chunks are sent again. It matters only when a group hangs on a live peer, since a
-/// silent peer loses its connection within seconds. It is twice what the messages in flight need at one megabit per second.
+/// The timeout after which entries and snapshot chunks are sent again. It is twice the time that the messages in flight take at 1
+/// Mbit/s.
+///
+/// It expires only if a group hangs on a live peer, because a silent peer loses its connection within seconds.
 pub(crate) const DELIVERY_MAX: Duration = Duration::from_secs(60);
 
-/// Every node reads this group from its own replica, so its commits do not wait for the next append or pulse.
+/// The group id of meta. Every node reads meta from its local replica, so the leader announces meta's commits at once.
 const READ_EVERYWHERE: u32 = 0;
 
-/// Creates the links of one group.
+/// Creates one group's `Link` to each peer.
 #[derive(Clone)]
 pub(crate) struct Network {
     pub transport: Arc<Transport>,
@@ -72,7 +74,7 @@ impl Link {
         self.network.transport.client(self.target).ok_or_else(unknown)
     }
 
-    /// One call with its deadline. The peer gets the deadline too, so that it stops working on an abandoned call.
+    /// Makes one call with a deadline. The peer gets the deadline too, so that it stops working on an abandoned call.
     async fn call<T, C>(
         &self,
         action: RPCTypes,
@@ -184,8 +186,8 @@ fn limited<T>(message: T, limit: Duration) -> Request<T> {
 impl RaftNetworkV2<Types> for Link {
     type SnapshotData = Snapshot;
 
-    /// Ignores openraft's timeout, which is one heartbeat interval for any message size: a replica on a slow link would never
-    /// receive its entries. For heartbeats, openraft enforces the timeout itself.
+    /// Ignores openraft's timeout, which is one heartbeat interval whatever the message size. With that timeout, a replica on a
+    /// slow link would never receive its entries. For heartbeats, openraft enforces the timeout itself.
     async fn append_entries(
         &mut self,
         rpc: AppendEntriesRequest<Types>,
@@ -212,7 +214,8 @@ impl RaftNetworkV2<Types> for Link {
         }
     }
 
-    /// Skips requests that only announce a commit, while the follower's lease is valid. The next append or pulse announces it.
+    /// While the follower's lease is valid, skips requests that only announce a commit. The follower learns of the commit from
+    /// the next append or pulse.
     fn stream_append<'s, S>(
         &'s mut self,
         input: S,

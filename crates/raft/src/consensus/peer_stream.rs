@@ -38,7 +38,7 @@ pub(crate) struct Streams {
 }
 
 struct Stream {
-    /// Bounded by the two semaphores.
+    /// The outgoing messages. The semaphores `append_bytes` and `pulses` bound this queue.
     words: mpsc::UnboundedSender<wire::ToFollower>,
     append_bytes: Arc<Semaphore>,
     pulses: Arc<Semaphore>,
@@ -58,13 +58,14 @@ impl Streams {
         Arc::new(Streams { transport, open: Mutex::default() })
     }
 
-    /// Sends a pulse, opening the stream if needed. `None` if too many are unanswered. The receiver fails if the stream ends.
+    /// Sends a pulse, opening the stream if needed. Returns a receiver for the reply, or `None` if too many pulses are
+    /// unanswered. The receiver fails if the stream ends.
     pub fn pulse(self: &Arc<Self>, to: NodeId, pulse: wire::Pulse) -> Option<oneshot::Receiver<Answer>> {
         let stream = held(&self.open).entry(to).or_insert_with(|| self.begin(to)).clone();
         Some(stream.say(Word::Pulse(pulse), stream.pulses.clone().try_acquire_owned().ok()?))
     }
 
-    /// Sends an append. Returns it as the error if the stream is not open or is full; the caller then makes a separate call.
+    /// Sends an append. If the stream is full or not open, returns the append in `Err`, and the caller makes a separate call.
     pub fn append(&self, to: NodeId, append: wire::AppendRequest) -> Result<oneshot::Receiver<Answer>, wire::AppendRequest> {
         let stream = held(&self.open).get(&to).filter(|stream| stream.is_accepted.load(Ordering::Relaxed)).cloned();
         let weight = u32::try_from(append.encoded_len() + APPEND_BYTES_MIN).unwrap_or(u32::MAX);

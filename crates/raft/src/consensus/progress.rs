@@ -10,9 +10,9 @@ pub(crate) struct Progress {
     applied: watch::Sender<u64>,
     /// The first index after the last synced checkpoint.
     saved: watch::Sender<u64>,
-    /// Notified when entries were applied, so that a checkpoint is needed eventually.
+    /// Notified when entries have been applied that no checkpoint includes yet.
     pub dirty: Notify,
-    /// Notified when the entries applied since the last checkpoint reach the limit, so that a checkpoint is due at once.
+    /// Notified when so many entries have been applied since the last checkpoint that the next one is due at once.
     pub full: Notify,
 }
 
@@ -40,7 +40,7 @@ impl Progress {
         });
     }
 
-    /// One more than the last index that was handed to the user.
+    /// One more than the last index that was handed to the application.
     pub fn applied(&self) -> u64 {
         *self.applied.borrow()
     }

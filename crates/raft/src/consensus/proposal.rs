@@ -42,7 +42,7 @@ impl std::fmt::Debug for Proposed {
 }
 
 impl Proposed {
-    /// Returns the entry's index once it is committed and sent to this replica's user. After 5 s, the outcome is unknown.
+    /// Returns the entry's index once the entry is committed and handed to the application. Fails with `Unknown` after 5 s.
     pub async fn outcome(self) -> Result<u64, NotCommitted> {
         let unknown = || NotCommitted::Unknown(format!("no majority confirmed the entry within {} s", OUTCOME_MAX.as_secs()));
         tokio::time::timeout(OUTCOME_MAX, self.settled()).await.unwrap_or_else(|_| Err(unknown()))
@@ -58,7 +58,7 @@ impl Proposed {
     }
 }
 
-/// Queues `bytes`. openraft refuses them unless `expected` is still the leadership.
+/// Queues `bytes` as a proposal. openraft refuses it if the current leadership is not `expected`.
 pub(crate) async fn submit(replica: &Replica, expected: Leadership, bytes: Bytes) -> Result<Proposed, GroupRefusal> {
     if bytes.len() > PROPOSAL_BYTES_MAX {
         return Err(GroupRefusal::TooLong { bytes: bytes.len(), max: PROPOSAL_BYTES_MAX });

@@ -18,7 +18,7 @@ use crate::node::Inner;
 use crate::wire::{self, to_leader::Answer};
 use crate::{GroupId, NodeId};
 
-/// Every Nth pulse also checks that openraft's core still responds, in each group that this node leads.
+/// The number of pulses between two checks that openraft still responds in each group that this node leads.
 const CORE_ASKED_EVERY: u64 = 5;
 
 /// The groups that a pulse to one peer lists.
@@ -88,7 +88,8 @@ fn has_just_answered(replica: &Replica, peer: NodeId, now: Instant) -> bool {
     acknowledged.is_some_and(|at| now < instant(at) + replica.timing.heartbeat)
 }
 
-/// Checks that the core responds. Pulses omit a group whose core hangs, so that its followers elect another leader.
+/// Checks that the replica's openraft task responds. If the task hangs, pulses omit the group, so that the followers elect
+/// another leader.
 fn ask_core(replica: Arc<Replica>, now: Instant) {
     if *replica.leases().core_asked.get_or_insert(now) == now {
         tokio::spawn(async move {
@@ -99,7 +100,7 @@ fn ask_core(replica: Arc<Replica>, now: Instant) {
     }
 }
 
-/// Triggers a heartbeat, unless the core's queue is full: waiting for it would delay the other groups.
+/// Triggers a heartbeat, unless openraft's queue is full. Waiting for the queue would delay the other groups.
 fn heartbeat(replica: &Replica) {
     let _ = tokio::task::unconstrained(replica.raft.trigger().heartbeat()).now_or_never();
 }
@@ -119,7 +120,7 @@ async fn hear(peer: NodeId, named: Named, asked: Instant, answer: oneshot::Recei
     }
 }
 
-/// Returns the groups of a pulse for which this node grants a lease, and passes new commit indexes to their cores.
+/// Handles a pulse: passes its new commit indexes to openraft, and returns the groups for which this node grants a lease.
 pub(super) fn answer(replicas: &Replicas, from: NodeId, pulse: wire::Pulse) -> Vec<u32> {
     let grant = |led: wire::Led| {
         let (replica, vote) = (replicas.get(GroupId(led.group))?, Vote::new_committed(led.term, from.0));
@@ -137,8 +138,8 @@ pub(super) fn answer(replicas: &Replicas, from: NodeId, pulse: wire::Pulse) -> V
     pulse.groups.into_iter().filter_map(grant).collect()
 }
 
-/// Prepares an idle leader for a write: openraft refuses writes if the last acknowledged heartbeat is old. This triggers a
-/// heartbeat. While the followers' leases are valid, this node acknowledges it locally, without a round trip.
+/// Triggers a heartbeat before an idle leader writes, because openraft refuses writes if the last acknowledged heartbeat is old.
+/// While the followers' leases are valid, this node acknowledges the heartbeat locally, without a round trip.
 pub(super) async fn wake(replica: &Replica) {
     let pulse = replica.timing.pulse();
     let is_awake = |metrics: &openraft::RaftMetrics<Types>| {
@@ -154,7 +155,7 @@ pub(super) async fn wake(replica: &Replica) {
     }
 }
 
-/// Turns openraft's timer on if the replica neither leads nor follows a leader by pulses, and off otherwise.
+/// Turns openraft's timer off if the replica leads or receives a leader's pulses. Otherwise turns the timer on.
 pub(super) fn set_clock(replica: &Replica) {
     let leases = replica.leases();
     let server = replica.server.borrow_watched();

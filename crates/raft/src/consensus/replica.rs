@@ -40,15 +40,16 @@ pub(crate) struct Replica {
     pub barrier: Barrier,
     /// Limits the bytes of proposals that have no outcome yet.
     pub in_flight: Arc<Semaphore>,
-    /// The number of leadership transfers in progress. While it is not zero, the leader watch does not report this node.
+    /// The number of leadership transfers in progress. During a transfer, watchers are not told that this node leads.
     pub leaving: AtomicUsize,
-    /// Wakes the leader watches.
+    /// Wakes the tasks that watch who leads the group.
     pub leading_changed: Notify,
     /// Held while a checkpoint or a snapshot is written to the state store.
     pub saving: Arc<Mutex<()>>,
-    /// When the replica started, if it found a stored vote. It may then have granted a lease before the restart.
+    /// The replica's start time, or `None` if it found no stored vote. A replica with a vote may have granted a lease before the
+    /// restart.
     pub voted_before: Option<Instant>,
-    /// The last log id of this node's earlier, forgotten replica of the group.
+    /// If this node once deleted its replica of the group, the last log id of that replica.
     pub forgotten_last: Option<LogId>,
     /// The snapshot that the leader is sending.
     pub incoming: Mutex<Option<(String, Incoming)>>,
@@ -94,8 +95,8 @@ impl Replica {
         self.voted_before.is_some_and(|started| started.elapsed() < self.timing.election_max)
     }
 
-    /// Whether this node's forgotten replica had a longer log than a candidate whose last entry is `last`. That replica would
-    /// have refused the vote, so this one must too.
+    /// Whether this node once deleted a replica whose log went beyond `last`, a candidate's last entry. The deleted replica would
+    /// have refused to vote for the candidate, so this replica must refuse too.
     pub fn forgot_more_than(&self, last: Option<LogId>) -> bool {
         self.forgotten_last > last
     }

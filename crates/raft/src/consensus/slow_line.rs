@@ -53,11 +53,11 @@ async fn a_barrier_passes_between_distant_nodes_but_not_without_a_majority() {
     let line = SlowLine { bytes_per_second: 1000.0 * MEGABIT, delay: Duration::from_millis(100) };
     let trial = Trial::start_behind(&[1, 2, 3, 4].map(|node| (node, line))).await;
     let passing = async {
-        // The first leader may still be deposed by a node that stood at the same time.
+        // The first leader may still be deposed by a node that became a candidate at the same time.
         loop {
             let leader = trial.leader().await;
             let group = &trial.groups[&leader];
-            // The first round may be confirmed by the leader's first appends.
+            // One barrier is not enough: the replies to the leader's first appends may confirm it.
             if group.read_barrier().await.is_ok() && group.read_barrier().await.is_ok() && group.read_barrier().await.is_ok() {
                 return leader;
             }

@@ -15,7 +15,7 @@ use crate::steps::Frozen;
 /// The data that openraft passes along with a snapshot's metadata.
 #[derive(Clone)]
 pub(crate) enum Snapshot {
-    /// No data: the position is that of a checkpoint, and the state itself was not requested.
+    /// Stands for a checkpoint. It carries no data, because openraft needs only the checkpoint's log position.
     Checkpoint,
     /// A file for another replica, written in the background.
     Outgoing(Outgoing),
@@ -56,7 +56,7 @@ impl Outgoing {
         tokio::spawn(async move {
             let Some(frozen) = frozen.await else { return };
             let written = tokio::task::spawn_blocking(move || {
-                // This node does not need the file itself. If the disk is full, it can still serve, and the peer has to retry.
+                // A failure, such as a full disk, is not fatal: only the peer needs the file, and the peer has to retry.
                 let failed = |error| tracing::error!(dir = %dir.display(), %error, "could not write a snapshot of group {group}");
                 SnapshotFile::write(&dir, group, index, note, frozen).map_err(failed).ok()
             });

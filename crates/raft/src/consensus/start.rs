@@ -169,8 +169,8 @@ fn config(settings: &RaftSettings) -> Result<Arc<Config>, String> {
     let millis = |duration: std::time::Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
     let config = Config {
         cluster_name: settings.identity.cluster.clone(),
-        // Pulses decide when heartbeats are sent, so this value acts only as a heartbeat's timeout. That makes it the longest
-        // round trip with which a barrier can pass. It is the maximum that openraft allows.
+        // Pulses decide when heartbeats are sent, so this value acts only as a heartbeat's timeout. A barrier cannot pass if a
+        // round trip takes longer, so we use the maximum that openraft allows.
         heartbeat_interval: millis(settings.timing.election_min).saturating_sub(1),
         election_timeout_min: millis(settings.timing.election_min),
         election_timeout_max: millis(settings.timing.election_max),
@@ -190,9 +190,9 @@ fn config(settings: &RaftSettings) -> Result<Arc<Config>, String> {
     config.validate().map(Arc::new).map_err(|error| error.to_string())
 }
 
-/// Turns the core's timer on or off whenever the replica's role changes. Reports a failure if the core ends unexpectedly.
+/// Turns openraft's timer on or off whenever the replica's role changes. Reports a failure if openraft's task ends unexpectedly.
 async fn watch_core(failure: tokio::sync::watch::Sender<Option<String>>, replica: Arc<Replica>) {
-    // The server metrics seldom change, and their channel closes when the core ends.
+    // The server metrics seldom change, and their channel closes when openraft's task ends.
     let mut changes = replica.raft.server_metrics();
     loop {
         pulse::set_clock(&replica);

@@ -54,7 +54,7 @@ async fn a_leader_hands_over_before_the_change_is_ended_that_takes_it_out() {
     };
     let next = tokio::select! {
         next = trial.leads(&both[1]) => next,
-        // After its transfer, the old leader may never learn the outcome of this write.
+        // After transferring its leadership, the old leader may never learn the outcome of this write.
         never = written => never,
     };
     assert_ne!(trial.written_by(next), Some(leader));

@@ -44,19 +44,20 @@ async fn hand_over(replica: Arc<Replica>, to: Option<NodeId>, barred: Vec<NodeId
     Err(GroupRefusal::Membership("no other node took over as leader: they are unreachable or too far behind".to_owned()))
 }
 
-/// Ends a failed transfer, after which openraft's core would refuse writes and send no heartbeats indefinitely.
+/// Ends a failed transfer. Without this, openraft would refuse writes and send no heartbeats indefinitely.
 ///
-/// A fake vote request from another voter makes the core step down, and an election follows. The request cannot name this node:
-/// the core would keep leading under a mismatched vote.
+/// This fakes a vote request from another voter. openraft steps down, and an election follows. The fake candidate cannot be this
+/// node, because openraft would keep leading under a mismatched vote.
 ///
-/// The fake vote must not elect a voter that never campaigned. So it uses the term right after `vote`, in which that voter can
-/// only have campaigned for itself. If `vote` is outdated, this does nothing.
+/// The vote that this node grants must not elect a voter that never campaigned. So the request uses the term right after `vote`:
+/// in that term, the other voter can only have campaigned for itself. If `vote` is outdated, this does nothing.
 async fn resign(replica: &Replica, vote: Vote) {
     if replica.vote() != vote {
         return;
     }
     let Some(other) = targets(replica, None).first().map(|node| node.0) else { return };
-    // The core rejects a candidate with a shorter log, so the fake one claims the longest. Real candidates are still checked.
+    // openraft rejects a candidate with a shorter log, so the fake candidate claims the highest index. Real candidates are still
+    // checked.
     let last = LogId::new(LeaderId { term: vote.leader_id.term, node_id: replica.node.0 }, u64::MAX);
     let mut request = VoteRequest::new(Vote::new(vote.leader_id.term + 1, other), Some(last));
     request.leadership_transfer = true;
@@ -69,7 +70,7 @@ async fn resign(replica: &Replica, vote: Vote) {
     .await;
 }
 
-/// The preferred node first, then the others by replication progress. Unreachable nodes come last.
+/// The transfer targets in the order to try: `wish` first, then the others, longest log first. Unreachable nodes come last.
 fn targets(replica: &Replica, wish: Option<NodeId>) -> Vec<NodeId> {
     let metrics = replica.metrics.borrow_watched();
     let reached = |node: NodeId| {
@@ -95,7 +96,8 @@ async fn other_leads(replica: &Replica) -> NodeId {
     }
 }
 
-/// Keeps the leader watch from reporting this node during a transfer, because another node can be elected at any moment.
+/// A guard for a leadership transfer. While it exists, `LeaderWatch` does not report this node as leader, because another node
+/// can be elected at any moment.
 struct Leaving<'a>(&'a Replica);
 
 impl<'a> Leaving<'a> {

@@ -1,4 +1,4 @@
-//! Serialises starting, stopping and forgetting a group. Two openraft cores on one log could vote for different candidates.
+//! Serialises starting, stopping and deleting a group. Two openraft instances on one log could vote for different candidates.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};

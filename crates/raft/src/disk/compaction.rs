@@ -7,10 +7,11 @@ use futures_util::future::join_all;
 use crate::directory::Volume;
 use crate::{Group, Later, RaftNode};
 
-/// Live entries may take 1/N of the space available to the log. The segment files take up to twice as much.
+/// Unpurged entries may take `1 / ROOM_PARTS` of the space available to the log. Their segment files take up to twice as much.
 const ROOM_PARTS: u64 = 4;
 
-/// The leader keeps the entries that a follower lacks if it has answered within this time: a snapshot would need more space.
+/// If a follower has answered within this time, the leader keeps the entries that the follower lacks. Sending it a snapshot
+/// instead would need more disk space.
 const SILENT_MAX: Duration = Duration::from_secs(2);
 
 /// How long the checkpoint of a group may take before the other groups go on without it.
@@ -21,13 +22,13 @@ const PURGE_PAUSE: Duration = Duration::from_millis(5);
 const PURGE_MISSES_MAX: u32 = 20;
 
 impl RaftNode {
-    /// Sets the free bytes of the disk below which the log throttles its writes.
+    /// Sets the disk reserve. The log throttles its writes when fewer than `bytes` are free.
     pub fn set_disk_reserve(&self, bytes: u64) {
         self.0.disk.log.set_reserve(bytes);
     }
 
-    /// If the log takes too much of what the disk has left, all groups write checkpoints and purge their entries, whatever
-    /// [`Sizes::keep_entries`](crate::Sizes::keep_entries) says. Returns whether the log is small enough afterwards.
+    /// If the log is too large for the remaining disk space, makes all groups write checkpoints and purge their entries. This
+    /// ignores [`Sizes::keep_entries`](crate::Sizes::keep_entries). Returns whether the log is small enough afterwards.
     pub fn compact_log(&self, reserve: u64) -> Later<'_, bool> {
         Box::pin(async move {
             let log = &self.0.disk.log;
@@ -42,7 +43,8 @@ impl RaftNode {
     }
 }
 
-/// The limit for live entries: a fraction of the space above the reserve, or of the space within the reserve if that is larger.
+/// The maximum bytes of unpurged entries. `room` is the disk space available to the log. It is split into the reserve and the
+/// rest, and the entries get a fraction of the larger part.
 fn live_bytes_max(room: u64, reserve: u64) -> u64 {
     room.saturating_sub(reserve).max(room.min(reserve)) / ROOM_PARTS
 }
@@ -58,7 +60,8 @@ async fn compact(group: Group) {
     let (raft, mut misses) = (&group.0.raft, 0);
     while misses < PURGE_MISSES_MAX {
         let from = first();
-        // Purge one batch at a time. openraft may postpone this purge, and its next automatic one must not have a lower index.
+        // Purge one batch at a time. openraft may postpone this purge, and its next automatic purge must not end at a lower
+        // index.
         if from > upto || raft.trigger().purge_log(upto.min(from + raft.config().purge_batch_size - 1)).await.is_err() {
             return;
         }

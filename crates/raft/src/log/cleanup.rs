@@ -35,10 +35,11 @@ impl Index {
         Some(oldest.remove().segment.number)
     }
 
-    /// Selects about one frame of live entries to copy out of the oldest segment, if the log is long and mostly dead data.
+    /// Selects live entries to copy out of the oldest segment, about `bytes_max` in total. Selects none if the log is short, or
+    /// if at least half of it is live.
     ///
-    /// Nothing is copied while half of the log is live. So cleanup at most doubles the bytes written, and the log takes at most
-    /// twice its live bytes, or five segments.
+    /// So cleanup at most doubles the bytes written. The log takes at most twice its live bytes or five segments, whichever is
+    /// more.
     fn worth_moving(&self, bytes_max: usize) -> Vec<Run> {
         let used = self.live_bytes();
         let is_worth = self.segments.len() > SEGMENTS_HELD_MAX && used * 2 < self.disk_bytes();

@@ -18,10 +18,10 @@ pub(crate) enum LogError {
     /// A file operation failed.
     #[error("could not {what} {}: {source}", file.display())]
     Io { file: PathBuf, what: &'static str, source: io::Error },
-    /// An append that does not follow the last entry, or a purge that would leave a gap in front of the first one.
+    /// An append does not follow the last entry, or a purge would leave a gap before the first entry.
     #[error("group {group}: entry {index} is out of sequence; expected entry {expected}")]
     Hole { group: u32, index: u64, expected: u64 },
-    /// An entry, slot value, note or segment exceeds its size limit.
+    /// An entry, another stored value, or a segment exceeds its size limit.
     #[error("{what} of {bytes} bytes is too large for the log; the maximum is {max}")]
     TooLong { what: &'static str, bytes: usize, max: usize },
     /// A write came after [`close`](super::Log::close).

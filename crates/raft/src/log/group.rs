@@ -6,23 +6,23 @@ use bytes::Bytes;
 
 use super::span::{Gap, Span};
 
-/// A group's index range, its slots, and the cache of its newest entries.
+/// A group's index range, its key-value slots, and the cache of its newest entries.
 #[derive(Debug, Default)]
 pub(super) struct Group {
     pub span: Span,
     pub slots: BTreeMap<u64, Bytes>,
-    /// The newest entries of the span. It includes all entries that are not on disk yet.
+    /// The group's newest entries, including all that are not on disk yet.
     tail: VecDeque<Recent>,
 }
 
-/// An entry in memory, and the number of the job that writes it.
+/// A cached entry, and the sequence number of the write job that puts it on disk.
 #[derive(Debug)]
 struct Recent {
     job: u64,
     entry: Bytes,
 }
 
-/// The memory overhead of a cached entry: its element in the tail, and its allocation.
+/// The memory overhead of a cached entry: its element in `Group::tail`, and its heap allocation.
 const RECENT_BYTES: usize = size_of::<Recent>() + 16;
 
 impl Group {
@@ -61,12 +61,12 @@ impl Group {
         self.tail.get(at as usize).map(|recent| &recent.entry)
     }
 
-    /// The number of the job that writes the oldest cached entry.
+    /// The sequence number of the write job for the oldest cached entry.
     pub fn oldest(&self) -> Option<u64> {
         self.tail.front().map(|recent| recent.job)
     }
 
-    /// Drops the entries of this job and all earlier jobs from the cache. Returns the bytes freed.
+    /// Evicts the cached entries of all write jobs up to and including `job`. Returns the bytes freed.
     pub fn evict(&mut self, job: u64) -> usize {
         let count = self.tail.iter().take_while(|recent| recent.job <= job).count();
         self.tail.drain(..count).map(|recent| recent.cost()).sum()

@@ -9,7 +9,7 @@ use conclave_segments::segment::Segment;
 use super::op::{ENTRIES_AT, ENTRY_HEAD_BYTES, Op};
 use super::span::{Gap, Span};
 
-/// Reflects the synced frames only. The writer updates it after each sync, and recovery after each frame that it reads.
+/// The index of the synced data in the segment files. Recovery builds it, and the writer updates it after each sync.
 #[derive(Debug, Default)]
 pub(super) struct Index {
     pub groups: BTreeMap<u32, Stored>,
@@ -21,7 +21,7 @@ pub(super) struct Index {
 pub(super) struct Stored {
     pub span: Span,
     pub slots: BTreeMap<u64, Bytes>,
-    /// The location of each entry of the span.
+    /// The file location of each of the group's entries, in index order.
     pub places: VecDeque<EntryLocation>,
 }
 
@@ -101,7 +101,7 @@ impl Index {
         Ok(())
     }
 
-    /// The ops for the first frame of a new segment: every group's current span and slots.
+    /// The ops with which a new segment begins: every group's current index range and key-value slots.
     pub fn start(&self) -> Vec<Op> {
         let spans = self.groups.iter().map(|(group, stored)| Op::Span { group: *group, span: stored.span.clone() });
         let slots = |(group, stored): (&u32, &Stored)| {

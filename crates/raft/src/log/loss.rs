@@ -22,19 +22,20 @@ pub(crate) struct Report {
     pub lost: Vec<String>,
 }
 
-/// A summary of the valid frames that follow the corruption.
+/// A summary of the valid segment frames that follow the corruption.
 #[derive(Default)]
 struct LaterFrames {
     frames: u64,
     last_frame: u64,
-    /// For each group, the index after the last entry that it is known to have had.
+    /// For each group, one more than the highest entry index known to have existed.
     next: BTreeMap<u32, u64>,
 }
 
-/// Rewrites a corrupt log so that it opens again. Each group keeps its entries up to the first lost one. The log must be closed.
+/// Rewrites a corrupt log so that it opens again. Each group keeps the entries before its first lost entry. The log must be
+/// closed. The files are first copied into `keep_copy_in`.
 ///
-/// Frames after the corruption contribute only slot values, purges and group deletions, because no lost frame can have undone
-/// those. The files are first copied into `keep_copy_in`.
+/// Of the writes after the corruption, only key-value slots, purges and group deletions are kept. No lost write can have undone
+/// those.
 pub(crate) fn accept_loss(settings: LogSettings, keep_copy_in: &Path) -> Result<Report, LogError> {
     let settings = settings.within_limits();
     let mut replay = Replay::new(&settings);
@@ -89,7 +90,8 @@ fn copy(from: &Path, to: &Path) -> Result<(), LogError> {
     Ok(segment::sync_dir(to)?)
 }
 
-/// Scans all segments for valid frames that were not replayed. Fails on a frame of a newer version, which must not be discarded.
+/// Scans for valid segment frames that recovery did not replay. Fails if a newer version wrote one, because such data must not be
+/// discarded.
 fn scan_later_frames(settings: &LogSettings, index: &mut Index, next_frame: u64) -> Result<LaterFrames, LogError> {
     let mut later = LaterFrames::default();
     for number in segment::list(&settings.dir)? {
@@ -128,7 +130,7 @@ impl LaterFrames {
                     self.note(&Op::Purge { group: *group, upto: *upto, note: note.clone() }, index);
                 }
             }
-            // A group that is unknown until its purge begins after the purged index.
+            // A purge of an unknown group creates the group, whose log then begins after the purged index.
             Op::Set { .. } | Op::Purge { .. } => drop(index.apply(op, 0, 0)),
             Op::Forget { group } => {
                 self.next.remove(group);
@@ -161,8 +163,8 @@ fn cut(index: &mut Index, later: &LaterFrames, report: &mut Report) {
     }
 }
 
-/// Writes the remaining data into one new segment, then removes the old segments. If that is interrupted, the log still fails to
-/// open, and the copy has the original files.
+/// Writes the remaining data into one new segment, then removes the old segments. After an interruption, the log still fails to
+/// open, and the original files are safe in the copy that `accept_loss` made.
 fn rewrite(settings: &LogSettings, index: &Index, first_frame: u64) -> Result<(), LogError> {
     let old = segment::list(&settings.dir)?;
     let number = old.last().map_or(1, |last| last + 1);
@@ -174,7 +176,7 @@ fn rewrite(settings: &LogSettings, index: &Index, first_frame: u64) -> Result<()
     Ok(old.into_iter().rev().try_for_each(|old| segment::remove(&settings.dir, old))?)
 }
 
-/// Encodes the entries of all groups as frames of `Copy` ops.
+/// Encodes the entries of all groups as `Copy` ops, packed into segment frames.
 fn copies(index: &Index, first_frame: u64, binding: &Binding) -> Result<Vec<u8>, LogError> {
     let mut frames = Vec::new();
     for (number, run) in (first_frame..).zip(index.runs(FRAME_BYTES_MAX, |_| true)) {

@@ -1,10 +1,11 @@
 //! The log of a node. All groups share one sequence of segment files.
 //!
 //! Each *group* has opaque *entries*, numbered by *index*, and *slots*: small values under numeric keys. Readers see a change at
-//! once. One thread writes all queued changes as one frame with one sync, and then notifies the callers in order. If the disk
-//! fails, the process exits without notifying them.
+//! once. One thread writes all queued changes as one checksummed block, a *segment frame*. It syncs the file, and then notifies
+//! the callers in order. If the disk fails, the process exits without notifying them.
 //!
-//! `conclave_segments` defines the file format. `recovery` says what opening the log repairs and what it refuses.
+//! `conclave_segments` defines the file format. `recovery` says which damage is repaired when the log opens, and which is an
+//! error.
 
 mod cleanup;
 mod error;
@@ -43,14 +44,18 @@ pub(crate) use loss::accept_loss;
 /// The maximum bytes of an entry: 1 MiB of payload plus overhead. An entry is cached, written and sent in one piece.
 pub(crate) const ENTRY_BYTES_MAX: usize = 1024 * 1024 + 64 * 1024;
 
-/// The maximum bytes of a slot's value or a purge's note. It is small because every segment begins with a copy of all of them.
+/// The maximum bytes of a value stored by `set` or `purge`. It is small because every segment begins with a copy of all such
+/// values.
 pub(crate) const SLOT_BYTES_MAX: usize = 4096;
 
-/// The approximate maximum bytes of a frame, which bounds the wait for a sync. A frame is also limited to a quarter of a segment,
-/// which bounds the unused space at a segment's end. A single entry may exceed both limits.
+/// The approximate maximum bytes of a segment frame. This bounds the wait for a sync.
+///
+/// A frame is also limited to a quarter of a segment, so that little space stays unused at the segment's end. A single entry may
+/// exceed both limits.
 const FRAME_BYTES_MAX: usize = 4 * 1024 * 1024;
 
-/// A callback that runs on the writer's thread after the sync, so it must be short. A refused write drops it uncalled.
+/// A callback for a synced write. It runs on the writer's thread, so it must be short. It never runs if the log refuses the
+/// write.
 pub(crate) type Done = Option<Box<dyn FnOnce() + Send>>;
 
 /// A callback for a write, and a receiver that completes after the sync. The receiver fails if the log refuses the write.
@@ -64,22 +69,23 @@ pub(crate) fn sync_signal() -> (Done, oneshot::Receiver<()>) {
 #[derive(Debug, Clone)]
 pub(crate) struct LogSettings {
     pub dir: PathBuf,
-    /// The random id of the data directory. Every segment header and every frame checksum includes it.
+    /// The random id of the data directory. It is part of every segment header, and of every segment frame's checksum.
     pub storage: [u8; 16],
-    /// The size of a new segment, from 4 KiB to 1 GiB. Large contents can raise it, and a nearly full disk lowers it.
+    /// The size of a new segment, from 4 KiB to 1 GiB. A segment is made larger if its contents need that, and smaller if the
+    /// disk is nearly full.
     pub segment_bytes: u64,
-    /// The size of the entry cache over all groups. Entries that are not yet written stay cached even beyond it.
+    /// The byte limit of the entry cache, over all groups. Entries that are not yet written stay cached even above the limit.
     pub tail_bytes_max: usize,
     /// [`Log::room`] waits while more bytes than this are queued for the writer.
     pub queue_bytes_max: usize,
-    /// The reserved group whose slots hold this node's records of its peers.
+    /// The reserved group id under which this node stores its records about its peers.
     pub notes: u32,
 }
 
 /// The range of entries that a group has.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Extent {
-    /// The last purged index, and the note stored with that purge.
+    /// The last purged index, and the metadata that the caller passed to `purge`.
     pub purged: Option<(u64, Bytes)>,
     /// The first entry's index. In an empty group, the index that the next append must have; 0 if any index is allowed.
     pub first: u64,
@@ -99,7 +105,7 @@ pub struct LogStats {
     pub queue_bytes: usize,
     /// Calls of fdatasync: one for each batch.
     pub syncs: u64,
-    /// Frames written.
+    /// Segment frames written.
     pub frames: u64,
     /// Entries written.
     pub entries: u64,
@@ -139,7 +145,7 @@ impl Log {
         &self.open.shared
     }
 
-    /// The groups that have ever been written to, unless they were forgotten.
+    /// The groups that have been written to, and that `forget` has not deleted since.
     pub fn groups(&self) -> Vec<u32> {
         self.shared().lock().groups.keys().copied().collect()
     }
@@ -191,8 +197,9 @@ impl Log {
         self.shared().change(Op::Truncate { group, from }, done)
     }
 
-    /// Drops the entries up to and including `upto`. If that is past the last entry, the group continues at `upto + 1`. An index
-    /// that is already purged changes nothing. `note` stores what the caller needs to remember of the last purged entry.
+    /// Drops the entries up to and including `upto`, and stores `note` as the caller's metadata about entry `upto`.
+    ///
+    /// If `upto` is past the last entry, the group continues at `upto + 1`. If `upto` is already purged, nothing changes.
     pub fn purge(&self, group: u32, upto: u64, note: Bytes, done: Done) -> Result<(), LogError> {
         check_length("a note", &note, SLOT_BYTES_MAX)?;
         self.shared().change(Op::Purge { group, upto, note }, done)
@@ -208,13 +215,15 @@ impl Log {
         let _ = self.shared().change(Op::Forget { group }, done);
     }
 
-    /// The number of the last synced frame. It grows with every acknowledged sync, also across restarts.
+    /// The number of the last synced segment frame. It grows with every acknowledged sync, also across restarts.
     pub fn synced(&self) -> u64 {
         self.shared().synced.load(Ordering::Acquire)
     }
 
-    /// Like `synced`, but ignores frames that hold only records of peers. This is the number to report to peers: otherwise
-    /// recording a peer's number would raise our own, the peer would record that in turn, and idle nodes would write forever.
+    /// Like `synced`, but ignores writes that hold only this node's records about its peers.
+    ///
+    /// Report this number to peers, which store it. If storing a peer's number raised our own number, two idle nodes would keep
+    /// each other writing forever.
     pub fn synced_but_notes(&self) -> u64 {
         self.shared().synced_but_notes.load(Ordering::Acquire)
     }
@@ -223,7 +232,8 @@ impl Log {
         self.shared().lock().stats()
     }
 
-    /// Refuses further writes, blocks until the queued ones are on disk, and seals the log. Reads still work afterwards.
+    /// Refuses further writes, blocks until the queued ones are on disk, and writes the log's end marker. Reads still work
+    /// afterwards.
     pub fn close(&self) {
         self.open.close();
     }
@@ -247,7 +257,8 @@ impl Drop for Open {
 }
 
 impl LogSettings {
-    /// Clamps the segment size. A smaller segment would hold little but its first frame; a larger one could overflow offsets.
+    /// Clamps the segment size. A smaller segment would have little space for entries, and a larger one could overflow the 32-bit
+    /// offsets.
     fn within_limits(mut self) -> Self {
         self.segment_bytes =
             self.segment_bytes.clamp(4 * 1024, 1024 * 1024 * 1024).next_multiple_of(conclave_segments::frame::ALIGN_BYTES as u64);

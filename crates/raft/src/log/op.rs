@@ -4,22 +4,22 @@ use bytes::{Buf, Bytes};
 
 use super::span::Span;
 
-/// One change to the log. A frame holds a sequence of ops.
+/// One change to the log. A segment frame holds a sequence of ops.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Op {
     /// Adds entries after the group's last one.
     Append { group: u32, first: u64, entries: Vec<Bytes> },
-    /// Moves existing entries to this location, so that their old segment can be removed.
+    /// Stores existing entries again at the end of the log, so that their old segment can be removed.
     Copy { group: u32, first: u64, entries: Vec<Bytes> },
     /// Drops the entries from this index on.
     Truncate { group: u32, from: u64 },
-    /// Drops the entries up to and including this index. `note` describes the last one.
+    /// Drops the entries up to and including `upto`. `note` is the caller's metadata about entry `upto`.
     Purge { group: u32, upto: u64, note: Bytes },
-    /// Overwrites one of the group's slots.
+    /// Stores `value` under the group's key `slot`, replacing any earlier value.
     Set { group: u32, slot: u64, value: Bytes },
     /// Deletes the group with its entries and slots.
     Forget { group: u32 },
-    /// Restates a group's index range in the first frame of a segment. `Set` ops for the slots follow.
+    /// Repeats a group's index range at the start of a segment. `Set` ops with the group's key-value slots follow.
     Span { group: u32, span: Span },
 }
 
@@ -38,7 +38,7 @@ const FORGET: u8 = 6;
 const SPAN: u8 = 7;
 const SPAN_PURGED: u8 = 8;
 
-/// Whether this version does not know the op type `kind`.
+/// Whether the op type `kind` is unknown to this version.
 pub(super) fn is_unknown(kind: u8) -> bool {
     !(APPEND..=SPAN_PURGED).contains(&kind)
 }
@@ -151,7 +151,7 @@ fn write_bytes(bytes: &[u8], to: &mut Vec<u8>) {
     to.extend_from_slice(bytes);
 }
 
-/// Copies the bytes, because they are kept for long, and a slice would keep the whole segment in memory.
+/// Returns a copy instead of a slice. The result is long-lived, and a slice would keep the whole segment in memory.
 fn read_bytes(from: &mut Bytes) -> Option<Bytes> {
     let length = from.try_get_u32_le().ok()? as usize;
     (from.len() >= length).then(|| Bytes::copy_from_slice(&from.split_to(length)))

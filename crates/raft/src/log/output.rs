@@ -1,4 +1,4 @@
-//! The end of the log, where frames are added.
+//! Appends to the log's newest segment, and starts new segments.
 
 use std::sync::Arc;
 
@@ -9,10 +9,11 @@ use super::LogSettings;
 use super::error::LogError;
 use super::op::Op;
 
-/// The bytes reserved at the end of a segment for the `Last` frame, which refers to the next segment. A seal has the same size.
+/// The bytes reserved at the end of a segment for its end marker: either `FrameKind::Last`, which says that another segment
+/// follows, or `FrameKind::Seal`. Both have the same size.
 const LAST_BYTES: u64 = frame::HEAD_BYTES as u64;
 
-/// The segment being written. At most one frame and one seal are unsynced at any time.
+/// The segment being written. At most one segment frame and one end marker are unsynced at any time.
 pub(super) struct Output {
     settings: LogSettings,
     segment: Arc<Segment>,
@@ -27,7 +28,7 @@ pub(super) struct Plan {
     pub first_frame: u64,
     /// The ops of the segment's first frame.
     pub start: Vec<Op>,
-    /// The bytes of further frames that must fit after the first one.
+    /// The bytes that must remain free in the segment after the `start` ops.
     pub room: u64,
 }
 
@@ -48,17 +49,18 @@ impl Output {
         &self.segment
     }
 
-    /// The number of the last frame.
+    /// The number of the last synced segment frame.
     pub fn synced(&self) -> u64 {
         self.next_frame - 1
     }
 
-    /// Whether a frame of this length can be added to this segment.
+    /// Whether a segment frame of `length` bytes still fits into the current segment.
     pub fn fits(&self, length: usize) -> bool {
         self.end + frame::padded(length) as u64 + LAST_BYTES <= self.segment.size
     }
 
-    /// Finishes a frame, writes it over the seal after the last frame, and syncs it. Returns its offset.
+    /// Completes the segment frame in `buffer`, appends it in place of the log's end marker, and syncs it. Returns the frame's
+    /// offset.
     pub fn put(&mut self, kind: FrameKind, buffer: &mut Vec<u8>) -> Result<u64, LogError> {
         frame::finish(buffer, kind, self.next_frame, &self.binding);
         let offset = self.end;
@@ -69,14 +71,15 @@ impl Output {
         Ok(offset)
     }
 
-    /// Writes a seal: a marker after the last frame which says that all frames are synced. Call it only after a sync.
+    /// Writes the log's end marker, which says that everything before it is synced. Call this only after a sync.
     ///
-    /// Only a crash of the machine can lose the seal. With it, recovery cannot mistake a corrupt last frame for a torn write.
+    /// The marker lets recovery tell a corrupt last write from a torn one. Only a crash of the machine can lose the marker.
     pub fn seal(&self) -> Result<(), LogError> {
         Ok(self.segment.write(&frame::bare(FrameKind::Seal, self.next_frame, &self.binding), self.end)?)
     }
 
-    /// Switches to a new segment. It is synced before the old one refers to it, so recovery always detects a missing segment.
+    /// Switches to a new segment. The new segment is synced before the old one refers to it, so recovery always detects a missing
+    /// segment.
     pub fn roll(&mut self, start: Vec<Op>, room: usize) -> Result<(), LogError> {
         let number = self.segment.number + 1;
         let plan = Plan { number, first_frame: self.next_frame + 1, start, room: frame::padded(room) as u64 };
@@ -91,15 +94,15 @@ impl Output {
 }
 
 impl Plan {
-    /// Creates the segment, and returns it with the offset for its second frame.
+    /// Creates the segment and writes the `start` ops. Returns the segment and the offset for the next write.
     pub fn make(&self, settings: &LogSettings) -> Result<(Segment, u64), LogError> {
         self.make_with(settings, Vec::new())
     }
 
-    /// Like `make`, but also writes `frames` after the first frame.
+    /// Like `make`, but also writes the encoded segment frames in `frames` after the `start` ops.
     pub fn make_with(&self, settings: &LogSettings, frames: Vec<u8>) -> Result<(Segment, u64), LogError> {
         let mut content = self.start(&Binding::new(&settings.storage, self.number));
-        // The first frame may take at most half of the segment.
+        // The `start` ops may take at most half of the segment.
         let least = HEADER_BYTES as u64 + 2 * content.len() as u64 + frames.len() as u64 + self.room + LAST_BYTES;
         let size = settings.next_segment_bytes().max(least);
         if size > u64::from(u32::MAX) {

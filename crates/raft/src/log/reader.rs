@@ -19,7 +19,7 @@ pub(super) struct Run {
     places: Vec<EntryLocation>,
 }
 
-/// A part of a read: one cached entry, or a run in a file.
+/// A part of a read: one cached entry, or adjacent entries in a file.
 enum Part {
     Memory(u64, Bytes),
     File(Run),
@@ -76,7 +76,8 @@ impl Run {
 }
 
 impl Index {
-    /// The entries of all groups whose place matches `wanted`, in runs of at most about `bytes_max` bytes.
+    /// Finds the entries of all groups whose file location satisfies `wanted`. Joins adjacent entries into `Run`s of up to about
+    /// `bytes_max` bytes.
     pub fn runs(&self, bytes_max: usize, wanted: impl Fn(&EntryLocation) -> bool) -> Vec<Run> {
         let (mut runs, mut bytes) = (Vec::<Run>::new(), 0);
         for (group, stored) in &self.groups {

@@ -1,7 +1,7 @@
-//! Opens a log: verifies all segments first, then repairs what an interrupted writer left.
+//! Opens a log: verifies all segments first, then repairs the effects of a crash.
 //!
-//! Recovery repairs only what a crash can leave: an incomplete last frame, which was never acknowledged; a segment that was
-//! created but not used yet; a temporary file. Any other damage is an error, and the files stay unchanged.
+//! A crash can leave an incomplete last write, which was never acknowledged. It can also leave a new, unused segment or a
+//! temporary file. Any other damage is an error, and the files stay unchanged.
 
 use conclave_segments::segment;
 
@@ -58,7 +58,8 @@ pub(super) fn check_complete(settings: &LogSettings, index: &Index) -> Result<()
     Err(LogError::damaged(&segment::path(&settings.dir, oldest), 0, reason))
 }
 
-/// Zeroes the remains of a torn frame. Otherwise they could be misread as data after a shorter frame overwrites their start.
+/// Zeroes the remains of a torn write. Otherwise a shorter write could cover only their start, and the rest could be misread as
+/// data.
 fn drop_rubbish(tail: &Tail) -> Result<(), LogError> {
     let length = tail.rubbish_end - tail.end;
     if length > 0 {

@@ -17,7 +17,7 @@ use super::op::{self, Op};
 pub(super) struct Replay<'a> {
     settings: &'a LogSettings,
     pub index: Index,
-    /// The expected number of the next frame; `None` before the first frame.
+    /// The expected number of the next segment frame; `None` until one has been read.
     pub next_frame: Option<u64>,
 }
 
@@ -25,9 +25,10 @@ pub(super) struct Replay<'a> {
 #[derive(Debug)]
 pub(super) struct Tail {
     pub segment: Arc<Segment>,
-    /// The offset for the next frame.
+    /// The offset for the next write.
     pub end: u64,
-    /// The offset at which the trailing zeros begin. Between `end` and here lie a seal, a torn frame, or both.
+    /// The offset at which the segment's trailing zeros begin. The bytes from `end` up to this offset are the log's end marker, a
+    /// torn write, or both.
     pub rubbish_end: u64,
     pub next_frame: u64,
     /// A segment that was created but never used: the process stopped before the previous segment referred to it.
@@ -76,7 +77,8 @@ impl<'a> Replay<'a> {
         unreachable!("the last segment ends in one way or the other");
     }
 
-    /// Handles a segment without a `Last` frame. It must be the final segment, or be followed only by one unused segment.
+    /// Handles a segment that does not end with `FrameKind::Last`. That is valid only for the final segment, or if just one
+    /// unused segment follows.
     fn tail(&self, loaded: &Loaded, end: usize, content_end: usize, last: u64) -> Result<Tail, LogError> {
         let number = loaded.segment.number;
         let unused = match last - number {
@@ -88,7 +90,8 @@ impl<'a> Replay<'a> {
         Ok(Tail { segment: loaded.segment.clone(), end, rubbish_end, next_frame, unused })
     }
 
-    /// Whether this segment holds only its first frame, and that frame continues the numbering.
+    /// Whether segment `number` was created but never used. Such a segment holds only its `Start` frame, numbered to follow the
+    /// previous segment.
     fn is_unused(&self, number: u64) -> Result<bool, LogError> {
         let loaded = Loaded::load(self.settings, number)?;
         let first = frame::read(&loaded.bytes, HEADER_BYTES, &loaded.binding);
@@ -116,7 +119,8 @@ impl<'a> Replay<'a> {
         self.open_end(loaded, at, at)
     }
 
-    /// Reads a segment's first frame. In the oldest segment, it initialises the index; in later ones, it must match the index.
+    /// Reads a segment's `Start` frame, and returns the offset after it. The oldest segment's frame initialises the index. The
+    /// frames of later segments must match the index.
     fn start(&mut self, loaded: &Loaded) -> Result<usize, LogError> {
         let frame = frame::read(&loaded.bytes, HEADER_BYTES, &loaded.binding);
         let frame = frame.ok_or_else(|| loaded.damaged(HEADER_BYTES, "the first frame is invalid"))?;
@@ -161,7 +165,8 @@ impl<'a> Replay<'a> {
         Ok(End::Last)
     }
 
-    /// Checks the data after the last valid frame or seal. A torn frame is allowed, but a valid later frame proves corruption.
+    /// Checks the bytes after the segment's valid data. A torn write is allowed there. A valid segment frame further on proves
+    /// that the bytes before it are corrupt.
     fn open_end(&self, loaded: &Loaded, end: usize, valid_end: usize) -> Result<End, LogError> {
         let content_end = frame::content_end(&loaded.bytes);
         let next = self.next_frame.unwrap_or(1);
@@ -196,7 +201,7 @@ impl Loaded {
         }
     }
 
-    /// The ops of a frame, each with its offset in the segment.
+    /// Decodes the ops of a segment frame, each with its offset in the segment.
     pub fn ops(&self, frame: &DiskFrame) -> Result<Vec<(u32, Op)>, LogError> {
         let mut body = self.bytes.slice(frame.body.clone());
         let mut ops = Vec::new();
@@ -211,7 +216,8 @@ impl Loaded {
         Ok(ops)
     }
 
-    /// The error for an unknown frame or op type. The checksum is valid, so a newer version must have written it.
+    /// The error for an unknown type of segment frame or op. The checksum is valid, so a newer version must have written the
+    /// data.
     pub fn newer(&self, offset: usize, what: &str) -> LogError {
         let what = format!("the {what} at byte {offset} has a type that this version does not know");
         LogError::Newer { file: self.segment.path.clone(), what }

@@ -20,9 +20,9 @@ pub(super) struct Shared {
     work: Condvar,
     room: Notify,
     pub synced: AtomicU64,
-    /// Like `synced`, but ignores frames that hold only records of peers.
+    /// Like `synced`, but ignores writes that hold only this node's records about its peers.
     pub synced_but_notes: AtomicU64,
-    /// The size for new segments, recomputed from the free space at each roll.
+    /// The size for new segments. The writer recomputes it from the free space whenever it starts a segment.
     pub segment_bytes: AtomicU64,
     /// See [`Log::set_reserve`](super::Log::set_reserve).
     pub reserve: AtomicU64,
@@ -31,7 +31,7 @@ pub(super) struct Shared {
 /// The mutable state of the log. Its lock is never held during I/O.
 #[derive(Default)]
 pub(super) struct State {
-    /// The callers' view, which includes queued changes.
+    /// The groups as the log's callers see them, including changes that are still queued.
     pub groups: BTreeMap<u32, Group>,
     /// The data on disk, without queued changes.
     pub index: Index,
@@ -129,7 +129,8 @@ impl Shared {
         self.room.notify_waiters();
     }
 
-    /// Waits for jobs, and takes as many as fit into a frame, but at least one. `None` once the log is closed and drained.
+    /// Waits for jobs, and takes as many as fit into one segment frame, but at least one. Returns `None` once the log is closed
+    /// and the queue is empty.
     pub fn take(&self) -> Option<Vec<Job>> {
         let mut state = self.lock();
         while state.queue.is_empty() {
@@ -141,7 +142,8 @@ impl Shared {
         Some(state.take(self.frame_bytes_max()))
     }
 
-    /// After a sync: runs `account` under the lock, releases the jobs' queue bytes, trims the cache, and wakes waiting callers.
+    /// Finishes `jobs` after their sync. Calls the closure `account` under the lock, subtracts the jobs from `queue_bytes`, trims
+    /// the cache, and wakes waiting callers.
     pub fn settle(&self, jobs: &[Job], account: impl FnOnce(&mut State)) {
         let mut state = self.lock();
         account(&mut state);
@@ -190,7 +192,7 @@ impl State {
         Ok(())
     }
 
-    /// Applies an op to the callers' view. Returns whether it changed anything.
+    /// Applies an op to the in-memory groups, so that readers see it at once. Returns whether anything changed.
     fn see(&mut self, op: &Op) -> Result<bool, Gap> {
         match op {
             Op::Append { group, first, entries } => {
@@ -237,7 +239,8 @@ impl State {
         self.queue.drain(..count.min(self.queue.len())).collect()
     }
 
-    /// Evicts the oldest entries until the cache is within `bytes_max`. Entries of jobs after `written` are unsynced and stay.
+    /// Evicts the oldest entries until the cache is within `bytes_max`. `written` is the number of the last synced job; the
+    /// entries of later jobs stay cached.
     fn evict(&mut self, written: u64, bytes_max: usize) {
         while self.tail_bytes > bytes_max {
             let oldest = self.groups.values_mut().filter_map(|group| Some((group.oldest()?, group)));
@@ -253,7 +256,7 @@ fn hole(group: u32) -> impl FnOnce(Gap) -> LogError {
     move |gap| LogError::Hole { group, index: gap.index, expected: gap.expected }
 }
 
-/// Splits a long append into parts that each fit into a frame.
+/// Splits a long append into parts that each fit into one segment frame.
 fn parts(entries: Vec<Bytes>, bytes_max: usize) -> Vec<Vec<Bytes>> {
     let mut parts: Vec<Vec<Bytes>> = Vec::new();
     let mut bytes = 0_usize;

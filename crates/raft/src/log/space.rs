@@ -9,7 +9,7 @@ use super::writer::Writer;
 use super::{Log, LogSettings};
 use crate::directory::Volume;
 
-/// A new segment takes at most 1/N of the free space, because the log may hold five segments or more.
+/// A new segment takes at most `1 / FREE_PARTS` of the free space, because the log may hold five segments or more.
 const FREE_PARTS: u64 = 32;
 
 /// The smallest size to which a full disk shrinks segments. Each segment costs three syncs and a file descriptor.
@@ -18,8 +18,8 @@ const SEGMENT_BYTES_MIN: u64 = 256 * 1024;
 /// The writer checks the free space each time it has written this many bytes.
 const LOOK_BYTES: usize = 64 * 1024;
 
-/// Throttling makes the disk's reserve last at least this long. Proposals stop within two seconds of a full disk; the rest is a
-/// margin for archives and checkpoints, which store the same data again.
+/// Throttling makes the disk's reserve last at least this long. The node needs up to two seconds to notice a full disk and stop
+/// proposals. The remaining time is a margin for archives and checkpoints, which store the same data again.
 const RESERVE_SECONDS: u64 = 16;
 
 /// The lowest throttled rate, in bytes per second: a few thousand typical entries.
@@ -37,7 +37,7 @@ fn segment_bytes(wanted: u64, free: u64) -> u64 {
 }
 
 impl Log {
-    /// Sets the free bytes below which writes are throttled.
+    /// Sets the disk reserve. Writes are throttled when fewer than `bytes` are free.
     pub fn set_reserve(&self, bytes: u64) {
         self.shared().reserve.store(bytes, Ordering::Relaxed);
     }
@@ -49,8 +49,8 @@ impl Log {
 }
 
 impl Writer {
-    /// Sleeps in proportion to the `bytes` just written, if the disk is nearly full. Otherwise fast writes would use up the
-    /// reserve before the node notices the full disk.
+    /// If the disk is nearly full, sleeps in proportion to the `bytes` just written. Without this, fast writes would use up the
+    /// disk's reserve before the node notices.
     pub fn throttle(&mut self, bytes: usize) {
         self.unthrottled += bytes;
         if self.unthrottled < LOOK_BYTES {
@@ -58,7 +58,7 @@ impl Writer {
         }
         let (bytes, reserve) = (std::mem::take(&mut self.unthrottled), self.shared.reserve.load(Ordering::Relaxed));
         let free = Volume::free_at(&self.shared.settings.dir);
-        // Count the live entries too: if they are not applied yet, they will need as much space again.
+        // Add the size of the unpurged entries: applying them may take the same amount of disk space again.
         if free < reserve.saturating_add(self.shared.lock().index.live_bytes()) {
             std::thread::sleep(Duration::from_millis(bytes as u64 * 1000 / RATE_MIN.max(reserve / RESERVE_SECONDS)));
         }

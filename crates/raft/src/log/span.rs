@@ -5,10 +5,10 @@ use thiserror::Error;
 
 /// The contiguous indexes `first..next` that remain after the last purge.
 ///
-/// The callers' view and the index of the disk both use this type, so the same ops change them in the same way.
+/// Both the in-memory `Group` and the `Index` of the files use this type, so an op changes both in the same way.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Span {
-    /// The last purged index, and the note stored with that purge. If set, `first` is the next index.
+    /// The last purged index, and the caller's metadata about that entry. If set, `first` is that index plus one.
     pub purged: Option<(u64, Bytes)>,
     pub first: u64,
     pub next: u64,

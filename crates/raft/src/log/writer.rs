@@ -13,19 +13,19 @@ use super::output::Output;
 use super::shared::{Job, Shared, State};
 use crate::fatal;
 
-/// Writes the queued changes as one frame, syncs it, and notifies the callers.
+/// Writes the queued changes as one segment frame, syncs it, and notifies the callers.
 pub(super) struct Writer {
     pub shared: Arc<Shared>,
     pub output: Output,
-    /// The frame being built; kept to reuse its allocation.
+    /// The segment frame being built. The buffer is kept to reuse its allocation.
     buffer: Vec<u8>,
-    /// Set after a purge or a roll: cleanup should check whether old segments are worth emptying.
+    /// Tells cleanup to check whether old segments are worth emptying. Set after a purge, and after starting a new segment.
     pub crowded: bool,
-    /// The callers' bytes written since the last check of the free space.
+    /// The bytes written for callers since the last check of the free space.
     pub unthrottled: usize,
 }
 
-/// The location of each op of a written frame.
+/// The file locations of the ops that were just written.
 struct Written {
     segment: u64,
     offsets: Vec<u32>,
@@ -71,7 +71,7 @@ impl Writer {
         self.shared.settle(&[], |state| account(state, &ops, &written));
     }
 
-    /// Writes the ops as one frame and syncs it.
+    /// Writes the ops as one segment frame and syncs it.
     fn write(&mut self, ops: &[&Op]) -> Written {
         frame::begin(&mut self.buffer);
         let starts: Vec<usize> = ops.iter().map(|op| push(op, &mut self.buffer)).collect();

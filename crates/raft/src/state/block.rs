@@ -6,8 +6,8 @@
 //! trailer:  a length of 0 (4)  number of pairs (8)  state hash (32)  SHA-256 of all preceding bytes (32)
 //! ```
 //!
-//! Integers are big-endian. A block ends with the pair that brings it to 64 KiB or more. So a reader detects corruption early,
-//! and holds only one block in memory.
+//! Integers are big-endian. `note` is opaque metadata. A block ends as soon as it has 64 KiB or more, so a reader detects
+//! corruption early, and holds only one block in memory.
 
 use std::fs::File;
 use std::io::{self, Write};
@@ -18,7 +18,7 @@ use sha2::{Digest, Sha256};
 use super::{KEY_BYTES_MAX, NOTE_BYTES_MAX, Pair, StateError, StateHash, VALUE_BYTES_MAX, check_length, check_lengths};
 
 pub(super) const MAGIC: [u8; 8] = *b"cnclsnap";
-/// The format version. Later formats must keep its position, and the layout and checksum of the header.
+/// The format version. Later formats must store their version at the same offset, and keep the header's layout and checksum.
 pub(super) const FORMAT: u32 = 1;
 /// A block ends once it has at least this many bytes.
 pub(super) const BLOCK_BYTES: usize = 64 * 1024;

@@ -85,9 +85,11 @@ pub(super) fn run(shared: &Shared) {
     }
 }
 
-/// Saves all queued checkpoints. Takes them under the writer's lock, so that a state replacement can discard obsolete ones.
+/// Saves all queued checkpoints. They stay in the queue until this holds the writer's lock, so that `StateStore::replace` can
+/// still discard obsolete ones.
 fn save_waiting(shared: &Shared) {
-    // Declared outside the closure, so that a failed save exits the process before a dropped `done` can wake a caller.
+    // Declared outside the closure, because dropping a checkpoint's `done` callback wakes its caller. If the save fails, the
+    // process must exit before that.
     let mut taken = BTreeMap::new();
     let saved = shared.live("save a checkpoint to", |writer| {
         taken = shared.queue.take();

@@ -11,8 +11,9 @@ use std::{io, thread};
 use super::StateError;
 use crate::{directory, fatal};
 
-/// The size of sled's page cache. Values are read only at startup, so the cache mainly holds the leaves being written. This size
-/// fits the leaves of a thousand frequently changed pairs. Less doubles the time of their checkpoint; more hardly helps.
+/// The size of sled's page cache. Values are read only at startup, so the cache mainly holds the pages being written. This size
+/// fits the pages of a thousand frequently changed keys. With a smaller cache, their checkpoint takes twice as long; a larger one
+/// hardly helps.
 const CACHE_BYTES: u64 = 16 * 1024 * 1024;
 
 /// How long to wait for an exiting process to release the database's lock.
@@ -153,13 +154,14 @@ fn error(path: &Path, what: &'static str, cause: sled::Error) -> StateError {
     }
 }
 
-/// The polling interval. After an error, the alarm waits one more interval: the failed caller can give a better report.
+/// How often the watchdog polls sled for a failure. After finding one, it waits one more interval, so that the failed operation
+/// can report a more precise error first.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 
 /// A watchdog thread that exits the process once sled has recorded a failure. Dropping this value stops the thread.
 ///
-/// Sled writes on its own threads. It records a failure, but does not always wake the thread that waits for the write, for
-/// example for the first part of a batch. A flush would then hang forever, and the node would neither save checkpoints nor exit.
+/// Sled writes on its own threads. If a write fails, for example the first part of a batch, sled does not always wake the waiting
+/// thread. A flush would then hang forever, and the node would neither save checkpoints nor exit.
 struct Alarm {
     _raised: Sender<Infallible>,
 }

@@ -17,7 +17,7 @@ pub(crate) enum StateError {
     /// Another process has the database open.
     #[error("{} is locked by another process; is a node already running with this directory?", path.display())]
     Held { path: PathBuf },
-    /// A key, value or note exceeds its size limit.
+    /// A key, a value, or a checkpoint's metadata exceeds its size limit.
     #[error("a {what} of {bytes} bytes is too large to store; the maximum is {max}")]
     TooLong { what: &'static str, bytes: usize, max: usize },
     /// The group already has a queued checkpoint. Wait for its `done` callback before saving another.

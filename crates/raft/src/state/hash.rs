@@ -4,10 +4,10 @@ use std::fmt;
 
 use sha2::{Digest, Sha256};
 
-/// The hash of a state. It depends only on the set of pairs, not on their order or on the state's history.
+/// The hash of a state. It depends only on the set of key-value pairs, not on their order or on the state's history.
 ///
-/// It is the sum of each pair's SHA-256, modulo 2^256. It detects accidental corruption, but not an attacker who can choose
-/// millions of pairs: sums of digests are cheaper to collide than digests.
+/// It is the sum of each pair's SHA-256, modulo 2^256. It detects accidental corruption. It does not resist an attacker who can
+/// choose millions of pairs, because collisions are easier to find for a sum of digests.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct StateHash([u64; 4]);
 

@@ -1,4 +1,4 @@
-//! The database's metadata: a header for each group, the cleanup markers of unused generations, and the save counter.
+//! The database's metadata: a header for each group, markers for data that must be deleted, and a count of the database's writes.
 
 use std::path::Path;
 
@@ -7,19 +7,19 @@ use bytes::Bytes;
 use super::record::{seal, unseal};
 use super::{StateError, StateHash};
 
-/// The format version of headers and records. Raise it together with that of the save counter's file, which is checked before the
-/// database is opened.
+/// The format version of headers and records. When you raise it, also raise the version in `saves.rs`, which is checked before
+/// the database is opened.
 const FORMAT: u32 = 1;
 
 pub(super) const HEAD_TAG: &[u8] = b"h";
 pub(super) const SWEEP_TAG: &[u8] = b"w";
-/// The key of the save counter, which counts the writes to the database.
+/// The key under which the database counts its own writes.
 pub(super) const SAVES_KEY: &[u8] = b"n";
 
 /// A group's header, which describes its last checkpoint.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Head {
-    /// The generation that holds the group's current records. Other generations are obsolete or still being written.
+    /// The number of the current copy of the group's state. Records with another number belong to an obsolete or unfinished copy.
     pub(super) generation: u32,
     pub(super) index: u64,
     pub(super) note: Bytes,
@@ -84,12 +84,13 @@ pub(super) fn take<const N: usize>(bytes: &mut &[u8]) -> Option<[u8; N]> {
     Some(*taken)
 }
 
-/// The key of the cleanup marker for an unfinished or obsolete generation. Startup deletes every marked generation.
+/// The key that marks an unfinished or obsolete copy of a group's state for deletion. `generation` is the copy's number. Startup
+/// deletes every marked copy.
 pub(super) fn sweep_key(group: u32, generation: u32) -> Vec<u8> {
     [SWEEP_TAG, &group.to_be_bytes(), &generation.to_be_bytes()].concat()
 }
 
-/// Decodes a cleanup marker into its group and generation.
+/// Decodes a key made by `sweep_key` into its `group` and `generation`.
 pub(super) fn parse_sweep(path: &Path, key: &[u8], sealed: &[u8]) -> Result<(u32, u32), StateError> {
     let parse = || {
         unseal(key, sealed)?;

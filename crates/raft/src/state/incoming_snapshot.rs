@@ -29,8 +29,8 @@ impl Incoming {
     /// Begins a transfer, or resumes the one with this name. Deletes the partial files of the group's other transfers.
     ///
     /// # Errors
-    /// [`StateError::Refused`] if the snapshot is too large, or [`SnapshotFile::write`] could not have made this name for this
-    /// group. The name is checked because it comes from a peer and becomes part of a path.
+    /// [`StateError::Refused`] if the snapshot is too large, or if `name` is not a valid snapshot name for this group. The name
+    /// is checked because it comes from a peer and becomes part of a path.
     pub fn begin(dir: &Path, group: u32, name: &str, size: u64) -> Result<Incoming, StateError> {
         let name = Name::parse(name).filter(|name| name.group == group);
         let name = name.ok_or_else(|| StateError::refused(format!("its name is not a valid snapshot name for group {group}")))?;

@@ -11,10 +11,10 @@ use super::pairs::Pairs;
 use super::snapshot::{INSTALL, OUT, directory};
 use super::{SnapshotFile, StateError};
 
-/// Returns each group's newest received snapshot that a crash left behind. Dropping a returned snapshot deletes its file. Call
-/// this once at startup: it also deletes outgoing snapshots. Partial files stay, so that their transfers can resume.
+/// Returns each group's newest snapshot that was received but not installed. Dropping a returned snapshot deletes its file.
 ///
-/// A corrupt snapshot is renamed and logged: nothing depends on it yet, and its sender has another copy.
+/// Call this only at startup, because it also deletes outgoing snapshots. Partial files stay, so that their transfers can resume.
+/// A corrupt snapshot is only renamed and logged: nothing depends on it yet, and its sender has another copy.
 pub(crate) fn pending(dir: &Path) -> Result<Vec<SnapshotFile>, StateError> {
     let directory = directory(dir);
     let entries = match std::fs::read_dir(&directory) {

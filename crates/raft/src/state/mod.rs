@@ -1,9 +1,10 @@
 //! Stores the states of a node's groups: checkpoints in one sled database, and snapshots as separate files.
 //!
-//! A group's state is a set of opaque key-value pairs, which the group's user holds in memory. A [`StateStore`] holds the state
-//! at the last checkpoint, so that older log entries can be purged. A corrupt store loses no data, because the log or a peer can
-//! rebuild it, but the corruption must be detected. So every record has a checksum, every group has a count and a hash, and a
-//! separate file counts the database's writes.
+//! A group's state is a set of opaque key-value pairs, which the application holds in memory. A [`StateStore`] holds the state at
+//! the last checkpoint, so that older log entries can be purged.
+//!
+//! The log or a peer can rebuild a corrupt store, provided that the corruption is detected. So every record has a checksum, every
+//! group has a pair count and a hash, and a separate file counts the database's writes.
 
 mod block;
 mod checkpoint;
@@ -36,7 +37,7 @@ pub(crate) use leftovers::pending;
 pub(crate) use snapshot::SnapshotFile;
 pub(crate) use store::{StateStore, Stored, set_aside};
 
-/// Fails if a newer version wrote the save counter or a received snapshot. Changes no file.
+/// Fails if a newer version wrote the state store or a received snapshot. Changes no file.
 pub(crate) fn check_formats(dir: &Path) -> Result<(), StateError> {
     match saves::check_format(dir) {
         Err(newer @ StateError::Newer { .. }) => Err(newer),
@@ -50,7 +51,8 @@ pub(crate) const KEY_BYTES_MAX: usize = 1024;
 /// The maximum bytes of a value, several hundred times what a room needs. Both sides of a transfer hold a whole value in memory.
 pub(crate) const VALUE_BYTES_MAX: usize = 16 * 1024 * 1024;
 
-/// The maximum bytes of a note, enough for about forty nodes with addresses. It must fit into a sled page with its header.
+/// The maximum bytes of a checkpoint's metadata, enough for a membership of about forty nodes with addresses. The metadata and
+/// the rest of the group's header must fit into one sled page.
 pub(crate) const NOTE_BYTES_MAX: usize = 3 * 1024;
 
 fn check_lengths(key: &[u8], value: Option<&[u8]>) -> Result<(), StateError> {

@@ -13,7 +13,8 @@ use super::block::{BLOCK_BYTES, BLOCK_BYTES_MAX, FORMAT, MAGIC, PAIR_HEAD_BYTES,
 use super::head::take;
 use super::{KEY_BYTES_MAX, NOTE_BYTES_MAX, Pair, StateError, StateHash, VALUE_BYTES_MAX};
 
-/// An iterator over the pairs of a snapshot file. Its last item is an error unless the whole file matches its trailer.
+/// An iterator over the key-value pairs of a snapshot file. If the file does not match the checksums and count in its trailer,
+/// the last item is an error.
 pub(super) struct Pairs {
     path: PathBuf,
     file: BufReader<At>,

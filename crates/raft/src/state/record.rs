@@ -1,8 +1,8 @@
-//! Stores a pair in sled as a sequence of chunks, each small enough to stay inside sled's pages.
+//! Stores a key-value pair in sled as a sequence of chunks, each small enough to stay inside sled's pages.
 //!
-//! A chunk's key consists of `r`, the group, the generation, the first 20 bytes of the SHA-256 of the pair's key, and the chunk's
-//! number. Hashing keeps sled's keys short: an inner page holds up to 256 keys, and sled moves a page over 128 KiB to a file that
-//! it never syncs.
+//! A chunk's key consists of `r`, the group, `Head::generation`, the first 20 bytes of the SHA-256 of the pair's key, and the
+//! chunk's number. Hashing keeps sled's keys short. That matters because an inner page holds up to 256 keys, and sled moves any
+//! page larger than 128 KiB to a file that it never syncs.
 //!
 //! The chunks hold the pair's key and then its value. The first chunk starts with the pair's digest. So the writer can subtract a
 //! pair from the state hash without reading the other chunks, and without keeping 32 bytes per pair in memory.
@@ -12,7 +12,8 @@ use sha2::{Digest, Sha256};
 
 use super::{KEY_BYTES_MAX, Pair, StateHash, VALUE_BYTES_MAX};
 
-/// The maximum bytes of a chunk, including its checksum. A sled page holds at most 17 chunks, so it stays far below 128 KiB.
+/// The maximum bytes of a chunk, including its checksum. A sled page holds at most 17 chunks, so a page stays far below 128 KiB.
+/// Sled would not sync a larger page.
 pub(super) const CHUNK_BYTES_MAX: usize = 4096;
 
 const ID_BYTES: usize = 20;
@@ -39,7 +40,7 @@ pub(super) struct PairLocation {
     id: [u8; ID_BYTES],
 }
 
-/// The key prefix of all chunks of a generation.
+/// The key prefix of all chunks in one copy of a group's state. `generation` is the copy's number.
 pub(super) fn generation_prefix(group: u32, generation: u32) -> [u8; PREFIX_BYTES] {
     let mut prefix = [0; PREFIX_BYTES];
     prefix[..5].copy_from_slice(&group_prefix(group));
@@ -47,7 +48,7 @@ pub(super) fn generation_prefix(group: u32, generation: u32) -> [u8; PREFIX_BYTE
     prefix
 }
 
-/// The generation in the key of a chunk.
+/// Reads from a chunk's key which copy of the group's state the chunk belongs to.
 pub(super) fn generation_of(chunk_key: &[u8]) -> Option<u32> {
     Some(u32::from_be_bytes(chunk_key.get(5..PREFIX_BYTES)?.try_into().ok()?))
 }
@@ -189,7 +190,7 @@ fn finish(begun: &Begun, (key, value): (Bytes, Bytes)) -> Result<(Pair, StateHas
     Ok(((key, value), digest))
 }
 
-/// Prefixes `bytes` with a checksum. The checksum also covers `place`, so data under the wrong key is detected.
+/// Prefixes `bytes` with a checksum. The checksum also covers the storage key `place`, so data under the wrong key is detected.
 pub(super) fn seal(place: &[u8], bytes: &[u8]) -> Vec<u8> {
     let mut sealed = Vec::with_capacity(CRC_BYTES + bytes.len());
     sealed.extend(checksum(place, bytes).to_be_bytes());

@@ -1,5 +1,5 @@
-//! Replaces a group's whole state: writes the new records as a new generation, switches the header atomically, and then deletes
-//! the old records. Other groups can write checkpoints in between.
+//! Replaces a group's whole state: writes the new records beside the old ones, switches the group's header atomically, and then
+//! deletes the old records. Other groups can write checkpoints in between.
 
 use std::collections::HashMap;
 

@@ -1,9 +1,9 @@
-//! The save counter: a small file next to the database that counts the database's writes.
+//! The file `state.saves`, which counts the writes to the state database in order to detect lost ones.
 //!
-//! A corrupt sled database still opens, but silently lacks everything after the corruption. Its own counter is then lower than
-//! this file's. The database is synced before this file, so a crash never leaves this file ahead.
+//! A corrupt sled database still opens, but silently lacks everything after the corruption. The count inside the database is then
+//! lower than the count in this file. A crash cannot cause that, because the database is synced first.
 //!
-//! Writes alternate between two checksummed slots, so that a torn write leaves one slot intact.
+//! The file has two checksummed slots for the count. Writes alternate between them, so that a torn write leaves one intact.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
@@ -16,10 +16,11 @@ use super::record::{seal, unseal};
 const NAME: &str = "state.saves";
 
 const MAGIC: &[u8; 8] = b"cnclsvs1";
-/// The last byte of [`MAGIC`] is a digit: the format version of this file and of the database. All formats share the slot layout.
+/// The format version of `state.saves` and of the database: the digit at the end of [`MAGIC`]. All versions must keep the layout
+/// of `state.saves`.
 const FORMAT: u8 = MAGIC[7];
 const SLOT_BYTES: usize = 20;
-/// The distance between the two slots, large enough that they share no disk sector.
+/// The file stores its count in two slots. They are this many bytes apart, so that they share no disk sector.
 const SLOT_DISTANCE: u64 = 4096;
 
 pub(super) struct Saves {
@@ -90,7 +91,7 @@ fn slot(count: u64) -> Vec<u8> {
     [MAGIC.as_slice(), &seal(&place, &count.to_be_bytes())].concat()
 }
 
-/// The count in a slot; `None` if the slot is empty or corrupt.
+/// Reads the count from one of the file's two slots; `None` if that slot is empty or corrupt.
 fn read_slot(magic: &[u8; 8], file: &File, number: u64) -> io::Result<Option<u64>> {
     let mut bytes = [0; SLOT_BYTES];
     match file.read_exact_at(&mut bytes, number * SLOT_DISTANCE) {

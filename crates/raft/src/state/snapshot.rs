@@ -19,7 +19,7 @@ const CHECK_ROOM_BYTES: u64 = 256 * 1024;
 /// The subdirectory of the data directory that holds snapshot files.
 const DIRECTORY: &str = "snapshots";
 
-/// File extensions: outgoing; being received; completely received and ready to install.
+/// The extensions of snapshot files, in this order: outgoing, partly received, and ready to install.
 pub(super) const OUT: &str = "out";
 pub(super) const PART: &str = "part";
 pub(super) const INSTALL: &str = "install";
@@ -44,11 +44,13 @@ pub(crate) struct SnapshotFile {
 }
 
 impl SnapshotFile {
-    /// Writes a snapshot to `dir/snapshots`. It is not synced: after a crash it is written again under another name, and the
-    /// receiver verifies what it gets. Holds one block in memory: 64 KiB or the longest value.
+    /// Writes a snapshot to `dir/snapshots`. It buffers one block: 64 KiB or the longest value.
+    ///
+    /// The file is not synced. After a crash, the node writes a new file under another name, and the receiver verifies what it
+    /// gets.
     ///
     /// # Errors
-    /// Those of the file system, and `InvalidInput` for a pair or note that is too long.
+    /// A file system error, or `InvalidInput` if a key, a value or the metadata in `note` is too long.
     pub fn write(dir: &Path, group: u32, index: u64, note: Bytes, pairs: impl Iterator<Item = Pair>) -> io::Result<SnapshotFile> {
         let mut random = [0; 8];
         getrandom::fill(&mut random).map_err(|error| io::Error::other(error.to_string()))?;

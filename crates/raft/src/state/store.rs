@@ -56,13 +56,14 @@ impl StateStore {
         })
     }
 
-    /// Queues a checkpoint at `index` with all changes since the previous one. `done` receives the new hash after the sync, and
-    /// must not block. It is never called if [`StateStore::replace`] or [`StateStore::forget`] discards the checkpoint first, or
-    /// if a disk failure ends the process.
+    /// Queues a checkpoint at `index` with all changes since the previous one. `note` is opaque metadata to store with it.
+    ///
+    /// `done` receives the new hash after the sync, and must not block. It is never called if [`StateStore::replace`] or
+    /// [`StateStore::forget`] discards the checkpoint first, or if a disk failure ends the process.
     ///
     /// # Errors
-    /// [`StateError::Busy`] if the group already has a queued checkpoint. [`StateError::TooLong`] if a key, value or note exceeds
-    /// its limit. [`StateError::Backwards`] if `index` is lower than the stored one.
+    /// [`StateError::Busy`] if the group already has a queued checkpoint. [`StateError::TooLong`] if a key, a value or `note`
+    /// exceeds its limit. [`StateError::Backwards`] if `index` is lower than the stored one.
     pub fn save(&self, group: u32, index: u64, note: Bytes, changes: Vec<KeyChange>, done: Done) -> Result<(), StateError> {
         check_length("note", note.len(), NOTE_BYTES_MAX)?;
         changes.iter().try_for_each(|(key, value)| check_lengths(key, value.as_deref()))?;
@@ -97,7 +98,7 @@ impl StateStore {
         self.shared.summaries().get(&group).copied()
     }
 
-    /// Index and note of the last checkpoint of every group.
+    /// The index and metadata of each group's last checkpoint.
     pub fn notes(&self) -> BTreeMap<u32, (u64, Bytes)> {
         let writer = self.shared.writer();
         let heads = writer.iter().flat_map(|writer| writer.heads());
@@ -186,12 +187,12 @@ fn open_writer(dir: &Path, path: &Path) -> Result<Writer, StateError> {
     Writer::new(database, saves, found)
 }
 
-/// Moves `dir/state` and its save counter to the first free `dir/state.damaged-<n>`, and returns that path. The store must be
-/// closed. Nothing is deleted, to allow a diagnosis. After a crash in between, the next start moves the rest aside.
+/// Moves `dir/state` and `dir/state.saves` to the first free `dir/state.damaged-<n>`, and returns that path. The store must be
+/// closed. Nothing is deleted, to allow a diagnosis. After a crash between the two moves, the next start does the second.
 pub(crate) fn set_aside(dir: &Path) -> io::Result<PathBuf> {
     let aside = (1..).map(|n| dir.join(format!("{DIRECTORY}.damaged-{n}")));
     let aside = aside.into_iter().find(|path| path.symlink_metadata().is_err()).ok_or(io::ErrorKind::AlreadyExists)?;
-    // Move the database first: while the save counter remains, a restart detects that the database is missing.
+    // Move the database first. If we crash now, the remaining `state.saves` tells the next start that the database is missing.
     match std::fs::rename(dir.join(DIRECTORY), &aside) {
         Err(cause) if cause.kind() == io::ErrorKind::NotFound => DirBuilder::new().mode(0o700).create(&aside)?,
         moved => moved?,

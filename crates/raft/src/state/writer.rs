@@ -11,22 +11,22 @@ use super::record::{First, PairLocation, encode, generation_prefix};
 use super::saves::Saves;
 use super::{KeyChange, StateError, StateHash};
 
-/// The number of keys removed in one batch while a generation is deleted.
+/// The number of keys removed per batch when an unused copy of a group's state is deleted.
 const SWEEP_KEYS: usize = 1000;
 
-/// The database, with its save counter and a cache of its group headers.
+/// The database, the file that counts its writes, and a cache of its group headers.
 pub(super) struct Writer {
     pub(super) database: Database,
     saves: Saves,
     /// The number of batches ever written to the database.
     count: u64,
     heads: BTreeMap<u32, Head>,
-    /// Higher than every generation that has records.
+    /// The number for the next copy of a group's state. It is higher than that of every stored copy.
     next_generation: u32,
 }
 
 impl Writer {
-    /// Reads the headers of all groups, and deletes the generations that have a cleanup marker.
+    /// Reads the headers of all groups, and deletes unfinished and obsolete copies of their states.
     pub(super) fn new(database: Database, saves: Saves, count: u64) -> Result<Writer, StateError> {
         let mut heads = BTreeMap::new();
         for record in database.scan(head::HEAD_TAG)? {
@@ -73,7 +73,7 @@ impl Writer {
         self.write_head(batch, group, head)
     }
 
-    /// Adds records to a generation that is not current yet. A duplicate key is an error.
+    /// Adds pairs to the new copy of the group's state that `begin` started. A duplicate key is an error.
     pub(super) fn fill(&mut self, group: u32, head: &mut Head, pairs: &HashMap<Bytes, Bytes>) -> Result<(), StateError> {
         let mut batch = Batch::default();
         for (key, value) in pairs {
@@ -84,7 +84,8 @@ impl Writer {
         self.write(batch)
     }
 
-    /// Marks a new generation. Its records are deleted at the next startup unless it has become the group's current one.
+    /// Starts a new copy of the group's state, and returns the copy's number. The next startup deletes the copy unless `switch`
+    /// has made it current.
     pub(super) fn begin(&mut self, group: u32) -> Result<u32, StateError> {
         let generation = self.new_generation();
         let mut batch = Batch::default();
@@ -93,7 +94,8 @@ impl Writer {
         Ok(generation)
     }
 
-    /// Makes `head` the group's header. Marks the previous generation for cleanup and returns it, if there is one.
+    /// Makes `head` the group's header. If the group had an older copy of its state, marks that copy for deletion and returns its
+    /// number.
     pub(super) fn switch(&mut self, group: u32, head: Head) -> Result<Option<u32>, StateError> {
         let mut batch = Batch::default();
         batch.remove(head::sweep_key(group, head.generation));
@@ -105,7 +107,8 @@ impl Writer {
         Ok(old)
     }
 
-    /// Removes a group's header. Marks its generation for cleanup and returns it, if there is one.
+    /// Removes a group's header, and marks the group's records for deletion. Returns the number to pass to `sweep`, or `None` if
+    /// the group had no header.
     pub(super) fn forget(&mut self, group: u32) -> Result<Option<u32>, StateError> {
         let Some(old) = self.heads.remove(&group) else { return Ok(None) };
         let mut batch = Batch::default();
@@ -115,7 +118,8 @@ impl Writer {
         Ok(Some(old.generation))
     }
 
-    /// Deletes one batch of a marked generation's records. Once none is left, deletes the marker and returns false.
+    /// Deletes one batch of records from an unused copy of a group's state, and returns true. If no records are left, removes the
+    /// copy's deletion marker and returns false.
     pub(super) fn sweep(&mut self, group: u32, generation: u32) -> Result<bool, StateError> {
         let mut batch = Batch::default();
         let mut found = 0;
@@ -130,7 +134,7 @@ impl Writer {
         Ok(found > 0)
     }
 
-    /// Syncs the database, and then writes and syncs the save counter's file.
+    /// Syncs the database. Then stores the number of writes in the file `state.saves`, and syncs that too.
     pub(super) fn sync(&self) -> Result<(), StateError> {
         self.database.sync()?;
         self.saves.write(self.count)

@@ -35,7 +35,7 @@ impl Channel {
         Self { peer, origin, wait_max }
     }
 
-    /// The connection. Waits briefly while one is being established, or while the loss of the last one is being checked.
+    /// Returns the current connection. Waits briefly if this node is still connecting, or is checking whether the peer has died.
     async fn connection(&self) -> Result<SendRequest<Body>, Status> {
         let mut standing = self.peer.standing.subscribe();
         let settled = standing.wait_for(|standing| match &standing.link {

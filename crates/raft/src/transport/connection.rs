@@ -64,8 +64,9 @@ async fn speak(local: &Local, stream: TlsStream<Socket>) -> Result<SendRequest<B
     // A larger buffer would hide the progress of a long message from its sender.
     builder.max_send_buf_size(limits.unsent_bytes_max as usize);
     builder.keep_alive_interval(limits.ping_interval).keep_alive_timeout(limits.ping_max).keep_alive_while_idle(true);
-    // The peer may still answer a cancelled call. HTTP/2 treats a reply on a forgotten stream as a protocol error, and closes the
-    // connection after many of them. So it must remember as many reset streams as there can be calls.
+    // The peer may still answer a cancelled call. The HTTP/2 client treats a reply on a stream that it has forgotten as a
+    // protocol error, and disconnects after many such errors. So the client must remember one reset stream for each possible
+    // call.
     builder.max_concurrent_reset_streams(limits.calls_max);
     let made = builder.handshake(TokioIo::new(stream)).await;
     let (sender, connection) = made.map_err(|error| Failure::Other(format!("the HTTP/2 handshake failed: {error}")))?;

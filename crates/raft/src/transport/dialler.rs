@@ -20,8 +20,8 @@ use super::socket::{End, connect, is_broken};
 use crate::NodeId;
 use crate::node::held;
 
-/// The delays between probes of the peer's listener. A probe that is reset is repeated, because a dying process may close its
-/// listener after its other sockets.
+/// The delays between connection attempts that test whether the peer still listens. An attempt that is reset is repeated, because
+/// a dying process may close its listener after its other sockets.
 const LOOKS_AFTER_MILLIS: [u64; 8] = [0, 1, 2, 4, 8, 16, 32, 64];
 
 /// A dying process closes its remaining sockets within this time.
@@ -36,7 +36,7 @@ pub(super) struct Dialler {
     peer: Arc<Peer>,
     events: mpsc::Receiver<Event>,
     address: watch::Receiver<String>,
-    /// The address and run id of the last successful connection.
+    /// The address of the last successful connection, and the random id of the peer process that answered.
     reached: Option<(SocketAddr, [u8; 16])>,
     /// The backoff before the next attempt, without jitter.
     pause: Duration,
@@ -69,7 +69,7 @@ impl Dialler {
         }
     }
 
-    /// Tries the peer's address, and then the hints. If all fail, returns the error for the peer's address.
+    /// Tries the peer's main address, and then its fallback addresses. If all fail, returns the error for the main address.
     async fn dial(&mut self) -> Result<Connection, Failure> {
         let address = self.address.borrow_and_update().clone();
         let made = self.dial_name(&address).await;
@@ -132,7 +132,7 @@ impl Dialler {
             Some(End::Broken) if brief => return self.glance(met).await,
             Some(End::Broken) => return self.check(met).await,
             Some(End::Failed(reason)) => Failure::Other(format!("the connection failed: {reason}")),
-            // Only revoking the peer cuts this connection, and that cancels this task too.
+            // `Cut` occurs only when the peer is removed or this node stops. Both also cancel this task.
             Some(End::Cut) => std::future::pending().await,
             Some(End::Closed) => {
                 let limit = self.local.limits.ping_max;
@@ -152,7 +152,8 @@ impl Dialler {
         Err(failure)
     }
 
-    /// How the connection ended. `None` means that it must be reopened for another reason.
+    /// Waits until the connection ends, and returns how. Returns `None` early if the peer's address changes or the peer is proven
+    /// dead; the caller must then dial again.
     async fn watch(&mut self, ended: &mut oneshot::Receiver<End>) -> Option<End> {
         loop {
             let event = tokio::select! {
@@ -163,7 +164,7 @@ impl Dialler {
             if let Event::Broke { life } = event {
                 tokio::select! {
                     biased;
-                    // Our outgoing connection has ended too, and the caller will check the peer.
+                    // Our outgoing connection has ended too. The caller will check whether the peer is dead.
                     end = &mut *ended => return Some(end.unwrap_or(End::Closed)),
                     gone = self.is_gone(life) => if gone { return None },
                 }
@@ -171,7 +172,8 @@ impl Dialler {
         }
     }
 
-    /// Reconnects after the other side broke our connection to the run `life`. A refused reconnect proves that run dead.
+    /// Reconnects after the peer closed or reset our connection. If the reconnect is refused, the peer process with the id `life`
+    /// is proven dead.
     async fn check(&mut self, life: [u8; 16]) -> Result<Connection, Failure> {
         let Some((address, _)) = self.reached.filter(|(_, reached)| *reached == life) else { return self.dial().await };
         self.peer.set(Link::Checking);
@@ -189,7 +191,8 @@ impl Dialler {
         made
     }
 
-    /// Like `check`, for a short-lived connection: it probes, but does not reconnect at once, which could loop indefinitely.
+    /// Like `check`, for a connection that broke soon after it was made. Only tests whether the peer still listens, because
+    /// reconnecting at once could loop indefinitely.
     async fn glance(&mut self, life: [u8; 16]) -> Result<Connection, Failure> {
         self.peer.set(Link::Checking);
         let gone = self.is_gone(life).await;
@@ -197,7 +200,8 @@ impl Dialler {
         Err(if gone { Failure::NobodyThere(reason) } else { Failure::Broke(reason) })
     }
 
-    /// Probes the address at which we reached the run `life`. Returns true, and reports the death, if it refuses the connection.
+    /// Tests whether the peer process with the id `life` still listens at the address where we reached it. If the connection is
+    /// refused, reports the process as dead and returns true.
     async fn is_gone(&self, life: [u8; 16]) -> bool {
         let Some((address, _)) = self.reached.filter(|(_, reached)| *reached == life) else { return false };
         for pause in LOOKS_AFTER_MILLIS {

@@ -35,7 +35,7 @@ impl Absence {
     }
 }
 
-/// What a handshake is checked against: our identity, and what we know of the node that it names.
+/// What a peer's `Hello` is checked against: our identity, and what we know of the node that the peer claims to be.
 #[derive(Debug, Clone)]
 pub(super) struct Expected<'a> {
     pub cluster: &'a str,
@@ -89,7 +89,8 @@ fn same(node: NodeId, before: &Remembered, now: Remembered) -> Result<Remembered
         if now.life != before.life {
             return Err(Refusal::Life { node, incarnation: now.incarnation });
         }
-        // A running process loses no data. Its answers on another connection may have overtaken this handshake.
+        // This is the same process as before, so it has lost no data. Its `Hello` may still have a lower `synced`, if a newer
+        // reply overtook it on another connection.
         return Ok(Remembered { synced: now.synced.max(before.synced), ..now });
     }
     if now.synced < before.synced {

@@ -51,7 +51,7 @@ pub(super) fn server_name(cluster: &str, node: NodeId) -> Option<ServerName<'sta
     ServerName::try_from(name(cluster, node)).ok()
 }
 
-/// Whether a certificate is valid for this node's DNS name.
+/// Whether a certificate is valid for the DNS name of `node`.
 pub(super) fn says(certificate: &CertificateDer<'_>, cluster: &str, node: NodeId) -> bool {
     let (Ok(parsed), Some(name)) = (ParsedCertificate::try_from(certificate), server_name(cluster, node)) else { return false };
     verify_server_name(&parsed, &name).is_ok()

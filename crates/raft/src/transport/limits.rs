@@ -28,8 +28,9 @@ pub(crate) struct TransportLimits {
     pub call_window_bytes: u32,
     /// The HTTP/2 flow-control window of a whole connection.
     pub connection_window_bytes: u32,
-    /// The maximum bytes of long messages in flight in our calls to one peer; further ones wait. If all groups sent at once on a
-    /// slow link, every call would time out. Two of the longest appends fit, so the link stays busy while the peer handles one.
+    /// The maximum bytes of long messages in flight to one peer; further long messages wait. If all groups sent at once on a slow
+    /// link, every call would time out. The limit fits two appends of maximum size, so one can travel while the peer handles the
+    /// other.
     pub long_bytes_max: usize,
     /// Messages of at least this size count against `long_bytes_max`. Shorter ones never wait.
     pub long_bytes_min: usize,
@@ -39,15 +40,15 @@ pub(crate) struct TransportLimits {
     pub ping_interval: Duration,
     /// The timeout of a ping, after which the connection is closed. It must outlast the stalls of a busy machine.
     pub ping_max: Duration,
-    /// What was sent must be acknowledged by the peer's machine within this time, or TCP gives up (`TCP_USER_TIMEOUT`).
+    /// TCP closes the connection if sent data stays unacknowledged for this long (`TCP_USER_TIMEOUT`).
     pub silence_max: Duration,
     /// The initial backoff between connection attempts.
     pub retry_min: Duration,
     /// The maximum backoff between connection attempts.
     pub retry_max: Duration,
-    /// The minimum interval between writes of a peer's last synced frame number to our disk.
+    /// Each peer reports how far its log is synced. This node stores that position on disk at most once per this interval.
     pub remember_interval: Duration,
-    /// The same complaint about the same peer is logged no more often than this.
+    /// The minimum time before the same warning about the same peer is logged again.
     pub complaint_interval: Duration,
     /// How long [`super::Transport::stop`] waits for connections to close.
     pub stop_max: Duration,

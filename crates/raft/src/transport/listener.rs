@@ -41,7 +41,8 @@ pub(super) struct Listener {
 }
 
 impl Listener {
-    /// Serves `services` to accepted peers. The listener closes last at shutdown, because peers treat that as proof of death.
+    /// Serves `services` to accepted peers. At shutdown, the listener closes last, because peers take a closed listener as proof
+    /// that this node is dead.
     pub async fn run(self, services: Routes, stop: CancellationToken) {
         let (serve, let_in) = mpsc::channel(LET_IN_MAX);
         tokio::spawn(serve_calls(self.local.clone(), services, ReceiverStream::new(let_in)));
@@ -119,7 +120,8 @@ async fn serve_calls(local: Arc<Local>, services: Routes, let_in: ReceiverStream
     let limits = &local.limits;
     let served = Server::builder()
         .max_concurrent_streams(u32::try_from(limits.calls_max).unwrap_or(u32::MAX))
-        // Calls time out while this process is paused. When it resumes, it sees all their resets at once, which is not an attack.
+        // While this process is paused, its peers' calls time out. On resuming, it sees all their stream resets at once, and must
+        // not mistake them for an attack.
         .http2_max_pending_accept_reset_streams(Some(limits.calls_max))
         .initial_stream_window_size(limits.call_window_bytes)
         .initial_connection_window_size(limits.connection_window_bytes)

@@ -20,9 +20,9 @@ pub(crate) struct Remembered {
     pub storage: [u8; 16],
     /// The number of starts on that directory.
     pub incarnation: u64,
-    /// The random id of the peer's latest known run.
+    /// The random id that the peer's latest known process generated at startup.
     pub life: [u8; 16],
-    /// The last log frame that the peer reported as synced.
+    /// How far the peer has reported its log as synced, as the number of a segment frame.
     pub synced: u64,
 }
 
@@ -32,11 +32,11 @@ pub(crate) trait Memory: Send + Sync {
     fn recall(&self, node: NodeId) -> Option<Remembered>;
     /// Stores a peer's record. The future completes once the record is on disk.
     fn remember(&self, node: NodeId, peer: Remembered) -> Pin<Box<dyn Future<Output = ()> + Send + '_>>;
-    /// The last frame of our own log that is on disk.
+    /// How far our own log is synced, as the number of a segment frame.
     fn synced(&self) -> u64;
 }
 
-/// The records of all known peers: the stored ones, plus newer frame numbers that are not written yet.
+/// The records of all known peers. Their synced log positions are updated in memory first, and stored on disk later.
 pub(super) struct Acquaintances {
     memory: Arc<dyn Memory>,
     interval: Duration,
@@ -45,7 +45,7 @@ pub(super) struct Acquaintances {
     writing: tokio::sync::Mutex<()>,
 }
 
-/// A peer's latest reported frame number, and when its record was last written.
+/// How far a peer has reported its log as synced, and when we last stored our record of that peer.
 struct Heard {
     synced: u64,
     written: Instant,
@@ -58,7 +58,7 @@ impl Heard {
         Self { synced, written: Instant::now(), due: false }
     }
 
-    /// Notes that the record is being written now, so that a later report schedules another write.
+    /// Marks the peer's record as written now. The next higher `synced` from the peer then schedules another write.
     fn write(&mut self, synced: u64) {
         *self = Self::written(self.synced.max(synced));
     }
@@ -69,7 +69,7 @@ impl Acquaintances {
         Self { memory, interval, heard: Mutex::default(), writing: tokio::sync::Mutex::default() }
     }
 
-    /// The last frame of our own log that is on disk.
+    /// How far our own log is synced, as the number of a segment frame.
     pub fn synced(&self) -> u64 {
         self.memory.synced()
     }
@@ -89,7 +89,8 @@ impl Acquaintances {
         Ok(now)
     }
 
-    /// Records a peer's last synced frame. It takes effect at once, and is written to disk within the interval.
+    /// Records how far a peer has synced its log. Handshakes use the new value at once, and it is written to disk within
+    /// `remember_interval`.
     pub fn observe(self: &Arc<Self>, node: NodeId, synced: u64) {
         let Some(written) = self.raise(node, synced) else { return };
         let all = self.clone();
@@ -102,7 +103,8 @@ impl Acquaintances {
         });
     }
 
-    /// Raises a peer's frame number. If the caller must schedule a write, returns the time of the previous write.
+    /// Raises a peer's synced log position in memory. Returns the time of the last disk write if the caller must schedule another
+    /// one, and `None` otherwise.
     fn raise(&self, node: NodeId, synced: u64) -> Option<Instant> {
         let mut heard = held(&self.heard);
         // Ignore peers that have not passed a handshake.

@@ -56,7 +56,7 @@ use peers::Peers;
 pub(crate) struct Life {
     /// A random id, generated with the data directory.
     pub storage: [u8; 16],
-    /// Counts the starts of the data directory, from 1.
+    /// The number of times that a node has started on this data directory, including this start.
     pub incarnation: u64,
     /// A random id of this run, generated at startup.
     pub life: [u8; 16],
@@ -104,14 +104,16 @@ impl Transport {
         Ok(Self { local, peers, listening, listener: Mutex::new(Some(listener)) })
     }
 
-    /// Replaces the allowed peers and their addresses (`host:port`). A peer that is no longer listed is revoked: its connections
-    /// in both directions are closed at once, and new ones are rejected. This node may be listed. `last` is the highest node id
-    /// assigned so far, if known: an unlisted node with an id up to `last` was removed, and is told so when it connects.
+    /// Replaces the allowed peers and their addresses (`host:port`). This node may be listed. If a peer is no longer listed, its
+    /// connections in both directions are closed at once, and new ones are rejected.
+    ///
+    /// `last` is the highest node id assigned so far, if known. An unlisted node with an id up to `last` must have been removed,
+    /// and is told so when it connects.
     pub fn set_peers(&self, peers: BTreeMap<NodeId, String>, last: Option<NodeId>) {
         self.peers.replace(peers, last);
     }
 
-    /// Replaces the fallback addresses to try while a peer does not answer at its own.
+    /// Replaces the fallback addresses to try while a peer does not answer at its main address.
     pub fn set_hints(&self, node: NodeId, addresses: Vec<String>) {
         self.peers.get(node).inspect(|peer| *held(&peer.hints) = addresses);
     }
@@ -144,7 +146,7 @@ impl Transport {
         peer.long_bytes.clone().acquire_many_owned(bytes).await.ok()
     }
 
-    /// Records the last synced frame that a peer reported. The peer is rejected if it ever restarts with fewer frames. This takes
+    /// Records how far a peer has synced its log. The peer is rejected if it ever restarts with a shorter log. The record takes
     /// effect at once, and reaches our disk within a second or two.
     pub fn observe(&self, node: NodeId, synced: u64) {
         self.local.acquaintances.observe(node, synced);
@@ -174,7 +176,7 @@ impl Transport {
         crate::node::reason(&self.local.unfit).await
     }
 
-    /// The last rejected node that has a node certificate, is not a peer, and may be new. Changes with each such rejection.
+    /// Reports each node that is rejected as unknown despite a valid certificate. Such a node may be a new member.
     pub fn strangers(&self) -> watch::Receiver<Option<NodeId>> {
         self.local.strangers.subscribe()
     }

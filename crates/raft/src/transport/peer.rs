@@ -14,7 +14,8 @@ use super::Remembered;
 use super::local::Local;
 use crate::NodeId;
 
-/// The capacity of the dialler's event queue. Further events are dropped, because the queued ones already make it check the peer.
+/// The capacity of the `Dialler`'s event queue. Dropping further events is harmless: the queued events already make the `Dialler`
+/// check the peer.
 const EVENTS_MAX: usize = 16;
 
 /// A notification from the listener to a peer's dialler.
@@ -22,14 +23,14 @@ const EVENTS_MAX: usize = 16;
 pub(super) enum Event {
     /// The peer has connected to us, so it is probably reachable.
     Arrived,
-    /// The other side closed or reset the peer's incoming connection.
+    /// The peer's connection to us was closed or reset from the peer's side. `life` identifies the peer's process.
     Broke { life: [u8; 16] },
 }
 
 /// Our connection to the peer.
 #[derive(Clone)]
 pub(super) enum Link {
-    /// The first connection is being made, or a replacement for one that this node closed.
+    /// This node is connecting, either for the first time or after it closed the previous connection itself.
     Connecting,
     Up(SendRequest<Body>),
     /// The connection was just lost; we are checking whether the peer is down.
@@ -44,7 +45,7 @@ pub(super) struct PeerCondition {
     pub link: Link,
     /// When the peer was proven dead; cleared when it connects again.
     pub dead: Option<Instant>,
-    /// The peer's latest run that we accepted.
+    /// What the peer reported about itself in its latest accepted handshake.
     pub met: Option<Remembered>,
     /// The source address of the peer's latest incoming connection; cleared when dialling that address fails.
     pub came_from: Option<IpAddr>,
@@ -69,7 +70,7 @@ pub(super) struct Peer {
 }
 
 impl Peer {
-    /// The receiver belongs to the task that keeps the connection up.
+    /// Returns the peer, and the event receiver for the task that maintains our connection to it.
     pub fn new(local: &Local, node: NodeId, address: String) -> (Arc<Self>, mpsc::Receiver<Event>) {
         let (events, received) = mpsc::channel(EVENTS_MAX);
         let peer = Self {
@@ -97,11 +98,12 @@ impl Peer {
         });
     }
 
-    /// Records an incoming connection, and closes the previous one: the peer only reconnects if that one is stale.
+    /// Records an incoming connection, and closes the peer's previous one. A peer reconnects only if its old connection is stale.
     pub fn arrived(&self, met: Remembered, from: IpAddr, accepted: Instant, cut: CancellationToken) {
         self.standing.send_modify(|standing| {
             standing.came_from = Some(from.to_canonical());
-            // A connection that the same run made before it was proven dead does not clear the proof. A new run does.
+            // The peer stays marked as dead only if this connection comes from the dead process and was accepted before the death
+            // was proven.
             let same = standing.met.as_ref().is_some_and(|before| before.life == met.life);
             standing.dead = standing.dead.filter(|since| same && *since > accepted);
             standing.met = Some(met);
@@ -119,7 +121,8 @@ impl Peer {
         }
     }
 
-    /// Records that we rejected the peer's incoming connection, unless ours is up. That reason is more useful than "unreachable".
+    /// Shows in the peer's status why we rejected its incoming connection, which is more useful than "unreachable". Does nothing
+    /// while our outgoing connection is up.
     pub fn is_refused(&self, reason: String) {
         self.standing.send_if_modified(|standing| {
             let tells_more = !matches!(standing.link, Link::Up(_));
@@ -130,7 +133,8 @@ impl Peer {
         });
     }
 
-    /// Marks the run `life` as dead. Returns false if that was already known, or a later run has connected.
+    /// Marks the peer process with the id `life` as dead. Returns false if that was already known, or if a newer process of the
+    /// peer has connected.
     pub fn died(&self, life: [u8; 16]) -> bool {
         self.standing.send_if_modified(|standing| {
             let news = standing.dead.is_none() && standing.met.as_ref().is_some_and(|met| met.life == life);
@@ -142,8 +146,8 @@ impl Peer {
         })
     }
 
-    /// The addresses to dial: the DNS results `named`, preceded by the peer's last source address if they lack it. DNS may be
-    /// stale after a machine changes its address. The peer is authenticated at any address.
+    /// Returns the addresses to dial. `named` holds the DNS results, which may be stale. If they lack the address from which the
+    /// peer last connected, that address is put first. The peer must authenticate at any address.
     pub fn places(&self, port: Option<u16>, mut named: Vec<SocketAddr>) -> Vec<SocketAddr> {
         let came_from = self.standing.borrow().came_from;
         let place = came_from.zip(port).map(SocketAddr::from);

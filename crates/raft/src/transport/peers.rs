@@ -19,7 +19,7 @@ pub(super) struct Peers {
 #[derive(Default)]
 struct Table {
     peers: BTreeMap<NodeId, Arc<Peer>>,
-    /// The highest node id assigned when the table was set, if known.
+    /// The highest node id that the cluster had assigned when this table was set, if known.
     last: Option<NodeId>,
 }
 

@@ -17,14 +17,15 @@ use super::Channel;
 use crate::Later;
 use crate::node::held;
 
-/// The size of a chunk: that of an HTTP/2 frame, 130 ms at one megabit per second.
+/// The size of a chunk, equal to that of an HTTP/2 frame. Sending one takes 130 ms at 1 Mbit/s.
 const CHUNK_BYTES: usize = 16 * 1024;
 
-/// The longest time that buffered chunks get to arrive. HTTP/2 and the kernel hold about 300 kB, which take half of this at one
-/// megabit per second.
+/// The maximum extra time allowed for buffered chunks to arrive. HTTP/2 and the kernel buffer about 300 kB, which takes 2.5 s to
+/// send at 1 Mbit/s.
 const DRAIN_MAX: Duration = Duration::from_secs(5);
 
-/// When the tracked calls last sent or received a chunk. Dropping this cancels the messages that they are still sending.
+/// The time at which a call on a tracked channel last sent or received a chunk. Dropping this cancels the messages that such
+/// calls are still sending.
 #[derive(Debug)]
 pub struct Progress(Arc<Mutex<Instant>>);
 
@@ -40,8 +41,10 @@ impl Progress {
         TrackedChannel { channel, passed: Arc::downgrade(&self.0) }
     }
 
-    /// Waits for a call on a tracked channel. `None` if no chunk has passed for `patience`. The last chunks wait in buffers,
-    /// where their progress is invisible, so the timeout is extended by the time that the chunks have taken so far.
+    /// Waits for a call on a tracked channel. Returns `None` if no chunk is sent or received for the duration `patience`.
+    ///
+    /// The last chunks wait in buffers, where their progress is invisible. To allow for that, the timeout is extended by the time
+    /// that the transfer has taken so far, up to `DRAIN_MAX`.
     pub async fn timeout<T>(&self, patience: Duration, call: impl Future<Output = T>) -> Option<T> {
         let (began, mut call) = (Instant::now(), pin!(call));
         let deadline = || {
@@ -86,7 +89,7 @@ impl tower::Service<Request<Body>> for TrackedChannel {
 /// A body in chunks. HTTP/2 takes the next one when it has room for it.
 struct Chunks {
     body: Body,
-    /// What is left of the body's last frame.
+    /// The part of the body's current HTTP frame that has not been passed on yet.
     rest: Bytes,
     passed: Weak<Mutex<Instant>>,
 }
@@ -105,7 +108,7 @@ impl HttpBody for Chunks {
         }
         let Some(passed) = self.passed.upgrade() else { return Poll::Ready(Some(Err(Status::cancelled("the call timed out")))) };
         *held(&passed) = Instant::now();
-        // An empty remainder would keep the memory of the whole message.
+        // Take the last chunk instead of splitting it off: even an empty `rest` would keep the whole message in memory.
         let chunk = if self.rest.len() > CHUNK_BYTES { self.rest.split_to(CHUNK_BYTES) } else { std::mem::take(&mut self.rest) };
         Poll::Ready(Some(Ok(Frame::data(chunk))))
     }
