@@ -70,7 +70,7 @@ async fn resign(replica: &Replica, vote: Vote) {
     .await;
 }
 
-/// The transfer targets in the order to try: `wish` first, then the others, longest log first. Unreachable nodes come last.
+/// The transfer targets in the order to try: `wish` first, then the others, longest log first. Nodes proven dead come last.
 fn targets(replica: &Replica, wish: Option<NodeId>) -> Vec<NodeId> {
     let metrics = replica.metrics.borrow_watched();
     let reached = |node: NodeId| {
