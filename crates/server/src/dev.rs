@@ -36,7 +36,7 @@ pub use nodes_json::DevNodeLine;
 const DOMAIN: &str = "localhost";
 const SERVICE_DOMAIN: &str = "conference.localhost";
 
-/// The room that the page uses and the greeting suggests.
+/// The room that the web page of `conclave dev` joins, and that the startup banner suggests.
 const ROOM: &str = "garden";
 
 /// The accounts that every start creates. The last one is a service admin.
@@ -63,14 +63,14 @@ struct Nodes {
     _lock: File,
 }
 
-/// Runs the nodes and serves the page until SIGTERM or SIGINT. `log` is the log filter of the nodes.
+/// Runs the nodes and serves the web page until SIGTERM or SIGINT. `log` is the log filter of the nodes.
 ///
-/// No node restarts automatically. Returns an error when the last node exits, unless the page killed it.
+/// No node restarts automatically. Returns an error when the last node exits, unless the user killed that node from the web page.
 pub async fn run(dev: DevArgs, log: Option<String>) -> Result<(), DevError> {
     let signals = Signals::new().map_err(DevError::Process)?;
     let mut signalled = pin!(signals.wait());
     let mut nodes = tokio::select! {
-        // Dropping the unfinished start kills the nodes that it has spawned.
+        // Cancelling `Nodes::start` kills the nodes that it has spawned so far.
         _ = &mut signalled => return Ok(()),
         started = Nodes::start(&dev, log.as_deref()) => started?,
     };
@@ -99,7 +99,7 @@ impl Nodes {
         let places = members::places(&dir, dev, ports::check)?;
         members::prepare(&places)?;
         let usual = if dev.quiet { LOG_QUIET } else { LOG };
-        // The nodes inherit `CONCLAVE_LOG`, which the default must not override.
+        // Use the default log filter only if `CONCLAVE_LOG` is unset, because the nodes inherit that variable.
         let launcher = Launcher::new(log.or_else(|| std::env::var_os(variable_of("log")).is_none().then_some(usual)))?;
         places.iter().try_for_each(|place| node::write_settings(place, dev, &certificates))?;
         let mut running = places.iter().map(|place| launcher.spawn(place)).collect::<Result<Vec<Node>, DevError>>()?;
@@ -126,7 +126,7 @@ impl Nodes {
     async fn end(self) -> Result<(), DevError> {
         nodes_json::remove(&self.dir)?;
         if self.launcher.log.as_deref() == Some(LOG) {
-            // When all nodes stop at once, each would warn that no other takes over its sessions.
+            // Silence the nodes first. They all stop at once, so each would warn that no node takes over its sessions.
             join_all(self.running.iter().map(Node::silence)).await;
         }
         join_all(self.running.into_iter().map(Node::stop)).await.into_iter().collect()

@@ -1,7 +1,7 @@
-//! The HTTP listener for monitoring: `/metrics`, `/healthz` and `/readyz` for programs, and `/` for people.
+//! The HTTP listener for monitoring: `/metrics`, `/healthz` and `/readyz` for programs, and a status page at `/`.
 //!
-//! A connection has one request and five seconds. The listener has no secrets and no TLS, so it belongs on an address that only
-//! the monitoring reaches.
+//! Each connection serves one request and times out after five seconds. The listener has no authentication and no TLS, so only
+//! the monitoring system should be able to reach its address.
 
 pub(crate) mod api;
 mod board;
@@ -30,13 +30,13 @@ pub type Check = Box<dyn Fn() -> Result<String, String> + Send + Sync>;
 
 /// The sources of the listener's responses.
 pub struct Answers {
-    /// To `/metrics`.
+    /// Serves `/metrics`.
     pub metrics: Arc<Metrics>,
-    /// To `/healthz`: whether the node can do its work. If not, it should be started again.
+    /// Serves `/healthz`: whether the node can do its work. If not, the node should be restarted.
     pub healthy: Check,
-    /// To `/readyz`: whether clients may be sent to this node.
+    /// Serves `/readyz`: whether clients may be sent to this node.
     pub ready: Check,
-    /// To `/status.json` and `/can-stop`.
+    /// The cached cluster status, which serves `/status.json` and `/can-stop`.
     pub board: Board,
 }
 

@@ -43,7 +43,8 @@ use signals::{closed, stdin_pipe};
 pub use error::StartError;
 pub use signals::Signals;
 
-/// How long a starting node waits for the homes of all shards. After that it accepts clients anyway, and tells them to wait.
+/// How long a starting node waits until every shard has a home. It then accepts clients anyway; requests to a shard without a
+/// home get a `wait` error.
 const HOMES_MAX: Duration = Duration::from_secs(10);
 
 /// How often a starting node checks whether all shards have homes.
@@ -105,7 +106,8 @@ async fn stop_and_restart(running: Running, wanted: impl Future<Output = ()>) ->
     Ok(())
 }
 
-/// Ends a removed node with success, because a service manager would restart it after an error.
+/// Makes a node that was removed from its cluster exit successfully. After an error exit, a service manager would restart the
+/// node.
 fn over(reason: &dyn Display, dir: &Path) -> Result<(), StartError> {
     warn!("{reason}");
     if let Err(cause) = admin::identity::mark_removed(dir) {
@@ -159,7 +161,7 @@ impl Running {
         let addresses = Addresses { peer: Some(parts.cluster.peer_address()), ..addresses };
         let (admin, socket) = match bound.filter(|(_, file)| file.is_in_place()) {
             Some(bound) => bound,
-            // This process has locked the directory now, so no other node can be serving there.
+            // Replacing the socket is safe now: this process holds the directory's lock, so no other node uses the directory.
             None => admin::listener::bind(&socket).map_err(|cause| StartError::Admin(socket.clone(), cause))?,
         };
         let Parts { cluster, accounts, sessions, hub, replicas, archives, probes, metrics } = parts;
@@ -212,8 +214,8 @@ impl Running {
         Ok(running)
     }
 
-    /// Shuts the node down. Hands leadership to other nodes first, if there are any, and returns when the streams are closed or
-    /// have timed out. Occupants on this node can reconnect through another one within the grace period.
+    /// Shuts the node down, after handing leadership to any other nodes. Returns when the client streams have closed or timed
+    /// out. Occupants can reconnect through another node within the grace period.
     pub async fn stop(self) {
         let node = &self.node;
         node.cluster.hand_over(HAND_OVER_MAX).await;

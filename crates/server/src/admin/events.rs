@@ -1,4 +1,4 @@
-//! Recent cluster events. Each node keeps the events that it observed in memory, and any node can collect them all.
+//! Recent cluster events. Each node keeps its own observations in memory, and any node can collect the events of all nodes.
 
 mod homes;
 mod nodes;
@@ -36,7 +36,8 @@ pub(super) async fn answer(node: &Node) -> AdminResponse {
     AdminResponse::Events { events: gather(node, EVENTS_MAX).await }
 }
 
-/// The newest events of all nodes, at most `most` from each, by time. Running nodes that return none are listed at the end.
+/// Collects up to `most` of the newest events from each node, sorted by time. Appends a `not_told` event for each running node
+/// that failed to return its events.
 pub async fn gather(node: &Node, most: usize) -> Vec<NodeEvent> {
     let (others, missing) = node_states::gather_events(node.cluster.raft(), u32::try_from(most).unwrap_or(u32::MAX)).await;
     let mut all = merged(node.about.newest(most).into_iter().chain(others).collect());
@@ -71,9 +72,9 @@ fn merged(mut events: Vec<NodeEvent>) -> Vec<NodeEvent> {
 #[derive(PartialEq, Eq, Debug)]
 struct News {
     event: &'static str,
-    /// The node that it is about.
+    /// The node that the event is about.
     about: u32,
-    /// The incarnation of that node. Every node reports the event, and this identifies the duplicates.
+    /// The incarnation of the node `about`. It identifies duplicates when several nodes report the same event.
     life: Option<u32>,
     text: String,
 }

@@ -1,4 +1,4 @@
-//! What the data directory says about its node, for times when the node cannot ask its cluster.
+//! Reads a node's identity from its data directory, for use when the cluster cannot be asked.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -11,19 +11,20 @@ use serde::{Deserialize, Serialize};
 pub struct IdentitySummary {
     pub cluster: String,
     pub node: u32,
-    /// The last known addresses of the other nodes, by number. Inside a tagged enum, serde cannot read numeric keys.
+    /// The last known addresses of the other nodes, by node number. The keys are strings because serde cannot read numeric keys
+    /// inside a tagged enum.
     pub peers: BTreeMap<String, String>,
 }
 
 impl IdentitySummary {
-    /// `None`: the directory belongs to no cluster yet, or the file is unreadable. The node's start reports that.
+    /// `None` if the directory belongs to no cluster yet, or if the file is unreadable. The node itself reports an unreadable
+    /// file when it starts.
     pub fn read(dir: &Path) -> Option<IdentitySummary> {
         serde_json::from_slice(&fs::read(file(dir, "node.json")).ok()?).ok()
     }
 }
 
-/// Records that the node was removed from its cluster. A removed node exits, and without this a command could not tell that from
-/// a crash.
+/// Records that the node was removed from its cluster, so that commands do not mistake its exit for a crash.
 pub fn mark_removed(dir: &Path) -> io::Result<()> {
     fs::write(file(dir, "removed"), "")
 }

@@ -18,7 +18,8 @@ use tracing::{debug, info, warn};
 use super::{ANSWER_BYTES_MAX, AdminRequest, AdminResponse, LINE_BYTES_MAX, Reason, backup};
 use crate::cli::terminal;
 
-/// How many administrators are served at one time; others wait. Deriving the keys of a password costs milliseconds of computing.
+/// How many admin connections are served at once; others wait. This bounds CPU use: deriving a password's keys takes
+/// milliseconds.
 const CONNECTIONS_MAX: usize = 8;
 
 /// The timeout for an admin client that neither sends nor reads.
@@ -103,7 +104,7 @@ async fn converse(stream: UnixStream, node: &Node) -> io::Result<()> {
             Ok(Some(asked)) => asked,
             Ok(None) => return Ok(()),
             Err(cause) if cause.kind() == io::ErrorKind::InvalidData => {
-                // Close the connection: the rest of that line would be read as further requests.
+                // Close the connection, or the rest of the overlong line would be read as further requests.
                 return say(&mut stream, &malformed(&cause)).await;
             }
             Err(cause) => return Err(cause),

@@ -1,4 +1,5 @@
-//! The state of all nodes and groups. Each node is asked for itself, and for the groups that it leads: see `proto/standing.proto`.
+//! Collects the state of all nodes and groups. Each node reports on itself and on the groups that it leads; see
+//! `proto/standing.proto`.
 
 mod installed;
 
@@ -53,7 +54,7 @@ impl StandingService {
         let _ = self.0.raft.set(raft.clone());
     }
 
-    /// Starts reporting the node's figures and events.
+    /// Starts reporting the node's statistics (`NodeFigures`) and events.
     pub fn know(&self, node: &Arc<Node>) {
         // Cannot fail: this is called once.
         let _ = self.0.node.set(Arc::downgrade(node));
@@ -93,11 +94,11 @@ impl wire::standing_server::Standing for StandingService {
 pub struct Gathered {
     /// The groups by number. Those whose leader did not answer are missing.
     pub groups: BTreeMap<u32, GroupLine>,
-    /// The nodes that answered, this one among them. Older versions have no figures.
+    /// The statistics of each node that responded, including this node. The value is `None` for a node of an older version.
     pub nodes: BTreeMap<u32, Option<NodeFigures>>,
 }
 
-/// Collects the figures of all peers, and the state of each group from its leader.
+/// Collects the statistics of all peers, and the state of each group from its leader.
 pub async fn gather(raft: &RaftNode) -> Gathered {
     let mut nodes: BTreeMap<u32, Option<NodeFigures>> = number(raft.id().0).map(|me| (me, None)).into_iter().collect();
     let mut groups: BTreeMap<u32, GroupLine> = led(raft).into_iter().filter_map(|group| line(raft.id(), group)).collect();
@@ -133,14 +134,14 @@ pub(super) async fn undrain(raft: &RaftNode, node: u32, incarnation: u32) -> Res
     })
 }
 
-/// Asks all other nodes for their newest events, up to a limit per node. Also returns the nodes that sent no events.
+/// Asks each other node for up to `most` of its newest events. Also returns the nodes for which the request failed.
 pub async fn gather_events(raft: &RaftNode, most: u32) -> (Vec<NodeEvent>, BTreeSet<u32>) {
     let asked = raft.peers().into_iter().map(|peer| async move { (peer.node, ask_events(raft, peer.node, most).await) });
     let (mut all, mut missing) = (Vec::new(), BTreeSet::new());
     for (node, events) in join_all(asked).await {
         let Some(node) = number(node.0) else { continue };
         match events {
-            // A peer may be of a newer version that keeps more, and must not fill the memory of this node.
+            // Cap the events to bound memory use, because a peer of a newer version may send more.
             Some(events) => all.extend(events.into_iter().take(EVENTS_MAX).map(|event| event.seen_by(node))),
             None => {
                 missing.insert(node);

@@ -54,7 +54,7 @@ pub(super) async fn ask(node: &Node, request: MetaRequest) -> Result<(), String>
     node.cluster.ask(request).await.map(|_| ()).map_err(|error| error.to_string())
 }
 
-/// Waits briefly for running elections. An election either succeeds quickly or has no quorum.
+/// The cluster status, after a brief wait for elections in progress. Waiting longer is useless: a slow election has no quorum.
 async fn cluster_status(node: &Node) -> ClusterStatus {
     let until = Instant::now() + PAUSE_MAX;
     loop {
@@ -101,13 +101,13 @@ pub(super) async fn cluster_status_now(node: &Node) -> ClusterStatus {
     ClusterStatus::new(meta.cluster().to_owned(), me, meta.feature_level(), nodes, groups)
 }
 
-/// `answer` is `None` if the node did not respond, and `Some(None)` if it responded without figures.
+/// `answer` is `None` if the node did not respond, and `Some(None)` if it responded without statistics.
 fn node_line(node: u32, entry: &NodeEntry, answer: Option<Option<NodeFigures>>) -> NodeLine {
     let stands = match entry.state {
         NodeState::Invited => NodeStands::Invited,
         _ if !entry.runs() => NodeStands::Down,
         NodeState::Leaving => NodeStands::Leaving,
-        // A drained node may have crashed since, too. Without a quorum, meta cannot record that.
+        // Check this before `drained`: a drained node can crash too, and meta cannot record the crash without a quorum.
         _ if answer.is_none() => NodeStands::Silent,
         _ if entry.drained => NodeStands::Drained,
         _ if entry.draining => NodeStands::Draining,
@@ -118,8 +118,8 @@ fn node_line(node: u32, entry: &NodeEntry, answer: Option<Option<NodeFigures>>) 
     NodeLine { node, stands, version, feature_level: entry.speaks(), incarnation, peer, clients_at, http, figures }
 }
 
-/// A group whose leader did not respond, as the local replica knows it. The leader is unconfirmed, and the lag of the replicas is
-/// unknown.
+/// Describes a group from the local replica's state, because its leader did not respond. The leader is then unconfirmed, and the
+/// lag of the replicas is unknown.
 fn group_line(shard: Option<u16>, group: Option<&Group>, voters: Vec<u32>, home: Option<u32>) -> GroupLine {
     let said = GroupLine { shard, leader: home, voters, ..GroupLine::default() };
     let Some(status) = group.map(Group::status) else { return said };

@@ -1,10 +1,10 @@
-//! The administrative operations: for each its request, its handler and, in `calls`, its endpoint of the HTTP API.
+//! The administrative operations. Each has a request type and a handler. The `calls` functions list the HTTP API endpoints.
 //!
-//! A request that derives `Args` is also the argument list of its command, so the comments of its fields are help texts.
-//! If it derives `JsonSchema`, the HTTP API validates it by that schema, and the comments appear in the OpenAPI document.
+//! A request that derives `Args` is also the argument list of its command, so the comments of its fields are help texts. If it
+//! derives `JsonSchema`, the HTTP API validates it by that schema, and the comments appear in the OpenAPI document.
 //!
-//! Lists come in pages. `after` is the key of the last row of the previous page, or `None` for the first page. The admin socket
-//! calls it `behind`, and commands talk to nodes of other versions, so that name must stay.
+//! Lists come in pages. `after` is the key of the last row of the previous page, or `None` for the first page. On the admin
+//! socket the field is named `behind`. That name must stay, because commands talk to nodes of other versions.
 
 pub mod accounts;
 pub mod affiliations;
@@ -28,7 +28,7 @@ use super::AdminError;
 /// The timeout for a cluster request, which may include a leader election. The client's timeout is longer.
 const ANSWER_MAX: Duration = Duration::from_secs(20);
 
-/// Awaits a cluster request. Its error, or a timeout, makes the operation unavailable.
+/// Awaits a cluster request. If the request fails or times out, returns an "unavailable" error.
 pub(super) async fn in_time<T>(request: impl Future<Output = Result<T, String>>) -> Result<T, AdminError> {
     let seconds = ANSWER_MAX.as_secs();
     let late = |_| Err(format!("timed out after {seconds} s waiting for the cluster; the request may still take effect"));

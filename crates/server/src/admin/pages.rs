@@ -42,7 +42,8 @@ rows! {
     String in Accounts.accounts,
 }
 
-/// Returns the rows after the key `after` that fit a response, and whether more follow. No single row is too long.
+/// Returns one page of the rows whose key is greater than `after`, and whether more rows follow. Assumes that any single row fits
+/// a page.
 pub(super) fn page<T: Row>(rows: impl IntoIterator<Item = T>, after: Option<&str>) -> (Vec<T>, bool) {
     let mut rows: Vec<T> = rows.into_iter().filter(|row| after.is_none_or(|after| row.key() > after)).collect();
     rows.sort_by(|one, other| one.key().cmp(other.key()));

@@ -29,7 +29,7 @@ pub enum AdminRequest {
     CanStop {
         node: u32,
     },
-    /// Drains a node if the others can do without it. A command that waits repeats the request every second.
+    /// Drains a node only if stopping it is safe. A waiting command retries this request every second.
     DrainWhenSafe {
         node: u32,
     },
@@ -79,7 +79,7 @@ pub enum AdminRequest {
     RoomDestroy(rooms::RoomDestroy),
 }
 
-/// What requests are run on: a node, or a test that replaces its rooms or its cluster.
+/// What admin requests operate on: a real node, or a test double with fake rooms or a fake cluster.
 pub(crate) trait Target: Sync {
     fn node(&self) -> &Node;
 

@@ -14,45 +14,47 @@ use super::startup::Starting;
 #[derive(Serialize, Deserialize, PartialEq, Eq, Debug)]
 #[serde(tag = "answer", rename_all = "snake_case")]
 pub enum AdminResponse {
-    /// To `Status`.
+    /// The response to `Status`.
     Status(NodeStatus),
-    /// To `Status` and `ClusterStatus`, from a node that is not registered yet.
+    /// The response to `Status` and `ClusterStatus` while the node has not yet registered with meta.
     Starting(Starting),
     /// The account was added, changed or deleted.
     Done { account: String },
     /// A page of at most `LIST_MAX` bare JIDs, sorted.
     Accounts { accounts: Vec<String>, more: bool },
-    /// To `ClusterStatus`.
+    /// The response to `ClusterStatus`.
     Cluster(ClusterStatus),
     /// The token with which one new node can join.
     Invited { token: String },
-    /// To `Drain` and `Remove`: meta has committed the decision, and the work has yet to be done.
+    /// The response to `Drain` and `Remove`. Meta has committed the request, but the drain or removal has yet to happen.
     Decided,
     /// Why the node cannot be stopped; empty if it can.
     CanStop { reasons: Vec<String> },
-    /// To `DrainWhenSafe`. `waits` says why the drain cannot begin yet. `is_done` is true when the node has no clients left.
+    /// The response to `DrainWhenSafe`. `waits` says why the drain cannot begin yet. `is_done` is true when the node has no
+    /// clients left.
     Drains { waits: Vec<String>, is_done: bool },
-    /// The incarnation that ends with the node's restart. `None`: the node is not drained.
+    /// The response to `Undrain`. `ending` is the node's incarnation before its restart, or `None` if the node is not drained.
     Undrains { ending: Option<u32> },
     /// Sorted by time.
     Events { events: Vec<NodeEvent> },
-    /// The bytes of the backup follow this line.
+    /// Announces a backup, whose bytes follow this response on the socket.
     BackupFollows,
-    /// To `Linger`, `Log`, `Reload` and `RepairTime`. The text tells the operator what was done.
+    /// The response to `Linger`, `Log`, `Reload` and `RepairTime`. The text tells the operator what was done.
     Obeyed { text: String },
-    /// To `Upgrade`.
+    /// The response to `Upgrade`.
     Upgraded(Upgraded),
     /// In the order in which they are printed.
     Settings { settings: Vec<SettingLine> },
-    /// The old and the new value of a setting. The change is committed, and each node uses it as soon as it has applied it.
+    /// The old and the new value of a setting. The change is committed, and takes effect on each node when that node applies the
+    /// entry.
     Set { from: String, to: String },
     /// A page, sorted by address.
     Rooms { rooms: Vec<RoomRow>, more: bool },
-    /// To `RoomShow`.
+    /// The response to `RoomShow`.
     Room(RoomShown),
     /// The destruction is committed.
     RoomDestroyed { room: String },
-    /// In the order of the room's form.
+    /// A room's options, in the order of its configuration form.
     Options { options: Vec<OptionLine> },
     /// A page, sorted by JID.
     Affiliations { affiliations: Vec<AffiliationLine>, more: bool },
@@ -76,7 +78,7 @@ pub enum AdminResponse {
     TokenMade { token: String },
     /// All API tokens, sorted by name.
     Tokens { tokens: Vec<TokenLine> },
-    /// To `TokenDel`.
+    /// The response to `TokenDel`.
     TokenDeleted { name: String },
     /// The request failed. `reason` is for programs, and `text` for people.
     Refused { reason: Reason, text: String },
@@ -111,9 +113,9 @@ impl From<AdminError> for AdminResponse {
 /// A cluster-wide setting.
 #[derive(Serialize, Deserialize, PartialEq, Eq, Debug)]
 pub struct SettingLine {
-    /// As in a settings file.
+    /// The name of the setting, as written in a settings file.
     pub key: String,
-    /// The items of a list are separated by spaces.
+    /// If the value is a list, its items are separated by spaces.
     pub value: String,
 }
 

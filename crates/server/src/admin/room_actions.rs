@@ -1,7 +1,8 @@
-//! Room operations on behalf of the server's operators: the service sends the room's home the requests that an owner would.
+//! Room operations on behalf of the server's operators. The MUC service sends the room's home the same requests as an owner
+//! would.
 //!
-//! Each request comes from a session of the service that lasts as long as the request. Homes allow the service everything that
-//! owners may do, and some requests of its own.
+//! The service opens a temporary session for each request. Homes grant the service all rights of an owner, and also accept some
+//! requests that only the service may send.
 
 use std::sync::Arc;
 
@@ -18,7 +19,7 @@ use super::{AdminError, Reason};
 pub enum NotDone {
     /// There is no such room.
     NoRoom,
-    /// The home refused the request. A home that runs an older version may not know it.
+    /// The home refused the request, possibly because the home runs an older version that does not support it.
     Refused { condition: Condition, text: String },
     /// No valid response arrived, so the outcome is unknown.
     Unknown(String),
@@ -56,7 +57,7 @@ impl NotDone {
     }
 }
 
-/// Sends a request to the home of a room. Returns its response once that is committed.
+/// Sends a request to the home of a room. Returns the response once the request is committed.
 pub async fn ask(hub: &Arc<Hub>, room: &BareJid, request: &ServiceRequest) -> Result<Option<Element>, NotDone> {
     let answer =
         exchange(hub, &hub.service_domain, room, request.stanza(room), |stanza| RequestKind::Room(room.clone(), stanza)).await?;
@@ -74,7 +75,7 @@ pub async fn ask(hub: &Arc<Hub>, room: &BareJid, request: &ServiceRequest) -> Re
     }
 }
 
-/// Sends an invitation to an account, in the name of the room. Returns whether the account has a session that gets it.
+/// Sends an invitation to an account, in the name of the room. Returns whether any session of the account received it.
 pub async fn invite(hub: &Arc<Hub>, room: &BareJid, to: &BareJid, invitation: Element) -> Result<bool, NotDone> {
     let to = Jid::from(to.clone());
     let head = Head { to: Some(to.clone()), ..Head::default() };
@@ -84,7 +85,7 @@ pub async fn invite(hub: &Arc<Hub>, room: &BareJid, to: &BareJid, invitation: El
     Ok(exchange(hub, room, &account, stanza, |stanza| RequestKind::User(to, stanza)).await?.is_empty())
 }
 
-/// Sends a request from `sender` to the shard of `of`, and returns the raw response.
+/// Sends a request from `sender` to the shard that owns the JID `of`, and returns the raw response.
 async fn exchange(
     hub: &Arc<Hub>,
     sender: &BareJid,
@@ -93,7 +94,8 @@ async fn exchange(
     ask: impl FnOnce(Stanza) -> RequestKind,
 ) -> Result<Vec<u8>, NotDone> {
     let unknown = |cause: &dyn std::fmt::Display| NotDone::Unknown(cause.to_string());
-    // Operators can type characters that XML forbids. A client that received one would close its stream.
+    // Serialize and reparse the stanza to reject characters that XML forbids. An operator can type them, and a client that
+    // received one would close its stream.
     let to = Jid::from(of.clone());
     let from = sender.with_resource("administration").map_err(|cause| unknown(&cause))?;
     let text = stanza.to_text(&from, stanza.head().to.as_ref().unwrap_or(&to));

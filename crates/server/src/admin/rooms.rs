@@ -18,7 +18,7 @@ use crate::http::api::schema::Affiliation;
 pub trait Rooms: Send + Sync {
     fn domains(&self) -> Domains;
     async fn list(&self) -> Result<Vec<RoomRow>, String>;
-    /// If the room does not exist, the result names the home that it would have.
+    /// Describes a room and its home. The result names the shard's home even if the room does not exist.
     async fn show(&self, room: BareJid) -> Result<RoomShown, String>;
     /// Sends a request from the service to the home of a room. Returns the payload of the response, if it has one.
     async fn act(&self, room: BareJid, request: ServiceRequest) -> Result<Result<Option<Element>, NotDone>, String>;
@@ -28,7 +28,8 @@ pub trait Rooms: Send + Sync {
 }
 
 impl dyn Rooms + '_ {
-    /// Sends a request to a room, whose name is as an operator typed it. Returns its address and the payload of the response.
+    /// Resolves the room `name` that an operator typed, and sends the room a request. Returns the room's JID and the response
+    /// payload.
     pub(super) async fn send(&self, name: &str, request: ServiceRequest) -> Result<(BareJid, Option<Element>), AdminError> {
         let room = self.domains().room(name)?;
         let payload = in_time(self.act(room.clone(), request)).await?.map_err(|why| why.refusal(&room))?;
@@ -78,7 +79,7 @@ pub struct RoomShown {
     pub shard: u16,
     /// The node that is its home. Null: the shard has no home right now.
     pub home: Option<u32>,
-    /// The log index at which that node became the home. Null: the node that was asked does not know it.
+    /// The home's epoch. Null: the responding node does not know the epoch.
     pub epoch: Option<u64>,
     /// Null: the room does not exist, or its home did not answer; see `home_answered`.
     pub exists: Option<RoomRow>,

@@ -1,6 +1,6 @@
-//! Whether a node can be stopped safely, and how to drain it as soon as it can.
+//! Decides whether a node can be stopped safely, and drains the node once that is safe.
 //!
-//! The group leaders know whether they keep a quorum without the node. Meta lets only one node drain at a time.
+//! Each group's leader knows whether the group keeps a quorum without the node. Meta lets only one node drain at a time.
 
 use std::sync::atomic::Ordering;
 
@@ -12,7 +12,7 @@ use super::cluster::{ClusterHealth, ClusterStatus, GroupLine, NodeStands, named}
 use super::of_node::cluster_status_now;
 use super::{AdminError, AdminResponse};
 
-/// How many entries the other replicas may lag. They catch up on that many almost at once.
+/// A replica that lags by at most this many entries counts as up to date, because it catches up almost at once.
 const LAG_MAX: u64 = 100;
 
 /// The first feature level whose nodes know `DrainWhenSafe`. The request writes no new record format.
@@ -53,7 +53,8 @@ pub(super) async fn drain(number: u32, node: &Node) -> AdminResponse {
         Err(MetaError::Late { .. }) if is_us && !status.is_meta_led() => {
             AdminResponse::Drains { waits: Vec::new(), is_done: true }
         }
-        // A retry is safe. A command that gave up here would let the node be stopped at the worst moment.
+        // Tell the command to keep retrying, which is safe. If the command gave up, its caller could stop the node while meta is
+        // not responding.
         Err(error @ MetaError::Late { .. }) => AdminResponse::Drains { waits: vec![error.to_string()], is_done },
         Err(error) => AdminError::unavailable(error.to_string()).into(),
     }
@@ -65,13 +66,14 @@ impl ClusterStatus {
         self.reasons_to_stay(node, |left, voters| left * 2 > voters)
     }
 
-    /// Why a node should wait before it is drained. Two replicas always need each other for a quorum, so the best moment is when
-    /// the other one has caught up.
+    /// The reasons to delay draining a node. A group of two voters always loses its quorum when one stops, so there the drain
+    /// waits only until the other voter has caught up.
     pub(super) fn worth_waiting_for(&self, node: u32) -> Vec<String> {
         self.reasons_to_stay(node, |left, voters| left * 2 > voters || voters <= 2 && left + 1 == voters)
     }
 
-    /// `is_enough` gets the number of up-to-date voters that would be left, and the number of all voters.
+    /// Why `node` should keep running. `is_enough(left, voters)` decides whether a group can do without the node: `left` counts
+    /// the remaining up-to-date voters, and `voters` all voters.
     fn reasons_to_stay(&self, node: u32, is_enough: fn(usize, usize) -> bool) -> Vec<String> {
         let Some(line) = self.nodes.iter().find(|line| line.node == node) else {
             return vec![format!("there is no node {node}")];
@@ -105,7 +107,7 @@ impl ClusterStatus {
         reasons
     }
 
-    /// Whether there is nothing to wait for: the cluster has no fault, or only that of having two nodes.
+    /// Whether the cluster is available and has no faults. Having only two nodes is ignored here, because waiting cannot fix it.
     pub fn is_settled(&self) -> bool {
         let members = || self.nodes.iter().filter(|line| !matches!(line.stands, NodeStands::Invited | NodeStands::Leaving));
         let two_serve = members().count() == 2 && members().all(|line| line.stands == NodeStands::Serving);

@@ -1,4 +1,4 @@
-//! The admin socket of a node that is not registered yet. Without a majority, that lasts indefinitely.
+//! The admin socket of a node that has not yet registered with meta. The node stays in that state as long as meta has no quorum.
 
 use std::convert::Infallible;
 use std::net::SocketAddr;
@@ -18,14 +18,14 @@ use super::listener::{self, SILENCE_MAX, SocketFile, malformed, read_line, say};
 use super::{AdminError, AdminRequest, AdminResponse};
 use crate::run::health::Health;
 
-/// The status of a node that is not registered yet.
+/// The status of a node that has not yet registered with meta.
 #[derive(Clone, Serialize, Deserialize, PartialEq, Eq, Debug)]
 pub struct Starting {
-    /// What it waits for; begins with "for".
+    /// What the node is waiting for, as a phrase that begins with "for".
     pub waits: String,
-    /// Null: it has not joined a cluster yet.
+    /// Null: the node has not joined a cluster yet.
     pub identity: Option<IdentitySummary>,
-    /// Where it listens for monitoring.
+    /// The addresses of the node's monitoring listener.
     pub http: Vec<SocketAddr>,
 }
 
@@ -35,7 +35,7 @@ impl fmt::Display for Starting {
     }
 }
 
-/// The parts of a node that exist before it is registered.
+/// The parts of a node that exist before it registers with meta.
 #[derive(Clone)]
 pub struct Early {
     pub settings: Arc<Settings>,
@@ -46,8 +46,8 @@ pub struct Early {
     pub ended: CancellationToken,
 }
 
-/// Creates the socket, unless another process listens on it. That can happen because the directory is not locked yet. Errors are
-/// ignored: the node retries when it is registered, and reports them then.
+/// Creates the admin socket, unless another process listens on it; the data directory is not locked yet. Returns `None` on any
+/// error. The node tries again after registering with meta, and reports errors then.
 pub async fn bind(path: &Path) -> Option<(UnixListener, SocketFile)> {
     let cause = UnixStream::connect(path).await.err()?;
     let is_free = matches!(cause.kind(), io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused);
@@ -63,7 +63,7 @@ impl Early {
         }
     }
 
-    /// Serves one request only, so that no connection stays with this handler after the node has started.
+    /// Serves only one request per connection, so that no client still talks to this startup handler once the node has started.
     async fn answer_once(self, stream: UnixStream) -> io::Result<()> {
         let mut stream = BufReader::new(stream);
         let Some(asked) = timeout(SILENCE_MAX, read_line(&mut stream)).await?? else { return Ok(()) };

@@ -1,4 +1,4 @@
-//! Messages to people on standard error, beside the log.
+//! Messages to the operator that go directly to standard error, not through the log.
 
 use std::fmt::Display;
 use std::io::{self, Write};
@@ -10,8 +10,8 @@ pub(crate) fn complain(what: &dyn Display) {
     let _ = write_line(&mut io::stderr(), what);
 }
 
-/// Writes the line in one call. The nodes of `conclave dev` share standard error, and another process could write between the
-/// parts of a line. Some messages have several lines, so a message that quotes a user escapes the quote itself.
+/// Writes the message in one call, so that it does not interleave with other nodes of `conclave dev`, which share standard error.
+/// Line feeds are kept, so the caller must escape any user input in the message.
 fn write_line(to: &mut impl Write, what: &dyn Display) -> io::Result<()> {
     let text: String = format!("conclave: {what}").split('\n').map(terminal::line).collect();
     to.write_all(text.as_bytes())

@@ -55,7 +55,7 @@ fn for_people(usage: &DiskUsage) -> String {
     }
     if !usage.rooms.is_empty() {
         lines.push(format!("\n{:>14} {:>10}  ROOM", "ARCHIVE", "MESSAGES"));
-        // A valid JID has no control characters.
+        // Room JIDs need no escaping, because a valid JID has no control characters.
         lines.extend(usage.rooms.iter().map(|room| format!("{} {:>10}  {}", megabytes(room.bytes), room.messages, room.room)));
     }
     lines.join("\n") + "\n"

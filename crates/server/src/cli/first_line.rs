@@ -1,4 +1,4 @@
-//! Reads a password or a token from the first line of a file, as editors and shells of any system write it.
+//! Reads a password or a token from the first line of a file. Accepts UTF-8 and UTF-16, and Unix and Windows line endings.
 
 use std::fs::File;
 use std::io::{self, BufReader, Read};

@@ -55,7 +55,7 @@ fn completed() -> Command {
     Command::new("conclave").version(env!("CARGO_PKG_VERSION")).subcommands(below(&all).cloned())
 }
 
-/// Writes the page of a command, and those of the commands below it.
+/// Writes the man pages of a command and of all its subcommands.
 fn write_pages(command: &Command, above: Option<&str>, dir: &Path) -> io::Result<()> {
     let name = name_of(command);
     fs::write(dir.join(format!("{name}.1")), page(command, above)?)?;
@@ -63,7 +63,7 @@ fn write_pages(command: &Command, above: Option<&str>, dir: &Path) -> io::Result
 }
 
 fn page(command: &Command, above: Option<&str>) -> io::Result<Vec<u8>> {
-    // Without a date: the same version always makes the same page.
+    // Omit the date, so that the page is reproducible.
     let source = format!("Conclave {}", env!("CARGO_PKG_VERSION"));
     let man = Man::new(with_short_usage(command)).source(source).manual("Conclave");
     let mut page = Vec::new();
@@ -128,7 +128,7 @@ fn below(command: &Command) -> impl Iterator<Item = &Command> {
     command.get_subcommands().filter(|command| !command.is_hide_set())
 }
 
-/// As in `conclave-cluster-status`.
+/// The name of a command's man page, such as `conclave-cluster-status`.
 fn name_of(command: &Command) -> String {
     command.get_display_name().unwrap_or_else(|| command.get_name()).to_owned()
 }

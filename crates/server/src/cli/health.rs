@@ -15,7 +15,7 @@ use crate::admin::call::{CliError, obtain};
 use crate::admin::{AdminRequest, AdminResponse};
 use crate::cli::args::WhichNode;
 
-/// The timeout for asking the node for its addresses. After it, the address comes from the settings.
+/// The timeout for asking the node for its addresses. If it expires, the command takes the address from the settings.
 const ASK_MAX: Duration = Duration::from_secs(1);
 
 /// The timeout for `/healthz`. Together with [`ASK_MAX`] it stays below the five seconds that supervisors often allow.
@@ -42,7 +42,7 @@ pub enum HealthError {
 pub fn run(node: &WhichNode) -> Result<(), HealthError> {
     let address = match where_it_says(node) {
         Ok(addresses) => *addresses.first().ok_or(HealthError::Silent)?,
-        // A node whose socket is missing or hangs may still answer at its address.
+        // The node may still serve `/healthz` although its admin socket is missing or hangs.
         Err(cause) => where_its_settings_say(node).ok_or(HealthError::Nowhere(cause))?,
     };
     let mut refused = None;
@@ -60,7 +60,7 @@ pub fn run(node: &WhichNode) -> Result<(), HealthError> {
 fn where_it_says(node: &WhichNode) -> Result<Vec<SocketAddr>, CliError> {
     let node = WhichNode { dir: node.dir.clone(), config: node.config.clone() };
     let (said, hears) = mpsc::channel();
-    // The admin client's own timeout is too long, so it runs on a thread that the program does not wait for.
+    // Run the admin client on a detached thread, because its own timeout is too long.
     thread::spawn(move || drop(said.send(obtain(&node, &AdminRequest::Status))));
     match hears.recv_timeout(ASK_MAX) {
         Ok(Ok(AdminResponse::Status(status))) => Ok(status.addresses.http),

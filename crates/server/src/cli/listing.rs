@@ -9,7 +9,7 @@ use crate::cli::args::{AsJson, WhichNode};
 use crate::cli::complaint::complain;
 use crate::cli::terminal;
 
-/// Fetches all pages. `ask` gets the key of the last row so far.
+/// Fetches all pages. `ask` builds the request for the next page from the key of the last row fetched.
 pub(crate) fn all<T: Row>(node: &WhichNode, ask: impl Fn(Option<String>) -> AdminRequest) -> Result<Vec<T>, CliError> {
     let mut client = connect(node)?;
     let mut all: Vec<T> = Vec::new();

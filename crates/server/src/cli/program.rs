@@ -58,7 +58,8 @@ fn serve_node(serve: &Serve) -> Result<(), Box<dyn Error>> {
         return check::run(&settings, &mut std::io::stdout());
     }
     logging::init(&settings.log, settings.log_format);
-    // Check now that an empty directory may become a node. Without `seeds`, no later step checks that.
+    // Fail now if the data directory is empty and the settings do not allow creating a node in it. Without `seeds`, this is the
+    // only such check.
     conclave_node::membership::member(&settings)?;
     let runtime = Runtime::new()?;
     let served = runtime.block_on(run::serve(settings, serve.end_with_stdin));
@@ -67,7 +68,8 @@ fn serve_node(serve: &Serve) -> Result<(), Box<dyn Error>> {
     Ok(served?)
 }
 
-/// Runs `conclave COMMAND WORDS`, and returns the output, followed by any error. `DIR` stands for `dir` in both directions.
+/// Runs `conclave COMMAND WORDS`, and returns the output, followed by any error. `DIR` is a placeholder for the path `dir`, both
+/// in `words` and in the result.
 #[cfg(test)]
 pub(super) fn typed(command: &str, words: &str, dir: &std::path::Path) -> String {
     let (dir, mut out) = (dir.to_str().unwrap(), Vec::new());

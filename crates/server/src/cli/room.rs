@@ -144,7 +144,7 @@ pub fn run(RoomArgs { command, node }: &RoomArgs, out: &mut impl Write) -> Resul
     out.write_all(text.as_bytes()).map_err(CliError::Output)
 }
 
-/// An option that is given several times has several values.
+/// Groups the values by option name, so a repeated option gets several values.
 fn grouped(options: Vec<(String, String)>) -> OptionValues {
     let mut grouped = OptionValues::new();
     for (name, value) in options {
@@ -153,7 +153,7 @@ fn grouped(options: Vec<(String, String)>) -> OptionValues {
     grouped
 }
 
-/// A missing room is an error, except with `--json`, whose output has a field for it.
+/// Shows a room. A missing room is an error, except with `--json`, which reports it in the field `exists`.
 fn show(request: RoomShow, node: &WhichNode, form: &AsJson) -> Result<String, CliError> {
     let asked = AdminRequest::RoomShow(request);
     let AdminResponse::Room(shown) = obtain(node, &asked)? else { return Err(CliError::strange()) };

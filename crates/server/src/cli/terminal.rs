@@ -1,15 +1,16 @@
-//! Makes text from users, or from other machines, safe to print. Raw, it could forge lines, move the cursor or reverse its
-//! neighbours.
+//! Makes text from users or other machines safe to print. Unescaped text could forge lines, move the cursor or reverse the text
+//! direction.
 
 pub(crate) use conclave_node::telemetry::logging::escaped;
 use conclave_node::telemetry::logging::is_control;
 
-/// Exactly one line of output.
+/// Escapes `text` and appends a line feed, so that it prints as exactly one line.
 pub(crate) fn line(text: &str) -> String {
     escaped(text) + "\n"
 }
 
-/// The same JSON value, with `\u009b` for the controls that JSON allows unescaped. They occur only inside strings.
+/// Escapes the control characters that JSON permits unescaped, such as U+009B. They occur only inside strings, so the JSON value
+/// does not change.
 pub(crate) fn json(text: &str) -> String {
     let mut safe = String::with_capacity(text.len());
     for character in text.chars() {

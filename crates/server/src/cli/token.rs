@@ -67,7 +67,7 @@ fn json(tokens: &[TokenLine], now: u64) -> Result<String, CliError> {
     listing::json(&listed)
 }
 
-/// `billing: rooms, accounts; expires on 2027-03-23`
+/// Formats one line per token, as in `billing: rooms, accounts; expires on 2027-03-23`.
 fn for_people(tokens: &[TokenLine], now: u64) -> String {
     let line = |line: &TokenLine| {
         let end = Timestamp(line.until.saturating_mul(1000)).to_string();

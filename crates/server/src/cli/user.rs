@@ -56,8 +56,8 @@ pub struct WithPassword {
 pub fn run(User { command, node }: &User, out: &mut impl Write) -> Result<(), CliError> {
     // Read the settings file only once.
     let node = &WhichNode { dir: Some(node.directory()?), config: None };
-    // Connect before asking for a password, so that the command fails at once if no node runs. Connect again after that, because
-    // typing may take longer than the node waits.
+    // Test the connection before prompting for a password, so that the command fails at once if no node runs. Do not keep the
+    // connection, because it could time out while the user types.
     drop(connect(node)?);
     let text = match command {
         UserCommand::Add(account) => change(&AdminRequest::UserAdd(account.read(Typed::Twice)?), "added", node)?,
@@ -89,7 +89,7 @@ fn check(request: UserPassword, node: &WhichNode) -> Result<String, CliError> {
     }
 }
 
-/// `garden@conference.example.org: owner, joined as Romeo`
+/// Lists an account's rooms, as in `garden@conference.example.org: owner, joined as Romeo`.
 fn rooms(WithJson { request, form }: &WithJson<UserRooms>, node: &WhichNode) -> Result<String, CliError> {
     let rooms: Vec<UserRoomLine> = listing::all(node, |after| AdminRequest::UserRooms(UserRooms { after, ..request.clone() }))?;
     listing::print(&rooms, form, "this account is in no room and has no affiliations", |line| {

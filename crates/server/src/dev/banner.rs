@@ -1,4 +1,4 @@
-//! What `conclave dev` prints for the user: the page, the addresses and accounts, and what to do after a node exits.
+//! What `conclave dev` prints for the user: the web page's URL, the addresses and accounts, and what to do after a node exits.
 
 use std::fmt::{Display, Write as _};
 use std::net::SocketAddr;
@@ -9,7 +9,7 @@ use super::{ACCOUNTS, ADMIN, DOMAIN, DevNodeLine, PASSWORD, ROOM, SERVICE_DOMAIN
 /// The default port of clients (RFC 6120 §14.7).
 const CLIENT_PORT: u16 = 5222;
 
-/// The text after a successful start. The help of `conclave dev` has the rest.
+/// The banner that is printed after a successful start. Further details are in `conclave dev --help`.
 pub(super) fn of(nodes: &[DevNodeLine], page: &str) -> String {
     let mut text = format!("Serving {DOMAIN}, with rooms at {SERVICE_DOMAIN}\n\n");
     row(&mut text, &"node", &"pid", "clients", "clients, TLS", "metrics and health");
@@ -34,7 +34,7 @@ pub(super) fn of(nodes: &[DevNodeLine], page: &str) -> String {
     text
 }
 
-/// Says what the nodes that still run can serve.
+/// Tells the user what still works when only `running` of `all` nodes are up.
 pub(super) fn what_is_left(running: usize, all: usize) -> String {
     if running * 2 <= all {
         format!("the cluster has no majority ({running} of {all} nodes running) and is unavailable until you restart nodes")
@@ -45,7 +45,7 @@ pub(super) fn what_is_left(running: usize, all: usize) -> String {
     }
 }
 
-/// Says how to restart a node. `program` is a path, because it may have been run by cargo and not be installed.
+/// Says how to restart a node. It prints the path `program`, because an executable run by cargo may not be on `PATH`.
 pub(super) fn to_restart(node: usize, program: &Path, settings: &Path) -> String {
     format!("to restart node {node}, use the page or run: {} serve --config {}", program.display(), settings.display())
 }

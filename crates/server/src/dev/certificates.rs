@@ -30,7 +30,8 @@ const LEFT_MIN: Duration = Duration::from_secs(30 * 24 * 3600);
 /// Certificates are backdated by this much, to allow for clock skew.
 const BACKDATE: Duration = Duration::from_secs(24 * 3600);
 
-/// Creates the certificates, unless those of an earlier start are still valid. Clients that trust the CA then keep working.
+/// Creates the certificates. Reuses those of an earlier start if they are still valid, so that clients that trust the CA keep
+/// working.
 pub(super) fn prepare(dir: &Path) -> Result<CertificateFiles, DevError> {
     let files = CertificateFiles { certificate: dir.join("cert.pem"), key: dir.join("key.pem") };
     let authority = dir.join("ca.pem");
@@ -40,7 +41,7 @@ pub(super) fn prepare(dir: &Path) -> Result<CertificateFiles, DevError> {
     Ok(files)
 }
 
-/// Whether a client that trusts the CA would accept the node under each of its names, even after [`LEFT_MIN`].
+/// Whether the node certificate verifies against the CA for all `NAMES`, and stays valid for at least `LEFT_MIN`.
 fn are_valid(authority: &Path, files: &CertificateFiles) -> bool {
     let checked = || -> Option<()> {
         Tls::load(files).ok()?;

@@ -27,7 +27,7 @@ use client::ClientFailure;
 use ledger::DemoLog;
 use speaker::DemoSpeaker;
 
-/// The accounts and nicks of the speakers. Speaker N is on node N. `conclave dev` has these accounts.
+/// The account and nick of each demo client. Client N connects to node N. `conclave dev` creates these accounts.
 const SPEAKERS: [(&str, &str); 3] = [("user", "Romeo"), ("user2", "Juliet"), ("user3", "Mercutio")];
 
 const ROOM: &str = "demo";
@@ -39,7 +39,7 @@ const AFTER: Duration = Duration::from_secs(6);
 /// The timeout for quick steps: joining the room, reconnecting, receiving the last message.
 const SOON: Duration = Duration::from_secs(10);
 
-/// How often the demo polls the ledger.
+/// How often the demo polls the `DemoLog`.
 const LOOK_AGAIN: Duration = Duration::from_millis(20);
 
 /// Why the demo has ended early.
@@ -60,7 +60,7 @@ pub enum DemoError {
     /// A step of a client timed out.
     #[error("{0}")]
     Late(String),
-    /// The verdict, which is already printed, says which guarantee was violated.
+    /// A guarantee was violated. The demo has already printed which one.
     #[error("Conclave violated its guarantees; please report this as a bug")]
     Broken,
 }
@@ -86,7 +86,7 @@ async fn show(dir: &Path) -> Result<(), DemoError> {
     let ledger = Arc::new(Mutex::new(DemoLog::default()));
     let (talk, talking) = watch::channel(false);
     let mut speakers = start_speakers(&doors, &ledger, &talking).await?;
-    // The speakers wait until all are in the room, because those outside would miss messages.
+    // Start the chat only now that all clients are in the room, so that none misses a message.
     talk.send_replace(true);
     say("Romeo, Juliet and Mercutio join one room, each on a different node, and send 20 messages per second in total");
     sleep(BEFORE).await;
@@ -112,10 +112,10 @@ async fn show(dir: &Path) -> Result<(), DemoError> {
     if verdict.holds() { Ok(()) } else { Err(DemoError::Broken) }
 }
 
-/// The result of a speaker's task, if it ends. An error has the speaker's nick.
+/// The result of a demo client's task. An error includes the client's nick.
 type Ended = Result<(), (&'static str, ClientFailure)>;
 
-/// The speakers enter one after the other, because the first one creates the room.
+/// Starts the demo clients. They join one after the other, because the first one creates the room.
 async fn start_speakers(
     doors: &[SocketAddr],
     ledger: &Arc<Mutex<DemoLog>>,
@@ -171,7 +171,7 @@ async fn await_return(ledger: &Mutex<DemoLog>, nick: &'static str, since: Instan
     Err(DemoError::Late(format!("timed out waiting for {nick} to rejoin the room")))
 }
 
-/// Waits until the speakers have received all messages, but no longer than [`SOON`].
+/// Waits until the demo clients have received all messages, but no longer than [`SOON`].
 async fn await_silence(ledger: &Mutex<DemoLog>) {
     let start = Instant::now();
     while start.elapsed() < SOON && !locked(ledger).verdict().lost.is_empty() {
@@ -179,7 +179,7 @@ async fn await_silence(ledger: &Mutex<DemoLog>) {
     }
 }
 
-/// Ignores errors: a reader that closes our output does not want the rest.
+/// Prints a line. Write errors are ignored, because the user may have closed standard output on purpose.
 fn say(text: &str) {
     let _ = std::io::Write::write_all(&mut std::io::stdout(), format!("{text}\n").as_bytes());
 }

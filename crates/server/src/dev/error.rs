@@ -19,7 +19,7 @@ pub enum DevError {
     #[error("{}", ports::explain(.refused, *.has_run))]
     Ports {
         refused: Vec<ports::BindError>,
-        /// Whether an earlier start has fixed the peer addresses.
+        /// Whether an earlier start has stored the peer addresses, so that they can no longer change.
         has_run: bool,
     },
     #[error("cannot listen on 127.0.0.1 for the page: {0}")]
@@ -41,7 +41,7 @@ pub enum DevError {
     Incomplete(String),
     #[error("node {0} {how}", how = describe_exit(.1))]
     Ended(usize, ExitStatus),
-    /// The user had restarted this node from a terminal. Only its parent knows the exit status.
+    /// A node that the user had restarted from a terminal has exited. It is not a child process, so its exit status is unknown.
     #[error("node {0} has exited")]
     Gone(usize),
     #[error("{0}")]

@@ -64,13 +64,14 @@ pub(super) fn places(
     let places: Vec<NodeLayout> = (1..=dev.nodes).zip(peers.iter().copied()).map(place).collect();
     check(&places, known.is_some())?;
     if known.is_none() {
-        // Only after the check: if it fails, the user retries with other ports, which changes the peer addresses.
+        // Store the peer addresses only after the port check has passed. After a failed check, the user must be able to retry
+        // with other ports.
         store_peers(dir, &peers)?;
     }
     Ok(places)
 }
 
-/// Creates an identity in one common cluster for each node that lacks one.
+/// Creates an identity for each node that lacks one. All identities belong to the same cluster.
 pub(super) fn prepare(places: &[NodeLayout]) -> Result<(), DevError> {
     let dirs: Vec<_> = places.iter().map(|place| (place.dir.clone(), place.peer.to_string())).collect();
     membership::prepare(&dirs, None).map_err(|error| DevError::Members(error.to_string()))
@@ -95,7 +96,7 @@ fn store_peers(dir: &Path, peers: &[SocketAddr]) -> Result<(), DevError> {
     super::write_file(&path, &(text + "\n"), 0o644)
 }
 
-/// Chooses peer addresses. Free ports stay bound until the last one is found, so that they differ.
+/// Chooses peer addresses. Ports picked by the system stay bound until all are picked, so that no port is picked twice.
 fn new_peers(dev: &DevArgs) -> io::Result<Vec<SocketAddr>> {
     if dev.port != 0 {
         let port = |number: u16| SocketAddr::from((Ipv4Addr::LOCALHOST, dev.port + PEER_OFFSET + number - 1));

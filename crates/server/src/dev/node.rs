@@ -39,7 +39,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Spawns nodes, at the first start and at restarts alike.
 pub(super) struct Launcher {
-    /// Resolved once: after a rebuild, Linux reports the path of the running executable as deleted.
+    /// The path of the executable. It is resolved only once, because after a rebuild Linux reports the running executable as
+    /// deleted.
     pub program: PathBuf,
     /// The log filter. Without one, the nodes inherit `CONCLAVE_LOG`.
     pub log: Option<String>,
@@ -52,7 +53,8 @@ pub(super) struct Node {
     pub number: usize,
     dir: PathBuf,
     process: Child,
-    /// The write end of the pipe. `Child` must not own it, because `Child::wait` closes it.
+    /// The write end of the node's stdin pipe. It is kept outside `Child`, because `Child::wait` would close it and so stop the
+    /// node.
     pipe: Option<ChildStdin>,
 }
 
@@ -154,7 +156,8 @@ impl Node {
 /// Creates the directory of a node and writes its configuration file.
 pub(super) fn write_settings(place: &NodeLayout, dev: &DevArgs, certificates: &CertificateFiles) -> Result<(), DevError> {
     create_directory(&place.dir)?;
-    // A trial cluster may rest for months, so its nodes trust the system clock after any downtime.
+    // Delete the stored time, so that the node trusts the system clock after any downtime. A development cluster may be off for
+    // months.
     let _ = std::fs::remove_file(place.dir.join(conclave_node::shards::probes::TIME_FILE));
     write_file(&place.settings(), &settings_text(place, dev, certificates), 0o600)
 }

@@ -62,7 +62,7 @@ impl Page {
     }
 }
 
-/// Falls back to a free port, because the cluster must also start for users who do not need the page.
+/// Binds the web page's port. If it is taken, picks a free one, so that the optional page cannot keep the cluster from starting.
 async fn bind(first_port: u16) -> io::Result<TcpListener> {
     if first_port != 0
         && let Some(port) = first_port.checked_add(PAGE_OFFSET)

@@ -6,7 +6,7 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use super::DevError;
 use super::members::NodeLayout;
 
-/// The purpose of a peer port, as the error names it.
+/// How error messages describe what a peer port is for.
 const PEERS: &str = "the other nodes";
 
 /// A port that cannot be bound.
@@ -18,8 +18,8 @@ pub struct BindError {
     cause: io::Error,
 }
 
-/// Tries all ports, so that the error lists every one that is in use. `has_run` says that an earlier start has fixed the peer
-/// addresses.
+/// Tries to bind all ports, so that the error lists every one that is in use. `has_run` is true if an earlier start has stored
+/// the peer addresses.
 pub(super) fn check(places: &[NodeLayout], has_run: bool) -> Result<(), DevError> {
     let here = |port: u16| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
     let refused: Vec<BindError> = places

@@ -18,7 +18,7 @@ pub(super) async fn status(dir: &Path) -> io::Result<NodeStatus> {
     }
 }
 
-/// The home of a room, if it responds. Takes several seconds while the room has no home.
+/// The node number of a room's home, or `None` if the home does not respond. Takes several seconds while the room has no home.
 pub(super) async fn home(dir: &Path, room: &str) -> Option<usize> {
     match ask(dir, &AdminRequest::RoomShow(RoomShow { room: room.to_owned() })).await {
         Ok(AdminResponse::Room(shown)) if shown.home_answered => shown.home?.try_into().ok(),

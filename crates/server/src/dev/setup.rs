@@ -42,7 +42,7 @@ pub(super) async fn prepare_accounts(places: &[NodeLayout], dev: &DevArgs) -> Re
     blocking(move || accounts.into_iter().try_for_each(|(name, password)| add(&dir, &name, &password, until))).await
 }
 
-/// Creates an account. Retries while there is no leader: a new cluster may not have elected one yet, or lose it on a busy machine.
+/// Creates an account. Retries while there is no leader, which happens before the first election and on an overloaded machine.
 fn add(dir: &Path, name: &str, password: &str, until: Instant) -> Result<(), DevError> {
     loop {
         match ask(dir, &AdminRequest::UserAdd(UserPassword { name: name.to_owned(), password: password.to_owned() }))? {
@@ -73,7 +73,7 @@ pub(super) async fn complete(places: &[NodeLayout], statuses: &[NodeStatus]) -> 
     .await
 }
 
-/// Describes the first condition that does not hold yet.
+/// Describes what the cluster still lacks to be fully available. `None` if it lacks nothing.
 fn missing(nodes: &[(NodeLayout, Option<SocketAddr>)]) -> Result<Option<String>, DevError> {
     let Some((first, _)) = nodes.first() else { return Ok(None) };
     let accounts = accounts(&first.dir)?;
@@ -119,8 +119,8 @@ fn ask(dir: &Path, ask: &AdminRequest) -> Result<AdminResponse, DevError> {
     AdminClient::connect(dir).and_then(|mut client| client.ask(ask)).map_err(DevError::Admin)
 }
 
-/// Fails with the body of `/readyz` unless that is "ok". The status code is not enough: it is 200 even while a few shards have
-/// no home.
+/// Succeeds if the body of `/readyz` is "ok", and otherwise returns the body as the error. The status code is not enough: it is
+/// 200 even while a few shards have no home.
 fn readiness(http: SocketAddr) -> Result<(), String> {
     let said = exchange(http).map_err(|cause| cause.to_string())?;
     let (head, words) = said.split_once("\r\n\r\n").unwrap_or(("", &said));

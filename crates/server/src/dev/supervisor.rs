@@ -1,7 +1,7 @@
-//! Tracks which nodes run, kills and restarts them for the page, and keeps `nodes.json` current.
+//! Tracks which nodes run, kills and restarts them on requests from the web page, and keeps `nodes.json` current.
 //!
-//! The exit of a child process is seen at once. Everything else is found by polling admin sockets: a restarted child that has
-//! become ready, and a node that the user runs from a terminal.
+//! The supervisor sees the exit of a child process at once. It polls the admin sockets to see when a restarted child is ready,
+//! and to track nodes that the user runs from a terminal.
 
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -20,13 +20,14 @@ use crate::cli::complaint::complain;
 /// How often nodes are polled. A child process is polled only until it is ready.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The timeout of a poll. Commands wait for it, and a node that misses it keeps its state.
+/// The timeout for polling a node. It is short because kill and start commands wait during a poll. A timeout leaves the node's
+/// recorded state unchanged.
 const POLL_MAX: Duration = Duration::from_millis(500);
 
 /// How many commands may be queued. Further senders wait.
 const COMMANDS_MAX: usize = 8;
 
-/// What the page can do to a node.
+/// What the user can do to a node from the web page.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Action {
     Kill,
@@ -47,7 +48,7 @@ pub(super) enum ActionError {
 #[serde(rename_all = "snake_case")]
 pub(super) enum State {
     Up,
-    /// The process runs but does not respond yet. There is no timeout, because it may be waiting for a majority.
+    /// The process runs but does not respond yet. This state never times out, because the node may be waiting for a quorum.
     Starting,
     Down,
 }
@@ -100,7 +101,8 @@ impl Supervisor {
         (Supervisor { views, commands }, Control { views: watched, commands: sender })
     }
 
-    /// Runs until the last node exits without the page having killed it. Returns that exit.
+    /// Runs until the last node exits, and returns that exit as an error. Keeps running if the user killed that node from the web
+    /// page.
     pub(super) async fn run(mut self, nodes: &mut Nodes) -> DevError {
         let mut polls = interval(POLL_INTERVAL);
         polls.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -109,7 +111,7 @@ impl Supervisor {
                 exit = nodes.next_exit() => vec![exit],
                 _ = polls.tick() => self.poll(nodes).await,
                 Some(command) = self.commands.recv() => {
-                    // The page may have been closed meanwhile.
+                    // Ignore a send error: the user may have closed the web page meanwhile.
                     let _ = command.done.send(self.act(nodes, command.node, command.action).await);
                     continue;
                 }
@@ -145,7 +147,8 @@ impl Supervisor {
         Ok(())
     }
 
-    /// Records the nodes that have come up. Returns the exits of those that are not children.
+    /// Polls the nodes and records which have come up. Returns the nodes that were started outside `conclave dev` and have now
+    /// exited.
     async fn poll(&self, nodes: &mut Nodes) -> Vec<(usize, DevError)> {
         let polled = nodes.places.iter().filter(|place| {
             self.state(place.number) != Some(State::Up) || nodes.running.iter().all(|child| child.number != place.number)
@@ -170,7 +173,7 @@ impl Supervisor {
 
     fn came_up(&self, nodes: &mut Nodes, node: usize, status: &NodeStatus) {
         let place = &nodes.places[node - 1];
-        // With `--port 0` the client ports have changed too.
+        // Update the addresses too: with `--port 0`, a restarted node has new client ports.
         let line = DevNodeLine::of(place, status);
         let view = NodeView::up(&line, place.dir.clone());
         let clients = line.c2s.map(|address| format!(", clients on {address}")).unwrap_or_default();
@@ -219,7 +222,7 @@ async fn kill(nodes: &mut Nodes, node: usize) -> Result<(), DevError> {
     if let Some(at) = nodes.running.iter().position(|child| child.number == node) {
         return nodes.running.remove(at).kill().await;
     }
-    // The stored pid of a process that is not a child may have been reused, so ask the node again.
+    // Ask the node for its current pid. The node is not a child process, so the system may have reused the stored pid.
     let pid = status(&nodes.places[node - 1].dir).await.map_err(DevError::Process)?.pid;
     let pid = i32::try_from(pid).ok().and_then(Pid::from_raw).ok_or(DevError::Process(ErrorKind::InvalidData.into()))?;
     kill_process(pid, Signal::KILL).map_err(|cause| DevError::Process(cause.into()))

@@ -1,6 +1,6 @@
-//! The HTTP API: what the commands do, for programs with a token.
+//! The HTTP API. It offers the operations of the admin commands to programs that have a token.
 //!
-//! Each call becomes a request of the administration socket. Loopback addresses are served without TLS.
+//! Each call is translated into an `AdminRequest`. Loopback addresses are served without TLS.
 
 mod bearer;
 mod body;
@@ -42,21 +42,22 @@ use tracing::{debug, info, warn};
 use super::listener::accept;
 use service::Api;
 
-/// The connection limits: in total, and per address so that one client cannot use them all. Further connections are closed. A
-/// client needs only a few.
+/// The limits on open connections, in total and per address; further connections are closed. A client needs only a few, and the
+/// second limit keeps one client from taking all.
 const CONNECTIONS_MAX: usize = 256;
 const CONNECTIONS_PER_ADDRESS_MAX: usize = 64;
 
 /// The timeout for the TLS handshake and for the request headers. It also closes idle connections.
 const HEAD_MAX: Duration = Duration::from_secs(15);
 
-/// The maximum lifetime of a connection. It frees the slot of a client that never reads; other clients reconnect.
+/// The maximum lifetime of a connection, so that a client that never reads cannot hold one forever. Working clients just
+/// reconnect.
 const CONNECTION_MAX: Duration = Duration::from_secs(300);
 
 /// The time that a closing connection has for its last response. It is longer than the timeout of a cluster request.
 const LAST_ANSWER_MAX: Duration = Duration::from_secs(30);
 
-/// The size limit of a request's head. Two of the longest addresses fit, even if all their characters are percent-encoded.
+/// The size limit of the request line and headers. It fits two JIDs of maximum length, even if fully percent-encoded.
 const HEAD_BYTES_MAX: usize = 32 * 1024;
 
 /// The maximum number of headers in a request. Proxies add some.
@@ -66,7 +67,8 @@ const HEADERS_MAX: usize = 64;
 pub fn start(listener: TcpListener, node: &Arc<Node>, tls: Option<&watch::Receiver<Tls>>) {
     let Ok(address) = listener.local_addr() else { return };
     let tls = if address.ip().is_loopback() { None } else { tls.cloned() };
-    // The settings refuse such an address already. Without TLS, tokens would cross the network in plain text.
+    // Without TLS, tokens would cross the network in plain text. Settings validation already rejects this case; this is a second
+    // check.
     if !address.ip().is_loopback() && tls.is_none() {
         return warn!("HTTP API not started on {address}: a non-loopback address requires `certificate` and `key`");
     }
@@ -90,7 +92,7 @@ async fn secure(stream: TcpStream, tls: Option<Tls>, router: Router, slot: Arc<C
     }
 }
 
-/// Serves one connection. `axum::serve` has none of these limits, so hyper drives the router.
+/// Serves one connection. It uses hyper directly, because `axum::serve` cannot set timeouts and header limits.
 async fn converse(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send,
     router: Router,
@@ -100,7 +102,7 @@ async fn converse(
     let router = TowerToHyperService::new(router);
     let service = service_fn(|request: Request<Incoming>| async {
         let mut request = request.map(Body::new);
-        // The router would take an empty segment for a parameter.
+        // Reject empty path segments, which the router would match as parameters.
         if request.uri().path().contains("//") {
             return Ok(routes::unknown_path(request).await);
         }

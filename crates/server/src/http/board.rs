@@ -18,7 +18,7 @@ pub struct BoardSnapshot {
     pub can_stop: Result<String, String>,
 }
 
-/// A query of all nodes. It takes a second if a node does not respond.
+/// A pending refresh of the status, which queries all nodes. It takes a second if a node does not respond.
 pub type Looking = Pin<Box<dyn Future<Output = BoardSnapshot> + Send>>;
 
 /// The cached snapshot, and the function that refreshes it.

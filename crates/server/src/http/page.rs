@@ -1,4 +1,4 @@
-//! The page for people at `/`. All of it is in one file, and it asks this node for `/status.json` every few seconds.
+//! The status page at `/`. It is a single HTML file that polls this node's `/status.json` every few seconds.
 
 pub(super) const PAGE: &str = include_str!("page.html");
 

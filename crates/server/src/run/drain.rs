@@ -1,4 +1,4 @@
-//! How a node is drained: it hands over what it leads, and tells its clients to connect elsewhere. It keeps its replicas until it
+//! Drains a node: the node transfers its leaderships and tells its clients to connect elsewhere. It keeps its replicas until it
 //! is stopped.
 
 use std::sync::Arc;

@@ -14,10 +14,11 @@ use conclave_raft::{Group, Leader};
 
 pub use readiness::{Health, StartStage};
 
-/// How long a shard may have no home before this node counts as not ready. A home that moves or dies is replaced sooner.
+/// How long a shard may be without a home before that affects this node's readiness. A normal handover or failover takes less
+/// time.
 pub const PAUSE_MAX: Duration = Duration::from_secs(3);
 
-/// Makes the metrics sample the figures of the shards and of the log at each scrape.
+/// Registers callbacks that sample the statistics of the shards and the Raft log at each metrics scrape.
 pub fn count(metrics: &Metrics, cluster: &Cluster, replicas: &Arc<Replicas>) {
     let (of_shards, replicas) = (cluster.clone(), replicas.clone());
     metrics.register_shards(Box::new(move || {
@@ -37,7 +38,7 @@ pub fn count(metrics: &Metrics, cluster: &Cluster, replicas: &Arc<Replicas>) {
     metrics.register_log(Box::new(move || raft.log_stats()));
 }
 
-/// The figures of the meta group. It has no home, so `is_home` means that this node leads it.
+/// The statistics of the meta group. Meta has no home, so `is_home` means that this node is meta's leader.
 fn meta_figures(cluster: &Cluster) -> ShardFigures {
     let status = cluster.meta_group().map(|group| group.status());
     let leader = status.as_ref().and_then(|status| u32::try_from(status.leader?.0).ok());

@@ -9,11 +9,11 @@ use tracing::warn;
 
 use crate::run::health::StartStage;
 
-/// After this long, a listening node reports READY even if it does not serve yet. A node that waits for its peers must not block
-/// the script that is about to start them. A single node serves sooner, so the script's next command can use it.
+/// After this long, a listening node reports READY even if it does not serve yet. Otherwise a script that starts nodes one by one
+/// would hang while the first waits for its peers. A single-node cluster serves within this time, so it is usable once READY.
 const READY_AFTER: Duration = Duration::from_secs(3);
 
-/// Notifies the service manager that the node has started, and what it waits for if it does not serve yet.
+/// Notifies the service manager that the node has started. If the node does not serve yet, also reports what it is waiting for.
 pub async fn follow(mut stage: watch::Receiver<StartStage>) {
     if stage.wait_for(|stage| *stage != StartStage::Opens).await.is_err() {
         return;

@@ -58,8 +58,8 @@ pub(super) async fn start(
     health: &Health,
 ) -> Result<Parts, ClusterError> {
     let replicas = Arc::new(Replicas::default());
-    // Replicas start before their shard tasks can, so queue them. A placement change adds only a few, so the queue needs no
-    // bound.
+    // Queue the started replicas until their shard tasks can be spawned. The queue needs no bound, because a placement change
+    // adds only a few replicas.
     let (started, mut replicas_started) = mpsc::unbounded_channel();
     let on_replica = move |shard, group, applied| drop(started.send((shard, group, applied)));
     let standing = health.standing.clone();
@@ -130,10 +130,10 @@ pub(super) async fn start(
 /// The capacity of the queue of room letters. Rate limits bound how fast rooms fill it.
 const LETTERS_MAX: usize = 1024;
 
-/// The capacity of the queue of shards that have cleared a deleted account. Homes retry the reports that do not fit.
+/// The capacity of the queue in which homes report that they have removed a deleted account's data. If it is full, they retry.
 const CLEARED_MAX: usize = 1024;
 
-/// Reports to meta which shards have cleared which deleted accounts.
+/// Reports to meta when a shard has removed the data of a deleted account.
 async fn forget_deleted_accounts(cluster: Cluster, mut cleared: mpsc::Receiver<Cleared>) {
     let mut all = Vec::new();
     while cleared.recv_many(&mut all, CLEARED_MAX).await > 0 {
@@ -150,8 +150,8 @@ async fn forget_deleted_accounts(cluster: Cluster, mut cleared: mpsc::Receiver<C
     }
 }
 
-/// The capacity of the queue of stanzas that bounce because the recipient reads too slowly or lost its node. Further bounces are
-/// dropped.
+/// The capacity of the queue of bounced stanzas; further bounces are dropped. A stanza bounces if its recipient reads too slowly
+/// or the recipient's node has failed.
 const BOUNCES_MAX: usize = 1024;
 
 fn edges(
@@ -184,7 +184,7 @@ fn edges(
     hub
 }
 
-/// Rebinds sessions that may have missed the notice that another session replaced them.
+/// Rebinds the sessions of the shards in `missed`. Such a session may have been replaced by a newer one without being notified.
 async fn bind_what_was_missed(missed: watch::Sender<BTreeSet<u16>>, hub: Arc<Hub>) {
     let mut news = missed.subscribe();
     while news.changed().await.is_ok() {
@@ -197,7 +197,7 @@ async fn bind_what_was_missed(missed: watch::Sender<BTreeSet<u16>>, hub: Arc<Hub
     }
 }
 
-/// Rebinds all sessions when this node becomes another incarnation, because the cluster had declared it dead.
+/// Rebinds all sessions whenever this node gets a new incarnation. That happens after the cluster wrongly declared it dead.
 async fn live_on(mut me: watch::Receiver<Incarnation>, hub: Arc<Hub>) {
     while me.changed().await.is_ok() {
         binding::rebind_all(&hub);

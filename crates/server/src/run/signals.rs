@@ -1,4 +1,4 @@
-//! The signals and the pipe that shut this process down, and the signals that must not.
+//! Handles shutdown signals and the closing of standard input, and keeps other signals from terminating the process.
 
 use std::future::pending;
 use std::io;
@@ -12,7 +12,8 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 /// other two.
 const HARMLESS: [fn() -> SignalKind; 3] = [SignalKind::hangup, SignalKind::user_defined1, SignalKind::user_defined2];
 
-/// Keeps the harmless signals from ending the process. Their handler stays in place when no task listens any more.
+/// Installs handlers so that the `HARMLESS` signals do not terminate the process. Tokio keeps a handler after its listener is
+/// dropped.
 pub(super) fn outlive_harmless() -> io::Result<()> {
     HARMLESS.into_iter().try_for_each(|kind| signal(kind()).map(drop))
 }

@@ -19,23 +19,24 @@ impl ClusterStatus {
         status
     }
 
-    /// The feature level that an upgrade would bring, if it is above that of the cluster.
+    /// The highest feature level that all joined nodes support. `None` unless it is above the cluster's current level.
     pub fn next_feature_level(&self) -> Option<u32> {
         let came = self.nodes.iter().filter(|node| node.incarnation > 0);
         came.map(|node| node.feature_level).min().filter(|all_speak| *all_speak > self.feature_level)
     }
 
-    /// Whether the leader of every group has answered for it.
+    /// Whether every group has a leader that responded to the status request.
     pub fn are_leaders_heard(&self) -> bool {
         self.groups.iter().all(GroupLine::is_led)
     }
 
-    /// The reasons that are alarms of nodes.
+    /// The alarms of all nodes, as they appear in `reasons`.
     pub fn alarms(&self) -> Vec<String> {
         self.by_text(|_, figures| figures.alarms.values().cloned().collect())
     }
 
-    /// The reasons that are not alarms. Commands wait only for these to clear, because clearing an alarm may need a restart.
+    /// The entries of `reasons` that are not alarms. Commands wait for these faults to clear, but not for alarms, because
+    /// clearing an alarm may need a restart.
     pub fn faults(&self) -> Vec<String> {
         let alarms = self.alarms();
         self.reasons.iter().filter(|reason| !alarms.contains(reason)).cloned().collect()
@@ -86,8 +87,8 @@ impl ClusterStatus {
         })
     }
 
-    /// Whether a node is unreachable and votes in a group that has no leader. Such a node cannot be removed, because that needs a
-    /// quorum in each of its groups.
+    /// Whether a node is unreachable and is a voter of a leaderless group. Such a node cannot be removed, because removal needs a
+    /// quorum in each of the node's groups.
     fn is_missed(&self, line: &NodeLine) -> bool {
         line.is_away() && self.groups.iter().any(|group| !group.is_led() && group.voters.contains(&line.node))
     }
@@ -125,7 +126,7 @@ impl ClusterStatus {
     }
 }
 
-/// `shard 3 has`, or `meta and shard 3 have`.
+/// Names the groups and appends the matching verb: `shard 3 has`, or `meta and shard 3 have`.
 fn have(groups: &[Option<u16>]) -> String {
     format!("{} {}", named(groups), if groups.len() == 1 { "has" } else { "have" })
 }

@@ -8,15 +8,15 @@ use super::{ClusterStatus, NodeFigures, NodeLine, NodeStands};
 const HOUR: u64 = 60 * 60;
 const DAY: u64 = 24 * HOUR;
 
-/// The age, in seconds, at which a daily backup has failed or is two hours late.
+/// The status warns when the last backup is this many seconds old: a daily backup is then two hours overdue.
 const BACKUP_AGE_MAX: u64 = 26 * HOUR;
 
-/// How many seconds before a certificate expires the warning starts. Automatic renewal happens earlier, and an operator needs a
-/// few working days.
+/// The status warns when a certificate expires within this many seconds. Automatic renewal should have happened by then, and an
+/// operator still has a few working days.
 const CERTIFICATE_LEFT_MIN: u64 = 14 * DAY;
 
 impl ClusterStatus {
-    /// Adds the warnings and the nodes that can be stopped. `time` is now, in Unix seconds.
+    /// Fills in the warnings, and the list of nodes that are safe to stop. `time` is the current time in Unix seconds.
     pub fn look_ahead(&mut self, time: u64, last_backup: Option<u64>) {
         (self.time, self.last_backup) = (time, last_backup);
         let runs =
@@ -35,7 +35,7 @@ impl ClusterStatus {
         }
     }
 
-    /// Nodes often have the same warning, so each is listed once, with all its nodes.
+    /// Collects the `texts` of all nodes. Each distinct text is listed once, with the nodes that reported it.
     pub(super) fn by_text(&self, texts: impl Fn(&NodeLine, &NodeFigures) -> Vec<String>) -> Vec<String> {
         let mut said: Vec<(String, Vec<String>)> = Vec::new();
         for line in &self.nodes {

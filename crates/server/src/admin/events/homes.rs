@@ -14,18 +14,18 @@ use super::{FAILOVER, News, note};
 use crate::admin::cluster::named;
 use crate::admin::node_states;
 
-/// Moves within this time become one event. It covers the failover of all shards of a crashed or unresponsive node.
+/// Homes that move within this time are reported as one event. It is long enough for all shards of a failed node to fail over.
 const TOGETHER: Duration = Duration::from_millis(1500);
 
 /// The timeout for asking the former home whether it is alive. It can be short: a frozen home has already been silent for an
 /// election timeout.
 const ANSWER_MAX: Duration = Duration::from_millis(500);
 
-/// If meta marks a node down within this time of the loss of its homes, the node shut down cleanly. A crashed node is marked down
-/// after a second at the earliest.
+/// A node counts as cleanly shut down if meta marks it down within this time of losing its homes. Meta takes at least a second to
+/// mark a crashed node down.
 const GOODBYE_MAX: Duration = Duration::from_millis(900);
 
-/// A home that recovers sooner is not worth an event: the edge only had to subscribe again.
+/// The shortest outage that gets an event if the home stays on its node. In a shorter one, the edge only had to subscribe again.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 
 /// The maximum number of shard ranges in an event's text. Above it, the text has only the number of shards.
@@ -50,7 +50,7 @@ pub(super) async fn follow(node: &Node, ended: &Ended) {
         loop {
             let me = node.cluster.me().borrow().node;
             for one in next.into_iter().filter(|one| one.to == me && (one.from != me || one.pause >= PAUSE_MIN)) {
-                // Ask at once, because a node that died may soon run again.
+                // Find out at once why the home moved, because a crashed node may soon be running again.
                 let why = match whys.get(&one.from) {
                     Some(why) => *why,
                     None if one.from == me => Why::Back,
@@ -118,7 +118,7 @@ fn text(me: u32, from: u32, why: Why, moves: &[Move]) -> String {
     let (reason, pause) = match why {
         Why::HandedOver => (format!("node {from} handed over; "), seconds(pause)),
         Why::Died => (format!("node {from} crashed; "), seconds(pause)),
-        // The measured pause lacks the election timeout, during which the old leader was already silent.
+        // Add the election timeout: the old leader had been silent that long before the measured pause began.
         Why::Silent => (format!("node {from} stopped responding; "), format!("at least {}", seconds(pause + silence()))),
         Why::Back => (String::new(), seconds(pause)),
     };

@@ -9,8 +9,8 @@ use conclave_node::Node;
 
 use super::{NODE_ENDED, News, note};
 
-/// When meta marked each node down. A node that shuts down reports it before it exits; a crashed one is marked a second later at
-/// the earliest.
+/// When meta marked each node down. After a clean shutdown that happens before the node exits; after a crash it takes at least a
+/// second.
 #[derive(Default)]
 pub(super) struct Ended(Mutex<BTreeMap<u32, Instant>>);
 
@@ -48,7 +48,7 @@ pub(super) async fn follow(node: &Node, ended: &Ended) {
     }
 }
 
-/// The events that lead from one version of meta's node list to the next.
+/// Derives events from the differences between two versions of meta's node list.
 fn news(before: &BTreeMap<u32, NodeEntry>, after: &BTreeMap<u32, NodeEntry>) -> Vec<News> {
     let mut all = Vec::new();
     for (node, entry) in after {
@@ -63,7 +63,7 @@ fn news(before: &BTreeMap<u32, NodeEntry>, after: &BTreeMap<u32, NodeEntry>) -> 
         } else if entry.drained && !was(|old| old.drained) {
             say("node_drained", format!("node {node} is drained: it leads no shards and has no clients"));
         } else if was(NodeEntry::runs) && !entry.runs() {
-            // Meta does not record whether it was a shutdown or a crash. The events of its homes do.
+            // Meta does not record whether the node shut down or crashed. The events about its moved homes give the cause.
             say(NODE_ENDED, format!("node {node} is down"));
         }
         if entry.draining && !was(|old| old.draining) {

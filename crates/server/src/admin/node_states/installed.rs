@@ -1,7 +1,7 @@
-//! Whether the file of the running program was replaced, and by which version.
+//! Detects whether the running executable was replaced on disk, and by which version.
 //!
-//! A package is upgraded while the node runs, and the node runs the old program until it is restarted. The program
-//! starts no other processes, so it does not ask the new one for its version: it looks for a mark in the file.
+//! After a package upgrade, the node runs the old executable until it is restarted. Conclave spawns no processes, so it does not
+//! run the new executable to get its version. It searches the file for an embedded version string.
 
 use std::ffi::OsStr;
 use std::fs::{File, Metadata, metadata};
@@ -11,10 +11,10 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
-/// The prefix of the version mark in every Conclave executable.
+/// The prefix of the version string that is embedded in every Conclave executable.
 const BEFORE: &[u8] = b"this is conclave, version=";
 
-/// The mark of this program. The attribute keeps it in the file although no code reads it.
+/// The version string embedded in this executable. `#[used]` keeps it in the file although no code reads it.
 #[used]
 static MARK: &str = concat!("this is conclave, version=", env!("CARGO_PKG_VERSION"), ";");
 
@@ -30,13 +30,14 @@ const RUNNING: &str = "/proc/self/exe";
 /// Linux appends this to the path of a deleted executable (proc_pid_exe(5)).
 const DELETED: &[u8] = b" (deleted)";
 
-/// Identifies a file until it is modified.
+/// A file's device, inode and modification time (seconds, nanoseconds).
 type Identity = (u64, u64, i64, i64);
 
-/// The last file that was searched, and what was found in it.
+/// Caches the last executable that was searched, and the version found in it.
 static LAST: Mutex<Option<(Identity, String)>> = Mutex::new(None);
 
-/// The version of the executable that replaced this one on disk; empty if it is unknown. `None`: it was not replaced.
+/// The version of the executable that replaced the running one on disk, or an empty string if that version is unknown. `None` if
+/// the executable was not replaced.
 pub(super) async fn instead_of_this_program() -> Option<String> {
     let (path, new) = replaced(&path()?, Path::new(RUNNING))?;
     let identity = (new.dev(), new.ino(), new.mtime(), new.mtime_nsec());
@@ -67,7 +68,7 @@ fn replaced(path: &Path, running: &Path) -> Option<(PathBuf, Metadata)> {
     ((new.dev(), new.ino()) != (running.dev(), running.ino())).then(|| (path.to_owned(), new))
 }
 
-/// Searches an executable for its version mark.
+/// Searches an executable for its embedded version string.
 fn version_in(mut file: impl Read) -> io::Result<Option<String>> {
     let overlap = BEFORE.len() + VERSION_BYTES_MAX;
     let mut bytes = Vec::new();
@@ -79,12 +80,13 @@ fn version_in(mut file: impl Read) -> io::Result<Option<String>> {
         if read == 0 {
             return Ok(None);
         }
-        // The mark may span two chunks.
+        // Keep the end of this chunk, because the version string may span two chunks.
         bytes.drain(..bytes.len().saturating_sub(overlap));
     }
 }
 
-/// The executable also contains the prefix as the search string of this module, where no version follows it.
+/// Finds the version after the prefix `BEFORE`. Skips matches without a version, because the constant `BEFORE` is itself in the
+/// executable.
 fn find(bytes: &[u8]) -> Option<String> {
     let starts = bytes.windows(BEFORE.len()).enumerate().filter(|(_, window)| *window == BEFORE);
     let mut versions = starts.filter_map(|(at, _)| version_at(&bytes[at + BEFORE.len()..]));

@@ -58,7 +58,8 @@ impl RoomInvite {
     }
 }
 
-/// In a members-only room the first request makes the user a member, and a second one gets the invitation.
+/// Invites a user. A members-only room can take two requests: the first makes the user a member, and the second produces the
+/// invitation.
 async fn invite(rooms: &dyn Rooms, room: BareJid, jid: BareJid, reason: Option<String>) -> Result<AdminResult, String> {
     let request = ServiceRequest::Invite { jid: jid.clone(), reason };
     let mut made = rooms.act(room.clone(), request.clone()).await?;

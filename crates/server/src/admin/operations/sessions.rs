@@ -31,7 +31,7 @@ const LOOK_AGAIN: Duration = Duration::from_millis(100);
 pub struct SessionLine {
     /// Full JID.
     pub jid: String,
-    /// The node that has its connection.
+    /// The node that the client is connected to.
     pub node: u32,
 }
 
@@ -47,7 +47,7 @@ impl SessionList {
     pub(crate) async fn run(self, node: &Node) -> AdminResult {
         let after = self.after.as_deref().map(FullJid::parse).transpose();
         let after = after.map_err(|cause| AdminError::invalid(format!("invalid session JID: {cause}")))?;
-        // One extra session shows that more follow.
+        // Fetch one extra session to find out whether another page follows.
         let sessions = in_time(bound(node, WhichSessions { of: None, after, max: LIST_MAX as u32 + 1 })).await?;
         let more = sessions.len() > LIST_MAX;
         let row = |bound: BoundAt| SessionLine { jid: bound.session.jid.to_string(), node: bound.node };
@@ -91,7 +91,7 @@ async fn end(node: &Node, jid: Jid) -> Result<u64, String> {
             let nodes: Vec<String> = left.iter().map(|bound| format!("{} on node {}", bound.session.jid, bound.node)).collect();
             return Err(format!("timed out waiting for these sessions to close: {}", nodes.join(", ")));
         }
-        // The request can be lost with the connection to a node, so retry until the session is gone.
+        // The request is lost if the connection to the session's node breaks, so retry until the session is gone.
         node.hub.end_sessions(left.into_iter().map(|bound| bound.session).collect()).await;
         sleep(LOOK_AGAIN).await;
         left = bound(node, which()).await?;

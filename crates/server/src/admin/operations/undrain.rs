@@ -1,4 +1,5 @@
-//! Ends a drain. A drain ends the node's incarnation and closes its listeners, so the node restarts itself. Nothing is stored.
+//! Ends a drain by making the node restart itself. The restart is needed because a drain ends the node's incarnation and closes
+//! its listeners. The request is not persisted.
 
 use clap::Args;
 use conclave_cluster::meta::{MetaRefusal, NodeState};
@@ -11,7 +12,7 @@ use crate::run::restart;
 
 #[derive(Args, Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-// clap would name an argument group after this struct, and the command has one of that name.
+// Without this, clap would add an argument group `Undrain`, and the command already has a group of that name.
 #[group(skip)]
 pub struct Undrain {
     /// The node number
@@ -28,7 +29,7 @@ impl Undrain {
     }
 }
 
-/// Returns the incarnation that ends, if the node was drained.
+/// Makes a drained node restart, and returns its incarnation before the restart. `None` if the node is not drained.
 async fn undrain(number: u32, force: bool, node: &Node) -> Result<Option<u32>, String> {
     let entry = node.cluster.meta().borrow().nodes().get(&number).cloned();
     let entry = entry.ok_or_else(|| MetaRefusal::NoSuchNode(number).to_string())?;
@@ -55,7 +56,7 @@ async fn undrain(number: u32, force: bool, node: &Node) -> Result<Option<u32>, S
     Ok(Some(entry.incarnation))
 }
 
-/// Restarts this node, unless it has restarted since that incarnation.
+/// Restarts this node, unless its incarnation is already newer than `incarnation`.
 pub(crate) fn obey(node: &Node, incarnation: u32) -> Result<(), String> {
     let me = *node.cluster.me().borrow();
     if me.number <= incarnation {

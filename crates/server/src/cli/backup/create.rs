@@ -1,4 +1,4 @@
-//! `conclave backup create`: the node sends the backup, and it is checked while it is stored.
+//! `conclave backup create`: receives a backup from the node, and verifies it while writing it.
 
 use std::cell::Cell;
 use std::io::{self, Read, Write};
@@ -24,7 +24,8 @@ pub(super) fn create(file: &Path, node: &WhichNode, out: &mut impl Write) -> Res
     let (head, contents) = copy(&mut stream, &mut output)?;
     output.keep()?;
     complain_of(&contents);
-    // The node records the time of the backup and closes the connection. Errors are ignored, because the backup is stored.
+    // Confirm the backup to the node, which records the time and closes the connection. Ignore errors, because the backup is
+    // already stored.
     let told = stream.get_mut().write_all(format!("{KEPT}\n").as_bytes());
     let _ = told.and_then(|()| stream.read(&mut [0]));
     if is_standard(file) {
@@ -48,7 +49,7 @@ fn copy(from: &mut impl Read, output: &mut Output) -> Result<(BackupHeader, Cont
 struct Copying<'a, R, W> {
     from: R,
     to: W,
-    /// Why a write has failed.
+    /// Receives the error if writing the copy fails.
     unwritten: &'a Cell<Option<io::Error>>,
 }
 

@@ -1,4 +1,4 @@
-//! `conclave backup salvage`: a backup out of the directories of nodes that do not run.
+//! `conclave backup salvage`: builds a backup from the data directories of stopped nodes.
 
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -12,7 +12,7 @@ use crate::cli::complaint::complain;
 
 pub(super) fn salvage(file: &Path, dirs: &[PathBuf], without: &[u16], out: &mut impl Write) -> Result<(), CliError> {
     let mut output = Output::open(file)?;
-    // A directory that is given twice would be locked by its first use.
+    // Remove duplicates: opening a directory locks it, so opening it again would fail.
     let mut dirs: Vec<PathBuf> = dirs.iter().map(|dir| dir.canonicalize().unwrap_or_else(|_| dir.clone())).collect();
     dirs.sort();
     dirs.dedup();

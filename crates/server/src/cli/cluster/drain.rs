@@ -123,8 +123,8 @@ pub(super) fn await_drained(number: u32, which: &WhichNode) -> Result<(), CliErr
     }
 }
 
-/// Says whether a drained node can be stopped. With `when_safe` it waits while that may improve, because a preStop hook that
-/// returns lets Kubernetes stop the node, whatever its exit status.
+/// Reports whether a drained node can be stopped safely. With `when_safe`, first waits as long as waiting can help. Failing
+/// instead would not protect the node: Kubernetes stops it when the preStop hook returns, whatever the exit status.
 pub(super) fn after_drain(
     number: u32,
     when_safe: bool,
@@ -148,7 +148,7 @@ pub(super) fn undrain(request: &Undrain, seconds: u64, which: &WhichNode, out: &
         return Err(CliError::strange());
     };
     let Some(ending) = ending else { return say(out, &format!("node {number} is not drained")) };
-    // A node reports its figures once it has started all its parts.
+    // A node reports `figures` only when it has fully started.
     let is_back = |line: &NodeLine| line.node == number && line.incarnation > ending && line.figures.is_some();
     poll(seconds, out, || match look(which)? {
         status if status.nodes.iter().any(is_back) => Ok(()),

@@ -1,4 +1,4 @@
-//! The figures of a node as cells of the table, short and for people.
+//! Formats a node's statistics as short, readable cells of the status table.
 
 use crate::admin::cluster::{NodeFigures, NodeLine, NodeStands, day};
 
@@ -9,7 +9,7 @@ const DAY: u64 = 24 * HOUR;
 /// The node's uptime, sessions, rooms, free disk space and certificate expiry. `now` is in Unix seconds.
 pub(super) fn cells(node: &NodeLine, now: u64) -> [String; 5] {
     let Some(figures) = &node.figures else {
-        // A node that is not running has no figures. A running node without figures has an older version.
+        // Statistics are missing if the node is not running, or if it runs an older version.
         let answers =
             matches!(node.stands, NodeStands::Serving | NodeStands::Draining | NodeStands::Drained | NodeStands::Leaving);
         let word = if answers { "unknown" } else { "-" };

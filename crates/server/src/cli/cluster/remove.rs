@@ -9,8 +9,8 @@ use crate::admin::cluster::ClusterStatus;
 use crate::admin::{AdminRequest, identity};
 use crate::cli::args::WhichNode;
 
-/// With a timeout in `wait`, returns when the node is gone and the cluster is healthy without it. The local node exits when it is
-/// removed, so then only its directory can confirm the removal.
+/// Removes a node. If `wait` has a timeout, waits until the node is gone and the cluster is healthy. If the local node is the one
+/// removed, it exits, and the command reads the confirmation from its data directory.
 pub(super) fn remove(number: u32, wait: Option<u64>, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let dir = which.directory()?;
     let has_left = || identity::removed(&dir) == Some(number);
@@ -27,7 +27,8 @@ pub(super) fn remove(number: u32, wait: Option<u64>, which: &WhichNode, out: &mu
     say(out, &format!("node {number} is removed; its directory can be deleted"))
 }
 
-/// Fails while the node is listed. The error includes the faults of other nodes, which may block the removal.
+/// Returns an error while the status still lists the node. The error includes the faults of other nodes, because those may block
+/// the removal.
 fn is_gone(status: &ClusterStatus, number: u32) -> Result<(), String> {
     if status.nodes.iter().all(|line| line.node != number) {
         return Ok(());

@@ -45,7 +45,7 @@ pub(super) fn roll(asked: &ClusterRoll, which: &WhichNode, out: &mut impl Write)
     for node in left.extract_if(.., |node| runs_it(node)) {
         say(out, &format!("node {} already runs {}", node.node, node.version))?;
     }
-    // A bad address fails the roll before any node is drained.
+    // Validate all addresses first, so that a bad one fails the command before any node is drained.
     left.iter().try_for_each(|node| filled_in(&asked.run, node).map(drop))?;
     while let Some(node) = left.first() {
         if let Err(error) = restart(node, asked, which, out) {
@@ -62,8 +62,8 @@ pub(super) fn roll(asked: &ClusterRoll, which: &WhichNode, out: &mut impl Write)
     }
 }
 
-/// All members of the cluster, in restart order. Nodes that an earlier attempt left drained or stopped come first, because the
-/// others wait for them. The meta leader comes last, so that meta moves only once.
+/// All members of the cluster, in restart order. Nodes that an earlier attempt left drained or stopped come first, because they
+/// block other drains. Meta's leader comes last, so that its leadership moves only once.
 fn in_turn(status: &ClusterStatus) -> Vec<NodeLine> {
     let leader = status.groups.iter().find(|group| group.shard.is_none()).and_then(|group| group.leader);
     let belongs = |node: &&NodeLine| !matches!(node.stands, NodeStands::Invited | NodeStands::Leaving);
@@ -75,7 +75,7 @@ fn in_turn(status: &ClusterStatus) -> Vec<NodeLine> {
 fn restart(node: &NodeLine, asked: &ClusterRoll, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let number = node.node;
     let command = filled_in(&asked.run, node)?;
-    // A node that was drained or stopped by an earlier attempt is no reason to wait.
+    // Wait only for the other nodes, because an earlier attempt may have left this node drained or stopped.
     let others_serve = |status: &ClusterStatus| {
         let down = status.nodes.iter().find(|line| line.node != number && line.stands == NodeStands::Down);
         down.map_or(Ok(()), |line| Err(format!("node {} is down", line.node)))
@@ -112,7 +112,8 @@ fn restart(node: &NodeLine, asked: &ClusterRoll, which: &WhichNode, out: &mut im
     say(out, &format!("node {number} runs {version} and has caught up"))
 }
 
-/// Fills in the node's number and address. Both go through a shell, and the address comes from the settings of another machine.
+/// Substitutes the node's number and address into a shell command. The address is untrusted: it comes from another machine's
+/// settings.
 fn filled_in(command: &str, node: &NodeLine) -> Result<String, CliError> {
     let command = command.replace("{node}", &node.node.to_string());
     match plain_host(&node.peer) {

@@ -1,4 +1,4 @@
-//! `conclave cluster status` of a node that is not registered yet.
+//! `conclave cluster status` for a node that has not yet registered with meta.
 
 use serde_json::{Value, json};
 
@@ -22,7 +22,8 @@ pub(super) fn table(starting: &Starting) -> String {
     format!("{text}{}\n{name}\n{}", wrapped(ADVICE), aligned(["NODE", "LAST KNOWN ADDRESS"], rows))
 }
 
-/// The JSON form: those fields of a full status that a starting node knows, and `waits` as in `/status.json`.
+/// The status of a starting node as JSON. It has the fields of a full status that are already known, plus `waits` as in
+/// `/status.json`.
 pub(super) fn object(starting: &Starting) -> Value {
     let identity = starting.identity.as_ref();
     json!({

@@ -9,7 +9,7 @@ use crate::cli::terminal::{self, escaped};
 /// The assumed width of the terminal, in columns.
 const WIDTH: usize = 120;
 
-/// The whole text. With three nodes, every line fits a terminal of 120 columns.
+/// Formats the whole status. With three nodes, every line fits a terminal of 120 columns.
 pub fn of(status: &ClusterStatus) -> String {
     let mut text = format!("{}\n", health(status));
     let mut line = |words: &str| {
@@ -99,7 +99,7 @@ fn node_row(node: &NodeLine, status: &ClusterStatus) -> [String; 9] {
     [node.node.to_string(), stands.to_owned(), version.to_owned(), up, clients, rooms, disk, certificate, leads(node, status)]
 }
 
-/// Only counts the shards, because the table of groups lists them.
+/// Describes which groups a node leads. Shards are only counted, because the table of groups lists them.
 fn leads(node: &NodeLine, status: &ClusterStatus) -> String {
     let leads: Vec<&GroupLine> = status.groups.iter().filter(|group| group.is_led() && group.leader == Some(node.node)).collect();
     let meta = leads.iter().any(|group| group.shard.is_none()).then(|| "meta".to_owned());
@@ -112,7 +112,7 @@ fn leads(node: &NodeLine, status: &ClusterStatus) -> String {
     if leads.is_empty() { "-".to_owned() } else { leads.join(", ") }
 }
 
-/// Groups with equal values share a line; meta has its own.
+/// The rows of the table of groups. Shards whose cells are equal share a row; meta always has its own row.
 fn group_rows(status: &ClusterStatus) -> impl Iterator<Item = [String; 4]> {
     let mut rows: Vec<(Vec<Option<u16>>, [String; 3])> = Vec::new();
     for group in &status.groups {
@@ -140,7 +140,7 @@ fn replicas(group: &GroupLine) -> String {
     voters.chain(learners).collect::<Vec<_>>().join(" ")
 }
 
-/// The lag of an unreachable node changes with every message, so the table says only that it is unreachable.
+/// Describes a group's lagging replicas. An unreachable node is shown without its lag, which changes with every message.
 fn behind(group: &GroupLine, status: &ClusterStatus) -> String {
     if group.committed.is_none() {
         return "unknown".to_owned();

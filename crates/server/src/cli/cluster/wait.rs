@@ -15,7 +15,7 @@ use crate::cli::args::WhichNode;
 pub(super) struct Pending {
     /// Printed whenever it changes.
     why: String,
-    /// Printed only after a timeout. Its advice, such as to remove a node, is wrong while a node merely restarts.
+    /// Advice such as "remove the node". It is printed only after a timeout, because it is wrong while a node merely restarts.
     advice: Vec<String>,
 }
 

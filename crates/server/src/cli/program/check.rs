@@ -23,7 +23,7 @@ const VALUE_COLUMNS: usize = 30;
 #[derive(Default)]
 struct Findings {
     lines: Vec<String>,
-    /// The errors again, for standard error.
+    /// A copy of the error findings, to be printed to standard error.
     errors: Vec<String>,
 }
 
@@ -32,12 +32,12 @@ impl Findings {
         self.add("ok", topic, &text);
     }
 
-    /// The node would start, but not as the operator is likely to expect.
+    /// Records a warning: the node would start, but probably not as the operator expects.
     fn warn(&mut self, topic: &str, text: impl Display) {
         self.add("warning", topic, &text);
     }
 
-    /// The node would not start.
+    /// Records an error that would keep the node from starting.
     fn fail(&mut self, topic: &str, text: impl Display) {
         self.errors.push(escaped(&format!("{topic}: {text}")));
         self.add("error", topic, &text);
@@ -105,7 +105,7 @@ fn certificate(settings: &Settings, findings: &mut Findings) {
     }
 }
 
-/// The node raises its limit to the hard limit, and so does this check.
+/// Checks the open-file limit, after raising it to the hard limit as a starting node does.
 fn open_files(settings: &Settings, findings: &mut Findings) {
     crate::run::open_files::raise();
     descriptors::reserve_for(settings.shards.into());

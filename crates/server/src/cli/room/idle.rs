@@ -11,7 +11,7 @@ use crate::admin::{AdminRequest, AdminResponse, Reason};
 use crate::cli::args::{AsJson, WhichNode};
 use crate::cli::{listing, terminal};
 
-/// `garden@conference.example.org: last used on 2026-01-31`
+/// Lists the idle rooms, as in `garden@conference.example.org: last used on 2026-01-31`.
 pub(super) fn list(days: u32, node: &WhichNode, form: &AsJson) -> Result<String, CliError> {
     listing::print(&rooms(days, node)?, form, "no room has been idle that long", |line| {
         let time = Timestamp(line.used.saturating_mul(1000)).to_string();

@@ -17,7 +17,7 @@ pub(super) fn rooms(node: &WhichNode, form: &AsJson) -> Result<String, CliError>
     listing::print(&rooms, form, "there are no rooms", |line| format!("{}: {}", line.room, of_room(line)))
 }
 
-/// `membersonly=0  Only members may enter`
+/// Lists a room's options with their labels, as in `membersonly=0  Only members may enter`.
 pub(super) fn options(request: RoomShow, node: &WhichNode, form: &AsJson) -> Result<String, CliError> {
     let AdminResponse::Options { options } = obtain(node, &AdminRequest::RoomOptions(request))? else {
         return Err(CliError::strange());
@@ -30,7 +30,7 @@ pub(super) fn options(request: RoomShow, node: &WhichNode, form: &AsJson) -> Res
     })
 }
 
-/// `romeo@example.org: owner, with the nick Romeo (founder)`
+/// Lists a room's affiliations, as in `romeo@example.org: owner, with the nick Romeo (founder)`.
 pub(super) fn affiliations(request: &RoomAffiliations, node: &WhichNode, form: &AsJson) -> Result<String, CliError> {
     let all: Vec<AffiliationLine> =
         listing::all(node, |after| AdminRequest::RoomAffiliations(RoomAffiliations { after, ..request.clone() }))?;
@@ -41,7 +41,7 @@ pub(super) fn affiliations(request: &RoomAffiliations, node: &WhichNode, form: &
     })
 }
 
-/// `Romeo: romeo@example.org, moderator, owner`
+/// Lists each occupant's nick, JID, role and affiliation, as in `Romeo: romeo@example.org, moderator, owner`.
 pub(super) fn occupants(request: &RoomOccupants, node: &WhichNode, form: &AsJson) -> Result<String, CliError> {
     let all: Vec<OccupantLine> =
         listing::all(node, |after| AdminRequest::RoomOccupants(RoomOccupants { after, ..request.clone() }))?;
@@ -51,6 +51,8 @@ pub(super) fn occupants(request: &RoomOccupants, node: &WhichNode, form: &AsJson
     })
 }
 
+/// Lists the moderation log. Each line has the time, the actor, the change and the reason:
+///
 /// `2026-10-29 02:00:00 UTC  romeo@example.org: tybalt@example.org is outcast until 2026-10-29 04:00:00 UTC now (brawling)`
 pub(super) fn moderations(request: &RoomModerations, node: &WhichNode, form: &AsJson) -> Result<String, CliError> {
     let all: Vec<ModerationLine> =

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use crate::dev::PASSWORD;
 
-/// A timeout that is longer than any demo. Callers set their own.
+/// Effectively no timeout: it is longer than any demo. Callers apply their own timeouts.
 const PATIENCE: Duration = Duration::from_secs(3600);
 
 /// A client that is logged in.

@@ -1,4 +1,4 @@
-//! Everything that the speakers said, heard and saw, and the verdict on it.
+//! Records what the demo clients sent and received, and checks the delivery guarantees against that record.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -6,37 +6,37 @@ use std::time::{Duration, Instant};
 
 #[derive(Default)]
 pub struct DemoLog {
-    /// The ids of each speaker's messages, in the order in which it said them.
+    /// The ids of the messages that each client sent, in sending order.
     said: BTreeMap<&'static str, Vec<String>>,
     /// The ids of the messages that the server bounced.
     refused: BTreeSet<String>,
     heard: BTreeMap<&'static str, Vec<(String, Instant)>>,
     entered: BTreeMap<&'static str, Vec<Instant>>,
-    /// Each leave that a speaker saw: the nick of the speaker, and the nick that left.
+    /// Each leave that a client observed, as the observer's nick and the nick that left.
     left: Vec<(&'static str, String)>,
 }
 
-/// Whether the guarantees held. A speaker has *stayed* if its connection never broke.
+/// Whether the delivery guarantees held during the demo.
 #[derive(PartialEq, Eq, Debug, Default)]
 pub struct DemoVerdict {
-    /// The number of messages that every connected speaker should have received.
+    /// The number of messages that every client that stayed connected should have received.
     pub messages: usize,
-    /// The longest time in which a speaker who stayed heard nothing.
+    /// The longest time without a message, among the clients that stayed connected.
     pub gap: Duration,
-    /// The speakers whose connections broke.
+    /// The nicks of the clients whose connections broke.
     pub broken: Vec<&'static str>,
-    /// The nicks that a speaker who stayed saw leave.
+    /// The nicks that left the room, as seen by the clients that stayed connected.
     pub left: BTreeSet<String>,
-    /// Messages that a connected speaker should have received, but did not.
+    /// Messages that never reached a client although it stayed connected.
     pub lost: BTreeSet<String>,
-    /// Messages that a speaker received more than once.
+    /// Messages that a client received more than once.
     pub doubled: BTreeSet<String>,
-    /// The speakers whose message order differs from that of the first connected speaker.
+    /// The clients that received messages in a different order. The reference is the first client that stayed connected.
     pub disordered: BTreeSet<&'static str>,
 }
 
 impl DemoLog {
-    /// Records a speaker's next message, and returns its id.
+    /// Records that a client sends a message, and returns the id for that message.
     pub fn say(&mut self, nick: &'static str) -> String {
         let said = self.said.entry(nick).or_default();
         let id = format!("{nick}-{}", said.len() + 1);
@@ -53,17 +53,17 @@ impl DemoLog {
         self.heard.entry(nick).or_default().push((id.to_owned(), at));
     }
 
-    /// Records that a speaker has entered the room, for the first time or again.
+    /// Records that a client has joined or rejoined the room.
     pub fn enter(&mut self, nick: &'static str, at: Instant) {
         self.entered.entry(nick).or_default().push(at);
     }
 
-    /// Records that a speaker saw `who` leave.
+    /// Records that the client `nick` saw `who` leave.
     pub fn see_leave(&mut self, nick: &'static str, who: &str) {
         self.left.push((nick, who.to_owned()));
     }
 
-    /// How long after `since` the speaker entered again.
+    /// How long after `since` the client rejoined the room.
     pub fn entered_after(&self, nick: &str, since: Instant) -> Option<Duration> {
         let entered = self.entered.get(nick)?.iter().find(|at| **at > since)?;
         Some(*entered - since)
@@ -89,8 +89,8 @@ impl DemoLog {
         verdict
     }
 
-    /// The messages that must not be lost: their sender stayed connected, or got them back from the room. Bounced messages do not
-    /// count.
+    /// The messages that must be delivered. A message counts if its sender stayed connected or received the room's reflection of
+    /// it. Bounced messages do not count.
     fn owed(&self, stayed: &[&'static str]) -> BTreeSet<&str> {
         let own = |nick: &str, id: &str| self.heard.get(nick).into_iter().flatten().any(|(heard, _)| heard == id);
         let said = self.said.iter().flat_map(|(nick, ids)| ids.iter().map(move |id| (*nick, id.as_str())));
@@ -108,7 +108,7 @@ impl DemoLog {
 impl DemoVerdict {
     /// Whether all guarantees held.
     pub fn holds(&self) -> bool {
-        // One speaker is connected to the node that is killed.
+        // One broken connection is expected, because one client is on the node that is killed.
         self.messages > 0
             && self.broken.len() <= 1
             && self.left.is_empty()
@@ -118,8 +118,7 @@ impl DemoVerdict {
     }
 }
 
-/// Whether the ids have the same order as in `order`. Ids that are not in `order` do not count, and ids of `order` may be
-/// missing.
+/// Whether `ids` and `order` list their common ids in the same order.
 fn is_within<'a>(ids: impl Iterator<Item = &'a str>, order: &[&str]) -> bool {
     let places: BTreeMap<&str, usize> = order.iter().enumerate().map(|(place, id)| (*id, place)).collect();
     let found: Vec<usize> = ids.filter_map(|id| places.get(id).copied()).collect();

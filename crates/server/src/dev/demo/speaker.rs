@@ -13,17 +13,17 @@ use super::client::{ClientFailure, DemoClient};
 use super::ledger::DemoLog;
 use super::locked;
 
-/// The time between two messages, from whichever speaker.
+/// The interval between messages, across all demo clients.
 const EVERY: Duration = Duration::from_millis(50);
 
-/// How many speakers take turns.
+/// How many demo clients take turns sending.
 const SPEAKERS: u32 = 3;
 
-/// How long a speaker waits after a failed attempt.
+/// How long a client waits after a failed attempt to reconnect.
 const AGAIN: Duration = Duration::from_millis(50);
 
-/// How long a login may take before the speaker tries the next node. There is no such limit for entering the room: the node will
-/// answer, and the others would see it if the speaker left then.
+/// The login timeout, after which the client tries the next node. Joining the room has no timeout: the node always answers, and
+/// giving up would show the other occupants a leave.
 const LOG_IN_MAX: Duration = Duration::from_secs(3);
 
 /// The status code in an occupant's own presence (XEP-0045 §7.2.2).
@@ -33,19 +33,19 @@ pub struct DemoSpeaker {
     /// The account's name.
     pub account: &'static str,
     pub nick: &'static str,
-    /// The speaker's position in the order of turns, from 0.
+    /// This client's position in the sending order, from 0.
     pub number: usize,
-    /// The addresses of the nodes. The speaker begins with the first.
+    /// The addresses of the nodes. The client initially connects to the first one.
     pub doors: Vec<SocketAddr>,
     pub room: &'static str,
-    /// Records what all speakers say and hear.
+    /// Records what all demo clients send and receive.
     pub ledger: Arc<Mutex<DemoLog>>,
-    /// Whether the speakers should send messages.
+    /// Whether the demo clients should send messages.
     pub talking: watch::Receiver<bool>,
 }
 
 impl DemoSpeaker {
-    /// Enters the room for the first time. The speaker with the number 0 also unlocks it.
+    /// Joins the room for the first time. Client 0 also unlocks the room.
     pub async fn begin(&self) -> Result<DemoClient, ClientFailure> {
         let Some(door) = self.doors.first() else { return Err(ClientFailure::Closed) };
         let mut client = self.enter(*door).await?;
@@ -64,7 +64,7 @@ impl DemoSpeaker {
     pub async fn chat(self, mut client: DemoClient) -> Result<(), ClientFailure> {
         let mut doors = self.doors.iter().cycle().skip(1);
         loop {
-            // The speaker tries another node after every end of a connection.
+            // Whatever ends the connection, the client reconnects through another node.
             let _broken = self.talk(&mut client).await;
             client = loop {
                 let Some(door) = doors.next() else { return Err(ClientFailure::Closed) };
@@ -77,7 +77,7 @@ impl DemoSpeaker {
     }
 
     async fn talk(&self, client: &mut DemoClient) -> Result<(), ClientFailure> {
-        // The speakers' turns are spread evenly over time.
+        // Stagger the clients, so that their messages are evenly spaced.
         sleep(EVERY * self.number as u32).await;
         let mut turns = interval(EVERY * SPEAKERS);
         turns.set_missed_tick_behavior(MissedTickBehavior::Skip);

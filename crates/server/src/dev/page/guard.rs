@@ -1,4 +1,4 @@
-//! Keeps other web sites and other users of the machine away from the buttons.
+//! Protects the web page's routes, which kill and start nodes, from other web sites and other local users.
 
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use conclave_node::seed;
@@ -20,7 +20,7 @@ impl Guard {
         Guard { port, secret: BASE64_URL_SAFE_NO_PAD.encode(&seed::fresh()[..SECRET_BYTES]) }
     }
 
-    /// The secret is in the fragment, which a browser never sends in a request line or a `Referer`.
+    /// The web page's URL. The secret is in the fragment, which a browser never sends in a request line or a `Referer`.
     pub(super) fn url(&self) -> String {
         format!("http://127.0.0.1:{}/#{}", self.port, self.secret)
     }

@@ -1,7 +1,7 @@
-//! Finds the home of the page's room.
+//! Finds the home of the room that the web page shows.
 //!
-//! A lookup occupies one of a node's few admin connections, for seconds if the room has no home. So all tabs share one lookup at
-//! a time, and there is none while no page is open.
+//! A lookup occupies one of a node's few admin connections, for seconds if the room has no home. So all browser tabs share one
+//! lookup at a time, and no lookup runs while no tab is open.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,10 +13,10 @@ use tokio_util::sync::CancellationToken;
 use crate::dev::supervisor::{NodeView, State};
 use crate::dev::{ROOM, probe};
 
-/// How long a request waits for a lookup before it reports that the room has no home.
+/// How long an HTTP request waits for the lookup of the home. After that, the response says that the room has no home.
 const WAIT_MAX: Duration = Duration::from_millis(500);
 
-/// The timeout of a lookup. A node gives up on the home earlier, so only a frozen node reaches it.
+/// The timeout for looking up the home. It expires only if the queried node is frozen, because the node's own timeout is shorter.
 const LOOKUP_MAX: Duration = Duration::from_secs(6);
 
 /// The least time between two lookups.
@@ -35,7 +35,7 @@ impl Home {
         Home { wanted, found }
     }
 
-    /// The result of the next lookup.
+    /// Requests a lookup and waits for it. Returns the home's node number, or `None` if no home was found in time.
     pub(super) async fn latest(&self) -> Option<usize> {
         let mut found = self.found.clone();
         found.mark_unchanged();
@@ -49,7 +49,7 @@ async fn look_up(views: watch::Receiver<Vec<NodeView>>, wanted: Arc<Notify>, res
     let mut failures = 0;
     loop {
         wanted.notified().await;
-        // Stay with one node while it finds the home, and try the next one when it does not.
+        // Keep querying the same node until a lookup fails, then try the next node.
         let dir = views.borrow().iter().filter(|view| view.state == State::Up).cycle().nth(failures).map(|view| view.dir.clone());
         let home = match dir {
             Some(dir) => timeout(LOOKUP_MAX, probe::home(&dir, ROOM)).await.ok().flatten(),

@@ -6,7 +6,7 @@ use hyper::{HeaderMap, StatusCode};
 
 use super::problem::Problem;
 
-/// Returns the name of the token, if it is accepted and has this right. `now` is in Unix seconds.
+/// Returns the token's name if the token is valid and grants `right`. `now` is in Unix seconds.
 pub fn check(headers: &HeaderMap, right: ApiRight, meta: &Meta, now: u64) -> Result<String, Problem> {
     let Some(given) = headers.get(AUTHORIZATION) else {
         let text = "missing token: send the header Authorization: Bearer TOKEN. Create a token with `conclave token add`";

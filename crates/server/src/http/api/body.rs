@@ -13,13 +13,13 @@ use tokio::time::timeout;
 
 use super::problem::Problem;
 
-/// The size limit of a body. It equals that of a line on the admin socket.
+/// The size limit of a request body, the same as for a request on the admin socket.
 pub const BODY_BYTES_MAX: usize = crate::admin::LINE_BYTES_MAX;
 
 /// How long a client may take to send its body.
 const BODY_MAX: Duration = Duration::from_secs(10);
 
-/// How much of a rejected body is read and discarded. A client that cannot finish sending may not read the response.
+/// How much of a rejected body is read and discarded. Some clients read the response only after sending the whole body.
 const UNREAD_BYTES_MAX: usize = 1024 * 1024;
 
 /// Reads a JSON text.

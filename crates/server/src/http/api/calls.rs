@@ -26,10 +26,10 @@ pub struct Call {
     /// The OpenAPI operation id.
     pub id: &'static str,
     pub verb: Verb,
-    /// Below `/v1`. Names in braces are parameters.
+    /// The path after the prefix `/v1`. Names in braces are parameters.
     pub path: &'static str,
     pub summary: &'static str,
-    /// The command that does the same, without `conclave`.
+    /// The equivalent CLI command, without the leading `conclave`.
     pub command: &'static str,
     pub right: ApiRight,
     fields: Vec<CallField>,
@@ -39,7 +39,7 @@ pub struct Call {
     work: Box<dyn Fn(Value) -> serde_json::Result<Work> + Send + Sync>,
 }
 
-/// The part of a request that has a field.
+/// Where a field appears in an HTTP request: in the path, the query or the body.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum CallPart {
     Path,
@@ -58,15 +58,15 @@ pub enum Verb {
 
 /// The response on success.
 pub enum Gives {
-    /// 204.
+    /// Status 204, without a body.
     Nothing,
-    /// 200, and an object.
+    /// Status 200, with a JSON object.
     Object { schema: Value, example: Value },
-    /// 201, the path of the new resource, and an object.
+    /// Status 201, with the path of the new resource and a JSON object.
     Made { schema: Value, example: Value },
 }
 
-/// All endpoints. Their order is that of the methods in an `Allow` header.
+/// All endpoints. An `Allow` header lists its methods in this order.
 pub fn all() -> impl Iterator<Item = &'static Call> {
     static ALL: LazyLock<Vec<Call>> = LazyLock::new(|| {
         let lists = [
@@ -108,7 +108,8 @@ impl Verb {
 }
 
 impl Call {
-    /// An endpoint that takes the fields of `T`, and responds with 204, 404 or 422. The methods below change that.
+    /// Creates an endpoint whose arguments are the fields of `T`. It responds with 204, 404 or 422, unless the builder methods
+    /// below set other responses.
     pub fn new<T, W>(verb: Verb, path: &'static str, right: ApiRight, work: fn(T) -> W) -> Call
     where
         T: JsonSchema + DeserializeOwned + 'static,
@@ -126,7 +127,7 @@ impl Call {
         Call { id, command, summary, ..self }
     }
 
-    /// The HTTP API says `name` for the field that the admin socket calls `key`.
+    /// Exposes the admin socket's field `key` as `name` in the HTTP API.
     pub fn rename(mut self, key: &str, name: &str) -> Call {
         for field in self.fields.iter_mut().filter(|field| field.key == key) {
             field.name = name.to_owned();
@@ -156,7 +157,8 @@ impl Call {
         Call { fails, ..self }
     }
 
-    /// A field is in the path if the path names it. The others are in the query of GET and DELETE, and otherwise in the body.
+    /// The fields that appear in `place`. A field named in the path template is in the path. Other fields are in the query for
+    /// GET and DELETE, and in the body for other methods.
     pub fn fields(&self, place: CallPart) -> impl Iterator<Item = &CallField> {
         let others = if matches!(self.verb, Verb::Get | Verb::Delete) { CallPart::Query } else { CallPart::Body };
         let is_in_path = |field: &CallField| self.path.split(['{', '}']).skip(1).step_by(2).any(|name| name == field.name);
@@ -167,7 +169,8 @@ impl Call {
         self.fields(CallPart::Body).next().is_some()
     }
 
-    /// Deserializes the request. An error is a bug: a schema accepts a value that its struct does not.
+    /// Deserializes validated arguments into the request struct. An error is a bug: the schema accepted a value that the struct
+    /// rejects.
     pub fn work(&self, arguments: &CallArgs) -> serde_json::Result<Work> {
         let fields = self.fields.iter().filter(|field| field.name != "limit");
         (self.work)(fields.filter_map(|field| Some((field.key.as_str(), arguments.get(&field.name)?.clone()))).collect())

@@ -103,7 +103,7 @@ fn content(kind: &str, schema: &Value, example: &Value) -> Value {
     json!({kind: {"schema": schema, "example": example}})
 }
 
-/// `NotFound`, for 404.
+/// The status's reason phrase without spaces, such as `NotFound` for 404.
 fn name_of(status: u16) -> String {
     title_of(status).split(' ').collect()
 }
@@ -127,7 +127,7 @@ fn failure(status: u16) -> Value {
         500 => "Internal error; see the node's log",
         _ => "Temporarily unavailable, for example during a failover. Retry after the number of seconds in `Retry-After`",
     };
-    // The connection is closed before the request is parsed, so there is no body.
+    // A 431 response has no body, because the server closes the connection before it has parsed the request.
     if status == 431 {
         return json!({"description": about});
     }
@@ -145,7 +145,7 @@ fn failure(status: u16) -> Value {
     failure
 }
 
-/// RFC 9457.
+/// The schema of an error response (RFC 9457).
 fn problem() -> Value {
     json!({
         "type": "object",

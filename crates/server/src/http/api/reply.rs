@@ -144,7 +144,7 @@ fn page<T: Row>(name: &str, mut rows: Vec<T>, more: bool, limit: usize) -> Resul
     Ok(Reply::json(json!({name: rows, "next": next})))
 }
 
-/// Shortens a page to `limit` rows. If more follow, returns the key that the client passes as `after` in its next call.
+/// Truncates a page to `limit` rows. If more rows follow, returns the `after` cursor for the next page.
 pub fn shorten<T: Row>(rows: &mut Vec<T>, more: bool, limit: usize) -> Option<String> {
     let more = more || rows.len() > limit;
     rows.truncate(limit);

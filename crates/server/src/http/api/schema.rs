@@ -1,7 +1,7 @@
 //! The JSON Schemas of requests and responses, derived from their structs.
 //!
-//! A field names one of the types below in `#[schemars(with = "…")]` if the API accepts less than its Rust type does. A field's
-//! doc comment replaces the description of that type.
+//! To accept fewer values than its Rust type allows, a field names one of the types below in `#[schemars(with = "…")]`. The
+//! field's doc comment then replaces the description of the named type.
 
 use std::borrow::Cow;
 
@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 /// The maximum length of a JID, in characters. RFC 7622 allows longer ones, but they do not occur in practice.
 const JID_CHARS_MAX: usize = 1_023;
 
-/// The maximum length of a message. It is more than people read, and fits the size limit of a request.
+/// The maximum length of a message, in characters. It is ample for chat, and fits the size limit of a request.
 const BODY_CHARS_MAX: usize = 20_000;
 
 /// A regular expression for the characters that XML allows (XML 1.0 §2.2), because every string ends up in a stanza.
@@ -22,7 +22,7 @@ const PATTERN: &str = r"^[^\u0000-\u0008\u000b\u000c\u000e-\u001f\ufffe\uffff]*$
 /// Marks a string that may be logged. The OpenAPI document does not show this keyword.
 const LOGGED: &str = "x-logged";
 
-/// Defines types that exist only for their schema: a base, and further keywords.
+/// Defines marker types that only provide a JSON Schema. Each schema is a base schema plus additional keywords.
 macro_rules! schemas {
     ($($(#[$doc:meta])* $name:ident = $base:expr, $keywords:tt;)*) => {$(
         $(#[$doc])*
@@ -117,8 +117,8 @@ pub fn fields_of<T: JsonSchema>() -> Vec<CallField> {
         CallField { name, key: key.clone(), schema, is_required: position(&object, key).is_some(), is_logged, example }
     };
     let mut fields: Vec<CallField> = object["properties"].as_object().into_iter().flatten().map(field).collect();
-    // `properties` is sorted by name, so take the order from `required` in the serialization schema, which lists optional fields
-    // too.
+    // Restore the struct's field order, because `properties` is sorted by name. In the serialization schema, `required` lists all
+    // fields in struct order, even optional ones.
     let written = SchemaSettings::draft2020_12().for_serialize().into_generator().into_root_schema_for::<T>().to_value();
     fields.sort_by_key(|field| position(&written, &field.key).unwrap_or(usize::MAX));
     fields
@@ -158,7 +158,7 @@ fn adapt(schema: &mut Value) {
     }
 }
 
-/// The type of a schema other than null.
+/// The `type` of a schema. For a nullable schema, this is the non-null type.
 pub fn type_of(schema: &Value) -> &str {
     schema["type"].as_str().or(schema["type"][0].as_str()).unwrap_or_default()
 }

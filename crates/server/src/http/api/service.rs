@@ -24,8 +24,8 @@ use super::{bearer, body, percent, work};
 use crate::admin::AdminRequest;
 use crate::admin::operations::tokens::now;
 
-/// The delay before a request without a valid token is rejected. The connection keeps its slot meanwhile, even if the client
-/// disconnects, which limits the rate of guessing tokens.
+/// The delay before a request without a valid token is rejected, which slows down token guessing. During the delay the connection
+/// counts against the connection limit, even if the client disconnects.
 const REFUSAL_PAUSE: Duration = Duration::from_millis(250);
 
 /// The maximum number of calls in progress; further ones wait. Some calls take milliseconds of CPU time.
@@ -37,7 +37,8 @@ pub struct Api {
     pub work: Arc<Semaphore>,
 }
 
-/// Serves a request that the router has matched with `call`. `slot` is that of its connection.
+/// Serves a request that the router has matched with `call`. Holding `slot` keeps the connection counted against the connection
+/// limit.
 pub async fn serve(call: &'static Call, api: Arc<Api>, slot: Arc<ConnectionSlot>, request: Request) -> Response {
     let (head, mut body) = request.into_parts();
     let reply = match handle(call, &head, &mut body, &api).await {
@@ -60,7 +61,7 @@ pub async fn serve(call: &'static Call, api: Arc<Api>, slot: Arc<ConnectionSlot>
 /// Discards the unread rest of the request's body, and then responds.
 pub async fn respond(request: Request, reply: Reply) -> Response {
     let (head, mut body) = request.into_parts();
-    // A client that sent `Expect` has not sent its body, and one that timed out gets no more time.
+    // Do not wait for the body if the client sent `Expect` and so has not sent it, or if reading it already timed out.
     if !head.headers.contains_key(EXPECT) && reply.status != StatusCode::REQUEST_TIMEOUT {
         body::pass_over(&mut body).await;
     }

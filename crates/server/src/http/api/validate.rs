@@ -80,7 +80,7 @@ pub fn check(schema: &Value, value: &Value) -> Result<Value, String> {
             number.map(Value::from).ok_or_else(|| format!("must be an integer from {min} to {max}"))
         }
         ("object", _) => Err("must be a JSON object".to_owned()),
-        // A schema without a type is that of a room option's value.
+        // Only the values of room options have a schema without a type.
         _ => form_values(value),
     }
 }
@@ -113,7 +113,7 @@ fn check_text(schema: &Value, text: &str) -> Result<(), String> {
     }
 }
 
-/// Checks the `pattern` that all strings of a request have.
+/// Rejects characters that XML forbids. This implements the `pattern` keyword of the string schemas.
 fn check_characters(text: &str) -> Result<(), String> {
     let is_foreign = |c: &char| matches!(c, '\0'..='\x08' | '\x0b' | '\x0c' | '\x0e'..='\x1f' | '\u{fffe}' | '\u{ffff}');
     match text.chars().find(is_foreign) {
@@ -131,7 +131,7 @@ fn escaped(name: &str) -> String {
     name.replace('~', "~0").replace('/', "~1")
 }
 
-/// An integer. JSON Schema counts 2.0 as one, too.
+/// The value as an unsigned integer. As in JSON Schema, 2.0 counts as an integer.
 fn whole(value: &Value) -> Option<u64> {
     value.as_u64().or_else(|| value.as_f64()?.to_string().parse().ok())
 }

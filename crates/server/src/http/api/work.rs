@@ -94,7 +94,7 @@ async fn destroy_idle(request: DestroyIdle, limit: usize, token: &str, node: &No
             // The room was used or destroyed meanwhile.
             Err(AdminError { reason: Reason::Absent | Reason::Invalid | Reason::Exists, .. }) => {}
             Err(refusal) if destroyed.is_empty() => return Err(refusal.into()),
-            // The client continues after the last destroyed room.
+            // Return the partial result, with a cursor that lets the client continue after the last destroyed room.
             Err(_) => {
                 next = destroyed.last().cloned();
                 break;

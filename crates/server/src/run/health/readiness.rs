@@ -19,8 +19,8 @@ use crate::http::{Answers, Board, Looking};
 /// How many entries a replica may lag and still count as caught up.
 const LAG_MAX: u64 = 100;
 
-/// How long the readiness check waits for every group to have a leader; only leaders know how far a replica lags. The timeout
-/// keeps a group without a majority from blocking readiness.
+/// How long the readiness check waits for every group to have a leader. It needs the leaders to learn how far this node's
+/// replicas lag. Without the timeout, a group that has no quorum would block readiness.
 const LEADERS_MAX: Duration = Duration::from_secs(10);
 
 /// The pause before the leaders are asked again.
@@ -31,7 +31,7 @@ pub enum StartStage {
     /// The node opens its files and its listeners.
     #[default]
     Opens,
-    /// The node is healthy, but waits for what the text describes.
+    /// The node is healthy but does not accept clients yet. The string says what it is waiting for.
     Waits(String),
     /// The node accepts clients.
     Serves,
@@ -137,15 +137,15 @@ impl Health {
     }
 }
 
-/// Whether this node is the shard's home but has lost its quorum, and so commits nothing. It stays the home until another node is
-/// elected, which needs a quorum too.
+/// Whether this node is the shard's home but has lost its quorum, and so commits nothing. This state can last, because electing
+/// another leader needs a quorum too.
 fn is_home_in_vain(node: &Node, shard: u16) -> bool {
     let leads = || node.cluster.group(shard).is_some_and(|group| matches!(group.leader().now(), Leader::Us(_)));
     node.hub.home_of(shard) == Some(node.cluster.me().borrow().node) && !leads()
 }
 
-/// The node is ready unless most shards have no known home, which means that it is on the minority side of a network partition. A
-/// few such shards are no reason to send clients elsewhere: they are unavailable on every node.
+/// Decides readiness. If most shards have no known home, the node is on the minority side of a partition and is not ready. If
+/// only a few have none, it stays ready, because those shards are unavailable through other nodes too.
 fn judge(homeless: &BTreeSet<u16>, shards: u16) -> Result<String, String> {
     let Some(first) = homeless.first() else { return Ok("ok".to_owned()) };
     let missing = format!("{} of {shards} shards have no known home, including shard {first}", homeless.len());

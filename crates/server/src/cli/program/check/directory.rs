@@ -1,4 +1,4 @@
-//! The data directory: whose it is, whether this user can write to it, and how much of its disk is free.
+//! Checks the data directory: which node it belongs to, whether this user can write to it, and how much disk space is free.
 
 use std::io;
 use std::os::unix::net::SocketAddr;
@@ -41,7 +41,7 @@ pub(super) fn check(settings: &Settings, findings: &mut Findings) -> Option<Memb
     member
 }
 
-/// The directory itself, or the one in which the node would create it.
+/// `dir` if it exists, otherwise its nearest existing ancestor.
 fn nearest(dir: &Path) -> &Path {
     dir.ancestors().find(|path| path.symlink_metadata().is_ok()).unwrap_or(Path::new("."))
 }
@@ -63,7 +63,7 @@ fn writable(dir: &Path) -> Result<(), String> {
     })
 }
 
-/// A full disk is no error, because the node starts on it.
+/// Checks the free disk space. A full disk is not an error, because the node can still start.
 pub(super) fn free_space(settings: &Settings, cluster: &ServiceSettings, findings: &mut Findings) {
     let disk = match statvfs(nearest(&settings.dir)) {
         Ok(disk) => disk,

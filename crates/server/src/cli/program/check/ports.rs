@@ -21,7 +21,8 @@ pub(super) fn check(
     let bind = |key: &str, address| runtime.block_on(async { listen(address, !settings.given.contains(key)).await.map(drop) });
     let is_in_use = |bound: &io::Result<()>| bound.as_ref().is_err_and(|cause| cause.kind() == io::ErrorKind::AddrInUse);
     let all = addresses(settings, member);
-    // A node that waits for its seeds has no lock file yet. Detect it by its directory and its listener for joining nodes.
+    // A running node that waits for its seeds has no lock file yet. Recognise it by two signs: its data directory exists, and its
+    // join port is in use.
     let may_wait = member.is_none()
         && settings.dir.is_dir()
         && settings
@@ -62,7 +63,8 @@ fn addresses(settings: &Settings, member: Option<&Member>) -> Vec<(&'static str,
     lists.into_iter().flat_map(|(key, list)| list.iter().map(move |address| (key, *address))).collect()
 }
 
-/// The address in the node's identity, or the one that it would get by joining through `seeds`.
+/// The node's advertised peer address. A member has it in its stored identity; otherwise it is the address with which the node
+/// would join through `seeds`.
 fn known_as<'a>(settings: &'a Settings, member: Option<&'a Member>) -> Option<&'a str> {
     match member {
         Some(member) => member.address.as_deref(),
@@ -70,7 +72,7 @@ fn known_as<'a>(settings: &'a Settings, member: Option<&'a Member>) -> Option<&'
     }
 }
 
-/// A node that is known by a host name listens on all addresses.
+/// The listen address for the advertised address `peer`. For a host name, that is the wildcard address.
 fn listener_for(peer: &str) -> Option<SocketAddr> {
     let everywhere = || Some(SocketAddr::new(Ipv6Addr::UNSPECIFIED.into(), peer.rsplit_once(':')?.1.parse().ok()?));
     peer.parse().ok().or_else(everywhere)
@@ -89,7 +91,7 @@ fn reachable(settings: &Settings, member: Option<&Member>, findings: &mut Findin
     }
 }
 
-/// Whether the system refuses to listen on both. `[::]` includes IPv4.
+/// Whether two listen addresses conflict. `[::]` also covers IPv4.
 fn overlap(one: SocketAddr, other: SocketAddr) -> bool {
     let includes = |wide: SocketAddr, narrow: SocketAddr| wide.ip().is_unspecified() && (wide.is_ipv6() || narrow.is_ipv4());
     one.port() != 0 && one.port() == other.port() && (one == other || includes(one, other) || includes(other, one))

@@ -1,4 +1,4 @@
-//! The node that runs on the data directory now: the ports that it holds, and the settings that its cluster keeps.
+//! Inspects the node that is already running on the data directory: its listening ports and its cluster-wide settings.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -13,7 +13,8 @@ use crate::admin::client::AdminClient;
 use crate::admin::{AdminRequest, AdminResponse};
 
 pub(super) struct RunningNode {
-    /// The service settings and `shards`. Empty if the node does not tell them, as while it waits for a majority.
+    /// The cluster-wide settings, including `shards`. Empty if the node does not report them, for example while it waits for a
+    /// quorum.
     pub cluster: ServiceSettings,
     /// The TCP ports that the node listens on. `None` if /proc does not show them.
     ports: Option<BTreeSet<u16>>,
@@ -43,7 +44,7 @@ fn settings_of_the_cluster(client: &mut AdminClient) -> Option<ServiceSettings> 
     Some(settings)
 }
 
-/// Compares the settings of a node that has data with those of its cluster.
+/// Compares the local settings of an existing node with the cluster-wide settings.
 pub(super) fn compare(settings: &Settings, cluster: &ServiceSettings, findings: &mut Findings) {
     const TOPIC: &str = "cluster";
     if cluster.is_empty() {
@@ -62,7 +63,8 @@ pub(super) fn compare(settings: &Settings, cluster: &ServiceSettings, findings: 
     }
 }
 
-/// The folder in /proc of the process that has this file open. Trying the lock instead could fail a node that is just starting.
+/// The /proc directory of the process that has `lock` open. This does not try to take the lock, because that could make a
+/// starting node fail.
 fn holder(lock: &Path) -> Option<PathBuf> {
     let lock = lock.canonicalize().ok()?;
     let mut processes = fs::read_dir("/proc").ok()?.flatten().map(|entry| entry.path());
@@ -73,7 +75,8 @@ fn open_files(process: &Path) -> impl Iterator<Item = PathBuf> {
     fs::read_dir(process.join("fd")).into_iter().flatten().flatten().filter_map(|entry| fs::read_link(entry.path()).ok())
 }
 
-/// The TCP ports on which a process listens; see proc_net(5). The node's own status lacks some, and a waiting node gives none.
+/// Reads a process's listening TCP ports from /proc; see proc_net(5). The node's status is no substitute: it omits some ports,
+/// and a starting node does not report its listeners.
 fn ports_of(process: &Path) -> Option<BTreeSet<u16>> {
     const LISTEN: &str = "0A";
     let files: BTreeSet<PathBuf> = open_files(process).collect();
