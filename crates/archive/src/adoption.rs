@@ -21,10 +21,10 @@ use crate::sync_mark::Synced;
 use crate::{Position, names};
 
 impl Archive {
-    /// Verifies a segment from another replica, and moves its file into the archive. The file must be on the same file system. It
-    /// replaces the local copies of its records, even damaged ones. Adopt the newest segment first.
+    /// Verifies a segment from another replica, and moves `file` into the archive, which must be on the same file system. The
+    /// segment replaces the local copies of its records, even damaged ones. Adopt the newest segment first.
     ///
-    /// The adopted segment may end inside a local one. Damaged local records after its end then count as
+    /// The adopted segment may end inside a local one. If the local records that follow are damaged, they count as
     /// [`missing`](Self::missing).
     pub fn adopt_segment(&mut self, name: &str, file: &Path) -> Result<(), Damage> {
         let first = names::segment_first(name).ok_or_else(|| Damage::new(file, 0, format!("invalid segment name {name:?}")))?;
@@ -85,7 +85,7 @@ impl Archive {
         self.sync()
     }
 
-    /// Appends the records of the segments that were moved aside: those before the position `before`, or all if it is `None`.
+    /// Appends the records of the `.old` segments, which the adoption moved aside. Stops at the position `before`, if given.
     fn append_old(&mut self, before: Option<Position>) -> io::Result<()> {
         let (old, mut is_damaged) = (names::list(&self.dir, names::OLD)?, false);
         for first in old.iter().copied().filter(|first| before.is_none_or(|before| *first < before.0)) {
@@ -121,7 +121,7 @@ impl Archive {
         Ok(())
     }
 
-    /// Scans a segment that was moved aside. It may skip records that the open segment already has.
+    /// Scans an `.old` segment, which the adoption moved aside. The scan may skip records that the open segment already has.
     fn scan_rest(&self, path: &Path, first: u64) -> io::Result<Scan> {
         match self.tail.as_ref().filter(|tail| tail.segment.first == first) {
             Some(tail) => scan_after(path, first, tail.bytes),
@@ -129,8 +129,8 @@ impl Archive {
         }
     }
 
-    /// The highest index that adopting `new` would lose, because a segment that must be appended again is damaged. `None` if
-    /// nothing would be lost.
+    /// The highest log index that adopting `new` would lose, if any. An adoption may have to copy local segments, and cannot copy
+    /// damaged records.
     fn lost_on_the_way(&self, new: &SegmentSummary) -> io::Result<Option<u64>> {
         let view = self.shared.view();
         let touched = self.touched(&view.segments, new);
@@ -174,8 +174,9 @@ impl Archive {
     }
 }
 
-/// Scans a segment, and skips its first `bytes` if it is damaged. The caller has an intact copy of those, because segments with
-/// the same first record are identical up to the end of the shorter one.
+/// Scans a segment. If it is damaged, the scan starts at the offset `bytes`.
+///
+/// The caller has the skipped bytes in another segment with the same first record. Such segments differ only in length.
 fn scan_after(path: &Path, first: u64, bytes: u64) -> io::Result<Scan> {
     match Live::scan(path, first) {
         (_, Ok(())) => Scan::new(path, first),

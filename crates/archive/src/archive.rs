@@ -33,9 +33,10 @@ pub struct Archive {
     pub(crate) shared: Arc<SharedArchive>,
     pub(crate) tail: Option<Tail>,
     pub(crate) last: Option<Position>,
-    /// The sync mark as it was last written to disk.
+    /// What was last written to the file `synced`: the list of segments, and the synced length of the open one.
     pub(crate) synced: Synced,
-    /// Whether an adoption failed halfway. The next start completes it; until then, appends and syncs fail.
+    /// Whether adopting another replica's segment failed halfway. Appends and syncs then fail until a restart completes the
+    /// adoption.
     pub(crate) is_unfinished: bool,
     /// A counter that increases whenever record offsets may have become invalid.
     pub(crate) layout: u64,
@@ -119,7 +120,7 @@ impl Archive {
         Ok(())
     }
 
-    /// Syncs the open segment and writes its index. The next one starts only then, so a segment with a successor is complete.
+    /// Syncs the open segment and writes its index. The next segment starts afterwards, so only the last one can be incomplete.
     fn close(&mut self) -> io::Result<()> {
         let Some(tail) = self.tail.take() else { return Ok(()) };
         tail.file.sync()?;

@@ -13,7 +13,7 @@ use crate::sync_mark::Synced;
 use crate::{Position, Record, names};
 
 impl ArchiveReader {
-    /// The names of the segments that [`segments`](Self::segments) leaves out, because they are damaged.
+    /// The names of the damaged segments, which [`segments`](Self::segments) leaves out.
     pub fn damaged_segments(&self) -> Vec<String> {
         let _files = reading(&self.shared.files);
         let view = self.shared.view();
@@ -33,7 +33,7 @@ impl ArchiveReader {
         })
     }
 
-    /// The records of a damaged segment that can still be read.
+    /// Returns the records that are still readable in a damaged segment.
     pub fn records_left(&self, name: &str) -> io::Result<Vec<Record>> {
         let _files = reading(&self.shared.files);
         match self.shared.view().by_name(name) {
@@ -79,7 +79,7 @@ impl Remains {
     pub fn of(dirs: impl IntoIterator<Item = PathBuf>) -> io::Result<Self> {
         let (mut files, mut missing, mut newest) = (BTreeSet::new(), Vec::new(), 0);
         for dir in dirs.into_iter().filter(|dir| dir.exists()) {
-            // A damaged sync mark is ignored.
+            // If the file `synced` is damaged, ignore it.
             newest = newest.max(Synced::read(&dir).ok().and_then(|synced| synced.last).map_or(0, |(index, _)| index));
             missing.push(crate::gap::in_directory(&dir)?);
             for extension in [names::SEGMENT, names::OLD, names::GOT] {

@@ -18,7 +18,7 @@ const HOLE_BYTES_MIN: u64 = 2 * BLOCK_BYTES;
 
 /// Runs one step of freeing `bytes`, and evicts the oldest records first. Returns whether it deleted anything.
 ///
-/// A closed segment no larger than `bytes` is deleted whole, even if other archives still keep older records of that day.
+/// A closed segment no larger than `bytes` is deleted whole, even if other archives still keep older records of the same day.
 pub fn evict(archives: &mut [&mut Archive], bytes: u64, now_ms: u64) -> io::Result<bool> {
     let closed = archives.iter().enumerate().filter_map(|(at, archive)| Some((archive.oldest_closed()?, at)));
     match closed.min() {
@@ -101,8 +101,8 @@ impl Front {
         if self.offset + bytes >= self.length {
             return Ok(false);
         }
-        // A wiped body may still take space, because older versions wiped by writing zeros. The filler of an earlier eviction
-        // always counts as freed, so that each eviction makes progress.
+        // A wiped body may still take space, because older versions wiped by writing zeros. A record of `NOBODY` stands for
+        // records that are already evicted. It always counts as freed, so that each eviction makes progress.
         let is_freed = || self.head.owner == NOBODY || self.file.is_hole(self.offset + bytes / 2);
         let is_hole = self.head.wiped && bytes >= HOLE_BYTES_MIN && is_freed();
         self.head = self.segment.head(&self.file, self.offset + bytes)?;
@@ -121,7 +121,8 @@ impl Archive {
         Some((newest_ms.into_iter().chain(self.later_ms()).min().unwrap_or(0), oldest.disk_bytes()))
     }
 
-    /// The earliest timestamp outside the oldest segment. It caps that segment's timestamps, in case a wrong clock set them.
+    /// The earliest timestamp in all segments but the oldest. Eviction caps the oldest segment's timestamps at this value,
+    /// because a wrong clock may have set them.
     fn later_ms(&self) -> Option<u64> {
         self.shared.view().segments.iter().skip(1).filter_map(|segment| Some(segment.summary()?.oldest_ms)).min()
     }

@@ -1,4 +1,4 @@
-//! Finds an owner's newest records within an age limit and a count limit. Reads only indexes.
+//! Finds the newest records of a room or account, within an age limit and a count limit. Reads only the segments' indexes.
 
 use std::io;
 

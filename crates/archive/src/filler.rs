@@ -16,13 +16,13 @@ use crate::record::{BODY_BYTES_MAX, HEAD_BYTES, RecordHeader};
 use crate::segment::{ArchiveSegment, Index};
 use crate::shared::{SegmentsSnapshot, writing};
 
-/// The owner of fillers written by eviction, which span records of any owner.
+/// The `owner` of a filler record that replaces evicted records. Those may have belonged to any room or account.
 pub const NOBODY: u64 = 0;
 
 /// A disk writes a sector atomically.
 const SECTOR_BYTES: u64 = 512;
 
-/// A planned filler. It overwrites the record header at `offset`, and extends to `end`.
+/// A planned filler: one wiped record that replaces all records from `offset` to `end`, by overwriting the first header.
 #[derive(Debug)]
 pub(crate) struct Filler {
     pub offset: u64,
@@ -30,12 +30,12 @@ pub(crate) struct Filler {
     pub end: u64,
 }
 
-/// Groups adjacent records into runs, each of which becomes one filler. Records must be added in offset order.
+/// Groups adjacent records into runs. One `Filler` replaces each run. Records must be added in offset order.
 #[derive(Debug, Default)]
 pub(crate) struct Runs {
     /// Each filler, with the number of records that it spans.
     runs: Vec<(Filler, u64)>,
-    /// The record added last. No filler may span it, because it may define the segment's last position.
+    /// The record added last. No `Filler` may replace it, because it may define the segment's last position.
     last: Option<(u64, RecordHeader)>,
 }
 
@@ -54,7 +54,8 @@ impl Runs {
         }
     }
 
-    /// Returns the fillers if they free at least `bytes_min` more than a plain wipe. That keeps one disk block per record header.
+    /// Returns the `Filler`s if they free at least `bytes_min` more than wiping each record would. A wiped record still needs a
+    /// disk block for its header.
     pub fn worth(self, bytes_min: u64) -> Option<Vec<Filler>> {
         let gain = |(run, count): &(Filler, u64)| (run.end - run.offset).min(count * BLOCK_BYTES).saturating_sub(2 * BLOCK_BYTES);
         let is_worth = self.runs.iter().map(gain).sum::<u64>() >= bytes_min;
@@ -70,7 +71,8 @@ impl Filler {
 }
 
 impl Archive {
-    /// Writes fillers into a segment, and rebuilds its index. The file stays valid whichever of the fillers survive a power loss.
+    /// Writes `fillers` into a segment, and rebuilds its index. The file stays valid even if only some of them survive a power
+    /// loss.
     pub(crate) fn write_fillers(&mut self, segment: &ArchiveSegment, fillers: &[Filler]) -> io::Result<()> {
         self.sync()?;
         self.layout += 1;

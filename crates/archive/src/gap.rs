@@ -19,7 +19,7 @@ const NAME: &str = "missing";
 
 const BYTES: usize = 12;
 
-/// Stands for the end of the gap if the file is corrupt. No log entry has this index.
+/// Replaces the index at which the gap ends if the file `missing` is corrupt. No log entry has this index.
 const UNKNOWN: u64 = u64::MAX;
 
 /// Records up to this index may be missing.
@@ -31,8 +31,8 @@ pub struct Missing {
 }
 
 impl Archive {
-    /// Declares that records up to this index may be missing; `None` declares that all were adopted. While the gap exists,
-    /// queries that reach into it fail, and [`damaged`](Self::damaged) reports it. The change is on disk when this returns.
+    /// Declares a gap: records up to the index `upto` may be missing. `None` removes the gap. Queries that reach into a gap fail,
+    /// and [`damaged`](Self::damaged) reports it. The change is on disk when this returns.
     pub fn set_missing(&mut self, upto: Option<u64>) -> io::Result<()> {
         let path = path(&self.dir);
         match upto.map(u64::to_le_bytes) {
@@ -44,7 +44,7 @@ impl Archive {
         Ok(())
     }
 
-    /// Declares that all missing records were adopted or have expired. Advances the last position to at least the end of the gap.
+    /// Declares that all missing records were fetched or have expired. Advances `last` to at least the end of the gap.
     pub fn close_gap(&mut self) -> io::Result<()> {
         self.last = self.last.max(self.missing().map(|upto| (upto, 0)));
         self.sync()?;
@@ -77,7 +77,8 @@ impl Archive {
     }
 }
 
-/// Reads where a directory's gap ends. `None` if there is no gap; [`UNKNOWN`] if the file is corrupt.
+/// Reads the index up to which the archive in `dir` may lack records. `None` if it lacks none; [`UNKNOWN`] if the file `missing`
+/// is corrupt.
 pub fn in_directory(dir: &Path) -> io::Result<Option<u64>> {
     let path = path(dir);
     if !path.exists() {

@@ -1,4 +1,5 @@
-//! A segment's index, which locates each owner's records. It is in memory for the open segment, and in a file for a closed one.
+//! A segment's index, which locates the records of each room or account. The open segment has its index in memory; a closed
+//! segment has it in a file.
 
 pub mod live;
 pub mod stored;
@@ -32,11 +33,11 @@ pub struct SegmentSummary {
     /// The length of the segment's file.
     pub bytes: u64,
     pub records: u32,
-    /// SHA-256 of all record headers, without their checksums and wipe markers. It is equal on all replicas.
+    /// SHA-256 of all record headers, without their checksums and `wiped` flags. It is equal on all replicas.
     pub hash: [u8; 32],
 }
 
-/// The entries of one owner in one segment, in the order of their positions.
+/// The index entries of one room or account in one segment, in log order.
 pub trait OwnerEntries {
     fn length(&self) -> u32;
     fn entry(&mut self, at: u32) -> io::Result<IndexEntry>;

@@ -68,7 +68,7 @@ pub struct Record {
     pub index: u64,
     pub part: u32,
     pub time_ms: u64,
-    /// The room or account that the record belongs to. [`NOBODY`] marks a filler for evicted records.
+    /// The room or account that the record belongs to. [`NOBODY`] means that the record only fills the place of evicted records.
     pub owner: u64,
     pub kind: u8,
     /// Defined by the caller, for example the hash in the record's public id.
@@ -114,6 +114,6 @@ pub struct SegmentInfo {
     pub bytes: u64,
     /// Whether the segment is closed to appends.
     pub closed: bool,
-    /// SHA-256 of all record headers. Wiping a body does not change it, but a filler does.
+    /// SHA-256 of all record headers. Wiping a body keeps the hash. Replacing records with a `Filler` changes it.
     pub hash: [u8; 32],
 }

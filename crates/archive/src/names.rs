@@ -33,12 +33,13 @@ pub fn segment_name(first: u64) -> String {
     format!("{first:0DIGITS$}.{SEGMENT}")
 }
 
-/// Parses a segment's name into its first index. The name may come from another node, so strict parsing prevents path traversal.
+/// Parses a segment's name into the log index of its first record. Parsing is strict to prevent path traversal, because the name
+/// may come from another node.
 pub fn segment_first(name: &str) -> Option<u64> {
     first(name, SEGMENT)
 }
 
-/// Parses the first index from the name of any file of a segment, whatever its extension.
+/// Parses the name of any file of a segment, whatever its extension. Returns the log index of the segment's first record.
 pub fn first_of(path: &Path) -> Option<u64> {
     first(path.file_name()?.to_str()?, path.extension()?.to_str()?)
 }
@@ -47,7 +48,7 @@ pub fn unfinished(path: &Path) -> PathBuf {
     path.with_extension(UNFINISHED)
 }
 
-/// The first indexes of the files with this extension, ascending.
+/// Lists the files with this extension by the log index in their names, ascending.
 pub fn list(dir: &Path, extension: &str) -> io::Result<BTreeSet<u64>> {
     let mut found = BTreeSet::new();
     for entry in fs::read_dir(dir)? {

@@ -64,7 +64,7 @@ impl Archive {
         Ok(())
     }
 
-    /// The first indexes of all segments that should exist, including those whose file is lost.
+    /// Lists all segments that should exist, even if their files are lost. Each is given by the log index of its first record.
     fn expected(&self) -> io::Result<BTreeSet<u64>> {
         let mut firsts = names::list(&self.dir, names::SEGMENT)?;
         // An index file is removed before its segment, so an index without a segment means that the segment was lost.
@@ -75,8 +75,9 @@ impl Archive {
         Ok(firsts)
     }
 
-    /// Loads the last segment as open, even if it was closed before. It then closes at the same record as on all other replicas.
-    /// Removes it and returns `None` if a crash came before its first record reached the disk.
+    /// Loads the last segment as open, even if it was closed before. It will close at the same record as on all other replicas.
+    ///
+    /// If a crash left the segment without a record, removes the segment and returns `None`.
     fn load_last(&self, first: u64) -> io::Result<Option<(Tail, Position)>> {
         let path = names::path(&self.dir, first, names::SEGMENT);
         let (synced_bytes, synced_last) = self.synced_of(first);
@@ -86,7 +87,8 @@ impl Archive {
         let damage = read.err().map(Damage::lasting).transpose()?;
         let index = if bytes < synced_bytes {
             let damage = damage.unwrap_or_else(|| Damage::new(&path, bytes, "the file is truncated before its last record"));
-            // Keep appending at the synced length, so that offsets match the other replicas, which supply an intact copy.
+            // Keep appending at the synced length, so that offsets stay equal on all replicas. Another replica will supply an
+            // intact copy.
             (bytes, last) = (synced_bytes, synced_last);
             if !path.exists() {
                 File::create(&path)?;
@@ -125,7 +127,7 @@ impl Archive {
         Ok(())
     }
 
-    /// Loads a closed segment, and rebuilds its index if necessary. `next` is the first index of the following segment.
+    /// Loads a closed segment, and rebuilds its index file if necessary. The following segment starts at the log index `next`.
     fn load_closed(&self, first: u64, next: u64, damaged: &mut Vec<Damage>) -> io::Result<ArchiveSegment> {
         let path = names::path(&self.dir, first, names::SEGMENT);
         let index_path = path.with_extension(names::INDEX);
@@ -133,7 +135,7 @@ impl Archive {
             Ok(length) => Ok(length),
             Err(error) => Err(Damage::lasting(error)?),
         };
-        // Verify the owner rows now, since the snapshot reads them all anyway to count records.
+        // Verify the index's table of owners now. `SegmentsSnapshot` reads the whole table anyway, to count records.
         if let Ok(stored) = Stored::open(&index_path).and_then(|stored| stored.owners().map(|_| stored)) {
             let bytes = stored.summary.bytes;
             let damage = match &length {
@@ -143,7 +145,7 @@ impl Archive {
                 Ok(_) => None,
                 Err(damage) => Some(damage.clone()),
             };
-            // Keep the index of a damaged segment: it shows which owners are affected.
+            // Keep the index of a damaged segment: it shows which rooms and accounts are affected.
             if damage.is_some() || length.is_ok_and(|length| length == bytes) {
                 damaged.extend(damage);
                 return Ok(ArchiveSegment { first, path, index: Index::Stored(stored) });

@@ -17,7 +17,7 @@ impl RecordQuery {
 
 /// A matching record that has not been read yet.
 struct Hit {
-    /// The index of the record's segment in the snapshot's `segments`.
+    /// The position of the record's segment in `SegmentsSnapshot::segments`.
     segment: usize,
     entry: IndexEntry,
 }
@@ -25,7 +25,8 @@ struct Hit {
 pub fn page(shared: &SharedArchive, view: &SegmentsSnapshot, query: &RecordQuery) -> io::Result<RecordPage> {
     let missing = shared.missing().filter(|missing| query.after.is_none_or(|after| after < (missing.upto, u32::MAX)));
     let Some(missing) = missing else { return page_of_whole(view, query) };
-    // The query reaches into the gap. It can only succeed if it pages backwards and fills its page after the gap.
+    // The query's range includes missing records. The query succeeds only if it pages backwards and fills its page before it
+    // reaches them.
     let after = RecordQuery { after: Some((missing.upto, u32::MAX)), ..query.clone() };
     let page = if query.backwards { page_of_whole(view, &after)? } else { RecordPage::default() };
     if page.records.len() < query.max || !query.backwards {
@@ -56,7 +57,7 @@ fn find(view: &SegmentsSnapshot, query: &RecordQuery) -> io::Result<(Vec<Hit>, b
             continue;
         }
         match &segment.index {
-            // The page is already full, so only the next page fails on this damaged segment.
+            // The page is already full, so return it. The query for the next page will fail on this damaged segment.
             Index::Lost { .. } if hits.len() >= query.max => return Ok((hits, false)),
             Index::Stored(_) if left == 0 && !view.is_uncounted => continue,
             _ => {}
@@ -85,7 +86,7 @@ fn read(view: &SegmentsSnapshot, owner: u64, hits: &[Hit]) -> io::Result<Vec<Rec
     Ok(records)
 }
 
-/// Fails for any position up to the end of the gap, even if the record is present: a missing record may have wiped it.
+/// Reads one record. Fails if records at or after `position` may be missing, because a missing record may have wiped this one.
 pub fn get(shared: &SharedArchive, view: &SegmentsSnapshot, owner: u64, position: Position) -> io::Result<Option<Record>> {
     match shared.missing().filter(|missing| position.0 <= missing.upto) {
         Some(missing) => Err(missing.damage.clone().into()),

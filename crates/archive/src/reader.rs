@@ -25,7 +25,7 @@ impl ArchiveReader {
         self.read(|view| page::get(&self.shared, view, owner, (index, part)))
     }
 
-    /// Like [`get`](Self::get), but ignores a gap. `None` if the record is absent or damaged.
+    /// Like [`get`](Self::get), but also works while the archive lacks other records. `None` if the record is absent or damaged.
     pub fn find(&self, owner: u64, index: u64, part: u32) -> io::Result<Option<Record>> {
         self.read_if_whole(|view| page::find_record(view, owner, (index, part)))
     }
@@ -78,7 +78,8 @@ impl ArchiveReader {
         attempt().or_else(|error| if self.mend(&error) { attempt() } else { Err(error) }).map_err(|error| self.name(&error))
     }
 
-    /// Returns `Ok(None)` for corrupt data. A transient failure stays an error, because no repair will follow it.
+    /// Runs `read`, and returns `Ok(None)` if the data is corrupt. A transient failure stays an error, because it triggers no
+    /// repair.
     pub(crate) fn read_if_whole<T>(&self, read: impl Fn(&SegmentsSnapshot) -> io::Result<Option<T>>) -> io::Result<Option<T>> {
         self.read(read).or_else(|failure| match self.shared.damage_of(&failure.file) {
             Some(_) => Ok(None),

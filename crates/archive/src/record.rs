@@ -4,9 +4,9 @@
 //! checksum u32 | wiped u32 | length u32 | body's checksum u32 | index u64 | time u64 | owner u64 | id hash u64 | part u32 | kind u8 | zeros 3
 //! ```
 //! The header's checksum is seeded with the segment and the offset, so a header is valid only where it was written. The checksum
-//! excludes the wipe marker, so it stays valid and equal on all replicas after a wipe.
+//! excludes the `wiped` field, so it stays valid and equal on all replicas after a wipe.
 //!
-//! The frames of `conclave-segments` are unsuitable here: one checksum covers both header and body, and binds them to one node.
+//! The format of `conclave-segments` is unsuitable here: one checksum covers both header and body, and binds them to one node.
 
 use crate::{Position, Record};
 
@@ -15,13 +15,13 @@ pub const HEAD_BYTES: usize = 56;
 /// Four times the size of the largest log entry.
 pub const BODY_BYTES_MAX: usize = 4 << 20;
 
-/// The value of the wipe marker while the body is intact.
+/// The value of a header's `wiped` field while the body is intact.
 const WHOLE: u32 = 0;
 
-/// The value of the wipe marker after a wipe. No single corrupt byte can turn [`WHOLE`] into it.
+/// The value of a header's `wiped` field after a wipe. No single corrupt byte can turn [`WHOLE`] into this value.
 pub const WIPED: [u8; 4] = *b"gone";
 
-/// The offset of the wipe marker in the header.
+/// The offset of the `wiped` field in the header.
 pub const WIPED_AT: u64 = 4;
 
 /// The offset from which a header is equal on all replicas, whether or not the body is wiped.

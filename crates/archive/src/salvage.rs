@@ -15,8 +15,9 @@ use crate::shared::writing;
 use crate::sync_mark::Synced;
 
 impl Archive {
-    /// Drops all damaged and missing records, and keeps every readable one. Returns the damage that it cleared. Use it only if no
-    /// other replica has intact copies, because the rewritten segments differ from those of other replicas.
+    /// Drops all damaged and missing records, and keeps every readable one. Returns the damage that was cleared.
+    ///
+    /// Call this only if no other replica has intact copies, because the rewritten segments differ from those of other replicas.
     pub fn accept_loss(&mut self) -> io::Result<Vec<Damage>> {
         let damaged = self.damaged();
         if damaged.is_empty() {
@@ -29,7 +30,8 @@ impl Archive {
             self.salvage(segment)?;
         }
         disk::sync_dir(&self.dir)?;
-        // After a crash before this mark, the open segment still looks damaged, and the operator can accept the loss again.
+        // If the node crashes before this write, the open segment still looks damaged. The operator can then accept the loss
+        // again.
         self.mark(Synced { last: self.last, ..Synced::default() })?;
         self.load()?;
         self.close_gap()?;
@@ -66,8 +68,8 @@ pub fn read_what_is_left(path: &Path, first: u64) -> io::Result<Vec<Whole>> {
     Ok(read_around_damage(path, first)?.0)
 }
 
-/// Like `read_what_is_left`, and also returns whether there is damage before the last intact record. Damage after it is not
-/// reported, because it may be just a torn write.
+/// Like `read_what_is_left`. The flag is true if there is damage before the last intact record. Damage after that record does not
+/// count, because it may be just a torn write.
 pub fn read_around_damage(path: &Path, first: u64) -> io::Result<(Vec<Whole>, bool)> {
     let file = match File::open(path) {
         Ok(file) => file,
@@ -87,7 +89,7 @@ pub fn read_around_damage(path: &Path, first: u64) -> io::Result<(Vec<Whole>, bo
         if head.check(body).is_ok() {
             at += body.len();
             end = at as u64;
-            // A crash may have interrupted the wipe after the marker was written, so zero the body here.
+            // Zero the body here, because a crash may have interrupted the wipe after `wiped` was set.
             let body = if head.wiped { vec![0; body.len()] } else { body.to_vec() };
             records.push((head, body));
         }

@@ -18,7 +18,7 @@ const FIRST_READ_BYTES: usize = 1024;
 
 #[derive(Debug)]
 pub struct ArchiveSegment {
-    /// The index of its first record.
+    /// The log index of the segment's first record.
     pub first: u64,
     pub path: PathBuf,
     pub index: Index,
@@ -30,7 +30,7 @@ pub enum Index {
     Live(RwLock<Live>),
     /// The index file of a closed segment.
     Stored(Stored),
-    /// The segment is damaged and has no usable index, so its content is unknown. `last` is an upper bound on its log indexes.
+    /// The segment is damaged and has no usable index file, so its content is unknown. No record has a log index above `last`.
     Lost { damage: Damage, last: u64 },
 }
 
@@ -38,7 +38,7 @@ pub enum Index {
 #[derive(Default)]
 pub struct Selected {
     pub entries: Vec<IndexEntry>,
-    /// How many entries the owner has in this segment.
+    /// How many records the queried room or account has in this segment, matching or not.
     pub run: u32,
 }
 

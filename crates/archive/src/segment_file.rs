@@ -94,7 +94,7 @@ pub struct Scan {
 }
 
 impl Scan {
-    /// Starts at the segment's header. `first` is the segment's first index; the file may have any name.
+    /// Starts at the segment's header. `first` is the log index of the segment's first record. The file may have any name.
     pub fn new(path: &Path, first: u64) -> io::Result<Self> {
         let mut scan = Self::starting_at(path, first, 0)?;
         let header = scan.read(HEADER_BYTES)?;

@@ -26,7 +26,7 @@ pub struct SegmentsSnapshot {
     pub segments: Vec<Arc<ArchiveSegment>>,
     /// How many records each owner has in closed segments.
     pub closed: Arc<HashMap<u64, u64>>,
-    /// Whether `closed` omits a damaged segment.
+    /// Whether the counts in `closed` lack the records of a damaged segment.
     pub is_uncounted: bool,
 }
 
@@ -52,7 +52,7 @@ impl SegmentsSnapshot {
         owners.into_iter().for_each(|(owner, count)| *closed.entry(owner).or_default() += u64::from(count));
     }
 
-    /// Replaces the segment that has the same first index.
+    /// Puts `segment` in place of the segment that starts at the same log index.
     pub fn replace(&mut self, segment: ArchiveSegment) {
         let Ok(at) = self.place(segment.first) else { return };
         let segment = Arc::new(segment);
@@ -64,7 +64,7 @@ impl SegmentsSnapshot {
         }
     }
 
-    /// How many records this owner has. Records in a damaged segment may be missing.
+    /// How many records this owner has. Records in a damaged segment may not be counted.
     pub fn count(&self, owner: u64) -> u64 {
         let open = self.segments.last().filter(|last| last.is_open());
         // The index of the open segment is in memory, so this cannot fail.

@@ -25,11 +25,11 @@ const NOTHING: Position = (u64::MAX, u32::MAX);
 pub struct Synced {
     /// The last synced record, even if its segment has been deleted since.
     pub last: Option<Position>,
-    /// The first index of the open segment, and how many of its bytes are on disk.
+    /// The log index at which the open segment starts, and how many of the segment's bytes are on disk.
     pub open: (u64, u64),
-    /// The day of the open segment, in case it cannot be read.
+    /// The day to which the open segment's records belong. Recovery uses this value if the segment is unreadable.
     pub day: u64,
-    /// The first indexes of the segments that must exist.
+    /// The segments that must exist, each given by the log index of its first record.
     pub segments: Vec<u64>,
 }
 
@@ -59,8 +59,8 @@ impl Synced {
         })
     }
 
-    /// Writes the mark, and syncs it and the directory. File systems persist directory changes in order, so the mark never
-    /// reaches the disk before a segment that it lists.
+    /// Writes the file `synced`, and syncs it and the directory. File systems persist directory changes in order, so the listed
+    /// segments reach the disk first.
     pub fn write(&self, dir: &Path) -> io::Result<()> {
         let (index, part) = self.last.unwrap_or(NOTHING);
         let mut bytes = vec![0; 4];

@@ -13,7 +13,7 @@ use crate::shared::{SegmentsSnapshot, writing};
 use crate::sync_mark::Synced;
 
 impl Archive {
-    /// Removes all records from this index on: the log lost them, and will use their indexes again.
+    /// Removes all records from this log index on. The Raft log has lost those entries, and will reuse their indexes.
     pub fn truncate_from(&mut self, index: u64) -> io::Result<()> {
         if self.last.is_none_or(|(last, _)| last < index) {
             return Ok(());
@@ -24,7 +24,7 @@ impl Archive {
         let view = shared.view();
         let (kept, removed) = view.segments.split_at(view.segments.partition_point(|segment| segment.first < index));
         let cut = kept.last().map(|last| find_cut(last, index)).transpose()?;
-        // Write the mark first, so that recovery does not mistake the removed records for damage.
+        // Update the file `synced` first, so that recovery does not mistake the removed records for damage.
         self.mark(cut.as_ref().map_or(Synced::default(), |cut| cut.synced.clone()))?;
         for segment in removed.iter().rev() {
             self.remove(segment.first)?;
@@ -46,7 +46,8 @@ impl Archive {
         self.expire(time_ms, u64::MAX)
     }
 
-    /// Like `forget_before`, but a segment that a wrong clock dated after `now_ms` does not keep later segments from expiring.
+    /// Like `forget_before`, but tolerates a wrong clock: a segment dated after `now_ms` does not keep later segments from
+    /// expiring.
     pub fn expire(&mut self, time_ms: u64, now_ms: u64) -> io::Result<u64> {
         let mut count = 0;
         for (at, segment) in self.shared.view().segments.iter().enumerate() {
@@ -88,9 +89,10 @@ impl Archive {
 /// Where to truncate a segment.
 struct Cut {
     path: std::path::PathBuf,
-    /// The sync mark after the truncation.
+    /// The content of the file `synced` after the truncation.
     synced: Synced,
-    /// False if damage hides the offset to truncate at. The segment then stays unchanged until an intact copy is adopted.
+    /// Whether the offset to truncate at was found. If damage hides it, the segment stays unchanged until another replica's copy
+    /// replaces it.
     is_whole: bool,
 }
 

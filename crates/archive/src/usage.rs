@@ -20,7 +20,7 @@ pub struct OwnerUsage {
 }
 
 impl Archive {
-    /// The bytes that its segments and their indexes take on disk.
+    /// The disk space of the archive's segments and index files, in bytes.
     pub fn disk_bytes(&self) -> u64 {
         self.shared.view().segments.iter().map(|segment| segment.disk_bytes()).sum()
     }

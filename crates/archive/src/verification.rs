@@ -23,7 +23,8 @@ impl Archive {
         self.reader().segments()
     }
 
-    /// The next segment in the slow scrub of all segments, which continues after a restart. `None` if there are no segments.
+    /// The segment that the background scrub verifies next; `None` if there are no segments. The scrub's position survives a
+    /// restart.
     pub fn next_to_verify(&self) -> Option<String> {
         let view = self.shared.view();
         let verified = fs::read_to_string(self.dir.join(VERIFIED)).ok();
@@ -32,8 +33,8 @@ impl Archive {
         next.or(view.segments.first()).map(|segment| names::segment_name(segment.first))
     }
 
-    /// Reads every byte of a segment and of its index. A corrupt index is rebuilt. A corrupt segment is added to
-    /// [`damaged`](Self::damaged), and an intact one is removed from it.
+    /// Reads every byte of a segment and of its index, and rebuilds a corrupt index. Afterwards, [`damaged`](Self::damaged) lists
+    /// the segment only if it is corrupt.
     pub fn verify(&mut self, name: &str) -> Result<(), Damage> {
         let view = self.shared.view();
         let segment = view.by_name(name).ok_or_else(|| Damage::new(&self.dir, 0, format!("segment {name:?} does not exist")))?;
@@ -76,7 +77,8 @@ impl Archive {
 fn read_strictly(segment: &ArchiveSegment) -> io::Result<Live> {
     let (mut live, mut scan) = (Live::new(), Scan::new(&segment.path, segment.first)?);
     while let Some(record) = scan.next()? {
-        // After a crash, an eviction's filler may still contain the evicted records. The next eviction zeroes them.
+        // The body of a `NOBODY` record spans evicted records. After a crash it may still hold their bytes, until the next
+        // eviction zeroes it.
         if record.head.wiped && record.head.owner != NOBODY && !is_zero(&record.body) {
             return Err(Damage::new(&segment.path, record.offset, "a wiped body is not empty").into());
         }

@@ -15,28 +15,32 @@ use crate::segment::ArchiveSegment;
 use crate::shared::writing;
 use crate::{ArchiveReader, Position, Record, RecordQuery, page};
 
-/// How many records one slice of a wipe handles. A slice takes a few milliseconds.
+/// How many records one call of `wipe_slice` handles. A call takes a few milliseconds.
 const SLICE_RECORDS: usize = 2048;
 
-/// Fillers must free at least this many bytes and a 64th of their segment, because reindexing rereads the whole segment.
+/// A wipe writes `Filler`s only if they free at least this many bytes, and at least 1/64 of the segment. They are costly, because
+/// the whole segment must be reindexed.
 const GAIN_BYTES_MIN: u64 = 64 * 1024;
 
 /// The progress of wiping all records of one owner.
 #[derive(Debug)]
 pub struct OwnerWipe {
     owner: u64,
-    /// The first indexes of the remaining segments. Each gets two passes: one writes fillers, the other wipes what is left.
+    /// The remaining segments, by their first log index. Each gets two passes: the first replaces adjacent records with
+    /// `Filler`s, and the second wipes the other records.
     segments: VecDeque<u64>,
     /// The last record that the current pass has handled; `None` at the start of a pass.
     after: Option<Position>,
-    /// The runs that the first pass has found, and the archive's `layout` for which they are valid. `None` in the second pass.
+    /// The runs of adjacent records found in the first pass over a segment, and the `Archive::layout` for which their offsets are
+    /// valid. `None` in the second pass.
     runs: Option<(Runs, u64)>,
     wiped: u64,
 }
 
 impl Archive {
-    /// Overwrites a record's body with zeros, and syncs. Returns false if there is no such record. The call is idempotent, so
-    /// repeat it after a restart, and after adopting a segment that holds the record.
+    /// Overwrites a record's body with zeros, and syncs. Returns false if there is no such record.
+    ///
+    /// The call is idempotent. Repeat it after a restart, and after adopting another replica's copy of the record's segment.
     pub fn wipe(&mut self, owner: u64, index: u64, part: u32) -> io::Result<bool> {
         Ok(self.wipe_all(&[(owner, index, part)])? == 1)
     }
@@ -54,8 +58,10 @@ impl Archive {
         Ok(found.values().map(|(_, entries)| entries.len()).sum())
     }
 
-    /// Wipes all records of an owner, and frees their space. `within` must cover their log indexes. Returns how many wiped
-    /// records and fillers remain. Skips damaged records, so repeat the call as described at [`wipe`](Self::wipe).
+    /// Wipes all records of an owner, and frees their space. `within` must cover their log indexes. Returns how many of the
+    /// owner's record headers remain.
+    ///
+    /// Skips damaged records, so repeat the call as described at [`wipe`](Self::wipe).
     pub fn wipe_owner(&mut self, owner: u64, within: RangeInclusive<u64>) -> io::Result<u64> {
         let mut wipe = self.begin_wipe(owner, within);
         while !self.wipe_slice(&mut wipe)? {}
@@ -125,7 +131,8 @@ impl Archive {
         self.shared.view().segments.iter().filter(overlaps).cloned().collect()
     }
 
-    /// Records damage, so that the segment is fetched again, and returns the default value. Transient errors are passed on.
+    /// If `result` reports damage, records the damage so that the segment is fetched again, and returns `T::default()`. Passes
+    /// any other result on.
     pub(crate) fn passing_damage<T: Default>(&self, result: io::Result<T>) -> io::Result<T> {
         result.or_else(|error| {
             self.shared.note(Damage::lasting(error)?);
@@ -145,7 +152,8 @@ impl Archive {
         if bodies.is_empty() {
             return Ok(());
         }
-        // Sync the wipe markers before zeroing. After a power loss, a zeroed body without its marker would look like damage.
+        // Sync the headers' `wiped` flags before zeroing. After a power loss, a zeroed body without the flag would look like
+        // damage.
         self.overwrite(&file, &bodies, |body| file.write(&WIPED, body.offset - HEAD_BYTES as u64 + WIPED_AT))?;
         self.overwrite(&file, &bodies, |body| file.zero(body.offset, body.length))
     }

@@ -31,7 +31,7 @@ pub async fn listen(address: SocketAddr, is_default: bool) -> io::Result<TcpList
 
 fn bind(address: SocketAddr) -> io::Result<TcpListener> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
-    // A restarted node must not wait for the connections of its predecessor to time out.
+    // A restarted node must not wait for the connections of its previous process to time out.
     socket.set_reuseaddr(true)?;
     socket.bind(address)?;
     socket.listen(BACKLOG)

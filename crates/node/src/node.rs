@@ -69,10 +69,12 @@ impl Node {
         Parking::new(&self.settings, self.accounts.secret("resume"), self.hub.clone(), self.shutdown.clone())
     }
 
-    /// Accepts no more clients, and ends the streams of the connected ones. Resumable sessions migrate to a target node. If the
-    /// other clients can reconnect through other nodes, the homes first detach their seats, so that the clients get them back. If
-    /// that fails, or if there is no other node, the occupants are told that the service is shutting down. Returns when the
-    /// connections have closed or timed out. A second call waits for the first.
+    /// Stops accepting clients, and ends all client streams. Returns when the connections have closed or timed out. A second call
+    /// waits for the first.
+    ///
+    /// Resumable sessions migrate to a target node. The homes detach the seats of all other sessions, so that the clients get
+    /// their seats back through another node. If detaching fails, or if there is no other node, the occupants are told that the
+    /// service is shutting down.
     pub async fn end_streams(&self) {
         self.streams_ended.get_or_init(|| self.end_all_streams()).await;
     }

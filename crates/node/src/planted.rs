@@ -14,13 +14,13 @@ pub(crate) use switch::is;
 
 switch::bugs! {
     pub(crate) enum Bug {
-        /// The node acknowledges a client's stanza before the standby has recorded that.
+        /// The node acknowledges a client's stanza before the standby has recorded the stanza as handled.
         AcknowledgedUnkept = "acknowledged-unkept",
         /// A stanza is written to the client before the standby has it.
         WrittenUnkept = "written-unkept",
         /// A shard is told to forget requests that the client may send again.
         FloorAhead = "floor-ahead",
-        /// When a session moves here, the edges learn of it only after its seats have moved.
+        /// When a session moves to this node, the edges learn of the session only after its seats have moved.
         DeafAfterMove = "deaf-after-move",
         /// A session that moves here gets new stanzas before those that it has missed.
         NewBeforeOld = "new-before-old",

@@ -19,14 +19,14 @@ use crate::record::{long, word};
 
 const MAGIC: &[u8; 8] = b"archidx\n";
 
-/// An index in another format is rebuilt in this one.
+/// The version of the index format. An index file of another version is rebuilt.
 const VERSION: u32 = 1;
 
 const HEADER_BYTES: usize = 104;
 const OWNER_BYTES: usize = 20;
 const ENTRY_BYTES: usize = 28;
 
-/// How many bytes a query reads at once: more than the rows of one page.
+/// How many bytes of the index a query reads at once. This covers the rows for one page of results.
 const WINDOW_BYTES: usize = 4096;
 
 #[derive(Debug, Clone)]
@@ -169,7 +169,7 @@ struct Owner {
     count: u32,
 }
 
-/// Reads the rows of an index file, and caches a window around the last one.
+/// Reads the rows of an index file, and caches the bytes around the row that it read last.
 struct Rows<'a> {
     index: &'a Stored,
     file: File,

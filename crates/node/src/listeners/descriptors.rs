@@ -13,8 +13,8 @@ const RESERVE_FOR_NODE: usize = 80;
 /// Descriptors for each shard: the last segment of its archive, and a snapshot in each direction.
 const RESERVE_PER_SHARD: usize = 3;
 
-/// The most descriptors that a high open file limit adds to the reserve. They cover large clusters, and unauthenticated
-/// connections to the peer ports.
+/// With a high open file limit, the node reserves up to this many extra descriptors. They cover large clusters, and
+/// unauthenticated connections to the peer ports.
 const RESERVE_EXTRA_MAX: usize = 512;
 
 /// Each [`Purpose`] leaves up to this many descriptors free for the next, more important one.
@@ -22,10 +22,10 @@ const HEADROOM_MAX: usize = 64;
 
 static TAKEN: AtomicUsize = AtomicUsize::new(0);
 
-/// The cluster's number of shards. It holds the default until the node knows its cluster.
+/// The cluster's number of shards, or the default number until the node knows its cluster.
 static SHARDS: AtomicUsize = AtomicUsize::new(16);
 
-/// What a connection is for. When descriptors run short, these are rejected in this order.
+/// What a connection is for. When file descriptors run short, earlier variants are rejected first.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Purpose {
     /// An XMPP client, over any transport.
@@ -55,7 +55,7 @@ impl Drop for Descriptor {
     }
 }
 
-/// Sizes the reserve for a cluster of this many shards.
+/// Reserves enough file descriptors for a cluster of this many shards.
 pub fn reserve_for(shards: usize) {
     SHARDS.store(shards, Relaxed);
 }
@@ -70,7 +70,7 @@ pub fn taken() -> usize {
     TAKEN.load(Relaxed)
 }
 
-/// The limit for a purpose: it is refused once the connections of all purposes together reach this number.
+/// A new connection for `purpose` is refused once the total number of connections reaches this limit.
 pub fn connections_max(purpose: Purpose) -> usize {
     share(limit(), SHARDS.load(Relaxed), purpose)
 }

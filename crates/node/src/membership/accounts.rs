@@ -18,8 +18,8 @@ use crate::seed;
 /// The maximum length of an account's JID in bytes. The JID is part of a key in the state store, which limits the length of keys.
 pub const ACCOUNT_BYTES_MAX: usize = 256;
 
-/// How long creating an account waits for the shards to clean up a deleted account of the same name. It covers the failover of a
-/// home.
+/// How long creating an account waits for the shards to clean up a deleted account of the same name. Long enough for a home's
+/// failover.
 const FORGET_MAX: Duration = Duration::from_secs(5);
 
 pub struct AccountStore {
@@ -107,7 +107,7 @@ impl AccountStore {
         Ok(account)
     }
 
-    /// Waits until the shards have cleaned up a deleted account of this name, for at most `FORGET_MAX`. That is quick unless a
+    /// Waits at most `FORGET_MAX` until the shards have cleaned up a deleted account of this name. The cleanup is quick unless a
     /// home is unreachable.
     async fn wait_until_forgotten(&self, account: &BareJid) {
         let mut meta = self.meta.clone();

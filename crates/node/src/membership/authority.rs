@@ -5,7 +5,7 @@ use rcgen::{
     KeyUsagePurpose,
 };
 
-/// A CA with its key. Its certificates never expire: the other nodes refuse a removed node in spite of its certificate.
+/// A CA with its key. Its certificates need no expiry, because nodes refuse a removed node even if its certificate is valid.
 pub(crate) struct Authority {
     /// In PEM.
     pub certificate: String,
@@ -14,7 +14,7 @@ pub(crate) struct Authority {
     issuer: Issuer<'static, KeyPair>,
 }
 
-/// A node's certificate, which proves its node number, and its private key.
+/// A node's certificate and private key. The certificate proves the node's number.
 pub(crate) struct Certified {
     /// In PEM.
     pub certificate: String,

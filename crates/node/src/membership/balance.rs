@@ -18,8 +18,8 @@ use crate::locks::Locked;
 /// A replica that has acknowledged nothing for this long (several heartbeats) is not offered the leadership.
 const SILENT_MAX: Duration = Duration::from_secs(1);
 
-/// Caches each shard's preferred home, with the state of meta that it was computed from. Every group leader on this node looks it
-/// up several times a second and at each change of meta, but the result rarely changes.
+/// Caches each shard's preferred home, and the state of meta used to compute it. The preferred homes rarely change, but every
+/// group leader on this node asks several times a second and at each change of meta.
 #[derive(Debug, Default)]
 pub(super) struct PreferredHomes(Mutex<Option<Reckoned>>);
 
@@ -38,7 +38,7 @@ impl PreferredHomes {
     }
 }
 
-/// Delays a leadership transfer. Holds the node that should lead the group instead of this one, and since when.
+/// Delays a leadership transfer. Holds the other node that is preferred as the group's leader, and when it became preferred.
 #[derive(Debug, Default)]
 pub(super) struct Calm(Option<(u32, Instant)>);
 
@@ -136,7 +136,7 @@ fn is_draining(meta: &Meta, node: u32) -> bool {
     meta.nodes().get(&node).is_some_and(|entry| entry.draining || entry.state == NodeState::Leaving)
 }
 
-/// The draining and leaving nodes. They must not take the leadership in place of a slow successor: they would transfer it again,
+/// The draining and leaving nodes. They must not become leader even if the chosen successor is slow: they would hand over again,
 /// and the group would pause twice.
 fn draining(meta: &Meta) -> Vec<NodeId> {
     meta.nodes().keys().copied().filter(|node| is_draining(meta, *node)).map(raft_id).collect()

@@ -22,7 +22,7 @@ use wire::meta_client::MetaClient;
 use crate::locks::Locked;
 pub(super) use wire::meta_server::MetaServer;
 
-/// A client for the calls of a peer; `None` if the node is not a peer.
+/// A gRPC client for the meta service of `node`; `None` if that node is not a peer.
 pub(super) fn client(raft: &RaftNode, node: NodeId) -> Option<MetaClient<Channel>> {
     Some(MetaClient::new(raft.channel(node)?))
 }

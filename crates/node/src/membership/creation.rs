@@ -52,8 +52,8 @@ pub(crate) fn identity_of(authority: &Authority, record: NodeRecord) -> Result<S
     Ok(StoredIdentity { record, ca: authority.certificate.clone(), certificate: certified.certificate, key: certified.key })
 }
 
-/// Generates a cluster name. It is random, so that no node mistakes another cluster for its own. It is a DNS name, because the
-/// certificates contain it.
+/// Generates a cluster name. The name is random, so that no node mistakes another cluster for its own. It has the form of a DNS
+/// name, because it appears in certificates.
 pub(crate) fn cluster_name() -> String {
     let random: String = seed::fresh()[..16].iter().map(|byte| format!("{byte:02x}")).collect();
     format!("conclave-{random}")

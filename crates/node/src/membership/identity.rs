@@ -39,7 +39,7 @@ pub(crate) struct NodeRecord {
     pub node: u32,
     /// The address (`host:port`) at which the other nodes were told to reach this node.
     pub address: Option<String>,
-    /// The addresses of the other nodes when this was written. Any of these nodes can supply the current addresses of all.
+    /// The addresses of the other nodes when the file was written. One reachable node is enough to learn the current addresses.
     pub peers: BTreeMap<u32, String>,
 }
 
@@ -142,8 +142,10 @@ pub(crate) fn has_entered(dir: &Path) -> Result<(), IdentityError> {
     }
 }
 
-/// Deletes the identity of a node that joined through a seed but never registered, and so has no data. Returns `false`, and
-/// deletes nothing, for any other node. The identity is deleted last, so that an interrupted call can be retried.
+/// Deletes the node's identity if the node joined through a seed but never registered. Such a node has no data. Returns whether
+/// the identity was deleted.
+///
+/// The identity is the last thing to be deleted, so that an interrupted call can be retried.
 pub(crate) fn give_up(dir: &Path) -> Result<bool, IdentityError> {
     if !directory(dir).join(ENTERING).exists() {
         return Ok(false);
@@ -157,7 +159,7 @@ pub(crate) fn give_up(dir: &Path) -> Result<bool, IdentityError> {
     Ok(true)
 }
 
-/// Refuses a directory that has an identity, or data without one. A directory belongs to one node for ever.
+/// Fails if the directory already has an identity or data. A directory belongs to one node for ever.
 pub(crate) fn check_free(dir: &Path) -> Result<(), IdentityError> {
     if directory(dir).join(NODE).exists() {
         return Err(IdentityError::Taken(dir.to_owned()));
@@ -168,7 +170,7 @@ pub(crate) fn check_free(dir: &Path) -> Result<(), IdentityError> {
     Ok(())
 }
 
-/// The field that every format of these files has.
+/// The version field, which every format of the identity's JSON files has.
 #[derive(Deserialize)]
 struct Format {
     format: u32,

@@ -1,7 +1,7 @@
 //! Learns of new nodes from peers.
 //!
-//! Only the leader of meta replicates meta. If that leader joined while this node was down, this node refuses its connections,
-//! and so would never learn of it. Therefore this node asks its known peers whenever an unknown node connects or is named as the
+//! A node normally learns of new nodes from the leader of meta. But if that leader joined while this node was down, this node
+//! refuses the leader's connections. So this node asks its known peers whenever an unknown node connects or is named as the
 //! leader. The unknown node's certificate is not proof enough, because a removed node has one too.
 
 use std::sync::Arc;
@@ -20,8 +20,10 @@ const PAUSE: Duration = Duration::from_secs(1);
 
 const ANSWER_MAX: Duration = Duration::from_secs(1);
 
-/// Asks the peers for their nodes when an unknown node tries to connect or is named as the leader of meta. Only a node whose
-/// number is higher than any in the local replica of meta can be new. If a peer knows it, its next connection is accepted.
+/// Asks the peers for their lists of nodes when an unknown node tries to connect or is named as the leader of meta. If a peer
+/// lists the unknown node, this node accepts it from then on.
+///
+/// An unknown node can be new only if its number exceeds all numbers in the local replica of meta.
 pub(super) async fn ask(inner: Arc<Inner>) {
     let (mut strangers, mut named) = (inner.raft.strangers(), inner.named.subscribe());
     loop {

@@ -29,7 +29,7 @@ pub(super) async fn withdraw(inner: Arc<Inner>) {
                 Outcome::Judged { .. } => {
                     info!(node, "an invitation expired before the node joined; invite the node again")
                 }
-                // If this node still leads, it retries at the next tick. A new leader restarts the hour.
+                // If this node still leads, it retries at the next tick. A new leader restarts the invitation's expiry timer.
                 other => debug!(node, ?other, "could not withdraw an expired invitation"),
             }
         }

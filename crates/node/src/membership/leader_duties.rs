@@ -17,7 +17,8 @@ use crate::ticks;
 /// A replica that lags by at most this many entries counts as caught up.
 pub(crate) const LAG_MAX: u64 = 100;
 
-/// How long a removed node still receives the log of meta, so that it learns of its removal. Its connections last longer.
+/// How long a removed node still receives the log of meta, so that it learns of its removal. The node stays connected for longer
+/// than this.
 const LINGER: Duration = Duration::from_secs(2);
 
 /// How often the leader rechecks a group that needs no change. A change of nodes or placements wakes it at once.
@@ -109,7 +110,7 @@ async fn take(group: &Group, step: MembershipStep) -> Result<(), NotCommitted> {
     }
 }
 
-/// Whether the removal guard allows a step. An unreachable voter is removed without asking the guard.
+/// Whether the `RemovalGuard` allows this membership change. An unreachable voter may always be removed.
 async fn guard_allows(inner: &Inner, view: &GroupView, shard: u16, step: MembershipStep) -> bool {
     let (old, new) = match step {
         MembershipStep::Replace { old, new } => (old, Some(new)),

@@ -45,7 +45,7 @@ impl HeartbeatTimer {
         HeartbeatTimer { meta: inner.meta.clone(), interval: inner.timing().alive_interval(), last: Instant::now() }
     }
 
-    /// Waits until the next heartbeat is due. If the interval has changed, it is due at once.
+    /// Waits until the next heartbeat is due. Returns at once if the heartbeat interval changes.
     async fn beat(&mut self, inner: &Inner) {
         let due = self.last + self.interval;
         loop {

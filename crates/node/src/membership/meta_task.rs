@@ -8,7 +8,7 @@ use conclave_cluster::wire::meta as codec;
 use conclave_raft::{Applied, KeyChange, Pair, Step};
 use tokio::sync::watch;
 
-/// The values that the task publishes. `applied` counts the entries that are in `meta`, and is published after it.
+/// The values that the task publishes. `applied` is the number of log entries that `meta` reflects. `meta` is published first.
 #[derive(Default)]
 pub(super) struct Published {
     pub meta: watch::Sender<Arc<Meta>>,

@@ -73,14 +73,15 @@ const ASK_MAX: Duration = Duration::from_secs(5);
 /// How long a stopping node tries to announce its shutdown to meta.
 const FAREWELL_MAX: Duration = Duration::from_secs(1);
 
-/// Called with each replica of a shard that is started here: the number of the shard, its group, and the steps that the group
-/// applies.
+/// Called when a replica of a shard starts on this node. The arguments are the shard's number, its Raft group, and the stream of
+/// steps to apply.
 pub type OnReplica = Box<dyn Fn(u16, Group, Applied) + Send + Sync>;
 
 /// Called with a description of what a starting node waits for.
 pub type OnWait<'a> = &'a (dyn Fn(String) + Send + Sync);
 
-/// Called with a shard, the voter that is to be removed from it, and the voters that stay. `true` allows the removal.
+/// Decides whether a voter may be removed from a shard (`true`). The arguments include the shard, that voter, and the remaining
+/// voters.
 pub(crate) type RemovalGuard = Box<dyn for<'a> Fn(&'a RaftNode, u16, NodeId, &'a [NodeId]) -> BoxFuture<'a, bool> + Send + Sync>;
 
 /// This node as a member of its cluster. Cheap to clone.
@@ -93,7 +94,7 @@ struct Inner {
     node: u32,
     /// Node addresses learned from peers. They are used only for nodes that the local replica of meta does not have yet.
     told: watch::Sender<BTreeMap<u32, String>>,
-    /// The last node that a peer named as the leader of meta, but that this node does not know.
+    /// The most recent unknown node that a peer named as the leader of meta.
     named: watch::Sender<Option<NodeId>>,
     /// The address at which other nodes find this one.
     advertised: String,
@@ -106,8 +107,8 @@ struct Inner {
     applied: watch::Receiver<u64>,
     me: watch::Sender<Incarnation>,
     failure: watch::Sender<Option<String>>,
-    /// Locked while this node decides a request. Holds this node's leadership if `meta` is known to include all earlier
-    /// proposals.
+    /// Locked while this node decides a request. `Some` means that `meta` includes all proposals so far; it is valid only during
+    /// that `Leadership`.
     settled: tokio::sync::Mutex<Option<Leadership>>,
     /// The heartbeats of the other nodes, while this node leads meta.
     liveness: Mutex<Liveness>,

@@ -11,8 +11,8 @@ use tracing::warn;
 use super::{Inner, identity, raft_id};
 use crate::ticks;
 
-/// A removed node keeps its connections for this long, so that it learns of its removal. Afterwards its connections are refused
-/// with that reason.
+/// How long a removed node stays connected, so that it learns of its removal. Later connections are refused with a message about
+/// the removal.
 const FAREWELL: Duration = Duration::from_secs(3);
 
 /// If all peers refuse this node for this long, the node fails.
@@ -38,8 +38,8 @@ pub(super) async fn follow(inner: Arc<Inner>) {
             remember(&inner, &known, &nodes).await;
             known = nodes;
         } else {
-            // The local replica of meta does not list this node yet. Until it does, keep the peers from the invitation, and add
-            // those that they have introduced.
+            // The local replica of meta does not list this node yet. Until it does, keep the peers from the join token, and add
+            // the nodes that those peers have reported.
             known.extend(told_now);
             known.extend(nodes);
         }
@@ -75,8 +75,8 @@ async fn remember(inner: &Inner, before: &BTreeMap<u32, String>, now: &BTreeMap<
     }
 }
 
-/// Fails this node when all peers keep refusing its connections. Either its certificate is for another node, or its peer
-/// addresses are wrong.
+/// Fails this node when all peers keep refusing its connections. In that case, this node has another node's certificate, or wrong
+/// addresses for its peers.
 pub(super) async fn watch_refusals(inner: Arc<Inner>) {
     let mut since: Option<Instant> = None;
     loop {

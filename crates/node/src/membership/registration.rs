@@ -18,7 +18,7 @@ use super::{ASK_MAX, Cluster, Inner, JoinToken, OnWait, is_address};
 /// The reason that a removed node logs before it exits.
 const REMOVED: &str = "this node was removed from its cluster; you can shut it down and delete its directory";
 
-/// Whether this reason for stopping means that the node was removed. That is not a failure.
+/// Whether `reason` says that the node stops because it was removed from the cluster. Such a stop is not a failure.
 pub fn says_removed(reason: &str) -> bool {
     reason.contains("was removed")
 }
@@ -36,7 +36,8 @@ pub(super) fn awaited(raft: &conclave_raft::RaftNode) -> String {
     }
 }
 
-/// Registers this node as a new incarnation, and returns when this node has applied that. Retries without a timeout.
+/// Registers this node as a new incarnation, and returns when the local replica of meta has applied the registration. Retries
+/// without a timeout.
 ///
 /// # Errors
 /// The cluster refuses this node.
@@ -114,7 +115,7 @@ fn adopt(inner: &Inner, incarnation: Incarnation) {
     inner.me.send_if_modified(|me| std::mem::replace(me, incarnation) != incarnation);
 }
 
-/// Allocates a number, and creates a key and a certificate for a new node.
+/// Invites a new node: allocates its node number, and creates its key and certificate.
 pub(super) async fn invite(cluster: &Cluster, address: String) -> Result<JoinToken, InviteError> {
     let inner = &cluster.0;
     if !is_address(&address) {
@@ -129,8 +130,8 @@ fn strange() -> InviteError {
     InviteError::Meta(MetaError::Late { limit: ASK_MAX, why: "unexpected response".to_owned() })
 }
 
-/// Creates a join token, with a new key and certificate, for an invited node. If there are several tokens for one node, only the
-/// first directory that uses one becomes the node.
+/// Creates a join token, with a new key and certificate, for an invited node. Several tokens may exist for one node, but the
+/// cluster accepts only the first data directory that uses one.
 pub(super) fn certify(inner: &Inner, node: u32, address: String) -> Result<JoinToken, InviteError> {
     let meta = inner.meta();
     let authority = meta.authority().ok_or_else(strange)?;

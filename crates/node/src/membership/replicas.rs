@@ -15,7 +15,8 @@ use super::{Inner, META, group_of, leader_duties, raft_id};
 /// The timeout for asking a leader for its group's members.
 const ANSWER_MAX: Duration = Duration::from_secs(1);
 
-/// Starts and stops replicas whenever a placement changes. Retries deleting the replicas that are still members.
+/// Starts and stops replicas whenever a placement changes. An unwanted replica cannot be deleted while it is a member of its
+/// group, so the deletion is retried.
 pub(super) async fn follow(inner: Arc<Inner>) {
     let mut meta = inner.places.clone();
     loop {

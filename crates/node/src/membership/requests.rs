@@ -30,8 +30,8 @@ pub(super) async fn ask(inner: &Inner, request: &MetaRequest, limit: Duration) -
     }
 }
 
-/// Sends a request to the leader, and returns when the outcome is committed. Also returns the number of entries in meta's log up
-/// to the outcome.
+/// Sends a request to the leader, and returns when the outcome is committed. The `u64` is the number of meta's log entries that a
+/// node must apply to see the outcome.
 pub(super) async fn decided(inner: &Inner, request: &MetaRequest, limit: Duration) -> Result<(u64, MetaDone), MetaError> {
     let deadline = Instant::now() + limit;
     let mut way = Way::default();
@@ -72,7 +72,8 @@ struct Way {
 }
 
 impl Way {
-    /// Prefers the hint, then the leader that Raft knows. Both may be stale, so the other peers follow in turn.
+    /// Picks the node to ask: first `hint`, then the leader that Raft knows. Both may be stale, so the other peers follow in
+    /// turn.
     fn next(&mut self, inner: &Inner) -> Option<NodeId> {
         let heard = match inner.meta_group.leader().now() {
             Leader::Us(_) => return Some(inner.raft.id()),
@@ -83,7 +84,7 @@ impl Way {
         let candidates = self.hint.take().into_iter().chain(heard).chain(peers);
         let next = candidates.into_iter().find(|node| !self.avoided.contains(node));
         match next {
-            // Ask such a node only once. If it is not the leader, its answer names the leader.
+            // Raft does not know this node as the leader, so ask it only once. If it does not lead, its answer names the leader.
             Some(node) if heard != Some(node) => drop(self.avoided.insert(node)),
             Some(_) => {}
             None => self.avoided.clear(),

@@ -68,7 +68,8 @@ async fn open(
     // If the start fails or is cancelled, dropping this guard closes the listener for joining nodes.
     let given_up = stop.clone().drop_guard();
     let new = join::newcomer(&settings);
-    // Load the identity before opening the join port. If a member answered as a newcomer, others could create a second cluster.
+    // Load the identity before opening the join port. If a member claimed to have no cluster, other nodes could create a second
+    // one.
     let known = identity::load(&settings.dir)?;
     let door = Door::open(&settings, new.clone(), known.as_ref().map(|known| &*known.record.cluster), &stop).await?;
     let identity = match known {
@@ -149,7 +150,7 @@ async fn open(
     }
 }
 
-/// A directory without an identity becomes a node of the cluster that its seeds belong to, or the first node of a new cluster.
+/// Obtains an identity for a directory that has none. The node joins the cluster of its seeds, or creates a new cluster.
 async fn new_identity(settings: &ClusterSettings, new: Newcomer, waits: OnWait<'_>) -> Result<StoredIdentity, ClusterError> {
     identity::check_free(&settings.dir)?;
     match settings.entering.as_ref().filter(|entering| !entering.seeds.is_empty()) {

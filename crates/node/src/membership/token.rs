@@ -14,7 +14,7 @@ use super::identity::{self, NodeRecord, StoredIdentity};
 
 const FORMAT: u32 = 1;
 
-/// A token has about 2 KiB. No cluster has enough nodes for a token to exceed this.
+/// The maximum size of a token. A typical token has about 2 KiB, and even that of a very large cluster fits.
 const BYTES_MAX: usize = 256 * 1024;
 
 /// The identity of an invited node. [`fmt::Display`] writes the token itself, which is a secret. [`fmt::Debug`] shows no secret.

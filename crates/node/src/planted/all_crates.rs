@@ -33,7 +33,8 @@ pub fn plant(name: &str) -> Result<(), NoSuchBug> {
 
 pub(crate) fn is(bug: Bug) -> bool {
     if cfg!(test) {
-        // Read the environment, not the switch: this crate's tests share a process, and one of them plants all bugs in turn.
+        // Read the environment instead of the process-wide `switch`. This crate's tests share a process, and one test sets
+        // `switch` to each bug in turn.
         return BUGS.iter().any(|(name, known)| *known == bug && std::env::var(VARIABLE).is_ok_and(|planted| planted == *name));
     }
     switch::is(bug)
@@ -41,7 +42,7 @@ pub(crate) fn is(bug: Bug) -> bool {
 
 /// Removes the planted bug.
 pub fn weed() {
-    // No bug has the empty name, so each crate only removes its bug.
+    // No bug has the empty name, so this removes the planted bug and plants no other.
     let _ = plant("");
 }
 

@@ -28,14 +28,14 @@ pub(crate) async fn give_back(hub: &Hub, session: &Session, unread: Vec<Outgoing
     }
 }
 
-/// Builds bounce errors for the unread private messages from occupants, each paired with the room that must relay it.
+/// Builds bounce errors for the unread private messages from occupants. Each error is paired with the room that must relay it.
 ///
-/// Only the newest `UNANSWERED_MAX` messages bounce, because the resulting requests bypass the session's request permits.
+/// Only the newest `UNANSWERED_MAX` messages bounce, because these requests bypass the session's limit on unanswered requests.
 pub(crate) fn whispers(session: &Session, rooms: &BareJid, unread: Vec<Outgoing>) -> Vec<(BareJid, Stanza)> {
     let error = |outgoing| {
         let Outgoing::Stanza(stanza @ Encoded { name: StanzaName::Message, .. }) = outgoing else { return None };
-        // Skips groupchat messages by their opening tag. Nearly all unread messages are such, and parsing thousands would be
-        // slow.
+        // Recognise groupchat messages by their opening tag, and skip them. They make up nearly all unread messages, and parsing
+        // thousands would be slow.
         let head = stanza.rest.split(|byte| *byte == b'>').next()?;
         str::from_utf8(head).ok().filter(|head| !head.contains(" type='groupchat'"))?;
         let stanza = Stanza::from_text(&stanza.for_receiver(session.jid.as_str())).ok()?;
@@ -66,8 +66,8 @@ pub(crate) async fn bounce(hub: Weak<Hub>, mut bounces: mpsc::Receiver<Bounce>) 
             Some(WayBack { from: session.jid, at: sender.to_bare(), ask: RequestKind::User(Jid::from(sender), error) })
         });
         let Some(WayBack { from, at, ask }) = back else { continue };
-        // The request uses the node's own session id and a fresh number, because only a session's connection may assign that
-        // session's request numbers.
+        // Send the request under the node's own session id, with a fresh number. Only a client's connection may number the
+        // requests of that client's session.
         let number = hub.sessions.next_id();
 
         let request = Request { session: Session { jid: from, id: hub.own.id }, generation: 0, number, floor: number, ask };

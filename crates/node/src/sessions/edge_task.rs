@@ -59,7 +59,8 @@ pub struct EdgeContext {
     pub me: watch::Receiver<Incarnation>,
     pub meta: watch::Receiver<Arc<Meta>>,
     pub homes: Arc<Homes>,
-    /// The shards whose frames this node has missed and cannot recover. The node must rebind the sessions of their accounts.
+    /// The shards whose frames this node has missed and cannot recover. The node must rebind the sessions of all accounts in
+    /// these shards.
     pub missed: watch::Sender<BTreeSet<u16>>,
     /// The queue of the bounce task, for stanzas that a session could not accept.
     pub bounces: mpsc::Sender<Bounce>,
@@ -75,7 +76,7 @@ struct Waiting {
 
 /// Starts the edge task of a shard and returns its inbox. The task stops when the last sender is dropped.
 pub fn start(shared: EdgeContext, shard: u16) -> mpsc::UnboundedSender<EdgeCommand> {
-    // The channel needs no bound, because each session has a limited number of request permits.
+    // The channel needs no bound, because each session may have only a limited number of unanswered requests.
     let (inbox, receiver) = mpsc::unbounded_channel();
     let me = *shared.me.borrow();
     let sessions = ShardSessions { table: shared.sessions.clone(), shard, time: ticks::wall_clock() };
@@ -127,7 +128,7 @@ impl EdgeTask {
             let next = self.driver.deadline();
             if next != deadline {
                 deadline = next;
-                // Without a deadline the timer is not polled, so it is left as it is. Resetting it would wake a thread for each
+                // Leave the timer unchanged if there is no deadline; it is not polled then. A reset would wake a thread for each
                 // answered message.
                 if let Some(at) = deadline {
                     alarm.as_mut().reset(ticks::at(at));
@@ -136,7 +137,7 @@ impl EdgeTask {
         }
     }
 
-    /// Runs `step` so that its stanzas, its answers and the resulting position go into one batch of the journal.
+    /// Runs `step`. The resulting stanzas, the answers and the edge's new log position all go into the same batch of the journal.
     fn at_one_moment(&mut self, journal: &JournalWriter, step: impl FnOnce(&mut EdgeTask)) {
         let _moment = journal.moment();
         self.driver.sessions.time = ticks::wall_clock();
@@ -249,8 +250,8 @@ impl Streams {
         self.0.push((link, Stream::Opening(opening)));
     }
 
-    /// Ignores a stream that is still opening. That loses nothing, because the driver sends only after it has heard from the
-    /// replica.
+    /// Sends `word` on the stream `link`, unless the stream is still opening. Nothing is lost, because the driver sends only
+    /// after it has heard from the replica.
     fn say(&self, link: u64, word: ToHome) {
         if let Some((_, Stream::Open(subscribing))) = self.0.iter().find(|(open, _)| *open == link) {
             subscribing.say(word);

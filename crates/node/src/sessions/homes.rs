@@ -11,7 +11,7 @@ use crate::locks::Locked;
 #[derive(Debug)]
 pub struct Homes {
     places: Mutex<BTreeMap<u16, HomeStatus>>,
-    /// Moves that `next_moves` has not returned yet. A newer move of the same shard replaces the older one.
+    /// The changes of home that `next_moves` has not returned yet. Only the newest is kept for each shard.
     moves: Mutex<BTreeMap<u16, Move>>,
     moved: Notify,
 }
@@ -83,7 +83,8 @@ impl Homes {
         }
     }
 
-    /// Waits until shards have a home again, and returns these moves. Only one task may call this. Cancel-safe.
+    /// Waits until at least one shard has a home again, and returns a `Move` for each such shard. Only one task may call this.
+    /// Cancel-safe.
     pub async fn next_moves(&self) -> Vec<Move> {
         loop {
             let moves = std::mem::take(&mut *self.moves.locked());

@@ -171,10 +171,11 @@ impl Hub {
         Duration::from_millis(self.terms.borrow().home.grace_ms)
     }
 
-    /// Asks the homes to detach all sessions of this node, which is about to end their streams.
+    /// Asks the homes to detach all sessions of this node, before the node ends the client streams.
     ///
     /// Returns the shards that have not committed the detachment within `limit`. Every other shard has also answered all earlier
-    /// requests of the sessions. A shard that has had no home for `HOMELESS_MAX` is asked, but counts as failed without a wait.
+    /// requests of the sessions. If a shard has had no home for `HOMELESS_MAX`, the node sends the request but counts it as
+    /// failed at once.
     pub async fn detach_all(&self, limit: Duration) -> Vec<u16> {
         let homeless = self.homes.missing_for(HOMELESS_MAX);
         let (mut failed, at_home): (Vec<u16>, Vec<u16>) = self.shards().partition(|shard| homeless.contains(shard));
@@ -200,8 +201,10 @@ impl Hub {
         join_all(shards.into_iter().map(tell).collect::<Vec<_>>()).await;
     }
 
-    /// Returns whether the shard has committed the detachment. It asks twice, because connections may still send requests while
-    /// the first one is in flight, and the second is ordered after those.
+    /// Asks a shard to detach this node's sessions, and returns whether the shard has committed that.
+    ///
+    /// Asks twice, because clients may send more requests while the first detachment is in flight. The second detachment follows
+    /// those requests.
     async fn detach_in(&self, shard: u16) -> bool {
         for _ in 0..2 {
             if self.ask_own(shard, RequestKind::EdgeEnds).await != Ok(Some(Verdict::Done)) {
@@ -223,7 +226,7 @@ impl Hub {
     }
 
     async fn pages(&self, of_shard: &RoomQuery) -> Result<Vec<RoomPage>, Vec<u16>> {
-        // Below that feature level a home can only list all its rooms, so this node cuts the page itself.
+        // Below the feature level `PAGES_SINCE`, a home can only list all its rooms, so this node selects the page itself.
         let has_pages = self.service().feature_level >= PAGES_SINCE;
         let request = || if has_pages { RequestKind::RoomPage(of_shard.clone()) } else { RequestKind::Listings };
         let pages = |verdict| match verdict {
@@ -245,7 +248,7 @@ impl Hub {
         Ok(all)
     }
 
-    /// Looks up one room. The flag is false if its shard did not answer; otherwise `None` means that the room does not exist.
+    /// Looks up one room. The flag says whether the room's shard answered. `(None, true)` means that the room does not exist.
     pub async fn room(&self, room: &BareJid) -> (Option<RoomLine>, bool) {
         let answer = self.ask_own(self.shard_of(room), RequestKind::Rooms(Some(room.clone())));
         match timeout(LIST_MAX, answer).await {
@@ -279,7 +282,8 @@ impl Hub {
         answer
     }
 
-    /// The rooms that match, sorted by JID. The error lists the shards that are unreachable or too old to search.
+    /// The rooms that match, sorted by JID. The error lists the shards that are unreachable, or whose homes run a version without
+    /// search.
     pub async fn search_rooms(&self, search: &Search) -> Result<Vec<FoundRoom>, Vec<u16>> {
         let found = |verdict| match verdict {
             Verdict::Found(rooms) => Some(rooms),
@@ -309,8 +313,8 @@ impl Hub {
         Ok(all)
     }
 
-    /// Asks the nodes that hold these sessions to end them, and may return before they have. The sessions must all belong to one
-    /// account.
+    /// Asks the nodes that hold these sessions to end them. May return before the sessions have ended. All sessions must belong
+    /// to one account.
     pub async fn end_sessions(&self, sessions: Vec<Session>) {
         if let Some(first) = sessions.first() {
             let shard = self.shard_of(&first.jid.to_bare());

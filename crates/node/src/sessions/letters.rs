@@ -45,7 +45,7 @@ pub async fn deliver(hub: Weak<Hub>, mut letters: mpsc::Receiver<Posted>) {
     }
 }
 
-/// Delivers a letter. If no session receives it, delivers the letter's error message instead.
+/// Delivers a letter. If no session receives it, sends the error message in `Letter::undelivered`, if there is one.
 async fn carry(hub: &Arc<Hub>, Posted { letter, id, _turn }: Posted) {
     let Letter { room, message, undelivered } = letter;
     if is_taken(hub, &room, id.unwrap_or_else(|| hub.sessions.next_id()), message).await {
@@ -56,8 +56,8 @@ async fn carry(hub: &Arc<Hub>, Posted { letter, id, _turn }: Posted) {
     }
 }
 
-/// Queues a message for a local session directly, because its shard may be unreachable. Returns false if the session is not on
-/// this node.
+/// Pushes a message directly to the queue of a local session, because the shard of the session's account may be unreachable.
+/// Returns false if the session is not on this node.
 fn tell_here(sessions: &SessionTable, room: &BareJid, message: &Message) -> bool {
     let Some(to) = message.head.to.as_ref().and_then(Jid::to_full) else { return false };
     let handle = sessions.of(&to.to_bare()).into_iter().rfind(|handle| handle.session.jid == to && !handle.is_ended());
@@ -70,7 +70,7 @@ async fn is_taken(hub: &Arc<Hub>, room: &BareJid, id: u64, message: Message) -> 
     let Some(to) = message.head.to.clone() else { return false };
     let shard = hub.shard_of(&to.to_bare());
     match ask_once_as(hub, room, id, shard, RequestKind::User(to, Stanza::Message(message))).await {
-        // The only possible reply to a message is an error, so no reply means that it was delivered.
+        // The only possible reply to a message is an error, so an empty list means that the message was delivered.
         Ok(errors) => errors.is_empty(),
         Err(cause) => {
             debug!(%room, "cannot tell whether a message from this room to an account was delivered: {cause}");

@@ -19,8 +19,9 @@ use crate::planted::{self, Bug};
 pub use batch::WriteBatch;
 pub use outflow::Outflow;
 
-/// A session whose queue is above its limits is ended as a slow reader if it reads nothing for this long. Exceeding the limits is
-/// not enough, because one room's history or one long list may do so before the first byte can be written.
+/// A session is ended as a slow reader if its queue is above the limits and it reads nothing for this long.
+///
+/// A full queue alone proves nothing: one room's history or one long list can exceed the limits before the first write.
 const STALL_MAX: Duration = Duration::from_secs(2);
 
 /// The queue of a session that is still reading may grow to this multiple of its limits.
@@ -29,7 +30,7 @@ const BURST_FACTOR: usize = 8;
 /// The overhead of each stanza in a queue.
 const ENTRY_BYTES: usize = 64;
 
-/// The memory of all queues of an account is checked each time this many bytes have been pushed to one of them. A check for each
+/// Each time a queue has received this many bytes, the node checks the total memory of the account's queues. A check for each
 /// stanza would slow delivery.
 const STEP_BYTES: usize = 32 * 1024;
 
@@ -58,13 +59,14 @@ struct Queue {
     given: Option<Instant>,
     /// When each unanswered archive query began, oldest first.
     reserved: Vec<Instant>,
-    /// Bytes queued since the total last reached a multiple of `STEP_BYTES`.
+    /// The total of all bytes ever queued, modulo `STEP_BYTES`.
     step_bytes: usize,
 }
 
 #[derive(Debug)]
 enum Stage {
-    /// The session is arriving from another node. Its stanzas wait here, by shard, until all shards have sent what it missed.
+    /// The session is arriving from another node. New stanzas wait here, by shard, until all shards have replayed the stanzas
+    /// that the session missed.
     Arriving(Box<Early>),
     Open,
     /// The queue accepts no more stanzas.
@@ -163,8 +165,8 @@ impl Outbound {
         (queue.backlog, queue.stage) = (Backlog::of(backlog, self.to_len), Stage::Arriving(Box::default()));
     }
 
-    /// Stores `missed`: all stanzas that `shard` has sent to the arriving session since its snapshot. They include, and so
-    /// replace, the stanzas that have already arrived from that shard.
+    /// Stores `missed`: all stanzas that `shard` has sent to the arriving session since the session snapshot. Stanzas that have
+    /// already arrived from `shard` are discarded, because `missed` includes them.
     pub(crate) fn caught_up(&self, shard: u16, missed: Vec<Outgoing>, time: Timestamp) {
         if let Stage::Arriving(arrived) = &mut self.queue().stage {
             let early = arrived.by_shard.insert(Some(shard), missed.into_iter().map(|stanza| (stanza, time)).collect());
@@ -236,7 +238,7 @@ impl Queue {
         self.backlog.waiting().plus(self.under_way).plus(arrived)
     }
 
-    /// Counts a new stanza. Returns whether it is time to add up the account's queues.
+    /// Counts the bytes of a new stanza. Returns whether the caller should now check the total size of the account's queues.
     fn completes_step(&mut self, length: usize) -> bool {
         self.step_bytes += length + ENTRY_BYTES;
         let is_complete = self.step_bytes >= STEP_BYTES;

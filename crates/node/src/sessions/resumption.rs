@@ -43,8 +43,8 @@ pub(crate) enum Mode {
     Alone,
     /// Stanzas and acknowledgements are withheld. This is the normal mode.
     Withholding,
-    /// Only acknowledgements are withheld, because the standby is late. A client that has received stanzas that the standby lacks
-    /// cannot resume if this node crashes.
+    /// The standby is late, so stanzas go out unmirrored, and only acknowledgements are withheld. If this node crashes, a client
+    /// that received unmirrored stanzas cannot resume.
     Late,
 }
 
@@ -97,7 +97,7 @@ impl JournalWriter {
         [Mode::Alone, Mode::Withholding, Mode::Late][usize::from(self.mode.load(Ordering::SeqCst))]
     }
 
-    /// Counts a session that enters the journal (`true`) or leaves it.
+    /// Updates the number of sessions in the journal: adds one if `comes`, and otherwise subtracts one.
     pub(crate) fn count_session(&self, comes: bool) {
         match comes {
             true => self.sessions.fetch_add(1, Ordering::SeqCst),
@@ -149,7 +149,7 @@ impl JournalWriter {
         }
     }
 
-    /// The shard positions that differ from `told`, which are the positions that the standby already has.
+    /// The edges' log positions that have changed, by shard. `told` has the positions that the standby already knows.
     fn moved_positions(&self, told: &BTreeMap<u16, u64>) -> impl Iterator<Item = (u16, u64)> {
         let positions = (0..).zip(&self.positions).map(|(shard, position)| (shard, position.load(Ordering::Relaxed)));
         positions.filter(|(shard, position)| told.get(shard).copied().unwrap_or(0) != *position)

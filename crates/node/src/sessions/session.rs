@@ -1,8 +1,8 @@
 //! A client's session on this node, from bind to end. [`OpenSession`] owns it; a session can outlive its connection.
 //!
-//! A session begins with an id from this node. The home of its account then decides whether it holds its full JID, and ends the
-//! previous holder. When the session ends, it leaves its rooms, the home forgets it, and its unread stanzas bounce. When the node
-//! stops, the homes keep the session's seats instead. A resumable session may also move between nodes.
+//! A session begins with an id from this node. The account's home then decides whether the session gets the full JID, and ends
+//! the session that had the JID before. When a session ends, it leaves its rooms, the home forgets it, and its unread stanzas
+//! bounce. When the node stops, the homes keep the session's seats instead. A resumable session may also move between nodes.
 
 pub mod ack_counter;
 pub mod arrival;
@@ -37,8 +37,8 @@ use requests::Requests;
 /// timeout.
 const LEAVE_MAX: Duration = Duration::from_secs(5);
 
-/// How long enabling resumption waits for the standby and the account's home to learn of the session. After the timeout they
-/// still learn of it, but the client no longer waits.
+/// When a client enables resumption, it waits at most this long for the standby and the account's home to record the session.
+/// After a timeout, that continues in the background.
 const KEEPING_MAX: Duration = Duration::from_secs(1);
 
 /// Owns a client's session. Dropping it ends the session, even during a panic.
@@ -55,14 +55,14 @@ pub enum NotBound {
     Resource(JidError),
     /// The account has reached its limit of sessions.
     TooMany,
-    /// The current holder of the full JID has this higher id. Binding needs a new session with an id above it.
+    /// A session with this higher id has bound the full JID. To bind the JID, start a new session with a still higher id.
     Behind(u64),
     /// The account's shard has no reachable home.
     Unreachable,
 }
 
 impl OpenSession {
-    /// Starts a session and binds its full JID, which ends the previous holder.
+    /// Starts a session and binds its full JID. This ends any session that had the JID before.
     pub async fn bind(
         hub: &Arc<Hub>,
         account: &BareJid,
@@ -84,7 +84,8 @@ impl OpenSession {
         Ok(session)
     }
 
-    /// Starts a session without binding it, so only this node knows it. It can send requests, and gets their answers.
+    /// Starts a session without binding a JID, so only this node knows the session. The session can still send requests and get
+    /// answers.
     pub fn begin(
         hub: &Arc<Hub>,
         account: &BareJid,
@@ -136,8 +137,8 @@ impl OpenSession {
         binding::unbind(self.requests.hub(), self.handle()).await;
     }
 
-    /// Whether the node still executes the client's stanzas. It must not once the session has ended, because another session may
-    /// hold the JID by then.
+    /// Whether the node still executes the client's stanzas. False once the session has ended, because another session may have
+    /// the JID by then.
     pub fn is_heard(&self) -> bool {
         !self.handle().is_ended() && !self.is_stopped()
     }
@@ -151,7 +152,7 @@ impl OpenSession {
 
 impl Drop for OpenSession {
     fn drop(&mut self) {
-        // Prevents a rebinding of this session while its end waits for an unreachable home.
+        // Ending the session may have to wait for an unreachable home. Prevent the node from rebinding the session meanwhile.
         self.handle().standing().bound = false;
         if self.handle().why_ended() == Some(EndCause::Moved) {
             return departure::let_go(self.requests.hub(), self.handle());

@@ -55,7 +55,8 @@ pub(super) enum Refusal {
 }
 
 impl Refusal {
-    /// Whether the rejection is permanent: the node has lost data that its identity depends on, or its membership.
+    /// Whether the rejection is permanent. It is if the node is no longer a member, or has lost data that its identity depends
+    /// on.
     pub fn unfit(&self) -> bool {
         matches!(
             self,

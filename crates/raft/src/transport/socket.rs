@@ -21,7 +21,7 @@ pub(super) enum End {
     Broken,
     /// The connection failed in another way, which says nothing about the other process.
     Failed(String),
-    /// This node cancelled the connection's token.
+    /// This node closed the connection through its `CancellationToken`.
     Cut,
     /// The socket's owner dropped it.
     Closed,
@@ -35,7 +35,7 @@ pub(super) struct Socket {
 }
 
 impl Socket {
-    /// Sets the socket options. Cancelling `cut` closes the connection. The returned receiver reports how it ended.
+    /// Sets the socket options. Cancelling `cut` closes the connection. The returned receiver reports how the connection ended.
     pub fn new(tcp: TcpStream, cut: CancellationToken, limits: &TransportLimits) -> io::Result<(Self, oneshot::Receiver<End>)> {
         tcp.set_nodelay(true)?;
         let socket = SockRef::from(&tcp);
@@ -114,7 +114,7 @@ impl AsyncWrite for Socket {
 
 impl Drop for Socket {
     fn drop(&mut self) {
-        // The owner closed it without a socket error, for example after a ping timeout.
+        // The owner dropped the socket without a socket error, for example after a ping timeout.
         self.ended(End::Closed);
     }
 }
@@ -129,6 +129,6 @@ pub(super) fn is_broken(error: &io::Error) -> bool {
 pub(super) async fn connect(address: SocketAddr, limits: &TransportLimits) -> io::Result<TcpStream> {
     let limited = tokio::time::timeout(limits.connect_max, TcpStream::connect(address)).await;
     let tcp = limited.unwrap_or_else(|_| Err(io::Error::new(io::ErrorKind::TimedOut, "no response from the host")))?;
-    // On the same machine, TCP may pick the unused target port as its source port and connect to itself.
+    // If nothing listens on a local port, TCP may pick that port as the source port, so that the socket connects to itself.
     if tcp.local_addr()? == address { Err(io::ErrorKind::ConnectionRefused.into()) } else { Ok(tcp) }
 }

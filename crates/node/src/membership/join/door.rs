@@ -28,16 +28,16 @@ use crate::membership::{Cluster, ClusterSettings, Inner, is_address, registratio
 const CONNECTIONS_MAX: usize = 64;
 const CONNECTIONS_OF_ONE_MAX: usize = 8;
 
-/// The timeout of a whole connection. An invitation needs a majority, which may have to elect a leader first.
+/// The timeout of a whole connection. Admitting a node needs a commit in meta, which may have to elect a leader first.
 const CONNECTION_MAX: Duration = Duration::from_secs(10);
 
-/// How long a caller with a wrong secret keeps its slot, so that guessing is slow.
+/// How long a caller with a wrong secret still counts against the connection limits, so that guessing is slow.
 const WRONG_SECRET_PAUSE: Duration = Duration::from_secs(1);
 
 /// The minimum interval between warnings about callers with a wrong secret.
 const COMPLAIN_EVERY: Duration = Duration::from_secs(60);
 
-/// The listener for joining nodes. It runs from before this node has an identity until it stops.
+/// The listener for joining nodes. It opens even before this node has an identity, and closes when this node stops.
 pub(in crate::membership) struct Door {
     secret_file: PathBuf,
     acceptor: TlsAcceptor,
@@ -56,8 +56,9 @@ enum State {
 }
 
 impl Door {
-    /// Opens the join port, and serves it until `stop`. Returns `None` if the settings have no cluster secret. `cluster` is the
-    /// name in the node's identity; with `None`, the node answers as the newcomer `new`.
+    /// Opens the join port, and serves it until `stop`. Returns `None` if the settings have no cluster secret.
+    ///
+    /// `cluster` is the name of this node's cluster. If the node has no cluster yet, it describes itself to callers with `new`.
     pub async fn open(
         settings: &ClusterSettings,
         new: Newcomer,
@@ -94,7 +95,7 @@ impl Door {
         *self.state.locked() = joining(cluster, settings);
     }
 
-    /// Accepts joining nodes from now on, and looks for members that have moved.
+    /// Accepts joining nodes from now on, and starts looking for members whose addresses have changed.
     pub fn open_for(&self, inner: &Arc<Inner>) {
         if let State::Member(_, member) = &mut *self.state.locked() {
             *member = Arc::downgrade(inner);

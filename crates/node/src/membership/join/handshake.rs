@@ -101,7 +101,8 @@ fn connector() -> Result<TlsConnector, String> {
     Ok(TlsConnector::from(Arc::new(config)))
 }
 
-/// Accepts any certificate. A man in the middle gets other bytes from the TLS exporter, so it cannot relay the proofs.
+/// Accepts any certificate. This is safe because the proofs of the cluster secret are bound to the TLS exporter, so a man in the
+/// middle cannot relay them.
 #[derive(Debug)]
 struct Anybody(Arc<CryptoProvider>);
 

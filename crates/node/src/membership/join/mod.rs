@@ -50,5 +50,5 @@ fn from_wire(new: wire::Newcomer) -> Newcomer {
     Newcomer { id, peer, seeds, domain, service_domain }
 }
 
-/// When each node that a newcomer wants to replace was first seen down, by node number and incarnation.
+/// The nodes that joining nodes want to replace. Maps a node's number and incarnation to when it was first seen down.
 type Absences = BTreeMap<(u32, u32), tokio::time::Instant>;

@@ -46,7 +46,7 @@ impl Side {
     }
 }
 
-/// The secrets in the file, one per line. This node calls with the first, and accepts all.
+/// The secrets in the file, one per line. This node uses the first for its own calls, and accepts any of them from callers.
 #[derive(Clone, PartialEq, Eq)]
 pub(super) struct Secrets(Vec<String>);
 

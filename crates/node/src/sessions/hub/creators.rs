@@ -1,7 +1,8 @@
-//! Counts an account's rooms in the shards that have no replica on this node, which exist in clusters of more than three nodes.
+//! Counts an account's rooms in the shards that have no replica on this node. Such shards exist in clusters of more than three
+//! nodes.
 //!
-//! The node counts whenever an account asks one of its homes for a new room. The home does not wait for the count, so a shard
-//! without a home does not block the creation of rooms in the others.
+//! The node counts whenever an account asks a home on this node for a new room. The home does not wait for the count, so a shard
+//! without a home does not block the creation of rooms in other shards.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
@@ -16,7 +17,8 @@ use tokio::sync::mpsc;
 use super::Hub;
 use crate::shards::shard_task::Replicas;
 
-/// The capacity of the queue of accounts to count. An account that does not fit is counted when it next creates a room.
+/// How many accounts may wait to have their rooms counted. If the queue is full, an account's count is put off until it next
+/// creates a room.
 const WAITING_MAX: usize = 256;
 
 pub(super) async fn count(hub: Weak<Hub>, replicas: Arc<Replicas>) {

@@ -16,7 +16,8 @@ const COPIED_BYTES_MAX: usize = 16 * 1024;
 /// The most slices in one write. Linux allows 1024.
 const SLICES_MAX: usize = 1020;
 
-/// A batch is full at this size. A larger one gains nothing, and the connection must finish it before it can end the stream.
+/// A batch is full at this size. A larger batch gains nothing, and would delay closing the stream, because a batch must be
+/// written completely.
 const BATCH_BYTES_MAX: usize = 128 * 1024;
 
 thread_local! {

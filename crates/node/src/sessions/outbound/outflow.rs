@@ -15,8 +15,8 @@ use super::{Outbound, WriteBatch};
 /// battery, and costs the node as much as several deliveries.
 const ASK_AT: usize = 256;
 
-/// The server also requests an acknowledgement after `1 / ASK_AT_ONE_IN` of the queue's limits, because an archive query waits
-/// until earlier pages are acknowledged.
+/// The server also requests an acknowledgement whenever it has written `1 / ASK_AT_ONE_IN` of the queue's capacity. Archive
+/// queries need this, because each waits until earlier pages are acknowledged.
 const ASK_AT_ONE_IN: usize = 16;
 
 /// Under light traffic, the server requests an acknowledgement at this interval, so that few stanzas stay unacknowledged. The
@@ -25,8 +25,8 @@ const ASK_AFTER: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Default)]
 pub struct Outflow {
-    /// Stream elements other than stanzas, already framed for the connection. Each has the number of stanzas that must precede
-    /// it.
+    /// Stream elements other than stanzas, ready for the wire. Each is paired with the number of stanzas that must be written
+    /// before it.
     framed: VecDeque<(u64, Bytes)>,
     /// When the server last requested an acknowledgement (XEP-0198 §4).
     asked_at: Option<Instant>,
@@ -36,7 +36,7 @@ pub struct Outflow {
 }
 
 impl Outflow {
-    /// Queues a framed stream element after all stanzas that are ready to be written.
+    /// Queues a serialized stream element after all stanzas that are ready to be written.
     pub fn push(&mut self, outbound: &Outbound, framed: Bytes) {
         self.framed.push_back((outbound.queue().backlog.progress().1, framed));
     }

@@ -14,14 +14,14 @@ use tokio::time::Instant;
 use super::Outbound;
 use crate::planted::{self, Bug};
 
-/// The space reserved for an archive page: 250 messages of 256 KiB in total, the result, and a margin.
+/// The queue space reserved for an archive page. It covers 250 messages with 256 KiB in total, the IQ result, and a margin.
 const PAGE: Amount = Amount { stanzas: 251, bytes: 448 * 1024 };
 
-/// How long a reservation lasts. A query that takes longer is waiting for a home, and must not delay the client's other stanzas
-/// until the edge times out.
+/// How long an archive query may reserve queue space. A slower query is waiting for a home. Without this limit, it would delay
+/// the client's other stanzas until the edge times out.
 const RESERVED_MAX: Duration = Duration::from_millis(1500);
 
-/// A reply of at most this many bytes is never refused, because the error in its place, which repeats the id, may be as long.
+/// A reply of at most this many bytes is never refused. An error would repeat the request's id, and so could be just as long.
 const SHORT_BYTES_MAX: usize = 4096;
 
 impl Outbound {
@@ -30,7 +30,8 @@ impl Outbound {
         !self.queue().unread().is_within(self.share(1, 2))
     }
 
-    /// Whether a stanza of `bytes` bytes that cannot bounce still fits. Such stanzas may fill three quarters of the queue.
+    /// Whether the queue has space for a stanza that cannot bounce, of length `bytes`. Such stanzas may fill three quarters of
+    /// the queue.
     pub(crate) fn has_reserve_for(&self, bytes: usize) -> bool {
         self.queue().unread().plus(Amount { stanzas: 1, bytes }).is_within(self.share(3, 4))
     }
@@ -47,23 +48,23 @@ impl Outbound {
         !self.is_crowded() || planted::is(Bug::PageTorn)
     }
 
-    /// Whether the client's next archive query may begin. With `keeps_all`, the page must not push an unacknowledged stanza out
-    /// of the backlog, because the client could then not resume.
+    /// Whether the client's next archive query may begin. With `keeps_all`, the page must also fit without evicting an
+    /// unacknowledged stanza, which the client would need to resume.
     pub fn has_room_for_page(&self, keeps_all: bool) -> bool {
         let queue = self.queue();
         let reserved = queue.reserved.iter().filter(|since| since.elapsed() < RESERVED_MAX).count();
         let pages = (0..=reserved).fold(Amount::default(), |pages, _| pages.plus(PAGE));
-        // The limits may be too small for even one page. Then one query at a time may run, while at most a quarter is used.
+        // The limits may be too small for even one page. So a single query may always run if the queue is at most a quarter full.
         let fits = |used: Amount, max| used.plus(pages).is_within(max) || (reserved == 0 && used.is_within(self.share(1, 4)));
         let (unread, unacknowledged) = (queue.unread(), queue.backlog.unacknowledged());
         let has_room = fits(unread, self.share(1, 2)) && (!keeps_all || fits(unread.plus(unacknowledged), self.share(3, 4)));
         has_room || planted::is(Bug::PageTorn)
     }
 
-    /// Waits until a reservation may have ended. Cancel-safe.
+    /// Waits until an archive query may have released its reserved queue space. Cancel-safe.
     pub async fn reservation_ends(&self) {
         let ends = self.queue().reserved.iter().map(|since| *since + RESERVED_MAX).find(|ends| *ends > Instant::now());
-        // If the last reservation has expired since the caller checked, the caller checks again after a pause.
+        // `ends` is `None` if the last reservation has just expired. Then return after a pause, so that the caller checks again.
         let _ = tokio::time::timeout_at(ends.unwrap_or_else(|| Instant::now() + RESERVED_MAX), self.released.notified()).await;
     }
 
@@ -74,7 +75,7 @@ impl Outbound {
         now
     }
 
-    /// Ends a reservation, because its query is answered.
+    /// Releases the queue space that an archive query reserved at `since`. Call when the query is answered.
     pub(crate) fn release(&self, since: Instant) {
         let mut queue = self.queue();
         if let Some(at) = queue.reserved.iter().position(|other| *other == since) {

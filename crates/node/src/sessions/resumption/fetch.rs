@@ -25,8 +25,10 @@ use crate::sessions::session::arrival::NotResumed;
 /// Timeout for each chunk of a node's answer. The snapshot of a session with a long queue has some megabytes.
 const ANSWER_MAX: Duration = Duration::from_secs(2);
 
-/// Timeout for asking the other nodes how many stanzas an ended session had handled: a few round trips between distant nodes. A
-/// client waits this long only if a node is unresponsive but not yet declared dead, and no other node knows the count.
+/// Timeout for asking the other nodes for an ended session's count of handled stanzas. It allows a few round trips between
+/// distant nodes.
+///
+/// It expires only if no node reports the count, and one node is unresponsive but not yet declared dead.
 const COUNT_MAX: Duration = Duration::from_millis(500);
 
 /// Access to the other nodes of the cluster, and to the standby service of this node.
@@ -38,21 +40,22 @@ pub struct Peers {
     pub standby: Standby,
 }
 
-/// The error when a node that may have the newest state of a session does not answer.
+/// A node did not answer, and it may have the newest state of the session.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Unreachable;
 
 enum Given {
-    /// The snapshot, preceded by the number of the journal batch that it is from.
+    /// The number of a journal batch, and the session snapshot as of that batch.
     SessionSnapshot(u64, Box<SessionSnapshot>),
     Nothing,
     Refused,
-    /// The client's count is too high: the holder has sent it only this many stanzas.
+    /// The client acknowledges more stanzas than the holder has sent. The value is the number sent.
     TooHigh(u64),
 }
 
 impl Peers {
-    /// The other live nodes, beginning with the next higher number. Draining nodes are left out, unless all are draining.
+    /// The other live nodes, in cyclic order of their numbers, starting after this node. Draining nodes are left out, unless all
+    /// are draining.
     pub(super) fn successors(&self) -> Vec<Incarnation> {
         let (meta, me) = (self.meta.borrow(), self.me.borrow().node);
         let others = || meta.nodes().range(me + 1..).chain(meta.nodes().range(..me)).filter(|(_, entry)| entry.lives);
@@ -74,8 +77,10 @@ impl Peers {
         self.raft.channel(NodeId(node.into())).ok_or_else(|| Status::not_found("the target node is not a known peer"))
     }
 
-    /// Fetches the snapshot of a session from the node `holder` or from its standby; `None` if no node has it. The snapshot must
-    /// be from after exactly `moves` moves. `has` is the number of stanzas that the resuming client has received.
+    /// Fetches a session snapshot from the node `holder` or from its standby; `None` if no node has it.
+    ///
+    /// `moves` is how often the session has moved between nodes; the snapshot must have the same count. `has` is the number of
+    /// stanzas that the resuming client has received.
     pub(crate) async fn fetch(
         &self,
         session: &Session,
@@ -86,8 +91,8 @@ impl Peers {
         let living: Vec<u32> = self.meta.borrow().incarnations().nodes().collect();
         let standbys = join_all(living.iter().filter(|node| **node != holder).map(|node| self.ask(*node, &wanted)));
         let mut of_holder = std::pin::pin!(self.ask(holder, &wanted));
-        // The holder is asked first, because only its snapshot has the answers that were in flight. Its head start is short, so
-        // that a frozen holder does not block the resumption.
+        // Ask the holder first, because only its snapshot has the answers that were in flight. Ask the standbys soon afterwards,
+        // so that a frozen holder does not block the resumption.
         let early = tokio::select! {
             given = &mut of_holder => Some(given),
             () = sleep(2 * SETTLING_MAX) => None,
@@ -139,8 +144,8 @@ impl Peers {
     }
 }
 
-/// Picks the snapshot with the highest batch number. All nodes must have answered, because a replaced standby may still offer an
-/// outdated one.
+/// Picks the snapshot from the newest journal batch. Fails unless all nodes have answered, because a former standby may still
+/// offer an outdated snapshot.
 fn newest(answers: Vec<Result<Given, Unreachable>>) -> Result<Option<SessionSnapshot>, Unreachable> {
     let snapshots = answers.into_iter().collect::<Result<Vec<_>, _>>()?.into_iter().filter_map(|given| match given {
         Given::SessionSnapshot(number, snapshot) => Some((number, snapshot)),

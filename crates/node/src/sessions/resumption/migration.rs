@@ -1,5 +1,5 @@
-//! A stopping node migrates its sessions to a target node, which resumes them as if their clients had reconnected. So they keep
-//! their full resumption time. Sessions that no node takes stay with the standby for the grace period.
+//! A stopping node migrates its sessions to a target node, which resumes them as if their clients had reconnected. Migrated
+//! sessions keep their full resumption timeout. Sessions that no node takes stay with the standby for the grace period.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,17 +15,18 @@ use crate::sessions::session::handle::{EndCause, SessionHandle};
 /// The most sessions that a node moves at once. Each has requests in flight at several shards.
 pub const MOVES_MAX: usize = 256;
 
-/// The base timeout for migrating one share of the sessions, which suffices on a fast, short link. `MIGRATION_MAX` bounds the
-/// whole migration, because a service manager is waiting for the node to exit.
+/// The base timeout for migrating up to `MOVES_MAX` sessions. It suffices on a fast link with low latency.
+///
+/// `MIGRATION_MAX` bounds the whole migration, because a service manager is waiting for the node to exit.
 const MIGRATION_CALL_MAX: Duration = Duration::from_secs(2);
 const MIGRATION_MAX: Duration = Duration::from_secs(10);
 
-/// The number of round trips that one move needs: the target node locates, fetches and mirrors the session, and its shards log
-/// the move.
+/// The number of round trips needed to migrate one session. The target node locates, fetches and mirrors the session, and the
+/// session's shards log the move.
 const MOVE_ROUND_TRIPS: u32 = 12;
 
-/// The timeout for migrating a share of the sessions grows by a millisecond for this many queued bytes. In that time they cross a
-/// 16 Mbit/s link twice: to the target node, and on to its standby.
+/// The assumed transfer rate of queued stanzas, used to extend a migration's timeout. It is half of 16 Mbit/s, because the
+/// stanzas travel twice: to the target node, and on to that node's standby.
 const BYTES_PER_MS: usize = 1000;
 
 /// Timeout for the standby to acknowledge the last batch.
@@ -54,7 +55,7 @@ pub(crate) async fn migrate(hub: &Hub) {
 async fn find_targets(hub: &Hub) -> bool {
     let all = hub.sessions.all();
     let mut kept: Vec<_> = all.into_iter().filter(|handle| handle.is_kept()).collect();
-    // Smallest first: if time runs out, a few long queues must not have held up the many short ones.
+    // Migrate the shortest queues first, so that a few long ones cannot use up the time for all others.
     kept.sort_by_cached_key(|handle| bytes(handle));
     let mut targets = hub.peers.successors();
     for (turn, some) in kept.chunks(MOVES_MAX).enumerate() {
@@ -69,7 +70,7 @@ async fn find_targets(hub: &Hub) -> bool {
     true
 }
 
-/// Asks a target node to resume a share of the sessions. `None` if it refuses or times out.
+/// Asks the node `target` to resume the sessions in `share`. Returns `None` if the node refuses or times out.
 pub(super) async fn offer(peers: &Peers, target: u32, share: &[Arc<SessionHandle>]) -> Option<()> {
     let (mut client, asked) = (peers.client(target).ok()?, Instant::now());
     // A dummy call. Any answer, even an error, shows that the target node is alive, and measures the round trip.

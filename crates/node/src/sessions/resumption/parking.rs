@@ -1,9 +1,9 @@
 //! Sessions that outlive their connections (XEP-0198 §5). A parked session keeps its seats, and its stanzas queue up. Parking
 //! writes nothing to a Raft log.
 //!
-//! On this node a session has one owner: a connection, or a small task while it is parked. Connections that want to resume it
-//! (claimants) form a queue, and each asks its predecessor for the session. So each gets the session in turn, the last one keeps
-//! it, and no claimant waits for a later one.
+//! On this node a session has one owner: a connection, or a small task while the session is parked. Connections that want to
+//! resume the session wait in line, and each asks the one before it. So each gets the session in turn, the last one keeps it, and
+//! no connection waits for a later one.
 
 mod claim;
 
@@ -47,10 +47,10 @@ pub struct Parking {
     holders: Mutex<HashMap<u64, Holder>>,
 }
 
-/// A channel to request the session from its last claimant, and the time when it was parked (`None` if it is not parked).
+/// A channel to request the session from the connection or task that claimed it last, and when the session was parked, if it is.
 type Holder = (oneshot::Sender<Successor>, Option<Instant>);
 
-/// The channel by which the next claimant receives the session.
+/// The channel that hands the session to the next connection that resumes it.
 type Successor = oneshot::Sender<Box<Parked>>;
 
 /// The state that passes from one connection to the next.
@@ -69,7 +69,8 @@ pub struct Ticket {
     place: ClaimTicket,
 }
 
-/// A position in the queue of a session's claimants. If it is dropped, the next claimant learns that the session is not here.
+/// A place in the line of connections that want to resume one session. Dropping it tells the next in line that the session is not
+/// on this node.
 struct ClaimTicket {
     parking: Arc<Parking>,
     session: u64,
@@ -91,7 +92,7 @@ impl Parking {
         })
     }
 
-    /// Makes a session resumable, and returns its token. `None` if the client or the settings allow no resumption time.
+    /// Makes a session resumable, and returns its token. `None` if the client or the settings rule out resumption.
     pub async fn issue(self: &Arc<Self>, session: &OpenSession, seconds: u32, acks: Arc<AckCounter>) -> Option<(String, Ticket)> {
         let is_on = self.is_asked_for || session.can_be_kept();
         let seconds = Some(seconds.min(self.seconds_max)).filter(|seconds| is_on && *seconds > 0)?;
@@ -109,7 +110,7 @@ impl Parking {
         self.take(oldest).await.1
     }
 
-    /// Starts the session's queue of claimants, and returns the first position. `None` if the queue exists already.
+    /// Registers the caller as the session's first owner on this node. `None` if the session is already owned or claimed here.
     fn first_place(self: &Arc<Self>, session: u64) -> Option<ClaimTicket> {
         let (holder, claims) = oneshot::channel();
         match self.holders.locked().entry(session) {
@@ -119,11 +120,12 @@ impl Parking {
         Some(ClaimTicket { parking: self.clone(), session, claims, successor: None })
     }
 
-    /// Joins the session's queue of claimants, and waits for the predecessor. Returns the position, and the session if the
-    /// predecessor had it.
+    /// Requests the session from the connection or task that claimed it last, and waits for the answer. Returns the caller's
+    /// ticket, and the session if it was handed over.
     async fn take(self: &Arc<Self>, session: u64) -> (ClaimTicket, Option<Box<Parked>>) {
         let ((holder, claims), (successor, handed)) = (oneshot::channel(), oneshot::channel());
-        // The claim is sent under the lock, so that the former holder cannot mark the session as parked in between.
+        // Send the request under the lock, so that the previous owner cannot record the session as parked between the insert and
+        // the send.
         drop(self.holders.locked().insert(session, (holder, None)).map(move |(former, _)| former.send(successor)));
         let place = ClaimTicket { parking: self.clone(), session, claims, successor: None };
         (place, handed.await.ok())
@@ -151,11 +153,11 @@ impl Parked {
             () = sleep(time) => {}
             never = notices.send() => match never {},
         }
-        // Dropping the notices tells the homes that the session is no longer parked. That must precede the handover, because the
-        // next owner may park the session again.
+        // Dropping `notices` tells the homes that the session is no longer parked. Do that before handing the session over,
+        // because the next owner may park it again.
         drop(notices);
         match self.ticket.place.successor.take() {
-            // The send fails only if the process is exiting, because a claimant never stops waiting.
+            // The send fails only if the process is exiting, because the receiving task never stops waiting.
             Some(successor) => drop(successor.send(self)),
             None => drop(self.end()),
         }
@@ -192,7 +194,7 @@ impl Drop for Ticket {
 }
 
 impl ClaimTicket {
-    /// Whether no later claimant has joined the queue. The result stays valid only while `holders` is locked.
+    /// Whether this is still the newest claim on the session. The result stays valid only while `holders` is locked.
     fn is_last(&self) -> bool {
         !self.claims.is_terminated() && self.claims.is_empty()
     }

@@ -25,7 +25,7 @@ use crate::ticks;
 /// The minimum interval between batches. Under load, a batch then has the stanzas of many frames.
 const BATCH_EVERY: Duration = Duration::from_millis(2);
 
-/// The interval for replicating changes that are not urgent: the positions of the edges, and the acknowledgements from clients.
+/// The interval for replicating changes that are not urgent: the edges' log positions, and the clients' acknowledgements.
 const LIGHT_EVERY: Duration = Duration::from_secs(1);
 
 /// The minimum timeout for a standby to take the next chunk of a batch, or to acknowledge it.
@@ -34,7 +34,7 @@ const PATIENCE_MIN: Duration = Duration::from_millis(250);
 /// How long stanzas are withheld from clients while no standby confirms them. That is enough to fail over to a second standby.
 const WITHHELD_MAX: Duration = Duration::from_millis(500);
 
-/// The maximum timeout for a standby. Each timeout doubles the next one, so that slow links still work.
+/// The maximum timeout for a standby. The timeout doubles each time it expires, so that slow links still work.
 const PATIENCE_MAX: Duration = Duration::from_secs(5);
 
 /// A batch of at least this size counts as long. At 2 Mbit/s its transfer takes about `PATIENCE_MIN`.
@@ -64,7 +64,8 @@ struct Replicator {
     link: Option<Link>,
     /// The node to which the last batch was sent.
     standby: u32,
-    /// The nodes that were sent a batch, and are not yet told to drop the journal. This includes the current standby.
+    /// The nodes that may have a copy of the journal, including the current standby. A node is removed once it is told to drop
+    /// its copy.
     former: BTreeSet<u32>,
     /// How many standbys have failed in a row.
     failed: usize,
@@ -75,10 +76,10 @@ struct Link {
     standby: Incarnation,
     batches: mpsc::Sender<wire::Told>,
     confirmations: Streaming<wire::Nothing>,
-    /// The position of each shard's edge, as last sent to the standby.
+    /// The log index that each shard's edge has delivered, as last sent to the standby.
     positions: BTreeMap<u16, u64>,
     progress: Arc<Progress>,
-    /// How long the last long batch took. It shows the bandwidth of the link, which short batches do not.
+    /// How long the last batch of at least `LONG_BYTES` took. Only such batches reveal the link's bandwidth.
     long_took: Duration,
 }
 

@@ -25,19 +25,19 @@ use crate::shards::delivery::caller;
 use crate::telemetry::alarms::{Alarm, Alarms};
 use crate::ticks;
 
-/// How long a holder waits for the answers to a session's stanzas before it hands out the snapshot. Without the wait those
-/// stanzas could be lost, because some clients do not resend unacknowledged ones.
+/// How long a holder waits for the homes to answer a session's pending requests, before it hands out the session snapshot.
+/// Without the wait, the client's stanzas could be lost: some clients do not resend unacknowledged ones.
 pub(crate) const SETTLING_MAX: Duration = Duration::from_millis(100);
 
-/// After its stream ends, a journal is kept for the grace period plus this time, because the grace period begins only when meta
-/// has noticed the failure.
+/// When a holder's stream ends, the standby keeps the journal for the grace period plus this margin. The margin is needed because
+/// the grace period begins only when meta notices the failure.
 const KEPT_BEYOND_GRACE: Duration = Duration::from_secs(60);
 
 /// The sessions that a stopping node migrates to this one.
 pub struct Migration {
     pub from: u32,
     pub sessions: Vec<Session>,
-    /// Signals that this node has tried to resume all of them.
+    /// Signals that this node has tried to resume all of `sessions`.
     pub done: oneshot::Sender<()>,
 }
 
@@ -57,8 +57,8 @@ struct StandbyState {
 struct Held {
     journal: Journal,
     of: Incarnation,
-    /// The incarnation of this node when the journal began. If the node has been declared dead since, another may have replaced
-    /// it as the standby, so the journal is not trusted.
+    /// This node's incarnation when it began to store the journal. A later incarnation does not trust the journal, because the
+    /// holder may have chosen another standby.
     by: Incarnation,
     /// The sessions whose snapshots another node has fetched in order to resume them. Their stanzas must not bounce when the
     /// journal expires.
@@ -77,7 +77,8 @@ impl Standby {
         tokio::spawn(watch_alarm(hub.journal.clone(), hub.metrics.alarms.clone()));
     }
 
-    /// Returns the receiver of the sessions that other nodes migrate here. The node accepts migrations until it is dropped.
+    /// Returns the receiver of the sessions that other nodes migrate here. The node accepts migrations until the receiver is
+    /// dropped.
     pub fn migrations(&self) -> mpsc::Receiver<Migration> {
         let (target, migrations) = mpsc::channel(1);
         // `set` cannot fail, because a node starts to accept clients only once.
@@ -138,8 +139,8 @@ impl Standby {
         Ok(wire::Nothing {})
     }
 
-    /// Drops a journal that gets no batch after number `last` within the grace period plus `KEPT_BEYOND_GRACE`. If the journal's
-    /// node is dead, bounces the undelivered stanzas from other users.
+    /// Waits for the grace period plus `KEPT_BEYOND_GRACE`, then drops the journal unless a batch newer than `last` has arrived.
+    /// If the holder is dead, also bounces the undelivered stanzas from other users.
     async fn expire(self, process: u64, last: u64) {
         let Ok(grace) = self.hub().map(|hub| hub.grace()) else { return };
         sleep(grace + KEPT_BEYOND_GRACE).await;

@@ -13,8 +13,8 @@ use super::handle::SessionHandle;
 use crate::locks::Locked;
 use crate::planted::{self, Bug};
 
-/// How many stanzas a client may send beyond the count that the standby has confirmed. The client may resend them all, so they
-/// must fit into a shard's memory of request numbers. The margin is for the node's own requests.
+/// How many stanzas a client may send beyond the count that the standby has confirmed. The client may resend them all, and a
+/// shard remembers only `UNANSWERED_MAX` request numbers to detect duplicates. The other 8 are for the node's own requests.
 const UNCONFIRMED_MAX: u64 = UNANSWERED_MAX as u64 - 8;
 
 #[derive(Debug, Default)]
@@ -34,7 +34,7 @@ struct Counts {
     given_up: Option<u64>,
     /// The request numbers of stanzas that were handled while an earlier stanza was still unhandled.
     early: BTreeSet<u64>,
-    /// The count of handled stanzas that the standby has confirmed; `None` if acknowledgements wait for no standby.
+    /// The count of handled stanzas that the standby has confirmed; `None` if acknowledgements do not wait for a standby.
     confirmed: Option<u64>,
 }
 
@@ -45,12 +45,12 @@ pub struct Unhandled {
     before: u64,
     /// The request number derived from the stanza; `None` unless the session is in this node's journal.
     numbered: Option<Numbered>,
-    /// For an archive query: the session in whose queue it has reserved space, and since when.
+    /// Set if the stanza is an archive query that has reserved queue space: the session, and the time of the reservation.
     reserved: OnceLock<(Arc<SessionHandle>, Instant)>,
 }
 
-/// A request number that derives from the stanza's position, so that a home detects a resend through any node. No request with a
-/// number below `floor` will be retried.
+/// A request number derived from the stanza's position in the client's stream. A home can thus detect a resent stanza, whichever
+/// node it comes through. No request with a number below `floor` will be retried.
 #[derive(Clone, Copy, Debug)]
 pub struct Numbered {
     pub number: u64,
@@ -66,7 +66,7 @@ pub struct Turn {
     pub reply: Option<OwnedSemaphorePermit>,
     /// The stanza that led to the request, if stanzas are counted.
     pub stanza: Option<Arc<Unhandled>>,
-    /// `None`: the request gets the next number of the session.
+    /// The request number derived from the stanza. With `None`, the request gets the session's next number.
     pub numbered: Option<Numbered>,
 }
 
@@ -169,7 +169,7 @@ impl Counts {
 }
 
 impl Unhandled {
-    /// The number and the floor for the stanza's request; `None` if the request is to get the session's next number.
+    /// The request number derived from this stanza; `None` if the request is to get the session's next number.
     pub fn numbered(&self) -> Option<Numbered> {
         self.numbered
     }

@@ -54,7 +54,7 @@ pub enum NotResumed {
     Lost,
     /// A node or a home does not answer, or another node has claimed the session first. The client may retry.
     NotNow,
-    /// The client's count is too high: it was sent only this many stanzas. The session has ended.
+    /// The client acknowledges more stanzas than were sent, so the session has ended. The value is the number sent.
     TooHigh(u64),
 }
 
@@ -156,7 +156,8 @@ async fn move_here(
         is_complete &= is_whole(verdict)?;
     }
     if !is_complete {
-        // A shard cannot replay all that the session missed. So the session ends here, and the stanzas from other users bounce.
+        // One of the shards cannot replay all that the session missed. So end the session, and bounce its unread stanzas from
+        // other users.
         handle.unkeep();
         handle.outbound().end_arrival();
         return Err(NotResumed::Lost);

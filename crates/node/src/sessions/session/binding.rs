@@ -17,7 +17,7 @@ use super::handle::{EndCause, SessionHandle};
 use super::{LEAVE_MAX, NotBound, OpenSession};
 use crate::sessions::hub::Hub;
 
-/// Counts the rounds of rebinding on this node, so that `bind` can detect one that ran concurrently.
+/// Counts how often this node has rebound its sessions, so that `bind` can detect a concurrent rebinding.
 #[derive(Debug, Default)]
 pub struct Rebindings(AtomicU64);
 
@@ -42,8 +42,8 @@ pub(super) async fn bind(hub: &Hub, handle: &Arc<SessionHandle>) -> Result<(), N
     }
     handle.standing().bound = true;
     if before != hub.rebindings.0.load(Ordering::SeqCst) {
-        // A round of rebinding ran meanwhile and skipped this session. The home may have bound it to an ended incarnation of this
-        // node.
+        // The node has rebound its sessions meanwhile, but skipped this one. The home may have bound this session to an ended
+        // incarnation of the node.
         rebind(hub, handle);
     }
     Ok(())
@@ -51,8 +51,8 @@ pub(super) async fn bind(hub: &Hub, handle: &Arc<SessionHandle>) -> Result<(), N
 
 /// Ends the earlier sessions of a client installation that is about to bind `resource` (XEP-0386 §3.2).
 ///
-/// The coming bind replaces only the session with the same resource. Each other session of the installation is replaced here, by
-/// binding its resource and unbinding at once. That logs its end, which reaches it on any node, even if it is parked.
+/// That bind will replace only the session with the same resource. This function ends each other session by binding its resource
+/// and unbinding at once. The replacement goes through the log, so it ends the session on any node, even a parked session.
 pub async fn end_earlier(
     hub: &Arc<Hub>,
     (account, generation): (&BareJid, u64),
@@ -82,16 +82,16 @@ pub fn rebind_all(hub: &Hub) {
     }
 }
 
-/// Rebinds the sessions of one shard's accounts. This node has missed frames of that shard and cannot recover them, and one of
-/// them may have reported that a session was replaced.
+/// Rebinds the sessions of one shard's accounts, after this node has lost frames of that shard. A lost frame may have reported
+/// that a session was replaced.
 pub fn rebind_of(hub: &Hub, shard: u16) {
     hub.rebindings.0.fetch_add(1, Ordering::SeqCst);
     let all = hub.sessions.all().into_iter();
     all.filter(|handle| hub.shard_of(&handle.session.jid.to_bare()) == shard).for_each(|handle| rebind(hub, &handle));
 }
 
-/// Rebinds one session; the edge retries the request until it is answered. The request is never sent after the session's unbind
-/// request, because it would then bind a session that no longer exists.
+/// Rebinds one session; the edge retries the request until it is answered. Does nothing once the unbind request was sent, because
+/// the home would bind a session that no longer exists.
 fn rebind(hub: &Hub, handle: &Arc<SessionHandle>) {
     let standing = handle.standing();
     if !standing.bound || handle.is_ended() {

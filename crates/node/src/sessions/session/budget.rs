@@ -21,7 +21,7 @@ use crate::ticks;
 /// Unused budgets are not swept while the table has fewer accounts than this.
 const SWEEP_MIN: usize = 64;
 
-/// The bytes assumed for a long reply of a room: the occupants and the history for a newcomer, or a list of affiliations.
+/// The assumed size of a room's long reply, such as the occupants and history sent on a join, or a list of affiliations.
 const REPLY_BYTES: u64 = 4 * 1024 * 1024;
 
 /// The number of semaphore permits that represent the whole memory limit of an account.
@@ -50,7 +50,8 @@ pub(crate) struct Budget {
     account: BareJid,
     node: Arc<OfNode>,
     rate: Mutex<ByteRate>,
-    /// The account's sessions. One that has left the session table still counts until its queue is freed.
+    /// The account's sessions. A session that has left the `SessionTable` still counts against the budget until its queue is
+    /// freed.
     sessions: Mutex<Vec<Weak<SessionHandle>>>,
     replies: Arc<Semaphore>,
 }
@@ -96,8 +97,9 @@ impl Budget {
         Err(Excess::of(stanza, per_minute, wait_ms))
     }
 
-    /// Waits until the account may ask for one more long reply; `None` if it has no memory limit. The reservation comes first,
-    /// because a reply takes memory at its home long before it reaches a queue.
+    /// Waits until the account has memory for one more long reply, and reserves that memory; `None` if there is no memory limit.
+    ///
+    /// Call this before sending the request, because a reply takes memory at the home long before it reaches a queue.
     pub async fn reserve_reply(&self) -> Option<OwnedSemaphorePermit> {
         let permits = (PERMITS * REPLY_BYTES).checked_div(self.limits().memory_bytes_max)?.clamp(1, PERMITS / REPLIES_MIN);
         // The semaphore is never closed.
@@ -106,8 +108,8 @@ impl Budget {
 
     /// Ends the session with the longest queue if the account's queues together exceed the limit.
     ///
-    /// The closed queue of an ended session takes seconds to be freed, and its client may log in again meanwhile. If that queue
-    /// counted in full, the other sessions would be ended too. So with closed queues the total may reach 1.5 times the limit.
+    /// Including the queues of ended sessions, the total may reach 1.5 times the limit. Such a queue takes seconds to be freed,
+    /// and the client may log in again meanwhile. Without this allowance, the account's other sessions would be ended too.
     pub fn limit_queues(&self) {
         let Some((_, ledger)) = self.node.terms.get() else { return };
         let Some(max) = self.limits().queue_bytes_max(ledger.of(&self.account)) else { return };

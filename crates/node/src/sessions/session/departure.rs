@@ -1,4 +1,5 @@
-//! Cleans up after a session that has moved to another node. That node is now responsible for its seats and its unread stanzas.
+//! Cleans up after a session that has moved to another node. The new holder is responsible for the session's seats and unread
+//! stanzas.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -14,8 +15,11 @@ use super::ack_counter::{Numbered, Turn};
 use super::handle::SessionHandle;
 use crate::sessions::hub::Hub;
 
-/// This node waits for the grace period plus this margin, then vacates the seats that have not moved. If the new holder crashes
-/// during the move, a third node needs that time to finish it. The margin covers the time that meta needs to notice the crash.
+/// After a session has moved away, this node waits for the grace period plus this margin. Then it vacates the seats that were
+/// left behind.
+///
+/// The wait lets a third node finish the move if the new holder crashes. The margin is the time that meta needs to notice the
+/// crash.
 const LEFT_BEYOND_GRACE: Duration = Duration::from_secs(10);
 
 /// Removes a moved session from this node, and drops its pending requests. A second call does nothing.
@@ -23,7 +27,8 @@ pub(super) fn let_go(hub: &Arc<Hub>, handle: &Arc<SessionHandle>) {
     let Some(header) = handle.unkeep() else { return };
     hub.sessions.forget(handle);
     drop(handle.outbound().close());
-    // If the session has unanswered requests, every edge must drop them, because a stanza to another user may wait at any shard.
+    // Tell every edge to drop the session's unanswered requests, if there are any. A stanza to another user may be waiting at any
+    // shard.
     match handle.unanswered.available_permits() < UNANSWERED_MAX {
         true => hub.shards().for_each(|shard| hub.let_go(shard, handle.session.id)),
         false => header.shards.keys().for_each(|shard| hub.let_go(*shard, handle.session.id)),
@@ -37,7 +42,7 @@ pub(super) fn let_go(hub: &Arc<Hub>, handle: &Arc<SessionHandle>) {
     });
 }
 
-/// Vacates the seats that no node has taken over. A home refuses that if a seat has moved after all.
+/// Vacates the session's seats that no other node has taken over. A home refuses to vacate a seat that has moved.
 fn leave_what_stayed(hub: &Hub, handle: &SessionHandle) {
     let shards: BTreeSet<u16> = handle.rooms().iter().map(|room| hub.shard_of(room)).collect();
     for shard in shards.into_iter().filter(|_| hub.sessions.find(&handle.session).is_none()) {

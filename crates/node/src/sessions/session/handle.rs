@@ -52,19 +52,19 @@ pub struct SessionHandle {
 /// The session's state at its account's home, as of the last request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct BindingState {
-    /// Whether the home was ever asked to bind it.
+    /// Whether the home was ever asked to bind the session.
     pub asked: bool,
     /// True from when the home confirms the binding until the session ends.
     pub bound: bool,
-    /// The priority of its presence; `None` if it is unavailable.
+    /// The priority of the session's presence; `None` if the session is unavailable.
     pub priority: Option<i8>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum EndCause {
-    /// Another session has bound its full JID (RFC 6120 §7.7.2.2).
+    /// Another session has bound the same full JID (RFC 6120 §7.7.2.2).
     Replaced,
-    /// Another connection has tried to resume it with a count that is too high (XEP-0198 §4).
+    /// Another connection tried to resume the session, and acknowledged more stanzas than were sent (XEP-0198 §4).
     Miscounted,
     SlowReader,
     AccountDeleted,
@@ -135,7 +135,7 @@ impl SessionHandle {
         &self.outbound
     }
 
-    /// Asks the session's owner to end it. Only the first cause is recorded.
+    /// Asks the connection or task that owns the session to end it. Only the first cause is recorded.
     pub fn end(&self, end: EndCause) {
         if self.end.set(end).is_ok() {
             self.ended.notify_waiters();

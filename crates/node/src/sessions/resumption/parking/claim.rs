@@ -1,5 +1,5 @@
-//! How this node gets a session that a client resumes, or that a stopping node migrates to it: from a local holder, or from
-//! another node.
+//! Gets a session for a resuming client, or for a migration from a stopping node. The session comes from its current owner on
+//! this node, or from another node.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,7 +29,7 @@ pub enum Unclaimed {
     /// The session may still exist, but cannot be resumed here now. The server must not answer `<failed/>`, because the client
     /// would then discard its state.
     NotNow,
-    /// The client's count is too high: another node has sent it only this many stanzas.
+    /// The client acknowledges more stanzas than the session's holder, another node, has sent. The value is the number sent.
     TooHigh(u64),
 }
 
@@ -43,12 +43,12 @@ impl Drop for Claimed {
 }
 
 impl Parking {
-    /// Claims the session that `token` names, for a client that has received `has` stanzas. If the session arrives after this
-    /// future is dropped or has timed out, it is parked on this node.
+    /// Claims the session that `token` names, for a client that has received `has` stanzas. If this future is dropped or times
+    /// out, a session that still arrives is parked on this node.
     pub async fn claim(self: &Arc<Self>, account: &BareJid, token: &str, has: u32) -> Result<Box<Parked>, Unclaimed> {
         let session = management::session_of(&self.secret, account, token).ok_or(Unclaimed::Gone(None))?;
-        // A delayed, stale attempt must not take the session from a newer connection, which has already acknowledged more than
-        // `has`.
+        // If the client has already acknowledged more than `has`, this attempt is stale. It must not take the session from the
+        // newer connection.
         let is_overtaken = |handle: &Arc<SessionHandle>| {
             handle.session.id == session && handle.outbound().with(|backlog| backlog.is_acknowledged_beyond(has))
         };
@@ -79,7 +79,7 @@ impl Parking {
         }
     }
 
-    /// Takes over a session from the node `from`, unless its client has already resumed it.
+    /// Takes over a session from the node `from`, unless the client has already resumed the session.
     async fn adopt(self: &Arc<Self>, from: u32, session: &Session) {
         // The semaphore is never closed.
         let (at, _permit) = (locate(&self.hub, &session.jid.to_bare(), session.id).await, self.moves.acquire().await);
@@ -152,7 +152,7 @@ impl Parking {
 }
 
 impl Parked {
-    /// Replaces the session's position in the queue of claimants with that of its new owner.
+    /// Replaces the previous owner's `ClaimTicket` with that of the session's new owner.
     fn at(mut self: Box<Self>, place: ClaimTicket) -> Box<Parked> {
         self.ticket.place = place;
         self

@@ -1,5 +1,5 @@
-//! Decides whether a session accepts a stanza from another user. Such stanzas must not overflow its queue, or any user could end
-//! another's session.
+//! Decides whether a session accepts a stanza from another user. Such stanzas must not overflow the session's queue, because any
+//! user could then end the session by flooding it.
 
 use conclave_cluster::edge::crowded;
 use conclave_xmpp::backlog::{Amount, Outgoing};
@@ -64,7 +64,8 @@ impl SessionHandle {
     }
 }
 
-/// Whether a refused stanza can bounce. An error never answers an error, and a room has no session that could receive one.
+/// Whether a refused stanza can bounce. An error must not bounce. A stanza from a room cannot, because a room has no session to
+/// receive the error.
 fn can_go_back(stanza: &Stanza) -> bool {
     let is_of_session = stanza.head().from.as_ref().is_some_and(|from| from.resource().is_some());
     is_of_session && stanza.may_be_answered() && !matches!(stanza, Stanza::Presence(_))

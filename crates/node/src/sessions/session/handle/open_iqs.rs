@@ -1,13 +1,13 @@
-//! Tracks a session's unanswered IQs to other users, so that their answers are accepted even when its queue is crowded. A refused
-//! answer would be lost: it cannot bounce, and its sender does not retry.
+//! Tracks a session's unanswered IQs to other users, so that the session accepts the answers even when its queue is over half
+//! full. A refused answer would be lost: it cannot bounce, and its sender does not retry.
 
 use std::collections::VecDeque;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use conclave_xmpp::{Iq, Jid};
 
-/// The most IQs remembered; a further one evicts the oldest. A client may query all occupants of a room at once, but only IQs to
-/// real JIDs count here, and few clients know that many.
+/// The most IQs remembered; a further one evicts the oldest. Only IQs to real JIDs count, so querying all occupants of a room
+/// does not use up the limit. Few clients know this many real JIDs.
 const AWAITED_MAX: usize = 256;
 
 /// The unanswered IQs, oldest first. Each is stored as a hash of its receiver and its id, because both may be long.
