@@ -3,7 +3,7 @@
 use std::fmt;
 use std::path::PathBuf;
 
-/// Everything that is wrong, one line each. There is at least one complaint.
+/// All errors in the settings, one line each. There is at least one.
 #[derive(Debug, thiserror::Error)]
 #[error("the settings cannot be used\n  {}", .complaints.iter().map(Complaint::to_string).collect::<Vec<_>>().join("\n  "))]
 pub struct SettingsError {
@@ -41,7 +41,7 @@ impl SettingsError {
 }
 
 impl ValueSource {
-    /// The kind of source, and the place in it.
+    /// Describes the source for a message, such as a flag or a position in the file.
     pub(super) fn source(&self) -> String {
         match self {
             ValueSource::File { path, line, .. } => format!("file {}:{line}", path.display()),

@@ -5,7 +5,8 @@ use conclave_cluster::meta::{FEATURE_LEVEL, ServiceSettings};
 use super::{Limits, ServiceTerms, Settings, WhoMay, check_in_cluster};
 
 impl Settings {
-    /// One sentence for each contradiction. `cluster` is as in [`Settings::in_force`].
+    /// Returns one sentence for each contradiction between settings. `cluster` has the cluster-wide values, which override the
+    /// node's own.
     pub fn contradictions(&self, cluster: &ServiceSettings) -> Vec<String> {
         let mut service = self.of_the_service();
         let (terms, _) = ServiceTerms::read(cluster, &service);
@@ -33,7 +34,7 @@ impl Settings {
 fn of_limits(node: &Limits, service: &Limits) -> Vec<String> {
     let stanza = ("stanza_bytes_max", node.stanza_bytes_max as u64);
     let queue = ("outbound_queue_bytes_max", node.outbound_queue_bytes_max as u64);
-    // The first of each pair should be at least the second. 0 is no limit.
+    // In each pair, the first limit should be at least as high as the second. A value of 0 means unlimited.
     let pairs = [
         (stanza, ("groupchat_bytes_max", service.groupchat_bytes_max as u64)),
         (("account_bytes_per_minute", service.account_bytes_per_minute), stanza),

@@ -20,7 +20,7 @@ impl Draft {
         Draft { settings: Settings::defaults(), valid: Vec::new(), wrong: Vec::new() }
     }
 
-    /// Takes one more value, which replaces an earlier one.
+    /// Stores a value for a key, replacing any earlier value. If the value is invalid, adds an error to `complaints`.
     pub(super) fn take(&mut self, given: Given, complaints: &mut Vec<Complaint>) {
         let Given { key, value, place } = given;
         self.settings.given.insert(key.name);
@@ -134,7 +134,7 @@ impl Draft {
         None
     }
 
-    /// Without a certificate a node may serve this machine only, and only if its settings ask for that.
+    /// Without a certificate, a node may accept clients only on loopback, and only if its settings explicitly allow that.
     fn check_without_certificate(&self, complain: &mut impl FnMut(String)) {
         let Settings { c2s, c2s_tls, websocket, plain_without_tls, .. } = &self.settings;
         let trial = *plain_without_tls == PlainWithoutTls::Loopback && c2s.iter().all(|address| address.ip().is_loopback());

@@ -1,6 +1,6 @@
 //! Text files in the encodings in which editors and shells save them. Windows PowerShell redirects output to UTF-16.
 
-/// Why a file cannot be decoded. The message continues a sentence whose subject is the file.
+/// Why a file cannot be decoded. The messages have no subject, because the caller names the file before them.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum EncodingError {
     /// The first line that is not UTF-8. The 8-bit encodings cannot be distinguished, so the decoder tries none.
@@ -13,7 +13,8 @@ pub enum EncodingError {
     BrokenUtf16,
 }
 
-/// Decodes UTF-8 or UTF-16, and drops a byte order mark. Without one, UTF-16 is known by its first character, which is ASCII.
+/// Decodes UTF-8 or UTF-16, and drops a byte order mark (BOM). UTF-16 without a BOM is detected by assuming that the first
+/// character is ASCII.
 pub fn decode_text(bytes: &[u8]) -> Result<String, EncodingError> {
     let line_at = |at: usize, bytes: &[u8]| bytes.iter().take(at).filter(|byte| **byte == b'\n').count() + 1;
     let text = match bytes {
@@ -22,7 +23,7 @@ pub fn decode_text(bytes: &[u8]) -> Result<String, EncodingError> {
         [0, 0, ..] => return Err(EncodingError::Null(1)),
         _ => str::from_utf8(bytes).map_err(|cause| EncodingError::NotUtf8(line_at(cause.valid_up_to(), bytes)))?.to_owned(),
     };
-    // Some libraries write a PEM file with the null byte that ends a string in C.
+    // Some libraries leave a C string's terminating null byte at the end of a PEM file.
     let text = text.trim_end_matches('\0');
     match text.find('\0') {
         Some(at) => Err(EncodingError::Null(line_at(at, text.as_bytes()))),

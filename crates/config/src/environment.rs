@@ -1,4 +1,5 @@
-//! The variables of the environment: `CONCLAVE_` and the name of the key in capitals. Lists have commas.
+//! Settings from environment variables. A variable's name is `CONCLAVE_` plus the key in capitals. Commas separate the items of a
+//! list.
 
 use std::ffi::OsString;
 
@@ -12,16 +13,16 @@ const OTHERS: &[&str] = &[
     "CONCLAVE_CONFIG",
     // The password of `conclave user`.
     "CONCLAVE_PASSWORD",
-    // The planted bug that a debug build switches on.
+    // Names a deliberate bug to enable in a debug build, to check that the tests catch it.
     #[cfg(debug_assertions)]
     "CONCLAVE_PLANTED",
-    // How long the test of a greedy account runs.
+    // The duration of the test in which one account tries to exhaust the server's resources.
     "CONCLAVE_GREEDY_SECONDS",
     // More scenarios for the tests.
     "CONCLAVE_SCENARIOS",
 ];
 
-/// Reads the settings in the environment. An unknown variable that begins with `CONCLAVE_` is a complaint.
+/// Reads the settings in the environment. An unknown variable that begins with `CONCLAVE_` adds an error to `complaints`.
 pub(super) fn read(
     environment: impl IntoIterator<Item = (OsString, OsString)>,
     given: &mut Vec<Given>,
@@ -39,7 +40,7 @@ pub(super) fn read(
     }
 }
 
-/// The variable of the key with this name.
+/// The name of the environment variable for the setting `name`.
 pub fn variable_of(name: &str) -> String {
     format!("CONCLAVE_{}", name.to_uppercase())
 }

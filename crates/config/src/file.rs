@@ -15,8 +15,8 @@ use super::value::{Given, Value};
 /// The tables that a file may have.
 const TABLES: &[&str] = &["limits"];
 
-/// Reads the settings in the file. Unknown keys and bad TOML are complaints. If the file cannot be read, that is the only
-/// complaint.
+/// Reads the settings in the file. Unknown keys and invalid TOML add errors to `complaints`. Returns `Err` if the file cannot be
+/// read.
 pub(super) fn read(path: &Path, given: &mut Vec<Given>, complaints: &mut Vec<Complaint>) -> Result<(), Complaint> {
     let complaint = |text: String| Complaint::new(ValueSource::WholeFile(path.to_owned()), text);
     let bytes = std::fs::read(path).map_err(|cause| complaint(format!("this file cannot be read: {cause}")))?;

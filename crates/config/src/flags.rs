@@ -1,5 +1,5 @@
-//! The flags: two dashes and the name of the key, with dashes for underscores. A list has commas, or its flag is given more than
-//! once.
+//! Settings from command-line flags: the key `a_b` has the flag `--a-b`. To give a list, separate its items with commas, or
+//! repeat the flag.
 
 use clap::{Arg, ArgAction, ArgMatches, Command};
 

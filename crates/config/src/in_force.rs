@@ -8,7 +8,7 @@ use super::key::Key;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct InForce {
-    /// As in a settings file.
+    /// The setting's name, as written in a settings file.
     pub name: &'static str,
     /// The items of a list are separated by spaces. Empty if the setting has no value.
     pub value: String,
@@ -17,7 +17,7 @@ pub struct InForce {
 }
 
 impl Settings {
-    /// All settings. `cluster` has the values that the cluster keeps, as far as they are known; they overrule the node's.
+    /// The effective value of every setting. `cluster` has the known cluster-wide values, which override the node's own.
     pub fn in_force(&self, cluster: &ServiceSettings) -> Vec<InForce> {
         let line = |key: &Key| {
             let (name, given) = (key.name, self.sources.get(key.name));

@@ -1,4 +1,4 @@
-//! One row of the table of settings, at run time.
+//! The run-time description of one setting from `table.rs`.
 
 use crate::Settings;
 use crate::parser::{FieldParser, Kind};
@@ -6,19 +6,19 @@ use crate::table::KEYS;
 use crate::value::Value;
 
 pub(super) struct Key {
-    /// The name in the file. The flag is the name with dashes, and the variable is `CONCLAVE_` with the name in capitals.
+    /// The name in the settings file. The name `a_b` has the flag `--a-b` and the environment variable `CONCLAVE_A_B`.
     pub name: &'static str,
     /// The TOML table that has the key. `None`: it is at the top of the file.
     pub table: Option<&'static str>,
     pub help: &'static str,
     pub scope: Scope,
-    /// The section of the reference, and the key's rank in it.
+    /// The key's section in `docs/configuration.md`, and its sort position in that section.
     #[cfg(test)]
     pub topic: (crate::reference::Topic, u8),
     pub parser: FieldParser,
 }
 
-/// Who keeps the value of a setting.
+/// Whether a setting belongs to each node or to the whole cluster.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Scope {
     /// Each node has its own.
@@ -32,11 +32,11 @@ pub(super) enum Scope {
 }
 
 impl Key {
-    /// The key of which `name` may be a misspelling: the closest one within two edits.
+    /// The key to suggest for a misspelt `name`: the closest one within an edit distance of two.
     pub(super) fn similar_to(name: &str) -> Option<&'static Key> {
         let name = name.to_lowercase();
         let distances = Key::all().map(|key| (strsim::osa_distance(&name, key.name), key));
-        // Two edits turn any short name into any other.
+        // Short names get a lower limit, because two edits could turn them into an unrelated key.
         let close = distances.filter(|(distance, _)| *distance <= 2.min(name.len() / 4));
         close.min_by_key(|(distance, _)| *distance).map(|(_, key)| key)
     }
@@ -50,7 +50,7 @@ impl Key {
         Key::all().find(|key| key.name == name)
     }
 
-    /// Whether the cluster keeps the value.
+    /// Whether the cluster stores one value of this setting for all nodes.
     pub(super) fn is_of_the_service(&self) -> bool {
         matches!(self.scope, Scope::Service | Scope::Domain)
     }
@@ -87,7 +87,7 @@ impl Key {
     /// Stores the value in the key's field, or says what is wrong with it.
     pub(super) fn set(&self, value: &Value, settings: &mut Settings) -> Result<(), String> {
         let (name, allowed) = (self.name, &self.parser.allowed);
-        // A private key must not get into a message.
+        // Refuses PEM content first, so that no error message quotes a private key.
         if self.text_of(value).contains("-----BEGIN ") {
             return Err(format!("`{name}` cannot be the content of a PEM file; it takes {allowed}"));
         }

@@ -51,7 +51,7 @@ pub const DIRECTORY_DEFAULT: &str = "/var/lib/conclave";
 const C2S_PORT: u16 = 5222;
 const C2S_TLS_PORT: u16 = 5223;
 
-/// The port for joining nodes. It follows 7400, on which nodes usually listen for their peers.
+/// The default port for joining nodes: one above the usual peer port, 7400.
 const ENTER_PORT: u16 = 7401;
 
 /// The wildcard address. On Linux it accepts IPv4 connections too.
@@ -59,14 +59,14 @@ fn everywhere(port: u16) -> SocketAddr {
     SocketAddr::new(Ipv6Addr::UNSPECIFIED.into(), port)
 }
 
-/// Where a node listens, with the ports that the system chose for 0.
+/// The addresses on which a node listens. A configured port 0 is replaced by the port that the system chose.
 #[derive(Clone, serde::Serialize, serde::Deserialize, PartialEq, Eq, Debug)]
 pub struct Addresses {
     /// With STARTTLS.
     pub c2s: Vec<SocketAddr>,
     /// With TLS from the first byte.
     pub c2s_tls: Vec<SocketAddr>,
-    /// With WebSocket. Nodes of earlier versions do not name any.
+    /// For clients that use WebSocket. Nodes of earlier versions omit this field.
     #[serde(default)]
     pub websocket: Vec<SocketAddr>,
     /// Metrics and health.
@@ -92,7 +92,7 @@ pub struct WebSocket {
 pub struct Member {
     pub cluster: String,
     pub node: u32,
-    /// The address that the other nodes were given for it, `host:port`.
+    /// The `host:port` at which the other nodes were told to reach this node.
     pub address: Option<String>,
 }
 
@@ -101,11 +101,12 @@ pub struct Member {
 pub struct Entering {
     /// Where the seeds accept joining nodes, `host:port`. Empty: this node accepts others, but does not join automatically.
     pub seeds: Vec<String>,
-    /// Each line is a secret. The node uses the first, and accepts all.
+    /// A file with one cluster secret on each line. The node uses the first secret itself, and accepts any of them from other
+    /// nodes.
     pub secret_file: PathBuf,
     /// The address on which the node accepts joining nodes. `None`: the default one.
     pub listen: Option<SocketAddr>,
-    /// The only cluster that the node may join. `None`: any, and it may create one.
+    /// The name of the only cluster that the node may join. With `None`, the node may join any cluster, or create one.
     pub cluster: Option<String>,
     /// Whether a node with an empty directory refuses to start, instead of joining or creating a cluster.
     pub never: bool,
@@ -131,7 +132,7 @@ pub struct CertificateFiles {
 pub enum PlainWithoutTls {
     #[default]
     Never,
-    /// Clients on loopback may, for trials and tests.
+    /// Only clients on loopback may log in without TLS. Meant for trials and tests.
     Loopback,
 }
 

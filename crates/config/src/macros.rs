@@ -15,18 +15,18 @@ macro_rules! settings {
             $($(#[doc = $help])+ $vis $field: $type,)+
             pub limits: Limits,
             pub websocket: WebSocket,
-            /// How nodes form a cluster by themselves. `None`: they are invited.
+            /// The settings for forming a cluster automatically through seeds. `None` if nodes join by invitation.
             pub entering: Option<Entering>,
             /// `None`: the node listens on loopback only.
             pub certificate: Option<CertificateFiles>,
             /// The keys that were given; the others have their defaults.
             pub given: BTreeSet<&'static str>,
-            /// The value of each given key as text, and the last source that gives it.
+            /// For each key that was set explicitly: its value as text, and the source of that value.
             pub(crate) sources: BTreeMap<&'static str, (String, ValueSource)>,
         }
 
         impl Settings {
-            /// The default of each row. These are no valid settings, because `domain` is required.
+            /// The default of every setting. The result is not valid by itself, because `domain` has no default.
             pub(crate) fn defaults() -> Settings {
                 Settings {
                     $($field: $default,)+
@@ -81,7 +81,8 @@ macro_rules! key {
     };
 }
 
-/// Collects the fields whose scope is `Service` in the brackets, and then declares the struct.
+/// Declares `ServiceTerms` with the fields whose scope is `Service`. The macro recurses over all fields, and accumulates those in
+/// `[...]`.
 macro_rules! service_terms {
     ([$($kept:tt)*] Service $field:ident: $type:ty, $($rest:tt)*) => {
         service_terms!([$($kept)* $field: $type,] $($rest)*);
@@ -90,12 +91,12 @@ macro_rules! service_terms {
         service_terms!([$($kept)*] $($rest)*);
     };
     ([$($field:ident: $type:ty,)+]) => {
-        /// The service settings that all nodes apply, with the same meaning as in [`Settings`]. The domains are missing, because
-        /// each node must be given the right ones itself.
+        /// The cluster-wide settings, with the same meaning as in [`Settings`]. The domains are left out, because each node must
+        /// have the right domains in its own settings.
         #[derive(Clone, PartialEq, Eq, Debug)]
         pub struct ServiceTerms {
             $(pub $field: $type,)+
-            /// Only the limits whose scope is the service count.
+            /// Only the cluster-wide limits (scope `Service`) are meaningful here.
             pub limits: Limits,
         }
 

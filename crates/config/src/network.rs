@@ -23,7 +23,7 @@ impl fmt::Display for Network {
     }
 }
 
-/// The parser of `IpNet` takes no single address and no spaces, and does not say what is wrong.
+/// Does not use the parser of `IpNet`, which rejects single addresses and spaces, and gives no reason for an error.
 impl FromStr for Network {
     type Err = String;
 

@@ -9,7 +9,7 @@ use conclave_xmpp::BareJid;
 use crate::value::Value;
 use crate::{Settings, syntax};
 
-/// The error says why a value is invalid. It is empty if the description of the allowed values says enough.
+/// The error text says why a value is invalid. The text is empty if the user needs only the description of the allowed values.
 pub(super) type Parsed<T> = Result<T, String>;
 
 type Show<T> = Box<dyn Fn(&T) -> String + Send + Sync>;
@@ -39,7 +39,7 @@ pub(super) struct FieldParser {
     pub allowed: String,
     /// Leaves the field unchanged if the value is invalid.
     pub set: Set,
-    /// The field as the cluster stores it, and as `serve --check` prints it. Spaces separate the items of a list.
+    /// Formats the field's value as the cluster stores it and `serve --check` prints it. Spaces separate the items of a list.
     pub show: Show<Settings>,
 }
 
@@ -100,7 +100,7 @@ pub(super) fn list<T: Display + 'static>(item: fn(&str) -> Parsed<T>, allowed: &
     Parser::new(Kind::List, allowed, Value::list, parse, |list| list.iter().map(T::to_string).collect::<Vec<_>>().join(" "))
 }
 
-/// A list whose items make one value together.
+/// A parser that converts a whole list into one value, instead of item by item.
 pub(super) fn whole_list<T: 'static>(
     parse: fn(&[String]) -> Parsed<T>,
     items: fn(&T) -> Vec<String>,

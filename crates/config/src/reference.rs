@@ -82,7 +82,8 @@ fn entry(key: &Key) -> String {
     text
 }
 
-/// Numbers and switches have their default in the table. The other settings have it at the end of their help.
+/// Returns a key's help text and its default. The defaults of numbers and booleans come from `table.rs`. Other defaults are taken
+/// from the end of the help text.
 fn help_and_default(key: &Key) -> (&'static str, String) {
     match key.parser.kind {
         Kind::Number { .. } | Kind::Switch => (key.help, key.show(&Settings::defaults())),
@@ -104,7 +105,8 @@ fn scope(scope: Scope) -> &'static str {
     }
 }
 
-/// Wraps a paragraph, with `indent` before all lines but the first. Quoted examples become code, so that they are not links.
+/// Wraps a paragraph, with `indent` before all lines but the first. Quoted examples become code spans, so that Markdown does not
+/// render them as links.
 fn wrapped(paragraph: &str, indent: &str) -> String {
     let is_quoted = [false, true].into_iter().cycle();
     let code = |(part, is_quoted): (&str, bool)| if is_quoted { format!("`\"{part}\"`") } else { part.to_owned() };

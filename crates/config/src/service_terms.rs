@@ -1,5 +1,5 @@
-//! The settings of the service. The cluster keeps one set for all its nodes. The settings that a node itself was given apply only
-//! when the cluster is created.
+//! The service settings, which the cluster stores once for all its nodes. A node's own values for them apply only when the
+//! cluster is created.
 
 use conclave_cluster::meta::ServiceSettings;
 use conclave_muc::{RoomDefaults, Service};
@@ -18,13 +18,13 @@ pub fn service_keys() -> impl Iterator<Item = &'static str> {
 const SHARDS: &str = "shards";
 
 impl Settings {
-    /// The settings of the service as this node was given them, by key.
+    /// This node's own values for the cluster-wide settings, by key.
     pub fn of_the_service(&self) -> ServiceSettings {
         Key::all().filter(|key| key.is_of_the_service()).map(|key| (key.name.to_owned(), key.show(self))).collect()
     }
 
-    /// The settings that this node was given, and that differ in its cluster: the key, the node's value, and the cluster's value.
-    /// `service` and `shards` are those of the cluster.
+    /// Lists this node's explicit settings that the cluster overrides, as (key, node's value, cluster's value). `service` and
+    /// `shards` are the cluster's values.
     pub fn overruled(&self, service: &ServiceSettings, shards: u16) -> Vec<(&'static str, String, String)> {
         let (mut own, mut holds) = (self.of_the_service(), service.clone());
         own.insert(SHARDS.to_owned(), self.shards.to_string());
@@ -36,8 +36,8 @@ impl Settings {
 }
 
 impl ServiceTerms {
-    /// Takes each value from `service`, or from `own` if `service` has none that this version can read. Also returns an error
-    /// message for each value that it cannot read.
+    /// Parses the cluster's settings, `service`. If a value is missing or this version cannot parse it, uses the node's value
+    /// from `own`. Also returns an error message for each value that failed to parse.
     pub fn read(service: &ServiceSettings, own: &ServiceSettings) -> (ServiceTerms, Vec<String>) {
         let mut settings = Settings::defaults();
         let mut complaints = Vec::new();
@@ -50,7 +50,8 @@ impl ServiceTerms {
     }
 }
 
-/// Checks a new value. Returns it as the cluster keeps it, or says why the key cannot have it.
+/// Validates a new value for the setting `name`. Returns the value in the form that the cluster stores, or the reason for
+/// refusing it.
 pub fn check(name: &str, text: &str) -> Result<String, String> {
     let key = Key::named(name).ok_or_else(|| {
         format!("unknown setting `{name}`; the service settings are {}", service_keys().collect::<Vec<_>>().join(", "))
@@ -66,7 +67,7 @@ pub fn check(name: &str, text: &str) -> Result<String, String> {
     }
 }
 
-/// Checks a value that [`check`] has returned against the cluster that is to keep it: its settings and its feature level.
+/// Checks that a value is compatible with the cluster's other settings and its feature level. `text` is a result of [`check`].
 pub fn check_in_cluster(name: &str, text: &str, service: &ServiceSettings, feature_level: u32) -> Result<(), String> {
     let is_new = (name == "room_defaults" && !text.is_empty()) || (name, text) == ("room_lock_seconds_max", "0");
     if is_new && feature_level < RoomDefaults::SINCE_LEVEL {

@@ -9,7 +9,7 @@ use tracing::level_filters::LevelFilter;
 use crate::Network;
 use crate::parser::Parsed;
 
-/// RFC 1035 §2.3.4, for a name in text form.
+/// The maximum length of a domain name in text form (RFC 1035 §2.3.4).
 const NAME_BYTES_MAX: usize = 253;
 
 pub(super) fn domain(text: &str) -> Parsed<BareJid> {
@@ -22,7 +22,7 @@ pub(super) fn account(text: &str) -> Parsed<BareJid> {
     if jid.local().is_none() {
         return Err(format!("\"{text}\" has no @"));
     }
-    // A domain cannot contain a comma, so the operator has separated two accounts with one.
+    // A comma in the domain means that the operator tried to separate two accounts with a comma.
     if jid.domain().contains(',') {
         return Err(format!("\"{text}\" has a comma in its domain; `conclave settings set` separates accounts with spaces"));
     }
@@ -49,7 +49,8 @@ pub fn is_host_and_port(text: &str) -> bool {
     (is_ip || is_host_name(host)) && port.parse::<u16>().is_ok_and(|port| port != 0)
 }
 
-/// RFC 1123 §2.1, and underscores, which the names of containers have. A name that ends in a number is a mistyped IP address.
+/// Checks a host name by RFC 1123 §2.1, but allows underscores, because container names have them. A name whose last label is a
+/// number is refused as a mistyped IP address.
 fn is_host_name(host: &str) -> bool {
     let host = host.strip_suffix('.').unwrap_or(host);
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
@@ -82,7 +83,7 @@ pub(super) fn log_filter(text: &str) -> Parsed<String> {
     check_directives(text).map(|()| text.to_owned())
 }
 
-/// Ignores the limits of the service. They may change, so a room applies them when it is created.
+/// Does not check the defaults against the service's limits. Those limits may change, so they are applied when a room is created.
 pub(super) fn room_defaults(list: &[String]) -> Parsed<RoomDefaults> {
     RoomDefaults::parse(list, &Service::default()).map_err(|why| why.to_string())
 }
@@ -98,13 +99,14 @@ pub(super) fn websocket_url(text: &str) -> Parsed<String> {
     after_scheme(text, "ws").map(|_| text.to_owned())
 }
 
-/// People copy an origin from the address bar, with a trailing slash.
+/// Parses a web origin. Drops a trailing slash, because an origin copied from a browser's address bar has one.
 pub(super) fn origin(text: &str) -> Parsed<String> {
     let origin = text.trim_end_matches('/');
     if after_scheme(origin, "http")?.contains('/') { Err(format!("\"{text}\" has a path")) } else { Ok(origin.to_owned()) }
 }
 
-/// The URL after `scheme://` or its secure form. Except for `&`, it has no character that XML or JSON must escape.
+/// Returns the part of `url` after `scheme://` or its TLS variant, such as `wss://` for `ws`. Refuses characters that XML or JSON
+/// must escape, except `&`.
 fn after_scheme<'a>(url: &'a str, scheme: &str) -> Parsed<&'a str> {
     let (named, rest) = url.split_once("://").unwrap_or_default();
     let is_plain = !rest.is_empty() && rest.bytes().all(|byte| byte.is_ascii_graphic() && !b"\"'<>\\".contains(&byte));

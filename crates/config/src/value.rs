@@ -63,7 +63,7 @@ impl Value {
     }
 }
 
-/// As its source would write it.
+/// Formats the value for messages, in TOML-like syntax.
 impl fmt::Display for Value {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

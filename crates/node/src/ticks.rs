@@ -13,8 +13,8 @@ const NOT_CHOSEN: i64 = i64::MIN;
 
 static CHOSEN_OFFSET: AtomicI64 = AtomicI64::new(NOT_CHOSEN);
 
-/// An interval whose ticks coincide with those of all other intervals of the same period, or a multiple of it. The node thus
-/// wakes once for all its periodic tasks. A missed tick is skipped.
+/// Returns an interval with aligned ticks, so that the node wakes once for all its periodic tasks. Two intervals tick together if
+/// one period is a multiple of the other. A missed tick is skipped.
 pub fn every(period: Duration) -> Interval {
     let mut ticks = interval_at(next(period), period);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
@@ -37,8 +37,8 @@ pub fn at(now: u64) -> Instant {
     began() + Duration::from_millis(now)
 }
 
-/// The time for timestamps: the system's wall clock, unless it disagrees with the time that the node has chosen from its peers'
-/// clocks. Then it is the chosen time.
+/// The current time for timestamps. Normally this is the system clock. If that disagrees with the time chosen from the peers'
+/// clocks, the chosen time is returned.
 pub fn wall_clock() -> Timestamp {
     let (system, chosen) = (system_ms(), CHOSEN_OFFSET.load(Ordering::Relaxed));
     let chosen = if chosen == NOT_CHOSEN { system } else { chosen.saturating_add(monotonic_ms()) };
@@ -50,8 +50,8 @@ pub(crate) fn system_offset() -> i64 {
     system_ms() - monotonic_ms()
 }
 
-/// Sets the chosen time, as an offset from the monotonic clock. [`wall_clock`] returns that time whenever the system clock
-/// disagrees.
+/// Sets the time that the node has chosen from its peers' clocks, as an offset from the monotonic clock. [`wall_clock`] returns
+/// that time whenever the system clock disagrees.
 pub(crate) fn choose_offset(offset: i64) {
     CHOSEN_OFFSET.store(offset, Ordering::Relaxed);
 }

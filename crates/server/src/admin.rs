@@ -40,7 +40,8 @@ pub const LINE_BYTES_MAX: usize = 64 * 1024;
 /// The size limit of a response. The status of a cluster with 1024 shards fits.
 pub const ANSWER_BYTES_MAX: usize = 1024 * 1024;
 
-/// The maximum number of accounts or sessions in one page. The accounts fit a response even with the longest names.
+/// The maximum number of accounts or sessions in one page. A page of accounts fits into `ANSWER_BYTES_MAX` even with the longest
+/// names.
 pub const LIST_MAX: usize = 200;
 
 /// The socket of the node that has this directory.

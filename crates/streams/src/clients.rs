@@ -39,8 +39,8 @@ pub async fn end_deleted(node: Arc<Node>) {
     loop {
         let sessions = &node.sessions;
         for account in sessions.accounts() {
-            // Generations are compared, because a stalled node may learn at once that an account was deleted and created again.
-            // The sessions are read before the account, so that a session of a newer account is never ended.
+            // Compares generations, because a stalled node may learn of an account's deletion and re-creation in one update.
+            // Reads the sessions before the account, so that no session of the re-created account is ended.
             let (handles, generation) = (sessions.of(&account), node.accounts.get(&account).map(|account| account.generation));
             handles
                 .iter()

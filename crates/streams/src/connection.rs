@@ -1,5 +1,5 @@
-//! One client's connection. It feeds bytes to the stream machine, executes the machine's actions, and writes the stanzas that
-//! others send to the session.
+//! One client's connection. It feeds bytes to the XMPP stream's state machine, executes that machine's actions, and writes the
+//! stanzas that others send to the session.
 
 mod backpressure;
 mod binding;
@@ -110,7 +110,7 @@ struct Connection {
     /// The login deadline. The server ends the stream if the client has not bound a resource by then.
     deadline: Instant,
     silence: Silence,
-    /// The metric label for the session's end, unless the server ends it or the node stops.
+    /// The reason that the metrics record when the session ends. It is not used if the server ends the session or the node stops.
     farewell: SessionEnd,
 }
 
@@ -133,7 +133,7 @@ enum Woken {
     /// Actions may be ready without a new read: they were held back earlier, or WebSocket frames arrived with the upgrade
     /// request.
     Ready,
-    /// A held archive query has timed out waiting for the client's acknowledgement.
+    /// An archive query has waited too long for the client's `<a/>`, which would free queue space for the results.
     Unacknowledged,
     Silence(Measure),
     Outgoing,
@@ -156,14 +156,14 @@ impl Connection {
                 Woken::Unacknowledged => self.managed.iter_mut().for_each(|managed| managed.ahead.lose_patience()),
                 Woken::Silence(Measure::GiveUp) => {
                     self.farewell = SessionEnd::Lost;
-                    // A parked session's connection is dropped without a stream error, because a client that reads a closing tag
-                    // does not resume.
+                    // If the session can be parked, the connection is dropped without a stream error. A client that reads the
+                    // stream's closing tag would not resume.
                     return if self.park() { Ok(Done::Closed) } else { self.end(ping_unanswered()).await };
                 }
                 Woken::Claimed => {
                     self.park();
-                    // A stopping node just drops the connection. Its clients should resume elsewhere, and would not after a
-                    // closing tag.
+                    // A stopping node just drops the connection, so that the client resumes on another node. A client that reads
+                    // the stream's closing tag would not resume.
                     return if self.terms.shutdown.is_cancelled() {
                         Ok(Done::Closed)
                     } else {
@@ -210,8 +210,8 @@ impl Connection {
     /// Waits for the next event. The connection does not read from a client that is over its rate limit.
     async fn woken(&mut self) -> io::Result<Woken> {
         let is_held = !self.actions.is_empty();
-        // Read before `self.is_held()`. Otherwise a pause could end between the two calls, and no timer would wake the held
-        // stanza.
+        // This call must precede `self.is_held()`. Otherwise the rate limit's pause could end between the two calls, and no timer
+        // would wake the connection for the waiting stanza.
         let paced_until = self.paced_until();
         if is_held && !self.is_held() {
             return Ok(Woken::Ready);
@@ -334,17 +334,17 @@ impl Connection {
         Ok(ControlFlow::Continue(()))
     }
 
-    /// Routes a stanza, which may have to wait for the answers to earlier ones. Meanwhile the connection keeps writing the
-    /// session's queue. Returns the stream error to send if the session ends meanwhile.
+    /// Routes a stanza, which may have to wait for the answers to earlier ones. During the wait, the connection keeps writing the
+    /// session's queue. If the session ends first, returns the stream error to send.
     async fn route(&mut self, stanza: Stanza) -> io::Result<Option<StreamError>> {
-        // The stanzas of an ended session, or at a stopping node, are ignored.
+        // Ignores the stanza if the session has ended or the node is stopping.
         let Some(session) = self.session.as_mut().filter(|session| session.is_heard()) else { return Ok(None) };
         self.meter.count(&stanza);
         let handle = session.handle().clone();
         let OpenSession { requests, outflow, .. } = session;
         let (asks_for_page, rooms_max) = (backpressure::asks_for_page(&stanza), self.terms.rooms_max);
-        // An archive query reserves queue space until it counts as handled. So it needs an ack counter even without stream
-        // management.
+        // An archive query reserves queue space for its results until the query is handled. An `AckCounter` tracks that, so the
+        // query needs one even without stream management.
         let acks = self.managed.as_ref().map(|managed| managed.acks.clone());
         let acks = acks.or_else(|| asks_for_page.then(Arc::<AckCounter>::default));
         let unhandled = OnceLock::new();
@@ -387,8 +387,7 @@ impl Connection {
         ended
     }
 
-    /// Gives the stream machine a result that it waits for. The resulting actions are queued ahead of those that are already
-    /// waiting.
+    /// Passes the stream machine a result that it was waiting for. The machine's new actions go to the front of the action queue.
     fn answer(&mut self, answer: impl FnOnce(&mut Stream, &mut Vec<Action>)) {
         let mut out = Vec::new();
         answer(&mut self.stream, &mut out);

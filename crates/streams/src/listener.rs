@@ -20,7 +20,7 @@ use crate::turned_away::Farewells;
 /// The pause after `accept` has failed for lack of a resource, such as file descriptors. An immediate retry would fail again.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// Timeout for a load balancer's PROXY header. It is sent at once, but packets may be lost.
+/// Timeout for reading the PROXY header. A load balancer sends the header at once, but packets may be lost.
 const HEADER_MAX: Duration = Duration::from_secs(5);
 
 struct Door {

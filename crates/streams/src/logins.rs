@@ -16,8 +16,8 @@ use crate::client::RemoteEnd;
 
 const MINUTE: Duration = Duration::from_secs(60);
 
-/// The most log lines a minute about failed logins from one address. That is more than a fail2ban jail needs, and few enough that
-/// one password guesser does not crowd out the others.
+/// The limit on log lines a minute about failed logins from one address. It is high enough to trigger fail2ban, and keeps one
+/// address from using up `LINES_MAX`.
 const LINES_PER_ADDRESS_MAX: u32 = 30;
 
 /// The most log lines a minute about failed logins in total, so that a botnet cannot fill the disk.

@@ -27,7 +27,8 @@ const REST_BYTES_MAX: usize = 8 * 1024;
 pub enum HeaderProgress {
     /// At least this many bytes are missing, and all of them belong to the header.
     Lacks(usize),
-    /// The header is complete. `None`: the connection is the load balancer's own, or the client is unknown.
+    /// The header is complete. Holds the client's address; `None` if the load balancer connected on its own behalf, or the client
+    /// is unknown.
     Client(Option<SocketAddr>),
 }
 

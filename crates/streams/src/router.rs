@@ -13,8 +13,8 @@ use conclave_node::sessions::session::requests::Requests;
 use conclave_node::ticks::wall_clock;
 use conclave_xmpp::{BareJid, Encoded, Stanza, StanzaError};
 
-/// Routes the session's next stanza. Waits while the session has too many unanswered requests. The session may be in `rooms_max`
-/// rooms.
+/// Routes the session's next stanza. Waits while the session has too many unanswered requests. `rooms_max` limits how many rooms
+/// the session may join.
 pub async fn route(requests: &mut Requests, stanza: Stanza, rooms_max: usize) {
     requests.hub().metrics.stanzas_in.inc();
     let Some(stanza) = requests.within_budget(stanza) else { return };

@@ -49,8 +49,8 @@ impl ConnectionSlots {
         ConnectionSlots::for_http(Purpose::Monitoring, max, per_address_max)
     }
 
-    /// Lowers the limits of an HTTP listener if the open file limit is low. The listener gets at most a quarter of the
-    /// descriptors, so that most remain for clients, and one address gets at most half of its slots.
+    /// Creates the slots of an HTTP listener, with lower limits if file descriptors are scarce. The listener gets at most a
+    /// quarter of the descriptors, so that most remain for clients. One address gets at most half of the listener's slots.
     fn for_http(purpose: Purpose, max: usize, per_address_max: usize) -> ConnectionSlots {
         let max = max.min(descriptors::connections_max(purpose).div_ceil(4));
         ConnectionSlots::with(purpose, max, per_address_max.min(max.div_ceil(2)))
@@ -66,7 +66,8 @@ impl ConnectionSlots {
         Ok(OfAll { _permit, _descriptor: Descriptor::take(self.purpose).ok_or(TurnedAway::OpenFiles)? })
     }
 
-    /// Completes a slot by counting it against the limit of the client's address. `address` is `None` if a proxy hides it.
+    /// Counts a connection against the limit per address; `of_all` already counts it against the total limit. `address` is `None`
+    /// if a proxy hides the client.
     pub fn take_for(&self, of_all: OfAll, address: impl Into<Option<IpAddr>>) -> Result<ConnectionSlot, TurnedAway> {
         let source = address.into().map(LoginSource::of);
         if let Some(source) = source {

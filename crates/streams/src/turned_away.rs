@@ -29,8 +29,8 @@ const HANDSHAKE_MAX: Duration = Duration::from_secs(2);
 /// Timeout for sending the stream error to a rejected client.
 const FAREWELL_MAX: Duration = Duration::from_millis(500);
 
-/// The most bytes that the server reads and discards from a rejected client. Closing with its stream header unread would reset
-/// the connection, and the client could lose the stream error.
+/// The most bytes that the server reads and discards from a rejected client. Closing the socket with unread bytes would reset the
+/// connection, and the client could lose the stream error.
 const UNDER_WAY_MAX: u64 = 16 * 1024;
 
 /// How often the node checks whether it can clear the alarm `open_files`.

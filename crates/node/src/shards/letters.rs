@@ -13,8 +13,8 @@ pub struct Posted {
     /// The id by which the receiving shard detects a duplicate; see [`conclave_cluster::journal::numbers::of_letter`]. `None` if
     /// no retried request can repeat the letter.
     pub(crate) id: Option<u64>,
-    /// A guard. The stanza that caused the letter counts as handled (XEP-0198) only when this is dropped: after the letter is
-    /// delivered or has bounced.
+    /// Dropped after the letter is delivered or has bounced. Until then, the stanza that caused the letter does not count as
+    /// handled (XEP-0198).
     pub(crate) _turn: Option<Arc<dyn Any + Send + Sync>>,
 }
 

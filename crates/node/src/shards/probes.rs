@@ -32,7 +32,7 @@ pub use wire::probe_server::ProbeServer;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 
-/// The timeout of a probe. It also bounds the error of a peer's time.
+/// The timeout of a probe. It also bounds the measurement error of a peer's clock.
 const ANSWER_MAX: Duration = Duration::from_secs(2);
 
 /// How long a node may rely on a peer's report. By then the next probe is answered or has timed out.
@@ -93,7 +93,7 @@ impl Probes {
             while let Some((node, report)) = asked.next().await {
                 let slow = reports.remove(&node).map_or(0, |last: Report| last.slow);
                 reports.extend(report.map(|report| (node, Report { slow: report.slow * (slow + 1), ..report })));
-                // Decides as soon as a majority confirms this node's clock, so that a frozen peer does not delay the node's
+                // Chooses the node's time as soon as a majority confirms its clock, so that a frozen peer does not delay the
                 // start.
                 if self.0.time.is_confirmed(&offsets(&reports), peers.len() + 1) {
                     self.judge(&reports, peers.len() + 1);

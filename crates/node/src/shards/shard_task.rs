@@ -58,7 +58,7 @@ pub enum ToShard {
         asked: LookingUp,
         revisions: Vec<Revision>,
     },
-    /// The operator wants the shard's time rewound, if it is ahead.
+    /// The operator asks to rewind the shard's time, if that time is in the future.
     RewindTime,
 }
 
@@ -134,7 +134,7 @@ struct ShardTask {
     driver: ReplicaDriver<Leadership>,
     rooms_max: usize,
     proposals: Proposals,
-    /// The driver's leadership at the last check. The task logs an activation when that changes.
+    /// The driver's leadership at the last check. The task compares with it to report each new activation in the node's log.
     leadership: Option<Leadership>,
     streams: EdgeStreams,
     barrier: Option<BarrierRound>,
@@ -145,7 +145,7 @@ struct ShardTask {
     rooms_counted: usize,
     /// Whether the task is idle and ticks only every `REST`: no event has come since the last tick, and nothing is due.
     rests: bool,
-    /// When the archive is next expired and verified.
+    /// When the task next deletes expired messages from the archive and verifies one of its files.
     tend_at: Instant,
 }
 
@@ -280,8 +280,8 @@ impl ShardTask {
         }
     }
 
-    /// The time before which archived messages expire; `None` if they never do. It is based on the earlier of the wall clock and
-    /// the shard's last change, so that a clock that is ahead deletes nothing.
+    /// Archived messages older than the returned time expire; `None` if messages never expire. The age is measured from the wall
+    /// clock or the shard's last change, whichever is earlier, so that a clock that is ahead deletes nothing early.
     fn forgotten_before(&self) -> Option<Timestamp> {
         let now = ticks::wall_clock().min(last_change(self.driver.replica().shard()));
         self.shared.terms.borrow().service.archives_since(now)
@@ -302,8 +302,8 @@ impl ShardTask {
         self.publish(Some(figures));
     }
 
-    /// Publishes the replica's figures; `None` when it stops. The metrics of rooms and occupants count only shards whose home is
-    /// here.
+    /// Publishes the replica's statistics. `figures` is `None` when the replica stops. The room and occupant metrics count only
+    /// shards whose home is on this node.
     fn publish(&self, figures: Option<ReplicaFigures>) {
         let at_home = |figures: Option<ReplicaFigures>| figures.filter(|figures| figures.serves).unwrap_or_default();
         let (former, now) = (at_home(self.shared.replicas.note(self.shard, figures)), at_home(figures));

@@ -51,11 +51,11 @@ pub(crate) fn archive_dir(node: &Path, shard: u16) -> PathBuf {
 /// The limit on concurrent queries, over all shards. More would only compete for the same disk.
 const READING_MAX: usize = 8;
 
-/// After a message, the writer sleeps this long to batch further ones, because waking it costs as much as a write. Any other job
-/// wakes it at once.
+/// After a message, the writer thread sleeps this long to batch further messages, because a wake-up costs as much as a write. Any
+/// other job wakes the thread at once.
 const GATHERING: Duration = Duration::from_millis(20);
 
-/// While the writer is busy, it runs jobs for this long between two slices of cleanup.
+/// The writer thread deletes old data in short steps. While jobs are waiting, it runs them for this long between two steps.
 const BETWEEN_SLICES: Duration = Duration::from_millis(20);
 
 #[derive(Clone)]
@@ -76,7 +76,8 @@ pub struct Archives {
 enum Job {
     /// Appends the records of committed entries. The writer batches these jobs.
     Keep { shard: u16, records: Vec<Record>, names: Vec<Named> },
-    /// Any other work. It sees the appends and the wipes of single messages from all earlier jobs.
+    /// Any other work. When it runs, all earlier jobs have appended their records and erased the single messages that they
+    /// delete.
     Run(Box<dyn FnOnce(&mut Files) + Send>),
 }
 
@@ -120,8 +121,8 @@ impl Archives {
         })
     }
 
-    /// Call when a replica starts or installs a snapshot. `archived` is the log index of the state's last archived message, or 0
-    /// if it has none.
+    /// Call when a replica starts or installs a snapshot. `archived` is the log index of the last archived message according to
+    /// the replica's state; 0 if there is none.
     pub fn begin(&self, shard: u16, archived: u64) {
         self.run(move |files| files.begin(shard, archived));
     }
@@ -141,7 +142,7 @@ impl Archives {
         self.run(move |files| files.freeing.limit(bytes_max));
     }
 
-    /// Deletes the files of all archives that are older than `days`.
+    /// Deletes the files older than `days` from every archive.
     pub fn expire(&self, days: u32, now: Timestamp) {
         self.run(move |files| files.expire(days, now));
     }
@@ -150,12 +151,12 @@ impl Archives {
         self.disk_bytes.load(Ordering::Relaxed)
     }
 
-    /// Sets the disk reserve. Fetching segments from other nodes stops when only half of it is free.
+    /// Sets the disk reserve. The node stops fetching segments from peers when the free space falls to half the reserve.
     pub fn set_disk_reserve(&self, bytes: u64) {
         self.disk_reserve.store(bytes, Ordering::Relaxed);
     }
 
-    /// Deletes messages from before a time, and verifies one file. The files are verified in turn.
+    /// Deletes the messages older than `before`, and verifies one file. Each call verifies the next file.
     pub fn tend(&self, shard: u16, before: Option<Timestamp>) {
         self.run(move |files| files.tend(shard, before));
     }
@@ -176,8 +177,8 @@ impl Archives {
             .await
     }
 
-    /// Finds the revisions of a message. Returns none if the archive is damaged, so that a retraction still wipes the message
-    /// itself.
+    /// Finds the revisions of a message. If the archive is damaged, returns an empty list, so that a retraction still erases the
+    /// message itself.
     pub async fn look_up(&self, shard: u16, lookup: Lookup) -> Vec<Revision> {
         let read = move |reader| look_up(&lookup, &Room { reader, room: &lookup.room, archive: lookup.archive });
         self.read(shard, &self.looking_up, read).await.unwrap_or_default()
@@ -241,7 +242,8 @@ fn write(files: &mut Files, jobs: &Receiver<Job>) {
     let (mut has_kept, mut freed_at) = (false, Instant::now());
     loop {
         let next = jobs.try_recv();
-        // Wipes are batched while messages keep coming. Finish them before any other job can see the archive, and when idle.
+        // While messages keep arriving, erasures are collected into a batch. The batch runs when the writer is idle, and before
+        // any other job can see the archive.
         if !matches!(next, Ok(Job::Keep { .. })) {
             files.finish_wiping();
         }

@@ -152,13 +152,14 @@ fn append(archive: &mut Option<(GroupId, Archive)>, into: &Path, archived: &Arch
     archived.records.iter().try_for_each(|record| archive.append(record)).map_err(failed("write", into))
 }
 
-/// Completes the archive that precedes the state of `group`. Returns its last log index; `None` if the group has no archive.
+/// Finishes restoring the archive of `group`; in a backup, the archive precedes the group's state. Returns the archive's last log
+/// index; `None` if the group has no archive.
 fn end(archive: Option<(GroupId, Archive)>, group: GroupId) -> Result<Option<u64>, RestoreError> {
     let Some((of, mut archive)) = archive else { return Ok(None) };
     if of != group {
         return Err(unreadable(of, &"the backup has its archive, but not its state"));
     }
-    // Repeat the wipes: the backup may have taken a message from one replica, and its retraction from another.
+    // Erases the retracted messages again: the backup may have taken a message from one replica, and its retraction from another.
     archives::repeat_wipes(&mut archive)
         .and_then(|()| archive.sync())
         .map_err(|cause| RestoreError::Archive(name_of(group), cause))?;
@@ -216,7 +217,8 @@ impl Unfinished {
     /// Gives the new files to the owner of the data directory, because root often runs the restore. Then moves them into place.
     fn put_in_place(&self) -> Result<(), RestoreError> {
         let (made, owner) = (self.path(), fs::metadata(&self.dir).map_err(failed("read the metadata of", &self.dir))?);
-        // Skip this if root owns the directory, as with a Kubernetes volume: the node writes to that through its group.
+        // Keeps the files' owner if root owns the data directory, as on a Kubernetes volume. There the node has write access
+        // through its Unix group.
         if owner.uid() != 0 && fs::metadata(&made).map_err(failed("read the metadata of", &made))?.uid() != owner.uid() {
             give(&made, owner.uid(), owner.gid()).map_err(failed("change the owner of the files in", &made))?;
         }

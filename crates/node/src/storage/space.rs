@@ -24,8 +24,8 @@ use crate::telemetry::metrics::Metrics;
 use crate::{ticks, vital};
 use conclave_config::{ServiceTerms, Settings};
 
-/// How often the node checks the disk. This matches the pulse interval, so it adds no wakeups. Between checks, the log throttles
-/// itself.
+/// How often the node checks the disk. It equals the pulse interval, so it adds no wakeups. If space runs low between checks, the
+/// Raft log throttles its own writes.
 const LOOK: Duration = Duration::from_millis(200);
 
 /// The pause after a compaction that has not made the log small enough. A follower may still need the entries.
@@ -36,7 +36,8 @@ pub fn reserve_bytes(setting: u64, disk_bytes: u64) -> u64 {
     Reserve::of(setting, disk_bytes).bytes
 }
 
-/// Whether to warn: less than 15 % of the disk is free, or less than one and a half reserves. The alerts have the same rule.
+/// Whether to warn of low disk space: less than 15 % is free, or less than 1.5 times `reserve`. The Prometheus alerts use the
+/// same rule.
 pub fn is_low(free: u64, size: u64, reserve: u64) -> bool {
     free < (size / 100 * 15).max(reserve.saturating_add(reserve / 2))
 }
@@ -63,7 +64,7 @@ pub fn watch(settings: &Settings, cluster: &Cluster, archives: &Archives, metric
 
 struct Watcher {
     dir: PathBuf,
-    /// `disk_reserve_bytes`.
+    /// The setting `disk_reserve_bytes`.
     setting: u64,
     alarms: Alarms,
     raft: conclave_raft::RaftNode,

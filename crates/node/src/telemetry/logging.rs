@@ -143,10 +143,12 @@ const MOVED: &[(&str, &str)] = &[
     ("conclave_streams::parking", "conclave_node::sessions::resumption::parking"),
 ];
 
-/// Repeats each directive for the present targets of the moved modules that it used to cover.
+/// Keeps directives with old module paths working. For each moved module that a directive used to cover, adds a directive with
+/// the new path.
 fn with_moved_targets(directives: &str) -> String {
     let mut named: Vec<_> = directives.split(',').filter_map(|directive| directive.split_once('=')).collect();
-    // For the same target, the later directive wins. So put the more specific ones later, and the user's own last.
+    // If two directives have the same target, the later one wins. So the added directives go from general to specific, and the
+    // user's original ones come last.
     named.sort_by_key(|(target, _)| target.len());
     let mut all = Vec::new();
     for (target, level) in named {

@@ -68,12 +68,12 @@ impl Metrics {
         Metrics::default()
     }
 
-    /// Adds a function that gives the figures of shards. It is called at each scrape, and must not block.
+    /// Adds a function that returns statistics of shards. It is called at each scrape, and must not block.
     pub fn register_shards(&self, sample: Box<dyn Fn() -> Vec<ShardFigures> + Send + Sync>) {
         self.samples.shards.locked().push(sample);
     }
 
-    /// Sets the function that gives the figures of the Raft log. It is called at each scrape.
+    /// Sets the function that returns the statistics of the Raft log. It is called at each scrape.
     pub fn register_log(&self, sample: Box<dyn Fn() -> LogStats + Send + Sync>) {
         *self.samples.raft_log.locked() = Some(sample);
     }

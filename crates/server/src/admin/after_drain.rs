@@ -1,4 +1,4 @@
-//! What may happen to a node after its drain. The cluster may have changed since the drain began.
+//! Decides whether a drained node can be stopped safely. The cluster may have changed since the drain began.
 
 use super::cluster::{ClusterStatus, GroupLine, NodeStands, named};
 
@@ -11,13 +11,13 @@ pub enum AfterDrain {
     NobodyServes,
     /// Stopping it would do harm now, but may be safe later.
     Wait(Vec<String>),
-    /// Stopping it does harm, and waiting was not asked for or cannot help.
+    /// Stopping the node would do harm. Either waiting cannot help, or the operator did not ask to wait.
     Harm(Vec<String>),
 }
 
 impl ClusterStatus {
-    /// With `when_safe`, drained nodes stop in the order of their numbers. Otherwise, two drained nodes would each wait forever
-    /// for the other to serve again.
+    /// Decides whether the drained `node` can be stopped. With `when_safe`, drained nodes stop in the order of their numbers.
+    /// That order keeps two drained nodes from waiting forever for each other to serve again.
     pub fn after_drain(&self, node: u32, when_safe: bool) -> AfterDrain {
         if !self.nodes.iter().any(|line| line.node != node && line.stands == NodeStands::Serving) {
             return AfterDrain::NobodyServes;
@@ -35,7 +35,7 @@ impl ClusterStatus {
         }
     }
 
-    /// Names the groups that serve clients now, but have no quorum while this node restarts. Drained nodes still vote.
+    /// Names the groups that serve clients now, but would lose their quorum while `node` restarts. Drained nodes count as voters.
     pub(super) fn paused_by_restart(&self, node: u32) -> Option<String> {
         self.nodes.iter().find(|line| line.stands == NodeStands::Serving)?;
         let stays = |voter: &&u32| **voter != node && self.nodes.iter().any(|line| line.node == **voter && !line.is_away());

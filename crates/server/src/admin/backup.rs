@@ -64,7 +64,7 @@ async fn note(node: &Node, time: u64) {
     }
 }
 
-/// The channel from the thread that writes the backup to the socket.
+/// Carries chunks of the backup from the thread that produces them to the socket.
 struct Parts(mpsc::Sender<Vec<u8>>);
 
 impl Write for Parts {

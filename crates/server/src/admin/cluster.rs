@@ -23,8 +23,8 @@ pub trait Membership: Send + Sync {
     async fn drain(&self, node: u32) -> Result<(), String>;
     /// Removes a node permanently. Its number is never used again.
     async fn remove(&self, node: u32) -> Result<(), String>;
-    /// Raises the feature level to the highest that all nodes support. Refused if only some of the nodes support a higher level than
-    /// the cluster's.
+    /// Raises the cluster's feature level to the highest that all nodes support. Fails if some nodes support a higher level than
+    /// the current one, but others do not.
     async fn upgrade(&self) -> Result<Upgraded, String>;
 }
 
@@ -91,7 +91,7 @@ pub enum NodeStands {
     /// It was invited, and has not joined yet.
     Invited,
     Serving,
-    /// Meta lists it as running, but it did not respond to the node that was asked.
+    /// Meta lists the node as running, but it did not respond to the node that collected this status.
     Silent,
     /// It moves its leadership and clients to other nodes, and accepts no new ones.
     Draining,
@@ -139,7 +139,7 @@ pub struct NodeFigures {
     pub began_ms: u64,
     /// The sessions of clients that are connected to it.
     pub sessions: u64,
-    /// The rooms whose home it is.
+    /// The number of rooms whose home is on this node.
     pub rooms: u64,
     /// Bytes that it can still write to the disk of its data directory.
     pub disk_free: Option<u64>,
@@ -150,8 +150,8 @@ pub struct NodeFigures {
     pub disk_reserve: u64,
     /// When its current certificate for clients expires, in Unix seconds. Null: it has none.
     pub certificate_end: Option<u64>,
-    /// The version that has replaced the running program on disk; empty if that version is unknown. Null: the running program is
-    /// the installed one.
+    /// The version of the program on disk, if that file has been replaced since the node started; otherwise `None`. Empty if the
+    /// new version is unknown.
     pub installed: Option<String>,
     /// Its raised alarms: the message of each, by name.
     #[serde(default)]
@@ -182,7 +182,8 @@ impl NodeLine {
 
 #[cfg(test)]
 impl ClusterStatus {
-    /// Nodes from 1 on, which all vote in meta and in one shard. The first node leads both.
+    /// A status with one node for each item of `stands`, numbered from 1. All nodes vote in meta and in the only shard. Node 1
+    /// leads both groups.
     pub(crate) fn for_tests(stands: &[NodeStands]) -> ClusterStatus {
         let nodes: Vec<NodeLine> = (1..).zip(stands).map(|(node, stands)| NodeLine::for_tests(node, *stands)).collect();
         let voters: Vec<u32> = nodes.iter().map(|line| line.node).collect();
@@ -240,7 +241,7 @@ impl GroupLine {
     }
 }
 
-/// `meta`, `shard 3`, or `meta and shards 0-2, 7`.
+/// Formats a list of groups, such as `meta`, `shard 3`, or `meta and shards 0-2, 7`. `None` stands for meta.
 pub(super) fn named(groups: &[Option<u16>]) -> String {
     let shards: Vec<u16> = groups.iter().copied().flatten().collect();
     let shards = match shards.len() {

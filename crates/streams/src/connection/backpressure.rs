@@ -1,7 +1,9 @@
-//! An IQ waits until the session's queue has space for its answer (I24). Later stanzas wait too; the connection keeps writing.
+//! An IQ waits until the session's queue has space for the answer (I24 in `docs/guarantees.md`). Later stanzas wait too; the
+//! connection keeps writing.
 //!
-//! Without stream management the connection reads nothing meanwhile, so TCP makes the client wait. With it, the space also
-//! depends on acknowledgements, which arrive after the IQ. So the connection reads ahead, and handles them out of order.
+//! Without stream management, the connection reads nothing meanwhile, so TCP makes the client wait. With stream management, queue
+//! space also depends on the client's acknowledgements, which arrive behind the IQ. So the connection reads ahead, and handles
+//! those acknowledgements first.
 
 use std::time::Duration;
 
@@ -11,11 +13,12 @@ use tokio::time::Instant;
 
 use super::Connection;
 
-/// The most bytes that the connection reads ahead: about a thousand queries. At this limit it can receive no more
-/// acknowledgements, so queries stop waiting for them.
+/// The most bytes that the connection reads past a waiting stanza: about a thousand archive queries. At this limit no further
+/// `<a/>` can be read, so the queries stop waiting for one.
 const AHEAD_BYTES_MAX: usize = 256 * 1024;
 
-/// How long a query waits for the next acknowledgement. A client that sends none still gets its pages, but may be unable to resume.
+/// How long an archive query waits for the client's next `<a/>`. A client that sends none still gets its results, but may be
+/// unable to resume.
 const ACKNOWLEDGED_WITHIN: Duration = Duration::from_secs(5);
 
 /// The read-ahead state of a connection with stream management, while a stanza is held back.
@@ -103,8 +106,8 @@ impl Connection {
         (!has_room || self.paced_until().is_some()) && session.is_heard()
     }
 
-    /// Until when the rate limit holds back stanzas that were read ahead. The limit usually pauses reading, but these stanzas are
-    /// already read.
+    /// The end of the rate limit's pause, if the connection has read ahead. The limit normally works by pausing reads, so stanzas
+    /// that are already read must be delayed separately.
     pub(super) fn paced_until(&self) -> Option<Instant> {
         self.managed.as_ref().filter(|managed| managed.ahead.bytes > 0).and_then(|_| self.meter.pause())
     }

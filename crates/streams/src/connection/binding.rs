@@ -19,7 +19,8 @@ impl Connection {
         let Terms { hub, parking, shutdown, .. } = &*self.terms;
 
         if let Some(installation) = self.stream.installation() {
-            // This precedes the bind, so that the earlier sessions no longer count against the account's session limit.
+            // Ends the earlier sessions of this client installation before binding, so that they no longer count against the
+            // account's session limit.
             end_earlier(hub, (&account, self.generation), &installation, resource, shutdown).await;
         }
         let mut bound = OpenSession::bind(hub, &account, self.generation, resource, shutdown).await;
@@ -44,8 +45,8 @@ impl Connection {
         self.answer(|stream, out| stream.bound(result, out));
     }
 
-    /// Whether the account of this login, or the account of `session`, has been deleted. A new account may have the same name by
-    /// now, so generations are compared.
+    /// Whether the account has been deleted since this login, or since `session` began. Compares generations, because a new
+    /// account may have the same name by now.
     pub(super) fn is_deleted(&self, account: &BareJid, session: &SessionHandle) -> bool {
         (self.terms.look_up)(account).is_none_or(|now| now.generation != self.generation || now.generation != session.generation)
     }
@@ -73,7 +74,7 @@ impl Connection {
     pub(super) async fn admit(&mut self, attempt: Attempt) -> Result<(), StreamError> {
         let (began, admitted) = (Instant::now(), self.terms.logins.admit(self.client, &attempt));
         let is_admitted = self.terms.shutdown.run_until_cancelled(admitted).await.ok_or_else(shutting_down)?;
-        // The delay does not count towards the login timeout, or it could lock out the account's owner.
+        // The delay does not count towards the login timeout. Otherwise a long delay could lock out the account's owner.
         self.deadline += began.elapsed();
         self.answer(|stream, out| stream.admitted(is_admitted, out));
         Ok(())

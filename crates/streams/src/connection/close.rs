@@ -47,8 +47,8 @@ impl Connection {
     /// unread bytes resets the connection, and the client could lose our last bytes.
     async fn close(&mut self) -> io::Result<()> {
         self.io.shutdown().await?;
-        // A stopping node does not wait, and reads only the bytes that have arrived. It must exit soon, so that the other nodes
-        // know it has stopped when its clients reconnect through them.
+        // A stopping node does not wait, and reads only the bytes that have arrived. It must exit quickly, so that the other
+        // nodes know of the stop before its clients reconnect to them.
         let patience = if self.terms.shutdown.is_cancelled() { Duration::ZERO } else { FAREWELL_MAX };
         let (mut under_way, mut nowhere) = ((&mut self.io).take(UNDER_WAY_MAX), sink());
         timeout(patience, copy(&mut under_way, &mut nowhere)).await.map_or(Ok(()), |taken| taken.map(drop))

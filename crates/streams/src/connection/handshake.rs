@@ -53,8 +53,8 @@ async fn upgrade(
         Some(acceptor) => accept_tls(tcp, &acceptor, deadline, terms).await.map(|(io, binding)| (io, Some(binding)))?,
         None => (Io::Left(tcp), None),
     };
-    // Browsers cannot use channel binding, but other clients can. Behind a proxy the binding is empty, because the client's TLS
-    // ends at the proxy.
+    // Browsers cannot use channel binding, but other WebSocket clients can. Behind a proxy there is no channel binding data,
+    // because the client's TLS ends at the proxy.
     let binding = if web.is_behind_proxy { Some(ChannelBinding::default()) } else { binding };
     let is_secure = binding.is_some();
     let mut request = Vec::with_capacity(1024);

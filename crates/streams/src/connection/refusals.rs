@@ -42,7 +42,7 @@ pub(super) fn shutting_down() -> StreamError {
     stream_error(StreamCondition::SystemShutdown, "the server is shutting down")
 }
 
-/// The error for a connection whose session is being resumed by another one (XEP-0198 §5).
+/// The error for the old connection when a new connection resumes its session (XEP-0198 §5).
 pub(super) fn resumed_elsewhere() -> StreamError {
     stream_error(StreamCondition::Conflict, "another connection has asked to resume this session")
 }

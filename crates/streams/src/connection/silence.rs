@@ -1,8 +1,8 @@
-//! Detects dead clients. TCP notices a lost machine or network only while bytes are in flight, so the server sends some.
-//! Otherwise the client would stay in its rooms as a ghost.
+//! Detects dead clients, which would otherwise stay in their rooms. TCP notices a lost machine or network only while bytes are in
+//! flight, so the server sends keepalives.
 //!
-//! The kernel of a hung client still acknowledges those bytes. So after a longer silence the server sends a ping, which the
-//! client itself must answer.
+//! The kernel of a hung client still acknowledges keepalives. So after a longer silence the server sends a ping, which the client
+//! itself must answer.
 
 use std::io;
 use std::time::Duration;
@@ -12,15 +12,15 @@ use socket2::SockRef;
 use tokio::net::TcpStream;
 use tokio::time::Instant;
 
-/// The connection ends when sent bytes stay unacknowledged by TCP for this long. A phone that changes networks is back sooner.
-/// Linux's default is about 15 minutes, during which the other occupants would talk to an absent user.
+/// The connection ends when sent bytes stay unacknowledged by TCP for this long. That is enough time for a phone to change
+/// networks. Linux's default is about 15 minutes, during which the other occupants would talk to an absent user.
 pub const UNACKNOWLEDGED_MAX: Duration = Duration::from_secs(60);
 
-/// After this much silence the server sends a whitespace keepalive (RFC 6120 §4.6.1), which the client's TCP must acknowledge.
-/// Sooner would wake sleeping phones for nothing.
+/// After this much silence the server sends a whitespace keepalive (RFC 6120 §4.6.1), which the client's TCP must acknowledge. A
+/// shorter time would wake sleeping phones needlessly.
 ///
-/// A TCP keepalive would not do: with [`UNACKNOWLEDGED_MAX`] set, Linux ends the connection when a single one is lost, whereas it
-/// retransmits lost whitespace.
+/// TCP keepalives are unsuitable: with [`UNACKNOWLEDGED_MAX`] set, Linux ends the connection after one lost keepalive packet.
+/// Lost whitespace is retransmitted.
 pub(crate) const BLANK_AFTER: Duration = Duration::from_secs(120);
 
 /// Like `BLANK_AFTER`, for WebSocket, where the keepalive is a ping frame. It is shorter, because nginx closes a connection that

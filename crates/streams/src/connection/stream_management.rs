@@ -23,8 +23,8 @@ use super::{Connection, Woken};
 /// answer.
 const ACKNOWLEDGING_MAX: Duration = Duration::from_millis(25);
 
-/// How long a resumption waits until the client's earlier stanzas can be acknowledged. Edges time out sooner, so reaching this
-/// timeout means that no standby is reachable.
+/// How long a resumption waits until the client's earlier stanzas are answered and the standby knows that. Requests to homes time
+/// out sooner, so this timeout means that no standby is reachable.
 const CONFIRMING_MAX: Duration = Duration::from_secs(6);
 
 /// After another node has fetched the session snapshot, a resumption on this node waits this long, so that the other node can
@@ -49,7 +49,8 @@ impl Managed {
         Box::new(Managed { acks, ticket, ahead: Ahead::default(), owed: None, requests: None, is_unproven: false })
     }
 
-    /// Records an `<r/>` from the client. `held` is the number of earlier stanzas that are held back, and so not counted yet.
+    /// Records an `<r/>` from the client. `held` is the number of earlier stanzas that still wait to be routed; `acks` has not
+    /// counted those yet.
     pub fn request(&mut self, held: u64) {
         self.owed = Some(self.acks.begun() + held);
         self.requests.get_or_insert_with(|| (0, Instant::now() + ACKNOWLEDGING_MAX)).0 += 1;
@@ -110,8 +111,8 @@ impl Connection {
         Ok(())
     }
 
-    /// Queues an `<a/>` after the waiting stanzas. So a client that receives it already has the answers to all stanzas that it
-    /// covers.
+    /// Queues an `<a/>` behind the outgoing stanzas, so that the client gets the answer to a stanza before that stanza's
+    /// acknowledgement.
     pub(super) fn acknowledge(&mut self) {
         let (Some(session), Some(managed)) = (&mut self.session, &mut self.managed) else { return };
         let handled = managed.acks.acknowledged();
@@ -131,7 +132,7 @@ impl Connection {
 
     /// Parks the session if its client can resume it. Returns whether it did.
     pub(super) fn park(&mut self) -> bool {
-        // A stopping node still parks a session that is in its journal, because it migrates that session to a target node.
+        // A stopping node still parks a mirrored session, because the session will migrate to a target node.
         let can_wait =
             |session: &mut OpenSession| session.is_heard() || (session.handle().is_kept() && !session.handle().is_ended());
         if !self.actions.contains(&Action::Closing)
@@ -164,8 +165,8 @@ impl Connection {
             Err(Unclaimed::NotNow) => return self.cut(),
             Err(Unclaimed::TooHigh(sent)) => return Err(count_too_high(has, sent)),
         };
-        // The client resends every stanza beyond the count in `<resumed/>`. So the resumption waits below until all stanzas that
-        // were already begun can be acknowledged.
+        // The client resends every stanza beyond the count in `<resumed/>`. To avoid duplicates, the code below waits until that
+        // count can include every stanza whose routing has begun.
         let (acks, handle) = (parked.ticket.acks.clone(), parked.session.handle().clone());
         if self.is_deleted(account, &handle) {
             // The account was deleted while no node had the session.
@@ -188,8 +189,8 @@ impl Connection {
             parked.park();
             return self.cut();
         }
-        // Whether the session has just moved here. Its former node may have written more stanzas than this one knows of, so a
-        // count that is too high is not the client's fault.
+        // Whether the session has just moved here. The former holder may have sent stanzas that this node does not know of. In
+        // that case the client is not at fault if `has` seems too high.
         let has_come = !handle.outbound().with(|backlog| backlog.is_proven());
         let result = match handle.outbound().resume(has, account.domain()) {
             Ok(()) => {
@@ -204,8 +205,8 @@ impl Connection {
                 Ok((handle.session.jid.clone(), begun))
             }
             Err(miscount) => {
-                // If more than `has` is already acknowledged, this attempt is stale. The session stays parked for the client's
-                // newer connection.
+                // If the client has already acknowledged more than `has` stanzas, this `<resume/>` is stale. The session stays
+                // parked for the client's newer connection.
                 match handle.outbound().with(|backlog| backlog.is_acknowledged_beyond(has)) {
                     true => parked.park(),
                     false => drop(parked.end()),
@@ -221,7 +222,8 @@ impl Connection {
         Ok(())
     }
 
-    /// Call when bytes arrive from the client. After a move, they prove that the client has resumed on this node.
+    /// Call when bytes arrive from the client. If the session has just moved from another node, the bytes prove that the client
+    /// has resumed here.
     pub(super) fn note_life(&mut self) {
         if let (Some(session), Some(managed)) = (&self.session, self.managed.as_mut().filter(|managed| managed.is_unproven)) {
             managed.is_unproven = false;

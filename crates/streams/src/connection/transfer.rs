@@ -26,8 +26,8 @@ use super::stream_management::{Managed, is_claimed};
 /// The most bytes in one read. The buffer is on the stack, so that an idle connection holds none.
 const READ_BYTES_MAX: usize = 16 * 1024;
 
-/// Timeout for writing one batch. A client on a slow network finishes in time; one that never reads does not. Soon afterwards the
-/// kernel would drop the connection silently; see [`UNACKNOWLEDGED_MAX`](super::silence::UNACKNOWLEDGED_MAX).
+/// Timeout for writing one batch. It is long enough for a slow network, and catches a client that never reads. It fires shortly
+/// before the kernel would drop the connection silently; see [`UNACKNOWLEDGED_MAX`](super::silence::UNACKNOWLEDGED_MAX).
 const WRITE_STALL_MAX: Duration = Duration::from_secs(50);
 
 /// Writes one batch of stanzas. If the session ends meanwhile, the client gets a short time to receive the rest of the batch, and

@@ -1,4 +1,5 @@
-//! The channel binding `tls-server-end-point` (RFC 5929 §4.1): the certificate, hashed with the function of its own signature.
+//! The channel binding `tls-server-end-point` (RFC 5929 §4.1): a hash of the certificate. It uses the same hash function as the
+//! certificate's signature.
 
 use sha2::{Digest, Sha224, Sha256, Sha384, Sha512};
 use yasna::{ASN1Result, BERReader, Tag};
@@ -13,8 +14,8 @@ struct Algorithm {
     parameters: Vec<u8>,
 }
 
-/// The binding data of a DER certificate. `None` if its signature uses no hash function, as with Ed25519, or several: the RFC
-/// leaves the binding undefined then.
+/// The channel binding data of a DER certificate. `None` unless the signature uses exactly one hash function (Ed25519 uses none):
+/// RFC 5929 leaves the other cases undefined.
 pub(super) fn of(certificate: &[u8]) -> Option<Vec<u8>> {
     let signature = signature_algorithm(certificate).ok()?;
     let oid = if signature.oid == RSA_PSS { pss_hash(&signature.parameters)? } else { signature.oid };

@@ -6,8 +6,8 @@ use std::time::SystemTime;
 use super::Tls;
 use super::lifetime::{Warnings, day_of, start_of, time_of};
 
-/// The reasons why clients would reject a certificate at a given time. `Display` writes a predicate, such as "expired on …", to
-/// follow "the certificate".
+/// The reasons why clients would reject a certificate at a given time. `Display` writes text to follow the words "the
+/// certificate", such as "expired on …".
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Flaws {
     /// The expiry time, if it has passed.
@@ -19,7 +19,7 @@ pub struct Flaws {
 }
 
 impl Tls {
-    /// Checks the certificate as a client of this domain would, except for its issuer.
+    /// Checks the certificate as a client of `domain` would, but does not check the issuer.
     pub fn flaws(&self, domain: &str, now: SystemTime) -> Flaws {
         Flaws {
             expired: self.end().filter(|end| *end < now),
@@ -45,8 +45,8 @@ impl Flaws {
         *self == Flaws::default()
     }
 
-    /// Whether a certificate with these flaws is worse for clients than the `current` one. A flaw that both share does not count:
-    /// a node whose certificate has always been for another name still needs its renewals.
+    /// Whether a certificate with these flaws is worse for clients than the `current` one. Shared flaws do not count, so that a
+    /// certificate for the wrong domain can still be renewed.
     pub(super) fn are_worse_than(&self, current: &Flaws) -> bool {
         // The tuple order ranks an expired certificate as worse than one that is not valid yet.
         let dates = |flaws: &Flaws| (flaws.expired.is_some(), flaws.starts.is_some());

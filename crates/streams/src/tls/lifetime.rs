@@ -35,8 +35,8 @@ pub(super) fn start_of(certificate: &CertificateDer<'_>) -> Option<SystemTime> {
     bound_seen_from(certificate, 0)
 }
 
-/// Reads a bound of the validity period without a second X.509 parser. rustls reveals a bound only in the error for a violation
-/// of it. So this validates at an extreme time, in `seconds` since 1970: 0 yields the start, and `u64::MAX` the end.
+/// Reads `notBefore` or `notAfter` without a second X.509 parser. rustls reveals these dates only in validation errors. So this
+/// validates at an extreme time, in `seconds` since 1970: 0 yields `notBefore`, and `u64::MAX` yields `notAfter`.
 fn bound_seen_from(certificate: &CertificateDer<'_>, seconds: u64) -> Option<SystemTime> {
     let parsed = ParsedCertificate::try_from(certificate).ok()?;
     let moment = UnixTime::since_unix_epoch(Duration::from_secs(seconds));

@@ -1,4 +1,5 @@
-//! Reads the PEM files of a certificate and its key. It tolerates what editors and concatenation do to such files.
+//! Reads the PEM files of a certificate and its key. Tolerates formatting errors that come from editing or concatenating such
+//! files.
 
 use std::path::{Path, PathBuf};
 

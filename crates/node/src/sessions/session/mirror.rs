@@ -20,7 +20,7 @@ use crate::sessions::resumption::{JournalWriter, Mode};
 pub(super) struct Kept {
     journal: Arc<JournalWriter>,
     acks: Arc<AckCounter>,
-    /// Whether the session is already listed for the next batch.
+    /// Whether the journal already lists the session as changed, so that its next batch includes the session.
     is_touched: AtomicBool,
     state: Mutex<State>,
 }
@@ -33,7 +33,8 @@ struct State {
     is_over: bool,
 }
 
-/// A session's counts of sent and of handled stanzas in one batch. They take effect when the standby confirms that batch.
+/// How many stanzas a session had sent and handled when a journal batch was made. Once the standby confirms the batch, the client
+/// may receive those stanzas and acknowledgements.
 #[derive(Debug)]
 pub(crate) struct Mark {
     handle: Arc<SessionHandle>,
@@ -121,14 +122,14 @@ impl SessionHandle {
     /// has left the journal.
     pub(crate) fn page(self: &Arc<Self>, is_whole: bool) -> Option<(SessionUpdate, Mark)> {
         let kept = self.kept.get()?;
-        // `is_touched` stays set for a session that has left the journal, so that its removal is sent only once. A second removal
-        // could delete the session at the standby after it has returned to this node.
+        // If the session has left the journal, `is_touched` stays set, so that the standby gets the removal only once. The
+        // session may return to this node, and a second removal could then delete the standby's new copy.
         let mut state = Some(kept.state.locked()).filter(|state| !state.is_over)?;
         kept.is_touched.store(false, Ordering::SeqCst);
         let is_header_sent = std::mem::replace(&mut state.is_header_sent, true);
         let header = (is_whole || !is_header_sent).then(|| state.header.clone());
-        // The count is read before the backlog. A stanza's answer is queued before the stanza counts as handled, so the backlog
-        // then has the answers to all counted stanzas.
+        // Reads the count of handled stanzas before the backlog, so that the backlog has the answers to all counted stanzas. That
+        // holds because an answer is queued before its stanza counts as handled.
         let handled = kept.acks.page();
         let mut backlog = self.outbound().with(|backlog| backlog.excerpt(is_whole));
         if planted::is(Bug::HeldUnkept) {

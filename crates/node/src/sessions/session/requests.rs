@@ -32,11 +32,11 @@ pub use park_notice::ParkingNotices;
 pub struct Requests {
     hub: Arc<Hub>,
     handle: Arc<SessionHandle>,
-    /// The shards to whose rooms the session has sent a request. It can have seats in no others.
+    /// The shards in which the session has sent a request to a room. Only these shards can have seats of the session.
     shards: BTreeSet<u16>,
     /// The pending answers to the session's join requests.
     entering: Vec<HomeDecision>,
-    /// The ack counter's guard for the stanza that is being routed; empty if stanzas are not counted.
+    /// While this guard lives, the stanza being routed does not count as handled (XEP-0198). Empty if stanzas are not counted.
     pub routed: Weak<Unhandled>,
 }
 
@@ -114,11 +114,11 @@ impl Requests {
         self.entering.extend(enters.then_some(answer));
     }
 
-    /// Adds a shard to the snapshot header before the session first uses its rooms, because the next holder contacts only the
-    /// shards listed there.
+    /// Adds `shard` to the header of the session snapshot. Call it before the first request to a room of that shard, because the
+    /// next holder contacts only the shards in the header.
     ///
-    /// The standby is told first. Then the account's shard is told, which from then on refuses snapshots that lack the shard.
-    /// Returns false unless both confirm in time.
+    /// Tells the standby first, and then the account's shard, which from then on refuses snapshots without `shard`. Returns false
+    /// unless both confirm in time.
     async fn list(&mut self, shard: u16) -> bool {
         if !self.shards.contains(&shard) && self.handle.is_kept() {
             self.handle.change_header(|header| header.shards.extend([(shard, None)]));
@@ -135,7 +135,8 @@ impl Requests {
         true
     }
 
-    /// Sends the header's counts of moves and shards to the account's shard. Returns false if another node has the session.
+    /// Tells the account's shard how often the session has moved between nodes, and how many shards it uses. Returns whether the
+    /// shard confirmed. The shard refuses if another node holds the session.
     pub(super) async fn note_at_account(&self) -> bool {
         let Some(SnapshotHeader { jid, moves, shards, .. }) = self.handle.header() else { return false };
         let asked = SessionRequest::Resumable { session: self.handle.session.clone(), moves, shards: shards.len() as u32 };
@@ -145,7 +146,8 @@ impl Requests {
 
     /// Checks whether the session may join one more room. Only a session near its limit waits here.
     async fn admit(&mut self, room: &BareJid, max: usize) -> Result<(), StanzaError> {
-        // Forgets the answered joins. An edge records a seat before it answers the join, so no room is missed in the count.
+        // Drops the answered joins from `entering`. The successful ones are already in `rooms()`, because an edge records a seat
+        // before it answers the join.
         self.entering.retain_mut(|answer| matches!(answer.try_recv(), Err(TryRecvError::Empty)));
         if self.handle.rooms().admit(room, self.entering.len(), max).is_ok() {
             return Ok(());
@@ -174,8 +176,8 @@ impl Requests {
         let shard = self.hub.shard_of(&account);
         self.handle.standing().priority = priority;
         self.handle.change_header(|header| header.priority = priority);
-        // Only one request can use the stanza's number for duplicate detection. The presence gets it, because setting the
-        // priority is idempotent. The home answers both requests in order.
+        // This stanza causes two requests, but only one can carry the stanza's number for duplicate detection. The broadcast
+        // carries it, because setting the priority is idempotent. The home answers both requests in order.
         drop(self.hub.ask(
             &self.handle,
             shard,

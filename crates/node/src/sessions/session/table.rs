@@ -33,8 +33,8 @@ impl SessionTable {
         SessionTable { accounts: RwLock::default(), node, next_id, limits, budgets: BudgetTable::new(metrics.clone()), metrics }
     }
 
-    /// A new session id, above all that this node has assigned. Ids follow the wall clock, so it is also above the earlier ids of
-    /// other nodes if the clocks agree.
+    /// Returns a session id above all ids that this node has assigned. Ids derive from the wall clock, so if the clocks agree,
+    /// the id also exceeds the earlier ids of other nodes.
     pub fn next_id(&self) -> u64 {
         let now = id_at_this_moment(self.node);
         // `next_id` stores the lowest id that a later call may return.
@@ -56,7 +56,7 @@ impl SessionTable {
         Ok(handle)
     }
 
-    /// Creates a session that edges do not find until `put`.
+    /// Creates a session outside the table. Edges find the session only after `put` has added it.
     pub(super) fn make(&self, session: Session, generation: u64) -> Arc<SessionHandle> {
         let handle = Arc::new(SessionHandle::new(session, generation, self.limits));
         self.budgets.add(&handle);
@@ -121,7 +121,7 @@ impl SessionTable {
 pub struct ShardSessions {
     pub table: Arc<SessionTable>,
     pub shard: u16,
-    /// When the stanzas that the edge is now delivering were sent. It is stored here so that no delivery has to read the clock.
+    /// The send time of the stanzas that the edge is now delivering. Storing it here saves a clock read for each delivery.
     pub time: Timestamp,
 }
 

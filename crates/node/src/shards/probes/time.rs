@@ -11,7 +11,8 @@ use tracing::debug;
 use crate::locks::Locked;
 use crate::ticks;
 
-/// The file in the data directory with the last time that the node used, as text. Without it, a node trusts its system clock.
+/// This text file in the data directory holds the last time that the node used. If the file is missing, the node trusts its
+/// system clock.
 pub const FILE: &str = "time";
 
 /// Milliseconds between two saves. If a restarted node distrusts its system clock, it continues from the saved time, and so lags

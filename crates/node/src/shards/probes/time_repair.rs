@@ -28,7 +28,7 @@ impl Probes {
 
     pub(super) fn repair(&self, RepairRequest { accept_clock }: RepairRequest) -> RepairReply {
         let (has_jumped, ahead) = (self.0.time.review(accept_clock), self.shards_ahead());
-        // A node whose system clock has jumped only estimates the time, so it must not rewind shards to that time.
+        // If the system clock has jumped, this node's time is only an estimate. Shards must not be rewound to an estimate.
         if !has_jumped && !accept_clock {
             ahead.iter().filter_map(|shard| self.0.replicas.get(*shard)).for_each(|inbox| drop(inbox.send(ToShard::RewindTime)));
         }
@@ -69,7 +69,8 @@ impl Probes {
         }
     }
 
-    /// Makes all nodes trust their system clocks. Returns when they all use them, so that a repair can follow at once.
+    /// Makes all nodes trust their system clocks. Returns when every node uses its system clock, so that a repair can follow at
+    /// once.
     async fn accept(&self, cluster: &Cluster) -> Result<String, String> {
         let request = RepairRequest { accept_clock: true };
         let Some(jumped) = nodes(&self.ask_all(cluster, request).await, |reply| reply.has_jumped) else {

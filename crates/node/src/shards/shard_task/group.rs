@@ -23,7 +23,7 @@ const BARRIER_PAUSE: Duration = Duration::from_millis(50);
 pub(super) struct Proposals {
     group: Group,
     waiting: VecDeque<(Leadership, Bytes)>,
-    /// How many entries of `waiting` may be submitted now. The rest are held back to form a batch, at most until `alarm` fires.
+    /// How many entries of `waiting` may be submitted now. The rest wait to form a batch, at most until the timer `alarm` fires.
     released: usize,
     batch_delay: BatchDelay,
     alarm: Pin<Box<Sleep>>,
@@ -55,11 +55,11 @@ impl Proposals {
         self.waiting.push_back((leadership, entry));
     }
 
-    /// Submits the queued proposals for as long as it is polled. When the log refuses one, returns the leadership under which it
-    /// was proposed. Cancel-safe.
+    /// Submits the queued proposals while this future is polled. When the log refuses a proposal, returns that proposal's
+    /// `Leadership`. Cancel-safe.
     ///
-    /// A refusal ends the activation, because the later entries were decided on a state that includes the refused one. The node
-    /// may still be the leader: a leader also refuses when it has lost contact with the majority, or is about to transfer
+    /// A refusal ends the activation, because the home decided the later entries on a state that includes the refused one. The
+    /// node may still be the leader: a leader also refuses when it has lost contact with the majority, or is about to transfer
     /// leadership.
     pub async fn submit_until_refused(&mut self) -> Leadership {
         loop {

@@ -7,12 +7,12 @@ use tokio::sync::mpsc;
 use super::ToShard;
 use crate::locks::Locked;
 
-/// The shard replicas on this node: their inboxes, through which edges subscribe, and their latest figures.
+/// The inboxes and latest statistics of the shard replicas on this node. Edges subscribe through the inboxes.
 #[derive(Debug, Default)]
 pub struct Replicas {
     inboxes: RwLock<BTreeMap<u16, mpsc::UnboundedSender<ToShard>>>,
     figures: Mutex<BTreeMap<u16, ReplicaFigures>>,
-    /// What each account uses in the rooms of these replicas, for the account's budgets.
+    /// Counts the rooms, seats and affiliations of each account in these replicas, to enforce the limits per account.
     pub(crate) ledger: Arc<Ledger>,
 }
 

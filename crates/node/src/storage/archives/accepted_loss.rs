@@ -1,4 +1,4 @@
-//! Archives after the loss of files that no other node has.
+//! Makes archives usable again after they have lost files that no other node has.
 
 use std::io;
 use std::path::Path;
@@ -10,9 +10,11 @@ use super::wipe::repeat_wipes;
 use super::{DIR, archive_dir};
 use crate::membership::group_of;
 
-/// Drops the unreadable parts of a stopped node's archives, and keeps every intact message. Call it only if no other node has an
-/// intact copy. Pass `log` for a single-node cluster: messages beyond the log's end are then dropped too, because the log will
-/// reuse their indexes.
+/// Drops the unreadable parts of a stopped node's archives, and keeps every intact message. Returns what was lost. Call it only
+/// if no other node has an intact copy.
+///
+/// Pass `log` for a single-node cluster. Messages beyond the log's end are then dropped too, because the log will reuse their
+/// indexes.
 pub fn accept_loss(node: &Path, log: Option<&Stopped>) -> io::Result<Vec<Damage>> {
     let mut lost = Vec::new();
     let all = match std::fs::read_dir(node.join(DIR)) {
@@ -23,11 +25,11 @@ pub fn accept_loss(node: &Path, log: Option<&Stopped>) -> io::Result<Vec<Damage>
         let Some(shard) = entry?.file_name().to_str().and_then(|name| name.parse().ok()) else { continue };
         let mut archive = Archive::open(&archive_dir(node, shard))?;
         for segment in archive.segments() {
-            // The archive records the damage that this finds.
+            // The result can be ignored, because the archive remembers any damage that `verify` finds.
             let _ = archive.verify(&segment.name);
         }
         lost.extend(archive.accept_loss()?);
-        // Earlier wipes skipped the messages that were unreadable then.
+        // Erases the deleted messages again: earlier passes skipped those that were unreadable at the time.
         repeat_wipes(&mut archive)?;
         if let Some(log) = log {
             let last = log.replicas().get(&group_of(shard)).map_or(0, |replica| replica.index);

@@ -1,5 +1,5 @@
-//! The writer's cleanup: it wipes the messages of rooms that have ended, and evicts messages above `archive_bytes_max`. Both can
-//! take long, so they run in slices between the jobs.
+//! Cleanup on the archive's writer thread: it erases the messages of rooms that have ended, and evicts messages above
+//! `archive_bytes_max`. Both can take long, so they run in short steps between the thread's other jobs.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -25,19 +25,21 @@ const RECORD_BYTES: u64 = 84;
 /// Queued cleanup work.
 pub(super) enum Pending {
     Wipe(OwnerWipe),
-    /// A sync for a checkpoint. It runs after the shard's wipes, because the log cannot repeat them after the checkpoint.
+    /// Syncs the archive for a checkpoint. The shard's queued `Wipe`s run first, because a restart does not replay the entries
+    /// before a checkpoint.
     Sync(Box<dyn FnOnce() + Send>),
 }
 
 #[derive(Default)]
 pub(super) struct Freeing {
-    /// The log's size bounds this queue, because a shard's checkpoints wait for its pending work.
+    /// The queued work, with its shard. The size of the Raft log bounds this queue, because a shard's checkpoint waits until that
+    /// shard's queued work is done.
     pub pending: VecDeque<(u16, Pending)>,
     /// The bytes on disk by shard, as last measured, plus those that were appended since.
     bytes: BTreeMap<u16, u64>,
     /// The sum of `bytes`.
     pub total: Arc<AtomicU64>,
-    /// `archive_bytes_max`.
+    /// The setting `archive_bytes_max`.
     bytes_max: u64,
     retry_above: u64,
     has_evicted: bool,
@@ -63,7 +65,7 @@ impl Freeing {
 }
 
 impl Files {
-    /// Does one slice of work. Returns whether there may be more.
+    /// Does one short step of cleanup. Returns whether more work may remain.
     pub fn free_some(&mut self) -> bool {
         let Some((shard, pending)) = self.freeing.pending.pop_front() else { return self.evict_some() };
         match pending {

@@ -28,7 +28,7 @@ pub struct Copying<'a> {
     replicas: Vec<Replica>,
     /// The names of the segments that are not copied yet.
     names: BTreeSet<String>,
-    /// The index and part of the last copied record.
+    /// The log index of the last copied record, and its position among the records of that log entry.
     last: Option<(u64, u32)>,
 }
 
@@ -78,7 +78,8 @@ impl Archives {
             }
             let has_all = |replica: &Replica| replica.missing.is_none() && replica.last >= archived;
             if replicas.iter().any(has_all) {
-                // Use only complete replicas: a replica with a gap may have other segment boundaries.
+                // Uses only replicas with a complete archive. A replica with a gap may have split its records into segments
+                // differently.
                 replicas.retain(has_all);
             } else if attempts < ATTEMPTS {
                 sleep(ROUND).await;
@@ -90,7 +91,7 @@ impl Archives {
         }
     }
 
-    /// From now on, a replica is removed from its shard only when another one has its archive.
+    /// Makes the cluster keep each replica until another replica of the shard has a copy of the archive.
     pub fn guard_removals(&self, cluster: &Cluster) {
         let archives = self.clone();
         cluster.guard_removals(Box::new(move |raft, shard, old, staying| {
@@ -99,8 +100,8 @@ impl Archives {
         }));
     }
 
-    /// Whether the replica `old` may be removed: one of `staying` must have an archive at least as complete as that of `old`.
-    /// This applies even if the archive of `old` is partly damaged.
+    /// Whether the replica on node `old` may be removed. A node in `staying` must have an archive at least as complete as the one
+    /// on `old`, even if the one on `old` is partly damaged.
     pub async fn may_go(&self, raft: &RaftNode, shard: u16, old: NodeId, staying: &[NodeId]) -> bool {
         let Ok(old) = self.replica(raft, shard, old).await else { return true };
         for node in staying {
@@ -192,7 +193,7 @@ impl<'a> Copying<'a> {
         Ok(Some(Copied { records, lacks: Some(format!("shard {}: {name} is damaged ({said})", self.shard)) }))
     }
 
-    /// Describes the gap that all replicas share, if there is one.
+    /// Describes the messages that are missing from every replica's archive; `None` if some replica has no gap.
     pub fn lacks(&self) -> Option<String> {
         let missing = self.replicas.iter().map(|replica| replica.missing).min().flatten()?;
         Some(format!("shard {}: messages up to entry {missing}, which all replicas are still looking for", self.shard))
@@ -224,7 +225,7 @@ impl<'a> Copying<'a> {
         read.map_err(|cause| damaged(cause.to_string()))?.map_err(|damage| damaged(damage.to_string()))
     }
 
-    /// Keeps the records that are within `upto` and were not copied before.
+    /// Returns the records up to the log index `upto` that have not been copied yet.
     fn unseen(&mut self, mut records: Vec<Record>) -> Vec<Record> {
         records.retain(|record| record.index <= self.upto && self.last.is_none_or(|last| (record.index, record.part) > last));
         self.last = records.last().map(|last| (last.index, last.part)).or(self.last);

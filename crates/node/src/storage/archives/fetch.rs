@@ -32,13 +32,13 @@ const LOOK: Duration = Duration::from_secs(1);
 /// The maximum backoff between fetch attempts. The node keeps retrying, because a peer may have repaired its own copy.
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 
-/// Damage raises the alarm when the backoff reaches this value, after three failed attempts. A gap raises it only at
-/// [`PAUSE_MAX`], because every new replica has a gap, and its peers may still be fetching too.
+/// A damaged segment raises the alarm when the backoff reaches this value, after three failed fetches. Missing segments raise the
+/// alarm only at [`PAUSE_MAX`]: every new replica lacks segments, and its peers may still be fetching too.
 const PAUSE_OF_ALARM: Duration = Duration::from_secs(8);
 
 pub(super) const PIECE_BYTES: usize = 1024 * 1024;
 
-/// The pause after each piece. It limits a fetch to 20 MB/s of network and disk bandwidth.
+/// The pause after each chunk of a fetched segment. It limits a fetch to 20 MB/s of network and disk bandwidth.
 const PIECE_PAUSE: Duration = Duration::from_millis(50);
 
 pub(super) const ANSWER_MAX: Duration = Duration::from_secs(10);
@@ -124,7 +124,7 @@ impl Archives {
     /// Fetches segments from one peer, the newest first. Skips those that are here, so that a retry continues where the last
     /// attempt failed.
     async fn fetch(&self, shard: u16, lack: &Lack, channel: Channel, whole: &mut BTreeSet<String>) -> Result<(), String> {
-        // Leave room for a whole piece and its encoding.
+        // The size limit must fit a chunk of `PIECE_BYTES` plus its encoding overhead.
         let mut peer = ArchivesClient::new(channel).max_decoding_message_size(2 * PIECE_BYTES);
         let asked = timeout(ANSWER_MAX, peer.list(wire::ListRequest { shard: shard.into() })).await;
         let has = asked.map_err(|_| "request timed out".to_owned())?.map_err(|status| status.message().to_owned())?.into_inner();
@@ -171,7 +171,8 @@ fn is_wanted(lack: &Lack, name: &String, first: u64) -> bool {
     lack.upto.is_some_and(|upto| first <= upto) || lack.damaged.contains(name)
 }
 
-/// Checks that the peer's archive has no gap, so that its segments have the usual boundaries, and that it covers the local gap.
+/// Checks that the peer's archive covers the records that are missing here. The peer must have no gap itself, because an archive
+/// with a gap may split its records into segments differently.
 fn check_reach(has: &wire::ListReply, lack: &Lack) -> Result<(), String> {
     if has.missing.is_some() {
         return Err("the peer's archive is incomplete too".to_owned());

@@ -21,7 +21,7 @@ pub(super) struct Files {
     pub shards: BTreeMap<u16, Archive>,
     pub freeing: Freeing,
     names: BTreeMap<u16, RoomNames>,
-    /// Wipes are batched, because each batch waits for the disk.
+    /// The pending erasures of each shard. They run in batches, because each run waits for the disk.
     wipes: BTreeMap<u16, Vec<Wipe>>,
 }
 
@@ -30,8 +30,8 @@ impl Files {
         Files { dir, shards: BTreeMap::new(), freeing: Freeing::default(), names: BTreeMap::new(), wipes: BTreeMap::new() }
     }
 
-    /// Records a gap if the replica's state includes messages up to the index `archived` that the archive lacks. That happens
-    /// when the replica started from another replica's snapshot.
+    /// Records a gap if the archive ends before `archived`, the log index of the last message according to the replica's state.
+    /// That happens when the replica started from another replica's snapshot.
     pub fn begin(&mut self, shard: u16, archived: u64) {
         let (dir, archive) = self.of(shard);
         let has = archive.last().map_or(0, |(index, _)| index);
@@ -56,8 +56,9 @@ impl Files {
         self.names.values_mut().for_each(RoomNames::save);
     }
 
-    /// Executes the wipes collected since the last call; after a restart, the log repeats some. The messages of an ended room can
-    /// no longer be queried, so wiping them is left to [`Files::free_some`].
+    /// Executes the `Wipe`s collected since the last call. Some may be repeats, because a restart replays the log.
+    ///
+    /// The messages of an ended room can no longer be queried, so [`Files::free_some`] erases them later.
     pub fn finish_wiping(&mut self) {
         for (shard, wipes) in std::mem::take(&mut self.wipes) {
             let (dir, archive) = self.of(shard);
@@ -136,8 +137,8 @@ impl Files {
     pub fn adopt(&mut self, shard: u16, name: &str, file: &Path) -> Result<(), String> {
         let (dir, archive) = self.of(shard);
         archive.adopt_segment(name, file).map_err(|damage| damage.to_string())?;
-        // The peer may not have executed all wipes yet. While there is a gap, nothing reads the segment, and `complete` repeats
-        // the wipes.
+        // The segment may hold deleted messages that the peer had not erased yet. If this archive still has a gap, erasing can
+        // wait for `complete`, because nothing reads the segment until then.
         if archive.missing().is_none() {
             repeat_wipes(archive).unwrap_or_else(|cause| stop(dir, "wipe messages in", &cause));
         }
@@ -145,8 +146,8 @@ impl Files {
         Ok(())
     }
 
-    /// Closes the gap that ends at `upto`, unless a newer gap has opened since. Repeats all wipes first, because wipe records in
-    /// the fetched segments may apply to other segments.
+    /// Marks the gap that ends at `upto` as filled, unless a newer gap has opened since. First executes every stored `Wipe`
+    /// again, because a fetched segment may delete messages in other segments.
     pub fn complete(&mut self, shard: u16, upto: Option<u64>) {
         let (dir, archive) = self.of(shard);
         if upto.is_some() && archive.missing() == upto {

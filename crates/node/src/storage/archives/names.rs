@@ -11,7 +11,7 @@ use conclave_raft::Pair;
 use conclave_xmpp::BareJid;
 use tracing::debug;
 
-/// An archive's number and its room; `None` if the room has ended.
+/// The number of a room's archive, and the room's JID. The JID is `None` if the room has ended.
 pub(super) type Named = (u64, Option<BareJid>);
 
 pub(crate) struct RoomNames {
@@ -41,7 +41,8 @@ impl RoomNames {
         }
     }
 
-    /// Writes the file if it has changed. It needs no sync and may fail, because the next start records all rooms again.
+    /// Writes the file if the names have changed. A failed or unsynced write is harmless, because the next start records all
+    /// rooms again.
     pub(super) fn save(&mut self) {
         if !std::mem::take(&mut self.is_changed) {
             return;

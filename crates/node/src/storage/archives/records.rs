@@ -5,18 +5,21 @@ use conclave_cluster::wire::archive::{decode, encode};
 use conclave_muc::archive::{Archived, ArchivedMessage, Tombstone};
 use conclave_xmpp::BareJid;
 
-/// Owners from this value up mark wipe records. A room's owner number is a log index, which never gets this high.
+/// A record with an `owner` of at least this value is a `Wipe`: it orders other records erased. A message's `owner` identifies
+/// its room by a log index, which never gets this high.
 pub(super) const WIPES: u64 = 1 << 63;
 
-/// The owner of the tombstones for the message at `index`. One owner per message lets a segment's index find the tombstone.
+/// The `Record::owner` value for the tombstones of the message at log index `index`. Each message has its own value, so that a
+/// lookup by owner finds its tombstone.
 pub(super) fn tombstones_of(index: u64) -> u64 {
     WIPES | index
 }
 
-/// The owner of the records that say that a room has ended.
+/// The `Record::owner` value of the records that mark the end of a room.
 const ENDINGS: u64 = u64::MAX;
 
-/// Converts changes, given in log order, to records. A message is the first change of its entry, and so has part 0.
+/// Converts changes, given in log order, to records. `part` numbers the records of one log entry. A message always comes first,
+/// so its `part` is 0.
 pub(crate) fn records_of(archived: &[Archived]) -> Vec<Record> {
     let entries = archived.chunk_by(|one, next| one.index() == next.index());
     entries.flat_map(|entry| entry.iter().zip(0..)).map(|(change, part)| Record { part, ..record_of(change) }).collect()
@@ -50,7 +53,7 @@ pub(crate) fn is_message(record: &Record) -> bool {
     record.owner != NOBODY && record.owner < WIPES
 }
 
-/// Rebuilds a message's stanza id from its record header, which is never wiped.
+/// Rebuilds a message's stanza id from its record header, which remains when the body is erased.
 pub(super) fn stanza_id(record: &Record) -> String {
     match usize::from(record.kind) {
         0 => format!("{:016x}", record.index),
@@ -58,16 +61,17 @@ pub(super) fn stanza_id(record: &Record) -> String {
     }
 }
 
-/// The instruction in a wipe record: which other records to wipe.
+/// An instruction to erase the bodies of other records. It is stored as a record itself.
 pub(crate) enum Wipe {
-    /// A message was retracted. Holds the archive and index of that message, with the tombstone as the content.
+    /// A message was retracted. `archive` and `index` identify that message, and the `message` field holds its tombstone.
     Message(ArchivedMessage),
     /// A room has ended with the entry `index`.
     Room { archive: u64, index: u64 },
 }
 
 impl Wipe {
-    /// Decodes a wipe record. `None` for a message, and for a tombstone that was wiped with its room.
+    /// Decodes the `Wipe` in a record. Returns `None` if the record is a message, or a tombstone that was erased when its room
+    /// ended.
     pub fn of(record: &Record) -> Option<Wipe> {
         match record.owner {
             ENDINGS => Some(Wipe::Room { archive: record.id_hash, index: record.index }),

@@ -9,8 +9,8 @@ use conclave_xmpp::{BareJid, Fragment, Timestamp};
 
 use super::records::{Wipe, stanza_id, tombstones_of};
 
-/// The most tombstones read for one message. The first normally matches; it does not if a moderator named a wrong stanza id of
-/// the old format.
+/// The limit on tombstones read for one message. Normally the first one matches the message. A mismatch occurs if a moderator
+/// gave a wrong stanza id in the old id format.
 const TOMBSTONES_MAX: usize = 4;
 
 pub(super) struct Room<'a> {

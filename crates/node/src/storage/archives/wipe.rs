@@ -1,4 +1,5 @@
-//! Executes wipe records. A message in a damaged segment is wiped once an intact copy has been fetched.
+//! Erases retracted messages and the messages of ended rooms. A message in a damaged segment is erased once an intact copy of the
+//! segment has been fetched.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -7,7 +8,7 @@ use conclave_archive::{Archive, OwnerWipe};
 
 use super::records::{WIPES, Wipe, tombstones_of};
 
-/// Executes all wipe records of an archive again.
+/// Executes every `Wipe` stored in the archive again.
 pub(crate) fn repeat_wipes(archive: &mut Archive) -> io::Result<()> {
     for records in archive.records_of_owners(WIPES..=u64::MAX, 0..=u64::MAX) {
         for mut room in wipe(archive, records?.iter().filter_map(Wipe::of))? {
@@ -17,7 +18,7 @@ pub(crate) fn repeat_wipes(archive: &mut Archive) -> io::Result<()> {
     Ok(())
 }
 
-/// Wipes single messages and tombstones. Returns the wipes of whole rooms, which are still to be done.
+/// Erases single messages and tombstones at once. Returns the erasures of whole rooms, which the caller must finish.
 pub(super) fn wipe(archive: &mut Archive, wipes: impl IntoIterator<Item = Wipe>) -> io::Result<Vec<OwnerWipe>> {
     let (mut records, mut rooms, mut ended, mut last) = (Vec::new(), Vec::new(), BTreeSet::new(), 0);
     for wipe in wipes {
@@ -25,7 +26,7 @@ pub(super) fn wipe(archive: &mut Archive, wipes: impl IntoIterator<Item = Wipe>)
             Wipe::Message(ref kept) => {
                 records.extend(archive.reader().find(kept.archive, kept.index, 0)?.filter(|record| wipe.concerns(record)));
             }
-            // The number of an archive is the index of its first message.
+            // `room`, the number of the room's archive, is also the log index of its first message.
             Wipe::Room { archive: room, index } => {
                 rooms.push(archive.begin_wipe(room, room..=index));
                 ended.insert(room);

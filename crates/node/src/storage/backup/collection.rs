@@ -12,11 +12,12 @@ use crate::storage::archives::{Archives, Copied, Copying};
 /// Writes a backup of this node's cluster. It contains everything that was acknowledged before this call. The groups are copied
 /// one after the other, so their states may be seconds apart. Returns the backup's start time, in seconds since 1970.
 ///
-/// Meta is copied first. If its state were newer than a shard's, it might no longer list a deleted account whose affiliations
-/// that shard still has to remove.
+/// Meta is copied first. A later copy of meta could have forgotten a deleted account while a shard's copy still has that
+/// account's affiliations.
 ///
 /// # Errors
-/// A group has no leader, or writing to the output failed. The backup ends with the same error message.
+///
+/// A group has no leader, or writing to the output failed. The error message is also written to the end of the backup.
 pub async fn collect<W: Write + Send + 'static>(raft: &RaftNode, archives: &Archives, to: W) -> Result<u64, String> {
     let time = crate::ticks::wall_clock().0 / 1000;
     let state = raft.acknowledged_state(META).await.map_err(|said| leaderless(META, &said))?;
@@ -43,7 +44,7 @@ pub async fn collect<W: Write + Send + 'static>(raft: &RaftNode, archives: &Arch
     Ok(time)
 }
 
-/// Writes the header and the state of meta. Also returns that state, but without the accounts, because there may be many.
+/// Writes the backup header and meta's state. The returned `Meta` omits the accounts, because there may be many.
 fn begin<W: Write>(to: W, state: &GroupState, time: u64) -> io::Result<(Writer<W>, Meta)> {
     let records = state.pairs().filter(|pair| !pair.as_ref().is_ok_and(|(key, _)| is_account(key)));
     let records = records.collect::<io::Result<Vec<_>>>()?;
@@ -65,7 +66,8 @@ async fn obtain<'a>(
     if voters.is_empty() {
         return Ok((state, None));
     }
-    // Prefer the node that supplied the state: it has wiped every message that was retracted up to that state.
+    // Prefers the archive of the node that supplied the state. That node has already erased every message that the state counts
+    // as retracted.
     voters.sort_by_key(|voter| *voter != state.from());
     if !voters.contains(&state.from()) {
         voters.insert(0, state.from());

@@ -12,7 +12,7 @@ use super::{ArchiveChunk, BackupError, BackupReader, BackupSection, FORMAT, FORM
 /// Describes the cluster that was backed up, and the program that wrote the backup.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct BackupHeader {
-    /// The version of the program that made it.
+    /// The version of the program that wrote the backup.
     pub version: String,
     pub feature_level: u32,
     /// When the backup started, in seconds since 1970.
@@ -34,7 +34,7 @@ pub struct Contents {
     pub groups: BTreeSet<GroupId>,
     pub rooms: u64,
     pub accounts: u64,
-    /// Bytes of all states.
+    /// The total size of the states of all groups.
     pub bytes: u64,
     /// Messages in the archives of rooms.
     pub archived: u64,

@@ -44,13 +44,13 @@ const FORMAT: u32 = 2;
 /// The format for clusters whose rooms have no archives. Versions from before archives can read it.
 const FORMAT_WITHOUT_ARCHIVES: u32 = 1;
 
-/// Bytes of a SHA-256, which ends each part.
+/// The length of the SHA-256 checksum that ends each part of the backup file.
 const DIGEST_BYTES: usize = 32;
 
-/// The maximum size of a part. A value of up to 16 MiB may be added to a part that is nearly full.
+/// The size limit of one checksummed part of the file. It leaves room to add a 16 MiB value to a part that is nearly full.
 const PART_BYTES_MAX: usize = 32 * 1024 * 1024;
 
-/// Why a backup cannot be read. Each message is a predicate: the caller puts the file name before it.
+/// Why a backup cannot be read. The messages have no subject, because the caller puts the file name before them.
 #[derive(Debug, thiserror::Error)]
 pub enum BackupError {
     #[error("is not a Conclave backup")]
@@ -69,7 +69,7 @@ pub enum BackupError {
     },
     #[error("is truncated: it ends in {place}. Check that it was copied completely")]
     Cut {
-        /// The name of the group in which it ends.
+        /// The name of the group at which the backup is cut off.
         place: String,
     },
     #[error("is incomplete: {0}")]

@@ -25,7 +25,7 @@ pub struct BackupReader<R> {
 pub enum BackupSection {
     /// A part of a shard's archive. The shard's state follows the last part.
     Archive(ArchiveChunk),
-    /// The state of a group follows. Its pairs must be read before anything else.
+    /// The state of a group follows. The caller must read it with `pairs` before reading the next section.
     Group(GroupHeader),
 }
 
@@ -93,7 +93,8 @@ impl<R: Read> BackupReader<R> {
         Ok(Record { index, part, time_ms, owner, kind, id_hash, body: body.into() })
     }
 
-    /// The pairs of the group whose header was just read. If any are missing or damaged, the iterator ends with one error.
+    /// The key-value pairs of the group whose header was just read. If any are missing or damaged, the iterator ends with one
+    /// error.
     pub fn pairs(&mut self) -> impl Iterator<Item = Result<Pair, BackupError>> {
         let (mut end, mut is_over) = (wire::GroupEnd::default(), false);
         let parts = std::iter::from_fn(move || {

@@ -88,8 +88,8 @@ pub fn salvage(dirs: &[PathBuf], without: &[u16], to: impl Write, say: &mut dyn 
     Ok(())
 }
 
-/// Writes a shard's archive, merged from the nodes' files (`remains`) and from the log (`logged`). Wipes the messages that the
-/// log retracts. `archived` is the log index of the newest message. Returns the damaged files.
+/// Writes a shard's archive, merged from the nodes' files (`remains`) and from the log (`logged`). Erases the messages that
+/// `logged` retracts. `archived` is the log index of the newest message. Returns the damaged files.
 fn write_archive(
     writer: &mut Writer<impl Write>,
     group: GroupId,
@@ -161,7 +161,8 @@ fn best<S>(
     })
 }
 
-/// All shards that have ever been placed. Meta may be older than a shard that is in one of the directories.
+/// The shards that meta has placed on nodes, plus those found in the directories. The salvaged meta may be too old to list them
+/// all.
 fn shards(meta: &Meta, found: &[Found]) -> BTreeSet<u16> {
     let stored = found.iter().flat_map(|found| found.stopped.replicas().into_keys());
     let stored = stored.filter_map(|group| u16::try_from(group.0.checked_sub(1)?).ok());

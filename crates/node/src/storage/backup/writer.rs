@@ -11,7 +11,7 @@ use super::contents::BackupHeader;
 use super::{MAGIC, META, wire};
 use wire::part::Part;
 
-/// A part ends once it reaches this size, so that a checksum locates damage closely.
+/// The writer starts a new checksummed part of the file at this size, so that a bad checksum narrows down where the damage is.
 const PAIRS_BYTES: usize = 64 * 1024;
 
 /// The maximum overhead of a record, besides its body.
@@ -33,9 +33,11 @@ impl<W: Write> Writer<W> {
         Ok(writer)
     }
 
-    /// Writes the state of a group. `index` is the last log entry that the state includes. Keeps one part in memory.
+    /// Writes the state of a group. `index` is the last log entry that the state includes. Buffers only one part of the file at a
+    /// time.
     ///
     /// # Errors
+    ///
     /// The first error in `pairs`, or a write error.
     pub fn group(&mut self, group: GroupId, index: u64, pairs: impl Iterator<Item = io::Result<Pair>>) -> io::Result<()> {
         self.put(Part::Group(wire::Group { group: group.0, index }))?;

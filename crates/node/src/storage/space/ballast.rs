@@ -1,5 +1,5 @@
-//! The ballast: a file that only occupies space. If the disk fills up completely, the node deletes it, so that it can still run
-//! or start.
+//! The ballast is a placeholder file that only occupies disk space. If the disk fills up completely, the node deletes the file to
+//! gain enough space to run or start.
 
 use std::fs::{self, File};
 use std::io;
@@ -12,20 +12,23 @@ use tracing::{debug, warn};
 
 use crate::membership::raft_dir;
 
-/// The size of the ballast. It covers the files written at startup, and the small segments that the log uses on a full disk.
+/// The size of the placeholder file. Deleting it must free enough for the files written at startup, and for the small segments
+/// that the log uses on a full disk.
 const BYTES_MAX: u64 = 8 * 1024 * 1024;
 
-/// On a tiny disk, the ballast is at most `size / DISK_PARTS`.
+/// On a tiny disk, the placeholder file takes at most the disk's size divided by this.
 const DISK_PARTS: u64 = 16;
 
-/// Deletes the ballast if the disk is too full for a start. Call it before anything is written to the data directory.
+/// Deletes the placeholder file that reserves space, if the disk is too full for the node to start. Call this before writing to
+/// the data directory.
 pub fn make_room_to_start(dir: &Path) {
     if let Ok(volume) = Volume::of(dir) {
         adjust(dir, volume, u64::MAX);
     }
 }
 
-/// Deletes the ballast when the free space is less than the ballast's size. Creates it when `enough` bytes would remain free.
+/// Deletes the placeholder file when the free space is less than the file's size. Creates the file if `enough` bytes would remain
+/// free.
 pub(super) fn adjust(dir: &Path, volume: Volume, enough: u64) {
     let (path, bytes) = (path(dir), BYTES_MAX.min(volume.size / DISK_PARTS));
     if volume.free < bytes {

@@ -9,16 +9,18 @@ use crate::membership::raft_dir;
 
 const MIB: u64 = 1024 * 1024;
 
-/// The derived reserve is `size / DISK_PARTS`. The status and the alerts warn before that, at 15 %.
+/// The default reserve is the disk's size divided by this. The status and the alerts warn earlier, at 15 % free space.
 const DISK_PARTS: u64 = 10;
 
-/// Covers the requests in flight when the alarm is raised, and the log, the checkpoints and a snapshot afterwards.
+/// The lower bound of the default reserve. After the disk alarm is raised, the node still needs space for the requests in flight,
+/// the log, checkpoints and a snapshot.
 const DERIVED_MIN: u64 = 64 * MIB;
 
-/// The log throttles itself below the reserve, so even a fast disk needs no larger reserve.
+/// The upper bound of the default reserve. Even a fast disk needs no more, because the log throttles its writes when less than
+/// the reserve is free.
 const DERIVED_MAX: u64 = 1024 * MIB;
 
-/// On a tiny disk, the derived reserve is at most `size / TINY_DISK_PARTS`.
+/// On a tiny disk, the default reserve is at most the disk's size divided by this.
 const TINY_DISK_PARTS: u64 = 3;
 
 /// The alarm lasts until an extra `reserve / HYSTERESIS_PARTS` is free, so that it does not flap.
@@ -30,7 +32,7 @@ pub(super) struct Reserve {
 }
 
 impl Reserve {
-    /// `setting` is `disk_reserve_bytes`.
+    /// The reserve for a disk of `disk_bytes`. `setting` is the configured `disk_reserve_bytes`.
     pub fn of(setting: u64, disk_bytes: u64) -> Reserve {
         let derived = (disk_bytes / DISK_PARTS).clamp(DERIVED_MIN, DERIVED_MAX).min(disk_bytes / TINY_DISK_PARTS);
         Reserve { bytes: if setting == 0 { derived } else { setting } }

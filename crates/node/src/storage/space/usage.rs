@@ -26,7 +26,7 @@ pub struct DiskUsage {
     pub state_bytes: u64,
     /// The archives of all shards that have a replica here.
     pub archive_bytes: u64,
-    /// All else in the directory, such as the ballast and copies of damaged files.
+    /// All other files in the directory, such as copies of damaged files and the placeholder file that reserves space.
     pub other_bytes: u64,
     /// The rooms with the largest archives, the largest first.
     pub rooms: Vec<RoomUsage>,
@@ -81,7 +81,7 @@ pub(super) fn state_bytes(dir: &Path) -> u64 {
     ["state", "snapshots", "backups"].iter().map(|part| bytes_below(&raft_dir(dir).join(part))).sum()
 }
 
-/// The bytes that the files below a directory take on disk. The node may delete some meanwhile; those do not count.
+/// The disk space used by all files below `dir`. Files that the node deletes during the scan do not count.
 pub fn bytes_below(dir: &Path) -> u64 {
     let bytes = |path: &Path| match fs::symlink_metadata(path) {
         Ok(found) if found.is_dir() => bytes_below(path),

@@ -32,7 +32,8 @@ pub fn escaped(text: &str) -> String {
     safe
 }
 
-/// Unicode's categories Cc, Zl and Zp, and its property Bidi_Control. Joiners stay: emoji and Persian need them.
+/// Whether the character is in Unicode category Cc, Zl or Zp, or has the property Bidi_Control. Zero-width joiners do not count,
+/// because emoji and Persian need them.
 pub fn is_control(character: char) -> bool {
     character.is_control()
         || matches!(character, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')

@@ -21,7 +21,7 @@ struct Collected<T> {
 }
 
 impl<T: Send + 'static> Seldom<T> {
-    /// Notes an event. `log` writes the line, with the last event and the number of events.
+    /// Records an event. `log` writes the log line; it receives the latest event and the number of events.
     pub fn note(&self, event: T, log: fn(&T, u64)) {
         let mut collected = self.0.locked();
         if collected.is_awaited {

@@ -47,7 +47,7 @@ fn range(text: &str) -> Option<(String, u16)> {
 /// by its full name, types an info metric as a gauge, and has no UNIT or EOF lines.
 pub(super) fn prometheus(open_metrics: &str) -> String {
     let mut text = String::with_capacity(open_metrics.len());
-    // The HELP line comes before the TYPE line, but its name depends on the type.
+    // Holds the HELP line back until the TYPE line is read, because the metric name in the HELP line depends on the type.
     let mut help = None;
     for line in open_metrics.lines() {
         if let Some(said) = line.strip_prefix("# HELP ") {

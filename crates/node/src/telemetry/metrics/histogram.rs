@@ -8,8 +8,8 @@ use std::time::Duration;
 use prometheus_client::encoding::{EncodeMetric, MetricEncoder, NoLabelSet};
 use prometheus_client::metrics::MetricType;
 
-/// Upper bounds in microseconds. A local commit takes less than a millisecond, and a dead home is replaced within a second or
-/// two.
+/// The buckets' upper bounds in microseconds. They cover both a local commit (under a millisecond) and a failover (a second or
+/// two).
 const BOUNDS_MICROS: [u64; 16] = [
     250, 500, 1_000, 2_000, 4_000, 8_000, 15_000, 30_000, 60_000, 120_000, 250_000, 500_000, 1_000_000, 2_000_000, 5_000_000,
     10_000_000,

@@ -16,8 +16,8 @@ use rustix::process::{Resource, getrlimit};
 /// `/proc` reports CPU time in hundredths of a second, whatever the kernel's tick rate.
 const TICKS_A_SECOND: f64 = 100.0;
 
-/// The boot time, in seconds since the Unix epoch. systemd's `ProcSubset=pid` hides `/proc/stat` and `/proc/uptime`, so this uses
-/// the start time of a new thread, which equals the uptime.
+/// The boot time, in seconds since the Unix epoch. systemd's `ProcSubset=pid` hides `/proc/stat` and `/proc/uptime`. So this
+/// spawns a thread and reads its start time, which the kernel counts from boot.
 static BOOTED: LazyLock<Option<f64>> = LazyLock::new(|| {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).ok()?;
     let stat = thread::Builder::new().spawn(|| fs::read_to_string("/proc/thread-self/stat")).ok()?.join().ok()?.ok()?;

@@ -77,7 +77,8 @@ reasons! {
         Lost = "lost",
         /// The client violated the protocol, or exceeded a limit on what it may send.
         Error = "error",
-        /// Another connection bound the same resource, or tried to resume the session with too high a count.
+        /// Another connection bound the same resource, or tried to resume the session and acknowledged more stanzas than were
+        /// sent.
         Replaced = "replaced",
         /// The client read too slowly.
         SlowReader = "slow_reader",

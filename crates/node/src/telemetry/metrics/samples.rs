@@ -40,7 +40,7 @@ type Sampler<T> = Box<dyn Fn() -> T + Send + Sync>;
 /// A gauge's help text, its unit, and the function that samples it.
 struct SampledGauge(&'static str, Option<Unit>, Sampler<Option<u64>>);
 
-/// One metric of every shard: its name after `conclave_shard_`, its help, and its value, if a shard has one.
+/// A per-shard metric: its name after `conclave_shard_`, its help text, and the function that reads its value, if any.
 type Row = (&'static str, &'static str, fn(&ShardFigures) -> Option<u64>);
 
 const ROWS: [Row; 7] = [

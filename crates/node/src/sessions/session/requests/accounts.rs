@@ -62,7 +62,7 @@ impl Requests {
     }
 }
 
-/// Below feature level 8, homes only store and return vCards, and this node decides the request.
+/// Whether the homes decide IQs to accounts. Below feature level 8, they only store and return vCards, and this node decides.
 fn homes_decide(hub: &Hub) -> bool {
     hub.service().feature_level >= AccountIq::SINCE_LEVEL
 }
@@ -80,7 +80,7 @@ async fn answer_get(handle: &Arc<SessionHandle>, request: AccountIq, decision: H
         Ok(Some(Verdict::VCard(vcard))) => Some(AccountData::default().apply(&DataChange::VCard(vcard)).decide(&request)),
         _ => None,
     };
-    // Many pictures at once could overflow the queue of a slow client, and so end its session.
+    // Many replies with avatars at once could overflow the queue of a slow client, which would end its session.
     let fits = |reply: &Encoded| handle.outbound().takes_reply(Amount { stanzas: 1, bytes: reply.rest.len() });
     let result = match outcome {
         Some(Ok(AccountOutcome::Reply(reply))) => Some(reply).filter(fits).ok_or_else(crowded),

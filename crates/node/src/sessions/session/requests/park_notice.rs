@@ -1,4 +1,4 @@
-//! Tells the homes of a parked session's rooms that it has no connection, so that they route IQs to another session with the same
+//! Tells the homes of a session's rooms that the session is parked. The homes then route IQs to another session with the same
 //! nick.
 
 use std::collections::BTreeMap;
@@ -17,14 +17,15 @@ use crate::sessions::hub::{HomeDecision, Hub};
 use crate::sessions::session::ack_counter::Turn;
 use crate::sessions::session::handle::SessionHandle;
 
-/// How often a parked session that shares a nick checks whether a home has moved. A failover takes about as long.
+/// How often a parked session checks for new homes that it must notify. It checks only if it shares a nick with another session.
+/// A failover takes about this long.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
-/// A guard: the notified homes consider the session parked until it is dropped.
+/// The notified homes consider the session parked until this guard is dropped.
 pub struct ParkingNotices {
     hub: Arc<Hub>,
     handle: Arc<SessionHandle>,
-    /// For each shard that may need a notice, one of the session's rooms there, to which the notice is addressed.
+    /// Maps each shard that may need a notice to one of the session's rooms in that shard. The notice is addressed to that room.
     rooms: BTreeMap<u16, BareJid>,
 }
 
@@ -35,7 +36,7 @@ impl ParkingNotices {
         ParkingNotices { hub, handle, rooms }
     }
 
-    /// Notifies the current homes, and then the new home whenever one moves. Never returns.
+    /// Tells the current homes that the session is parked, and then each new home after a leader change. Never returns.
     pub async fn send(&mut self) -> Infallible {
         let mut told = BTreeMap::new();
         while !self.rooms.is_empty() {
