@@ -32,7 +32,7 @@ pub use wire::probe_server::ProbeServer;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 
-/// The timeout of a probe. It also bounds the error of a peer's time.
+/// The timeout of a probe. It also bounds the measurement error of a peer's clock.
 const ANSWER_MAX: Duration = Duration::from_secs(2);
 
 /// How long a node may rely on a peer's report. By then the next probe is answered or has timed out.

@@ -62,7 +62,7 @@ pub enum AdminRequest {
     RoomDestroy(rooms::RoomDestroy),
 }
 
-/// What requests are run on: a node, or a test that replaces its rooms or its cluster.
+/// What admin requests operate on: a real node, or a test double with fake rooms or a fake cluster.
 pub(crate) trait Target: Sync {
     fn node(&self) -> &Node;
 
