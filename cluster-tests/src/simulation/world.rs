@@ -367,7 +367,7 @@ impl World {
             });
             let edge = (node.edge.is_subscribed(), node.edge.unanswered());
             lines.push(format!(
-                "node {id} alive {} replica (applied, home, serves, in flight) {replica:?} edge (attends, unanswered) {edge:?}",
+                "node {id} alive {} replica (applied, home, serves, in flight) {replica:?} edge (subscribed, unanswered) {edge:?}",
                 node.alive
             ));
         }

@@ -173,7 +173,7 @@ impl<H: Clone> Edge<H> {
 
     /// Handles a replica's acceptance of the subscription. `life` is the number of the edge's incarnation. `epoch` is `None` if
     /// the replica is not the home.
-    pub fn joined(&mut self, epoch: Option<u64>, from: u64, reset: bool, life: u32, out: &mut Vec<EdgeOutput>) {
+    pub fn subscribed(&mut self, epoch: Option<u64>, from: u64, reset: bool, life: u32, out: &mut Vec<EdgeOutput>) {
         if reset {
             // An edge that never had a frame has no occupants to notify.
             if self.have.is_some() {
@@ -197,7 +197,7 @@ impl<H: Clone> Edge<H> {
 
     /// Handles the loss of the home, which is unreachable or no longer leads. Sessions that await the reply to a relayed IQ get
     /// an error, because the reply may be lost.
-    pub fn left(&mut self, sessions: &impl Sessions<Handle = H>, out: &mut Vec<EdgeOutput>) {
+    pub fn unsubscribed(&mut self, sessions: &impl Sessions<Handle = H>, out: &mut Vec<EdgeOutput>) {
         self.is_subscribed = false;
         for request in std::mem::take(&mut self.relayed).into_values() {
             give_up(&request, &StanzaError::wait("the connection to the room's server was lost; try again"), sessions, out);

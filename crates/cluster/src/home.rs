@@ -238,7 +238,7 @@ impl Home {
     }
 
     /// Whether the home has capacity for another request.
-    pub fn has_room(&self) -> bool {
+    pub fn has_capacity(&self) -> bool {
         self.ahead.len() < IN_FLIGHT_MAX && self.ahead.bytes() < IN_FLIGHT_BYTES_MAX && self.barrier.len() < IN_FLIGHT_MAX
     }
 
@@ -428,7 +428,7 @@ impl Home {
         self.clear_deleted_accounts(shard, now, out);
         self.end_what_is_over(shard, out);
         self.give_up_lookups(shard, now, out);
-        while self.has_room()
+        while self.has_capacity()
             && let Some(seat) = self.grace.over(now)
         {
             let still =

@@ -193,8 +193,8 @@ impl Replica {
     }
 
     /// Whether the home has capacity for another request.
-    pub fn has_room(&self) -> bool {
-        self.home.as_ref().is_none_or(Home::has_room)
+    pub fn has_capacity(&self) -> bool {
+        self.home.as_ref().is_none_or(Home::has_capacity)
     }
 
     /// Handles the subscription of an edge.

@@ -13,12 +13,12 @@ use crate::affiliation::Affiliation;
 use crate::archive::{Lookup, Query};
 use crate::change::{Change, Entry};
 use crate::effect::{Effect, What};
-use crate::features::relay::RelayedIq;
+use crate::features::iq_relay::RelayedIq;
 use crate::features::room_tombstone::RoomTombstone;
 use crate::features::{
     admin, announcement, archive, audit, avatar, by_service, commands, configure, create, destroy, detached_sessions, disco,
-    hats, history, invite_token, inviters, join, leave, message, nickname, presence, private_message, probe, register, relay,
-    retraction, subject, timed, to_room, versions,
+    hats, history, invite_token, inviters, iq_relay, join, leave, message, nickname, non_groupchat, presence, private_message,
+    probe, register, retraction, subject, timed, versions,
 };
 use crate::letter::Letter;
 use crate::occupant::{Detached, Occupant, Seat};
@@ -168,13 +168,13 @@ impl Room {
             (Groupchat, None) => message::decide(self, message, request, context),
             (Groupchat, Some(_)) => Err(Refusal::bad_request("§7.5: a private message must not be of type groupchat")),
             (_, Some(nick)) => private_message::decide(self, message, &nick, request),
-            (_, None) => to_room::decide(self, message, request, context),
+            (_, None) => non_groupchat::decide(self, message, request, context),
         }
     }
 
     fn decide_iq(&self, iq: &Iq, request: &RoomRequest, context: &Context) -> Result<Outcome, Refusal> {
         if let Some(nick) = addressed_nick(iq.head.to.as_ref())? {
-            return relay::decide(self, iq, &nick, request, context);
+            return iq_relay::decide(self, iq, &nick, request, context);
         }
         let Some(payload) = iq.payload().filter(|_| iq.is_request()) else { return Ok(Outcome::Nothing) };
         if payload.namespace() == service_request::NS && self.is_asked_by_its_service(request) {

@@ -10,7 +10,7 @@ use conclave_xmpp::{BareJid, Fragment, Message, Stanza, StanzaError, Timestamp};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Change, Rename};
-use crate::features::{mention, to_room};
+use crate::features::{mention, non_groupchat};
 use crate::letter::LETTERS_MAX;
 use crate::request::Service;
 use crate::room::{Existing, Outcome, Room};
@@ -126,7 +126,7 @@ fn own_cost(room: &Room, outcome: &Outcome, stanza: &Stanza) -> Option<Cost> {
         // A decline is charged even if it is not delivered. Otherwise the rate limit would reveal to outsiders who is in the
         // room.
         Outcome::Send(_) | Outcome::Nothing => {
-            to_room::said(message, "decline").next().map(|_| Cost { budget: Budget::Declines, units: 1 })
+            non_groupchat::said(message, "decline").next().map(|_| Cost { budget: Budget::Declines, units: 1 })
         }
         _ => None,
     }

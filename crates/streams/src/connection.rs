@@ -350,7 +350,7 @@ impl Connection {
         let unhandled = OnceLock::new();
         let mut routed = pin!(async {
             if let Some(acks) = acks {
-                acks.has_room().await;
+                acks.has_capacity().await;
                 let Some(begun) = acks.begin(Some(&stanza)) else { return };
                 if asks_for_page {
                     begun.reserve_page(&handle);

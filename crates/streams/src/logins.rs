@@ -81,12 +81,12 @@ impl Lines {
     /// Returns whether one more log line about `source` is within the rate limits, and counts it if so.
     fn take(&mut self, source: LoginSource, now: Duration) -> bool {
         let (of_source, of_all) = (MINUTE / LINES_PER_ADDRESS_MAX, MINUTE / LINES_MAX);
-        let has_room = self.by_source.level(source, now) + of_source <= MINUTE && self.all.level((), now) + of_all <= MINUTE;
-        if has_room {
+        let has_capacity = self.by_source.level(source, now) + of_source <= MINUTE && self.all.level((), now) + of_all <= MINUTE;
+        if has_capacity {
             self.by_source.add(source, of_source, MINUTE, now);
             self.all.add((), of_all, MINUTE, now);
         }
-        has_room
+        has_capacity
     }
 }
 

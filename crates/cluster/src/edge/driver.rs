@@ -290,7 +290,7 @@ impl<S: Sessions> EdgeDriver<S> {
                 }
             }
             ToEdge::Joined { epoch, from, reset } => {
-                self.edge.joined(epoch, from, reset, self.me.number, &mut self.decided);
+                self.edge.subscribed(epoch, from, reset, self.me.number, &mut self.decided);
                 if reset {
                     self.out.push_back(EdgeDriverOutput::Missed);
                 }
@@ -328,7 +328,7 @@ impl<S: Sessions> EdgeDriver<S> {
     /// home.
     fn lose_home(&mut self, hint: Option<u32>, now: u64) {
         if self.edge.is_subscribed() {
-            self.edge.left(&self.sessions, &mut self.decided);
+            self.edge.unsubscribed(&self.sessions, &mut self.decided);
             self.out.push_back(EdgeDriverOutput::Home(None));
             (self.without_home_since, self.failed) = (now, 0);
         }

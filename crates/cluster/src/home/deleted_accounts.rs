@@ -97,7 +97,7 @@ impl Home {
             // name.
             let is_logged = self.ahead.sessions(shard).generations().get(&account).is_some_and(|next| *next >= state.number);
             let is_cleared = is_logged || state.told.is_some();
-            if !is_cleared && !self.has_room() {
+            if !is_cleared && !self.has_capacity() {
                 continue;
             }
             if !is_cleared {
@@ -122,7 +122,7 @@ impl Home {
             }
             for room in known {
                 // `change` is `None` if an entry in flight already removes the account from this room.
-                let change = self.speculative_room(shard, &room).forgetting(&account).filter(|_| self.has_room());
+                let change = self.speculative_room(shard, &room).forgetting(&account).filter(|_| self.has_capacity());
                 if let Some(change) = change {
                     self.change_room(shard, &room, None, change, out);
                 }

@@ -31,7 +31,7 @@ impl Home {
 
     /// Ends the sessions whose grace period has expired, and bounces their stanzas.
     pub(super) fn end_detached_sessions(&mut self, shard: &Shard, now: u64, out: &mut Vec<HomeOutput>) {
-        while self.has_room() && self.detached_sessions.front().is_some_and(|first| first.until <= now) {
+        while self.has_capacity() && self.detached_sessions.front().is_some_and(|first| first.until <= now) {
             let Some(DetachedSession { bound, had, .. }) = self.detached_sessions.pop_front() else { return };
             let (session, moves) = (&bound.session, bound.resumption.map(|resumption| resumption.moves));
             match self.ahead.sessions(shard).get(session) {

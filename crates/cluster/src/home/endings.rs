@@ -47,7 +47,7 @@ impl Endings {
 impl Home {
     /// Lifts all expired bans and mutes. It reads the expiries from each room again, because a moderator may have changed them.
     pub(super) fn end_what_is_over(&mut self, shard: &Shard, out: &mut Vec<HomeOutput>) {
-        while self.has_room()
+        while self.has_capacity()
             && let Some(jid) = self.endings.over(self.clock)
         {
             let room = self.speculative_room(shard, &jid);

@@ -18,7 +18,7 @@ impl Home {
         let is_due = self.epoch.is_some() && self.settings.feature_level >= SINCE_LEVEL && now >= self.next_trim;
         let Some(before) = service.archives_since(self.time).filter(|_| is_due) else { return };
         for (jid, room) in &shard.rooms {
-            if !self.has_room() {
+            if !self.has_capacity() {
                 return;
             }
             if let Some(change) = self.ahead.room(jid).unwrap_or(room).history_expiry(before) {

@@ -67,7 +67,7 @@ impl Home {
     /// Logs the queued presences as stanzas between users, so that they also reach a session that is resumed on another node.
     pub(super) fn announce_availability(&mut self, shard: &Shard, out: &mut Vec<HomeOutput>) {
         while self.epoch.is_some()
-            && self.has_room()
+            && self.has_capacity()
             && let Some(unannounced) = self.presences.waiting.pop_front()
         {
             let Some((to, presence)) = self.ahead.sessions(shard).announcement(&unannounced) else { continue };

@@ -354,7 +354,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
     fn work(&mut self, at: Moment) {
         loop {
             self.pass_on(at.now);
-            if !self.replica.has_room() || self.requests.is_empty() {
+            if !self.replica.has_capacity() || self.requests.is_empty() {
                 return;
             }
             self.pass_requests_to_home(at);
@@ -398,7 +398,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         let clock = ClockTime::default();
         let context =
             Context { now: at.time, clock, service: self.service.clone(), rooms_full: at.rooms_full, disk_full: at.disk_full };
-        while self.replica.has_room()
+        while self.replica.has_capacity()
             && let Some((from, stream_id, request)) = self.requests.pop_front()
         {
             if !self.has_subscriber(stream_id) {

@@ -137,7 +137,7 @@ fn asked(ask: RequestKind) -> (Bench, Edge<Session>, Request) {
     let (mut bench, mut edge) = (Bench::new(), Edge::new(HERE.node));
     bench.ask_each("ann", [join("Ann"), open(), say("one"), say("two")]);
     let request = Request { session: session("ann"), generation: 0, number: 100, floor: 100, ask };
-    edge.joined(Some(1), bench.index, false, 1, &mut Vec::new());
+    edge.subscribed(Some(1), bench.index, false, 1, &mut Vec::new());
     edge.ask(request.clone(), 0, &mut Vec::new());
     bench.repeat(&request);
     bench.commit_all();
@@ -201,7 +201,7 @@ fn a_request_that_has_timed_out_gets_no_second_reply() {
 fn a_request_whose_result_was_in_a_lost_frame_gets_an_error() {
     let (mut bench, mut edge, request) = asked(to_room(configure("muc#roomconfig_persistentroom", "1")));
     bench.begin_again(0);
-    edge.joined(Some(2), bench.index, true, 1, &mut Vec::new());
+    edge.subscribed(Some(2), bench.index, true, 1, &mut Vec::new());
     bench.repeat(&request);
     assert_only(&replies(&bench, &mut edge, &RecordedSessions::default()), "type='wait'");
 }

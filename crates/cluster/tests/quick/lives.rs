@@ -217,10 +217,10 @@ fn frame(index: u64, parts: Vec<RoomEvent>) -> EncodedFrame {
 fn who_is_to_hear_that_it_is_out_hears_nothing_before() {
     let (table, mut out) = (RecordedSessions::default(), Vec::new());
     let mut edge = Edge::new(2);
-    edge.joined(Some(1), 0, false, 1, &mut out);
+    edge.subscribed(Some(1), 0, false, 1, &mut out);
     edge.deliver(0, &frame(1, vec![taken("bob"), said("before")]), &table, &mut out).unwrap();
     // The edge has missed frames. A later one seats Bob again, because his edge has moved to its next incarnation.
-    edge.joined(Some(9), 50, true, 1, &mut out);
+    edge.subscribed(Some(9), 50, true, 1, &mut out);
     edge.deliver(50, &frame(51, vec![taken("bob"), taken("cid"), said("after")]), &table, &mut out).unwrap();
     let unseated = EncodedFrame { unseated: Some(FIRST), ..frame(52, Vec::new()) };
     edge.deliver(51, &unseated, &table, &mut out).unwrap();
@@ -237,9 +237,9 @@ fn who_is_to_hear_that_it_is_out_hears_nothing_before() {
 fn what_came_by_way_of_another_replica_does_not_come_again() {
     let (table, mut out) = (RecordedSessions::default(), Vec::new());
     let mut edge = Edge::new(2);
-    edge.joined(Some(1), 0, false, 1, &mut out);
+    edge.subscribed(Some(1), 0, false, 1, &mut out);
     edge.deliver(0, &frame(60, vec![taken("bob"), said("once")]), &table, &mut out).unwrap();
-    edge.joined(Some(9), 50, true, 1, &mut out);
+    edge.subscribed(Some(9), 50, true, 1, &mut out);
     edge.deliver(50, &frame(60, vec![taken("cid"), said("once")]), &table, &mut out).unwrap();
     assert_eq!(table.texts().len(), 1);
 }

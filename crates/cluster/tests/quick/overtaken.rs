@@ -88,14 +88,14 @@ fn an_edge_does_not_ask_again_to_bind_what_is_bound_no_more() {
     let of_bob = request("bob", 60, RequestKind::Session(rebind("bob")));
     let of_ann = request("ann", 3, RequestKind::Session(rebind("ann")));
     let end = request("bob", 61, RequestKind::Session(SessionRequest::Unbind { session: session("bob") }));
-    edge.joined(Some(1), 0, false, 1, &mut out);
+    edge.subscribed(Some(1), 0, false, 1, &mut out);
     for request in [&of_bob, &of_ann, &end] {
         edge.ask(request.clone(), 0, &mut out);
     }
     assert!(out.iter().any(|output| matches!(output, EdgeOutput::Answered { number: 60, verdict: None, .. })), "{out:?}");
     out.clear();
-    edge.left(&nobody(), &mut out);
-    edge.joined(Some(1), 0, false, 1, &mut out);
+    edge.unsubscribed(&nobody(), &mut out);
+    edge.subscribed(Some(1), 0, false, 1, &mut out);
     let asked = out.iter().filter_map(|output| if let EdgeOutput::Ask(request) = output { Some(request.number) } else { None });
     assert_eq!(asked.collect::<Vec<_>>(), [3, 61]);
 }
@@ -108,7 +108,7 @@ fn an_edge_does_not_ask_again_what_was_asked_before_the_session_left() {
     for request in [&entrance, &leaving, &other] {
         edge.ask(request.clone(), 0, &mut out);
     }
-    edge.joined(Some(1), 0, false, 1, &mut out);
+    edge.subscribed(Some(1), 0, false, 1, &mut out);
     let answer = Answer { session: leaving.session.id, number: leaving.number, verdict: Verdict::Done };
     let answered = EncodedFrame { answers: vec![answer], ..EncodedFrame::default() };
     out.clear();
@@ -116,8 +116,8 @@ fn an_edge_does_not_ask_again_what_was_asked_before_the_session_left() {
     let is_told = |output: &EdgeOutput| matches!(output, EdgeOutput::Answered { number: 60, verdict: None, .. });
     assert!(out.iter().any(is_told), "{out:?}");
     out.clear();
-    edge.left(&nobody(), &mut out);
-    edge.joined(Some(1), 0, false, 1, &mut out);
+    edge.unsubscribed(&nobody(), &mut out);
+    edge.subscribed(Some(1), 0, false, 1, &mut out);
     let asked =
         out.iter().filter_map(|output| if let EdgeOutput::Ask(request) = output { Some(request.session.clone()) } else { None });
     assert_eq!(asked.collect::<Vec<_>>(), [other.session]);

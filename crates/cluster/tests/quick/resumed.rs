@@ -62,7 +62,7 @@ proptest! {
             bench.commit_all();
         }
         let (table, mut edge, mut out) = (RecordedSessions::default(), Edge::new(HERE.node), Vec::new());
-        edge.joined(Some(1), 0, false, 1, &mut out);
+        edge.subscribed(Some(1), 0, false, 1, &mut out);
         let (mut sent, mut sent_until) = (Vec::new(), Vec::new());
         for frame in &bench.frames {
             // An edge passes on only the replies that it waits for.
@@ -144,7 +144,7 @@ fn the_next_process_of_a_node_does_not_give_back_what_waits_for_a_session() {
     bench.commit_all();
     let (table, mut edge, mut out) =
         (RecordedSessions { is_empty: true, ..RecordedSessions::default() }, Edge::new(THERE.node), Vec::new());
-    edge.joined(Some(1), after, false, 2, &mut out);
+    edge.subscribed(Some(1), after, false, 2, &mut out);
     edge.deliver(after, bench.frames.last().unwrap(), &table, &mut out).unwrap();
     assert!(!out.iter().any(|output| matches!(output, conclave_cluster::edge::EdgeOutput::Bounce(_))), "{out:?}");
     assert_eq!(bench.replica.shard().said_to(&bob, after).map(|said| said.len()), Some(1));

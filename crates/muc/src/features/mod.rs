@@ -17,7 +17,7 @@
 //! | XEP-0500 | slow mode | `slow_mode` |
 //! | §7.5 | private messages | `private_message` |
 //! | §7.2.2-7.2.4, §7.7 | presence, and which presences each viewer sees | `presence` |
-//! | §7.8.2, §7.13, §8.6 | messages to the room itself | `to_room` |
+//! | §7.8.2, §7.13, §8.6 | messages to the room itself | `non_groupchat` |
 //! | §7.8.2, §7.9 | invitations by occupants | `mediated_invitation` |
 //! | §7.8.2 | who invited whom | `inviters` |
 //! | XEP-0488 | invite tokens | `invite_token` |
@@ -51,7 +51,7 @@
 //! | XEP-0317 | hats, and the commands for them | `hats`, `hat_commands` |
 //! | XEP-0436, 0463 | versions of presences and affiliations | `versions` |
 //! | §17.3 | presence probes | `probe` |
-//! | §17.4, XEP-0410 | IQs between occupants, self-pings | `relay` |
+//! | §17.4, XEP-0410 | IQs between occupants, self-pings | `iq_relay` |
 
 pub(crate) mod access;
 pub(crate) mod activity;
@@ -78,6 +78,7 @@ pub(crate) mod idle;
 pub(crate) mod invitation;
 pub(crate) mod invite_token;
 pub(crate) mod inviters;
+pub mod iq_relay;
 pub(crate) mod join;
 pub(crate) mod leave;
 pub(crate) mod mediated_invitation;
@@ -85,13 +86,13 @@ pub(crate) mod members_only;
 pub(crate) mod mention;
 pub(crate) mod message;
 pub(crate) mod nickname;
+pub(crate) mod non_groupchat;
 pub(crate) mod password;
 pub(crate) mod presence;
 pub(crate) mod private_message;
 pub(crate) mod probe;
 pub(crate) mod rank_lists;
 pub(crate) mod register;
-pub mod relay;
 pub(crate) mod retention;
 pub(crate) mod retraction;
 pub(crate) mod role_change;
@@ -100,6 +101,5 @@ pub mod room_tombstone;
 pub(crate) mod slow_mode;
 pub(crate) mod subject;
 pub(crate) mod timed;
-pub(crate) mod to_room;
 pub mod versions;
 pub(crate) mod voice_request;

@@ -13,7 +13,7 @@ use tokio::time::{sleep, timeout};
 use tracing::info;
 
 use super::calls::{self, wire};
-use super::{Inner, is_address, number_of};
+use super::{Inner, number_of};
 
 /// The pause before the other nodes are asked again.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -67,6 +67,7 @@ async fn ask_all(inner: &Inner) {
 
 /// Skips nodes whose address is not a host and a port.
 fn read(reply: wire::NodesReply) -> Acquaintance {
-    let nodes = reply.nodes.into_iter().filter(|said| is_address(&said.peer)).map(|said| (said.node, said.peer));
+    let nodes =
+        reply.nodes.into_iter().filter(|said| conclave_config::is_host_and_port(&said.peer)).map(|said| (said.node, said.peer));
     Acquaintance { nodes: nodes.collect(), last_node: reply.last_node }
 }

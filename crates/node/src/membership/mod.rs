@@ -60,7 +60,6 @@ pub use settings::{ClusterSettings, ClusterTiming, member};
 pub use startup::raft_dir;
 pub use token::{JoinToken, join};
 
-pub use conclave_config::is_host_and_port as is_address;
 pub use registration::says_removed;
 
 use identity::StoredIdentity;

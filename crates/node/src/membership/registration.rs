@@ -13,7 +13,7 @@ use super::authority::Authority;
 use super::error::{ClusterError, IdentityError, InviteError, MetaError};
 use super::identity::{NodeRecord, StoredIdentity};
 use super::requests::{ask, decided};
-use super::{ASK_MAX, Cluster, Inner, JoinToken, OnWait, is_address};
+use super::{ASK_MAX, Cluster, Inner, JoinToken, OnWait};
 
 /// The reason that a removed node logs before it exits.
 const REMOVED: &str = "this node was removed from its cluster; you can shut it down and delete its directory";
@@ -118,7 +118,7 @@ fn adopt(inner: &Inner, incarnation: Incarnation) {
 /// Invites a new node: allocates its node number, and creates its key and certificate.
 pub(super) async fn invite(cluster: &Cluster, address: String) -> Result<JoinToken, InviteError> {
     let inner = &cluster.0;
-    if !is_address(&address) {
+    if !conclave_config::is_host_and_port(&address) {
         return Err(InviteError::Address(address));
     }
     let done = ask(inner, &MetaRequest::Invite { peer: address.clone() }, ASK_MAX).await?;

@@ -1,8 +1,8 @@
 //! The bounded queue of stanzas to one session. The stanzas are shared bytes, and each vectored write takes all that are ready.
 
 mod batch;
+mod capacity;
 mod outflow;
-mod room;
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard};

@@ -143,7 +143,7 @@ impl JournalWriter {
         if self.mode() != mode {
             let _still = self.standstill();
             self.mode.store(mode as u8, Ordering::SeqCst);
-            sessions.all().iter().filter(|handle| handle.is_kept()).for_each(|handle| handle.set_mode(mode));
+            sessions.all().iter().filter(|handle| handle.is_mirrored()).for_each(|handle| handle.set_mode(mode));
             self.confirmed.send_modify(|_| {});
             self.waits_since.locked().take_if(|_| mode == Mode::Alone);
         }
@@ -161,10 +161,10 @@ impl JournalWriter {
         self.is_urgent.store(false, Ordering::SeqCst);
         let number = self.made.fetch_add(1, Ordering::SeqCst) + 1;
         let touched = std::mem::take(&mut *self.touched.locked());
-        let handles = all.map_or(touched, |all| all.all().into_iter().filter(|handle| handle.is_kept()).collect());
+        let handles = all.map_or(touched, |all| all.all().into_iter().filter(|handle| handle.is_mirrored()).collect());
         let mut marks = Vec::with_capacity(handles.len());
         let page = |handle: Arc<SessionHandle>| {
-            let (page, mark) = handle.page(all.is_some()).unzip();
+            let (page, mark) = handle.take_update(all.is_some()).unzip();
             marks.extend(mark);
             (handle.session.id, page)
         };

@@ -107,7 +107,7 @@ impl OpenSession {
     }
 
     /// Lets the client resume the session at any node within `seconds`, if the feature level allows that.
-    pub async fn keep(&self, seconds: u32, acks: Arc<AckCounter>) {
+    pub async fn start_mirroring(&self, seconds: u32, acks: Arc<AckCounter>) {
         let (hub, handle) = (self.requests.hub(), self.handle());
         if !self.can_be_kept() {
             return;
@@ -124,7 +124,7 @@ impl OpenSession {
             shards,
             moves_level: Timestamp::default(),
         };
-        handle.keep(&hub.journal, header, acks);
+        handle.start_mirroring(&hub.journal, header, acks);
         let _ = timeout(KEEPING_MAX, join(self.requests.note_at_account(), hub.journal.flush())).await;
     }
 
@@ -157,7 +157,7 @@ impl Drop for OpenSession {
         if self.handle().why_ended() == Some(EndCause::Moved) {
             return departure::let_go(self.requests.hub(), self.handle());
         }
-        self.handle().unkeep();
+        self.handle().stop_mirroring();
         // A stopping node leaves its sessions in their rooms. They can return through another node within the grace period.
         if self.is_stopped() {
             return self.requests.hub().sessions.forget(self.handle());

@@ -206,7 +206,7 @@ impl ShardTask {
                 }
                 self.driver.refused(leadership, self.moment());
             }
-            Event::Step(step) => self.follow(step, applied),
+            Event::Step(step) => self.apply_committed(step, applied),
             Event::Leader(leader) => self.driver.note_leader(known(leader), self.moment()),
             Event::Barrier(round, passed) => {
                 self.barrier = None;

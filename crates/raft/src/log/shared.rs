@@ -80,11 +80,11 @@ impl Shared {
         loop {
             // Register before checking, so that no notification is missed.
             let notice = self.room.notified();
-            let has_room = {
+            let has_capacity = {
                 let state = self.lock();
                 state.closing || state.queue_bytes <= self.settings.queue_bytes_max
             };
-            if has_room {
+            if has_capacity {
                 return;
             }
             notice.await;

@@ -19,7 +19,7 @@ use tonic::{Code, Request, Response, Status};
 use super::cluster::{Behind, GroupLine, NodeFigures};
 use super::operations::undrain;
 
-pub use super::of_node::overview;
+pub use super::cluster_of_node::overview;
 
 /// The generated messages and calls.
 #[allow(missing_docs, clippy::all)]

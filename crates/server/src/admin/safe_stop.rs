@@ -10,7 +10,7 @@ use conclave_node::membership::MetaError;
 use serde::{Deserialize, Serialize};
 
 use super::cluster::{ClusterHealth, ClusterStatus, GroupLine, NodeStands, named};
-use super::of_node::cluster_status_now;
+use super::cluster_of_node::cluster_status_now;
 use super::{AdminError, AdminResponse};
 
 /// A replica that lags by at most this many entries counts as up to date, because it catches up almost at once.

@@ -144,7 +144,7 @@ pub fn run(cluster: &ClusterArgs, out: &mut impl Write) -> Result<(), CliError> 
 
 fn make(init: &ClusterInit, node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let dir = node.directory()?;
-    if let Some(peer) = init.peer.as_ref().filter(|peer| !membership::is_address(peer)) {
+    if let Some(peer) = init.peer.as_ref().filter(|peer| !conclave_config::is_host_and_port(peer)) {
         let text = format!("\"{peer}\" is not a valid peer address: expected HOST:PORT, such as \"10.0.0.1:7400\"");
         return Err(CliError::Refused(text));
     }

@@ -98,12 +98,12 @@ impl Connection {
     pub(super) fn is_held(&self) -> bool {
         let (Some(Action::Stanza(stanza)), Some(session)) = (self.actions.front(), &self.session) else { return false };
         let outbound = session.handle().outbound();
-        let has_room = match stanza {
+        let has_capacity = match stanza {
             _ if asks_for_page(stanza) => outbound.has_room_for_page(self.awaits_acknowledgements()),
             Stanza::Iq(iq) if iq.is_request() => outbound.has_room_for_iq(),
             _ => true,
         };
-        (!has_room || self.paced_until().is_some()) && session.is_heard()
+        (!has_capacity || self.paced_until().is_some()) && session.is_heard()
     }
 
     /// The end of the rate limit's pause, if the connection has read ahead. The limit normally works by pausing reads, so stanzas

@@ -134,7 +134,7 @@ impl Connection {
     pub(super) fn park(&mut self) -> bool {
         // A stopping node still parks a mirrored session, because the session will migrate to a target node.
         let can_wait =
-            |session: &mut OpenSession| session.is_heard() || (session.handle().is_kept() && !session.handle().is_ended());
+            |session: &mut OpenSession| session.is_heard() || (session.handle().is_mirrored() && !session.handle().is_ended());
         if !self.actions.contains(&Action::Closing)
             && let Some(ticket) = self.managed.take().and_then(|managed| managed.ticket)
             && let Some(mut session) = self.session.take_if(can_wait)

@@ -22,7 +22,7 @@ use crate::listeners::listen;
 use crate::locks::Locked;
 use crate::membership::error::ClusterError;
 use crate::membership::registration::certify;
-use crate::membership::{Cluster, ClusterSettings, Inner, is_address, registration};
+use crate::membership::{Cluster, ClusterSettings, Inner, registration};
 
 /// The limits on concurrent connections: in total, and per IP address. New nodes are few, and ask once a second.
 const CONNECTIONS_MAX: usize = 64;
@@ -201,7 +201,7 @@ impl Door {
                     .to_owned(),
             );
         }
-        if !is_address(&new.peer) {
+        if !conclave_config::is_host_and_port(&new.peer) {
             return Err(format!("`peer_advertise` is {:?}, which is not HOST:PORT", new.peer));
         }
         for (key, theirs) in [("domain", &new.domain), ("service_domain", &new.service_domain)] {

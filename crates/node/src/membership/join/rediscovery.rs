@@ -17,7 +17,7 @@ use super::discovery::{ANSWER_MAX, ask};
 use super::secret::Secrets;
 use super::wire::{self, answer::Answer, question::Question};
 use crate::locks::Locked;
-use crate::membership::{Inner, is_address, number_of, raft_id};
+use crate::membership::{Inner, number_of, raft_id};
 use crate::ticks;
 
 const ASK_EVERY: Duration = Duration::from_secs(1);
@@ -83,5 +83,5 @@ async fn ask_seeds(inner: &Inner) -> BTreeSet<(u32, String)> {
 }
 
 fn read(wire::NodeAt { node, peer }: wire::NodeAt) -> Option<(u32, String)> {
-    (peer.len() <= ADDRESS_BYTES_MAX && is_address(&peer)).then_some((node, peer))
+    (peer.len() <= ADDRESS_BYTES_MAX && conclave_config::is_host_and_port(&peer)).then_some((node, peer))
 }

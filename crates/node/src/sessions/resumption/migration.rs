@@ -38,13 +38,13 @@ pub(crate) async fn migrate(hub: &Hub) {
     if journal.is_empty() || journal.mode() == Mode::Alone {
         return journal.closed.cancel();
     }
-    if !timeout(MIGRATION_MAX, find_targets(hub)).await.unwrap_or(false) {
+    if !timeout(MIGRATION_MAX, move_to_targets(hub)).await.unwrap_or(false) {
         warn!("could not migrate all resumable sessions to another node; their clients must resume within `detach_grace_ms`");
     }
-    let is_kept = timeout(LAST_BATCH_MAX, journal.flush()).await.is_ok() && journal.mode() != Mode::Alone;
+    let is_mirrored = timeout(LAST_BATCH_MAX, journal.flush()).await.is_ok() && journal.mode() != Mode::Alone;
     journal.closed.cancel();
-    for handle in hub.sessions.all().iter().filter(|handle| handle.is_kept()) {
-        match is_kept {
+    for handle in hub.sessions.all().iter().filter(|handle| handle.is_mirrored()) {
+        match is_mirrored {
             true => handle.end(EndCause::Moved),
             false => handle.set_mode(Mode::Alone),
         }
@@ -52,9 +52,9 @@ pub(crate) async fn migrate(hub: &Hub) {
 }
 
 /// Offers all resumable sessions to the other nodes, `MOVES_MAX` at a time. Returns false if no node is left to accept them.
-async fn find_targets(hub: &Hub) -> bool {
+async fn move_to_targets(hub: &Hub) -> bool {
     let all = hub.sessions.all();
-    let mut kept: Vec<_> = all.into_iter().filter(|handle| handle.is_kept()).collect();
+    let mut kept: Vec<_> = all.into_iter().filter(|handle| handle.is_mirrored()).collect();
     // Migrate the shortest queues first, so that a few long ones cannot use up the time for all others.
     kept.sort_by_cached_key(|handle| bytes(handle));
     let mut targets = hub.peers.successors();

@@ -98,7 +98,7 @@ impl Parking {
         let seconds = Some(seconds.min(self.seconds_max)).filter(|seconds| is_on && *seconds > 0)?;
         let handle = session.handle().clone();
         let place = self.first_place(handle.session.id)?;
-        session.keep(seconds, acks.clone()).await;
+        session.start_mirroring(seconds, acks.clone()).await;
         let token = management::token(&self.secret, &handle.session.jid.to_bare(), handle.session.id);
         Some((token, Ticket { handle, seconds, acks, place }))
     }

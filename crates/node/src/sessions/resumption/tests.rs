@@ -33,7 +33,7 @@ impl Bench {
         let (jid, shards) = (handle.session.jid.clone(), [(0, None)].into());
         journal.set_mode(Mode::Withholding, &table);
         handle.outbound().with(|backlog| backlog.begin_counting());
-        handle.keep(
+        handle.start_mirroring(
             &journal,
             SnapshotHeader { jid, generation: 0, moves: 0, seconds: 1, priority: None, shards, moves_level: Timestamp(0) },
             acks.clone(),
@@ -73,7 +73,7 @@ fn a_client_is_told_only_what_the_standby_has() {
     assert_eq!((snapshot.backlog.end, snapshot.handled.count), (1, 1));
     bench.exchange();
     assert_eq!(bench.told(), (1, 1));
-    bench.handle.unkeep();
+    bench.handle.stop_mirroring();
     assert_eq!(bench.tell(), None);
 }
 
@@ -124,6 +124,6 @@ async fn the_alarm_needs_a_long_wait_a_session_and_another_node() {
     bench.journal.set_mode(Mode::Alone, &bench.table);
     assert_eq!(standby::alarm_text(&bench.journal), None);
     bench.journal.set_mode(Mode::Late, &bench.table);
-    bench.handle.unkeep();
+    bench.handle.stop_mirroring();
     assert!(!is_raised_after(3).await);
 }

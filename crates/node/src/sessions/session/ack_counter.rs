@@ -114,9 +114,9 @@ impl AckCounter {
     }
 
     /// Waits until the client is fewer than `UNCONFIRMED_MAX` stanzas ahead of the standby. Cancel-safe.
-    pub async fn has_room(&self) {
-        let has_room = |counts: &Counts| counts.confirmed.is_none_or(|confirmed| counts.begun - confirmed < UNCONFIRMED_MAX);
-        self.until(|| has_room(&self.counts.locked())).await;
+    pub async fn has_capacity(&self) {
+        let has_capacity = |counts: &Counts| counts.confirmed.is_none_or(|confirmed| counts.begun - confirmed < UNCONFIRMED_MAX);
+        self.until(|| has_capacity(&self.counts.locked())).await;
     }
 
     /// Waits until all stanzas so far are handled.
@@ -126,7 +126,7 @@ impl AckCounter {
     }
 
     /// The counter as the journal records it.
-    pub(super) fn page(&self) -> Handled {
+    pub(super) fn snapshot(&self) -> Handled {
         let counts = self.counts.locked();
         Handled { count: counts.handled(), early: counts.early.iter().copied().collect() }
     }
@@ -222,12 +222,12 @@ mod tests {
         let number = open.numbered().unwrap().number;
         drop((first, early));
         assert_eq!((acks.handled(), acks.acknowledged()), (1, 0));
-        let next = kept(AckCounter::of(acks.page()));
+        let next = kept(AckCounter::of(acks.snapshot()));
         let again = [1, 2, 3].map(|id| next.begin(Some(&message(id))));
         assert_eq!(again.each_ref().map(Option::is_some), [true, false, true]);
         let numbered = again[0].as_ref().unwrap().numbered().unwrap();
         assert_eq!((numbered.number, numbered.floor), (number, numbers::floor(1)));
         drop(again);
-        assert_eq!(next.page(), Handled { count: 4, early: Vec::new() });
+        assert_eq!(next.snapshot(), Handled { count: 4, early: Vec::new() });
     }
 }

@@ -109,7 +109,7 @@ pub async fn arrive(
     if !planted::is(Bug::DeafAfterMove) {
         hub.sessions.put(&handle);
     }
-    handle.keep(&hub.journal, header.clone(), acks.clone());
+    handle.start_mirroring(&hub.journal, header.clone(), acks.clone());
     let requests = Requests::new(hub.clone(), handle.clone(), header.shards.keys().copied().collect());
     let session = OpenSession { requests, outflow: Default::default(), shutdown: shutdown.clone() };
     let moved = tokio::select! {
@@ -120,7 +120,7 @@ pub async fn arrive(
         hub.sessions.put(&handle);
     }
     if planted::is(Bug::TargetWithoutStandby) && client.is_none() {
-        handle.unkeep();
+        handle.stop_mirroring();
     }
     if moved == Err(NotResumed::NotNow) {
         handle.end(EndCause::Moved);
@@ -158,7 +158,7 @@ async fn move_here(
     if !is_complete {
         // One of the shards cannot replay all that the session missed. So end the session, and bounce its unread stanzas from
         // other users.
-        handle.unkeep();
+        handle.stop_mirroring();
         handle.outbound().end_arrival();
         return Err(NotResumed::Lost);
     }

@@ -24,7 +24,7 @@ const LEFT_BEYOND_GRACE: Duration = Duration::from_secs(10);
 
 /// Removes a moved session from this node, and drops its pending requests. A second call does nothing.
 pub(super) fn let_go(hub: &Arc<Hub>, handle: &Arc<SessionHandle>) {
-    let Some(header) = handle.unkeep() else { return };
+    let Some(header) = handle.stop_mirroring() else { return };
     hub.sessions.forget(handle);
     drop(handle.outbound().close());
     // Tell every edge to drop the session's unanswered requests, if there are any. A stanza to another user may be waiting at any

@@ -1,6 +1,6 @@
 //! The shared side of a session: other tasks send stanzas to it, and tell it to end.
 
-mod offers;
+mod admission;
 mod open_iqs;
 
 use std::sync::atomic::AtomicU64;
@@ -21,7 +21,7 @@ use crate::locks::Locked;
 use crate::sessions::outbound::{Full, Outbound};
 use crate::telemetry::metrics::SessionEnd;
 use crate::ticks;
-pub(crate) use offers::Taken;
+pub(crate) use admission::Taken;
 use open_iqs::Awaited;
 
 #[derive(Debug)]

@@ -43,7 +43,7 @@ pub(crate) struct Mark {
 }
 
 impl SessionHandle {
-    pub(crate) fn keep(self: &Arc<Self>, journal: &Arc<JournalWriter>, header: SnapshotHeader, acks: Arc<AckCounter>) {
+    pub(crate) fn start_mirroring(self: &Arc<Self>, journal: &Arc<JournalWriter>, header: SnapshotHeader, acks: Arc<AckCounter>) {
         let _moment = journal.moment();
         let state = Mutex::new(State { header, is_header_sent: false, is_over: false });
         // `set` cannot fail, because a stream enables stream management only once.
@@ -64,12 +64,12 @@ impl SessionHandle {
         Some(self.kept.get()?.state.locked().header.clone())
     }
 
-    pub fn is_kept(&self) -> bool {
+    pub fn is_mirrored(&self) -> bool {
         self.kept.get().is_some_and(|kept| !kept.state.locked().is_over)
     }
 
     /// Takes the session out of the journal. Returns its header; `None` if it was not in the journal.
-    pub(crate) fn unkeep(self: &Arc<Self>) -> Option<SnapshotHeader> {
+    pub(crate) fn stop_mirroring(self: &Arc<Self>) -> Option<SnapshotHeader> {
         let kept = self.kept.get()?;
         let header = {
             let mut state = kept.state.locked();
@@ -120,7 +120,7 @@ impl SessionHandle {
 
     /// The session's update for a batch: the changes since the last call, or its full state if `is_whole`. `None` if the session
     /// has left the journal.
-    pub(crate) fn page(self: &Arc<Self>, is_whole: bool) -> Option<(SessionUpdate, Mark)> {
+    pub(crate) fn take_update(self: &Arc<Self>, is_whole: bool) -> Option<(SessionUpdate, Mark)> {
         let kept = self.kept.get()?;
         // If the session has left the journal, `is_touched` stays set, so that the standby gets the removal only once. The
         // session may return to this node, and a second removal could then delete the standby's new copy.
@@ -130,7 +130,7 @@ impl SessionHandle {
         let header = (is_whole || !is_header_sent).then(|| state.header.clone());
         // Reads the count of handled stanzas before the backlog, so that the backlog has the answers to all counted stanzas. That
         // holds because an answer is queued before its stanza counts as handled.
-        let handled = kept.acks.page();
+        let handled = kept.acks.snapshot();
         let mut backlog = self.outbound().with(|backlog| backlog.excerpt(is_whole));
         if planted::is(Bug::HeldUnkept) {
             backlog.held.clear();
@@ -155,7 +155,7 @@ impl SessionHandle {
         let header = Some(kept.state.locked()).filter(|state| !state.is_over && !self.is_ended())?.header.clone();
         let questions = self.questions().clone();
         let backlog = self.outbound().with(|backlog| backlog.whole());
-        let snapshot = SessionSnapshot { header, handled: kept.acks.page(), backlog, questions };
+        let snapshot = SessionSnapshot { header, handled: kept.acks.snapshot(), backlog, questions };
         Some(snapshot.at(|shard| kept.journal.position(shard)))
     }
 }

@@ -101,7 +101,7 @@ impl Requests {
             return self.reply(stanza.error_reply(&error));
         }
         let shard = self.hub.shard_of(&room);
-        if !self.list(shard).await {
+        if !self.register_shard(shard).await {
             return self
                 .reply(stanza.error_reply(&StanzaError::wait("the other nodes cannot be reached at the moment; try again")));
         }
@@ -119,8 +119,8 @@ impl Requests {
     ///
     /// Tells the standby first, and then the account's shard, which from then on refuses snapshots without `shard`. Returns false
     /// unless both confirm in time.
-    async fn list(&mut self, shard: u16) -> bool {
-        if !self.shards.contains(&shard) && self.handle.is_kept() {
+    async fn register_shard(&mut self, shard: u16) -> bool {
+        if !self.shards.contains(&shard) && self.handle.is_mirrored() {
             self.handle.change_header(|header| header.shards.extend([(shard, None)]));
             let listed = async {
                 self.hub.journal.flush().await;
@@ -193,7 +193,7 @@ impl Requests {
     pub async fn end_in_rooms(&mut self, has_closed: bool) {
         self.routed = Weak::new();
         if self.handle.moves().is_some() {
-            self.handle.unkeep();
+            self.handle.stop_mirroring();
             self.handle.set_mode(Mode::Alone);
             self.handle.next_number.fetch_max(numbers::ENDING, Ordering::Relaxed);
         }

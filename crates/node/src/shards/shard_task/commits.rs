@@ -13,7 +13,7 @@ const STEPS_AT_ONCE: usize = 256;
 
 impl ShardTask {
     /// Applies `first`, and up to `STEPS_AT_ONCE` further steps that are already waiting.
-    pub(super) fn follow(&mut self, first: Step, applied: &mut Applied) {
+    pub(super) fn apply_committed(&mut self, first: Step, applied: &mut Applied) {
         self.step(first);
         std::iter::from_fn(|| applied.try_next()).take(STEPS_AT_ONCE).for_each(|step| self.step(step));
         self.count_rooms(self.driver.replica().shard().room_count());

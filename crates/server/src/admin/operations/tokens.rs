@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use tracing::info;
 
 use super::{in_time, unix_seconds};
-use crate::admin::of_node::ask;
+use crate::admin::cluster_of_node::ask;
 use crate::admin::{AdminError, AdminResponse, AdminResult};
 
 /// Every token begins with this, so that secret scanners recognise it.

@@ -6,7 +6,7 @@ use conclave_cluster::meta::{MetaRefusal, NodeState};
 use conclave_node::Node;
 use serde::{Deserialize, Serialize};
 
-use crate::admin::of_node::cluster_status_now;
+use crate::admin::cluster_of_node::cluster_status_now;
 use crate::admin::{AdminError, AdminResponse, AdminResult, node_states};
 use crate::run::restart;
 

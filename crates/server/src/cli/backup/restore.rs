@@ -3,7 +3,6 @@
 use std::io::Write;
 use std::path::Path;
 
-use conclave_node::membership;
 use conclave_node::storage::restore;
 
 use super::check::{complain_of, summary};
@@ -11,7 +10,7 @@ use super::{name_of, open, refused};
 use crate::admin::call::CliError;
 
 pub(super) fn restore(file: &Path, peer: Option<String>, dir: &Path, out: &mut impl Write) -> Result<(), CliError> {
-    if let Some(peer) = peer.as_ref().filter(|peer| !membership::is_address(peer)) {
+    if let Some(peer) = peer.as_ref().filter(|peer| !conclave_config::is_host_and_port(peer)) {
         return Err(refused(format!("{peer:?} is not a valid peer address: expected HOST:PORT, such as 10.0.0.1:7400")));
     }
     let restored = restore::restore(dir, peer, open(file)?);

@@ -95,7 +95,7 @@ impl Parking {
         let gone = || Unclaimed::Gone(self.hub.ended.handled(session));
         here.take_if(|parked| parked.session.handle().is_ended()).into_iter().for_each(|parked| drop(parked.end()));
         let may_be_elsewhere = match &here {
-            Some(parked) => parked.session.handle().is_kept(),
+            Some(parked) => parked.session.handle().is_mirrored(),
             None => gone() == Unclaimed::Gone(None) && self.hub.service().feature_level >= journal::SINCE_LEVEL,
         };
         if !may_be_elsewhere {

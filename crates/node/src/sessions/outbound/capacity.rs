@@ -57,8 +57,8 @@ impl Outbound {
         // The limits may be too small for even one page. So a single query may always run if the queue is at most a quarter full.
         let fits = |used: Amount, max| used.plus(pages).is_within(max) || (reserved == 0 && used.is_within(self.share(1, 4)));
         let (unread, unacknowledged) = (queue.unread(), queue.backlog.unacknowledged());
-        let has_room = fits(unread, self.share(1, 2)) && (!keeps_all || fits(unread.plus(unacknowledged), self.share(3, 4)));
-        has_room || planted::is(Bug::PageTorn)
+        let has_capacity = fits(unread, self.share(1, 2)) && (!keeps_all || fits(unread.plus(unacknowledged), self.share(3, 4)));
+        has_capacity || planted::is(Bug::PageTorn)
     }
 
     /// Waits until an archive query may have released its reserved queue space. Cancel-safe.
