@@ -30,8 +30,8 @@ impl Archive {
             self.salvage(segment)?;
         }
         disk::sync_dir(&self.dir)?;
-        // If the node crashes before this write, the open segment still looks damaged. The operator can then accept the loss
-        // again.
+        // Reset the record of how far the newest segment is synced. If the node crashes before this write, that segment still
+        // looks damaged, and the operator has to accept the loss again.
         self.mark(Synced { last: self.last, ..Synced::default() })?;
         self.load()?;
         self.close_gap()?;
@@ -68,8 +68,8 @@ pub fn read_what_is_left(path: &Path, first: u64) -> io::Result<Vec<Whole>> {
     Ok(read_around_damage(path, first)?.0)
 }
 
-/// Like `read_what_is_left`. The flag is true if there is damage before the last intact record. Damage after that record does not
-/// count, because it may be just a torn write.
+/// Returns all intact records of a segment, and whether there is damage before the last of them. Later damage is not reported,
+/// because it may be just a torn write.
 pub fn read_around_damage(path: &Path, first: u64) -> io::Result<(Vec<Whole>, bool)> {
     let file = match File::open(path) {
         Ok(file) => file,
@@ -79,7 +79,8 @@ pub fn read_around_damage(path: &Path, first: u64) -> io::Result<(Vec<Whole>, bo
     let (mut records, mut at) = (Vec::<Whole>::new(), HEADER_BYTES);
     let mut end = HEADER_BYTES as u64;
     while at + HEAD_BYTES <= bytes.len() {
-        // A header's checksum covers its offset, so the bytes of a message are not mistaken for a header.
+        // Search byte by byte for the next record header. A header's checksum covers its file offset, so a copy of a header
+        // inside a message does not match.
         let Ok(head) = RecordHeader::read(&bytes[at..], first, at as u64) else {
             at += 1;
             continue;
@@ -89,7 +90,8 @@ pub fn read_around_damage(path: &Path, first: u64) -> io::Result<(Vec<Whole>, bo
         if head.check(body).is_ok() {
             at += body.len();
             end = at as u64;
-            // Zero the body here, because a crash may have interrupted the wipe after `wiped` was set.
+            // Wiping a record sets its `wiped` flag and then zeroes its body. A crash may have come in between, so zero the body
+            // again.
             let body = if head.wiped { vec![0; body.len()] } else { body.to_vec() };
             records.push((head, body));
         }

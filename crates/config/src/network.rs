@@ -11,7 +11,8 @@ use ipnet::IpNet;
 pub struct Network(IpNet);
 
 impl Network {
-    /// Whether an address belongs to the network. A socket that listens on `[::]` sees IPv4 addresses as `::ffff:10.0.0.5`.
+    /// Whether `address` belongs to the network. An IPv4-mapped address such as `::ffff:10.0.0.5` counts as IPv4, because a
+    /// socket that listens on `[::]` reports IPv4 clients in that form.
     pub fn contains(&self, address: IpAddr) -> bool {
         self.0.contains(&address.to_canonical())
     }

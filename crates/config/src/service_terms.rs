@@ -9,7 +9,7 @@ use super::parser::Kind;
 use super::value::Value;
 use super::{Limits, ServiceTerms, Settings};
 
-/// The keys that the cluster keeps, in the order in which `--help` lists them.
+/// The keys of the cluster-wide settings, in the order in which `--help` lists them.
 pub fn service_keys() -> impl Iterator<Item = &'static str> {
     Key::all().filter(|key| key.is_of_the_service()).map(|key| key.name)
 }
@@ -67,7 +67,8 @@ pub fn check(name: &str, text: &str) -> Result<String, String> {
     }
 }
 
-/// Checks that a value is compatible with the cluster's other settings and its feature level. `text` is a result of [`check`].
+/// Checks that a new value is compatible with the cluster's other settings and feature level. `text` is the value as [`check`]
+/// returned it.
 pub fn check_in_cluster(name: &str, text: &str, service: &ServiceSettings, feature_level: u32) -> Result<(), String> {
     let is_new = (name == "room_defaults" && !text.is_empty()) || (name, text) == ("room_lock_seconds_max", "0");
     if is_new && feature_level < RoomDefaults::SINCE_LEVEL {
@@ -85,7 +86,8 @@ pub fn check_in_cluster(name: &str, text: &str, service: &ServiceSettings, featu
     RoomDefaults::parse(&words, &limited).map(drop).map_err(|why| format!("`{name}` exceeds a limit of the service: {why}"))
 }
 
-/// The cluster separates the items of a list by spaces, because an account may have a comma in its name.
+/// Converts a setting's stored string to a `Value`. List items are separated by spaces, not commas, because an account name may
+/// contain a comma.
 fn value(key: &Key, text: &str) -> Value {
     match key.parser.kind {
         Kind::List => Value::List(text.split_whitespace().map(|word| Value::Text(word.to_owned())).collect()),

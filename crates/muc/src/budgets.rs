@@ -12,11 +12,12 @@ use crate::occupant::Seat;
 use crate::request::Service;
 use crate::room::Room;
 
-/// The memory overhead of a seat in bytes, excluding its strings. It includes the indexes of the shard and the edge.
+/// The memory overhead of a seat in bytes, excluding its strings. It includes the seat's entries in the lookup tables of the
+/// shard and the edge.
 const SEAT_BYTES: usize = 768;
 
-/// The minimum number of bytes charged for a seat's strings, so that an account at its limit can still change an ordinary
-/// presence.
+/// The minimum charge for a seat's strings, in bytes. All presences of ordinary size thus cost the same, so an account at its
+/// limit can still change its presence.
 const SEAT_TEXT_BYTES_MIN: usize = 768;
 
 /// The memory overhead of an affiliation in bytes, excluding its strings.
@@ -74,7 +75,7 @@ impl Holdings {
     }
 
     fn of_seat(nick: &Nick, seat: &Seat) -> Holdings {
-        // The indexes have their own copies of the address and the nick.
+        // The JID and the nick count three times, because lookup tables hold copies of them.
         let texts = seat.presence.as_str().len() + 3 * (seat.session.jid.as_str().len() + nick.as_str().len());
         Holdings { seat_bytes: (SEAT_BYTES + texts.max(SEAT_TEXT_BYTES_MIN)) as u64, ..Holdings::default() }
     }
@@ -145,8 +146,8 @@ impl Room {
             Change::Presence(seat) => {
                 return self.nick_of(&seat.session).map(|nick| self.growth_of_seat(nick, seat, None)).unwrap_or_default();
             }
-            // Other users can exhaust the creator's budget by filling the affiliation lists. The creator must still be able to
-            // ban those users.
+            // Removing occupants is never refused for lack of budget. Affiliations count against the room's creator, so other
+            // users can exhaust the creator's budget. The creator must still be able to ban them.
             Change::Moderate(moderation) if moderation.items.iter().all(removes_an_occupant) => return Holdings::default(),
             Change::Moderate(_) | Change::Invite(_) => return self.growth_of_affiliations(change, asker).unwrap_or_default(),
             Change::Configure(configuration) if configuration.ranks.is_some() => {
@@ -167,8 +168,8 @@ impl Room {
         Holdings::of_seat(nick, seat) - self.held_by_seat(replaces.unwrap_or(&seat.session.jid))
     }
 
-    /// The affiliation memory that `change` would add to the creator's usage. `None` unless `asker` is the creator: the creator's
-    /// budget must not stop other admins from banning a user.
+    /// The memory for affiliations that `change` would add to the usage of the room's creator. Returns `None` if `asker` is not
+    /// the creator, so that other admins can ban a user even when the creator's budget is exhausted.
     fn growth_of_affiliations(&self, change: &Change, asker: &BareJid) -> Option<Holdings> {
         let (_, before) = self.held_for_creator().filter(|(creator, _)| *creator == asker)?;
         let (mut after, time, change) = (self.clone(), Timestamp::default(), change.clone());

@@ -18,7 +18,7 @@ use crate::room::Room;
 pub struct Listing {
     /// The room.
     pub jid: BareJid,
-    /// Its name, or its localpart if it has no name.
+    /// The room's name, or its localpart if it has no name.
     pub name: String,
     /// The details that only search results show. `None` if the room's home runs a version from before feature level 4.
     pub details: Option<ListingDetails>,
@@ -35,7 +35,7 @@ pub struct ListingDetails {
     pub occupants: u32,
     /// Whether everybody may enter, without a password.
     pub open: bool,
-    /// Whether everybody in it sees real JIDs.
+    /// Whether all occupants see each other's real JIDs.
     pub non_anonymous: bool,
 }
 
@@ -84,7 +84,7 @@ pub struct RoomPage {
 }
 
 impl Room {
-    /// The room's entry in the room list; `None` unless the room is public and its initial lock is cleared.
+    /// The room's entry in the room list; `None` if the room is hidden, or is new and still locked.
     pub fn listing(&self) -> Option<Listing> {
         let existing = self.existing.as_deref().filter(|existing| existing.config.public && existing.locked.is_none())?;
         let config = &existing.config;
@@ -102,8 +102,8 @@ impl Room {
 /// The maximum number of rooms on a page, which must fit into one stanza.
 const PAGE_ROOMS_MAX: usize = 100;
 
-/// The maximum index at which a page may start. To serve a page at index N, every home must also send its first N rooms, because
-/// any shard could hold the preceding rooms. Pages requested with `after` or `before` cost the same at any position.
+/// The maximum index at which a page of the room list may start. A page at index N needs up to N extra rooms from every shard,
+/// because any shard could hold all preceding rooms. Paging with `after` or `before` has no such cost.
 const INDEX_MAX: usize = 2000;
 
 /// Each shard is asked for its expected share of a page plus this many standard deviations. With 16 shards, about three pages in
@@ -123,7 +123,7 @@ pub(crate) fn page_asked(set: Option<&Element>) -> Result<PageRequest, StanzaErr
 }
 
 impl RoomQuery {
-    /// The query for a page of all rooms, by address.
+    /// The query for a page of all public rooms, sorted by JID.
     pub fn all(page: PageRequest) -> RoomQuery {
         let places = WordPlaces { name: false, description: false, address: false };
         RoomQuery { words: Vec::new(), places, order: RoomOrder::Address, page }
@@ -155,8 +155,8 @@ impl RoomQuery {
         RoomQuery { page, ..self.clone() }
     }
 
-    /// Like `of_one_shard`, but asks each shard only for its likely share of the page. Hashing spreads the rooms evenly over the
-    /// shards, so [`RoomQuery::has_enough`] nearly always holds.
+    /// Like `of_one_shard`, but asks each shard only for its expected share of the page, plus a margin. That nearly always
+    /// suffices, because hashing spreads the rooms evenly. Check the merged page with [`RoomQuery::has_enough`].
     pub fn of_a_share(&self, shards: usize) -> RoomQuery {
         let mut query = self.of_one_shard();
         let share = query.page.max.div_ceil(shards.max(1));
@@ -168,7 +168,8 @@ impl RoomQuery {
     pub fn has_enough(&self, pages: &[RoomPage], joined: &RoomPage) -> bool {
         let is_forwards = matches!(self.page.place, PageAnchor::Index(_) | PageAnchor::After(_));
         let is_full = joined.rooms.len() == self.page.max;
-        // The rooms that a shard omitted come after the rooms that it returned, in the direction of paging.
+        // A shard has returned enough if it has no more rooms, if its rooms reach the far end of a full merged page, or if it
+        // returned as many rooms as one shard can contribute.
         pages.iter().all(|page| {
             let (has_more, ends) = match is_forwards {
                 true => (page.index + page.rooms.len() < page.count, joined.rooms.last().zip(page.rooms.last())),
@@ -214,7 +215,7 @@ impl RoomOrder {
         }
     }
 
-    /// Compares two rooms as their keys do.
+    /// Compares two rooms. The result is the same as comparing their sort keys from `key`.
     pub(crate) fn compare(self, one: &Listing, other: &Listing) -> Ordering {
         let rank = |room: &Listing| Reverse(if self == RoomOrder::Occupants { room.occupants() } else { 0 });
         rank(one).cmp(&rank(other)).then_with(|| one.jid.as_str().cmp(other.jid.as_str()))

@@ -32,14 +32,15 @@ pub struct RoomRequest {
 pub enum RequestBody {
     /// A stanza to the room or to one of its occupants.
     Stanza(Stanza),
-    /// The session leaves every room: it ended, or it sent an unavailable presence without an address.
+    /// The session leaves every room: it ended, or it sent an unavailable presence without a `to`.
     Gone {
         /// The content of the unavailable presence.
         presence: Vec<Element>,
     },
 }
 
-/// An IQ get or set to a room's bare JID, with everything that is needed to decide it. The room is visible to the sender.
+/// An IQ get or set to a room's bare JID, with everything that is needed to decide it. The caller has already checked that the
+/// sender may see the room.
 #[derive(Clone, Copy)]
 pub(crate) struct RoomIq<'a> {
     pub room: &'a Room,

@@ -31,7 +31,8 @@ impl<H> Default for Seats<H> {
 }
 
 impl<H> Seats<H> {
-    /// Applies one change. `find` returns the caller's handle for a session. A session without a handle gets no seat here.
+    /// Applies one change. `find` returns the caller's handle for a session. If it returns `None`, the session's seat is not
+    /// recorded.
     pub fn apply(&mut self, change: &SeatChange, find: impl FnOnce(&Session) -> Option<H>) {
         match change {
             SeatChange::Taken { session, nick, moderator, versioned, .. } => match find(session) {
@@ -81,7 +82,7 @@ impl<H> Seats<H> {
     }
 
     /// Calls `send` with the handle and the view of each seated session in `audience`. `shown_nick` is the occupant that the
-    /// stanza shows. If the audience is a single session without a seat, the caller must deliver to it separately.
+    /// stanza is about. Sessions without a seat are skipped, so the caller must deliver to such a session itself.
     pub fn each(&self, audience: &Audience, shown_nick: Option<&Nick>, mut send: impl FnMut(&H, View)) {
         let send = |place: &SeatLocation<H>| send(&place.handle, self.view(place, shown_nick));
         match audience {

@@ -23,13 +23,15 @@ use crate::telemetry::about::About;
 use crate::telemetry::metrics::Metrics;
 use conclave_config::{Addresses, Settings};
 
-/// How long a stopping node waits for its client connections to close. A single-node cluster exits within a second of SIGTERM.
+/// How long a stopping node waits for its client connections to close. It is short enough for a single-node cluster to exit
+/// within a second of SIGTERM.
 const FAREWELL_MAX: Duration = Duration::from_millis(800);
 
 /// Timeout for transferring leadership before the node stops.
 pub const HAND_OVER_MAX: Duration = Duration::from_secs(2);
 
-/// How long a stopping node waits for the homes to detach its sessions. A home may be transferring leadership meanwhile.
+/// How long a stopping node waits for the homes to detach its sessions. It allows for a leadership transfer, which delays a
+/// home's answer.
 const DETACH_MAX: Duration = HAND_OVER_MAX;
 
 /// A channel to request an immediate reload of the TLS certificate. Each request carries a sender for the outcome.
@@ -46,7 +48,7 @@ pub struct Node {
     pub probes: Probes,
     pub metrics: Arc<Metrics>,
     pub about: About,
-    /// `None` if the node has no certificate.
+    /// Requests a reload of the TLS certificate; `None` if the node has no certificate.
     pub look_again: Option<LookAgain>,
     pub addresses: Addresses,
     /// Cancelled when the node is drained or stops. The listeners then close, the node ignores further client stanzas, and it

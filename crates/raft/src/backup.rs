@@ -8,7 +8,8 @@ use crate::state::SnapshotFile;
 use crate::steps::Pair;
 use crate::{GroupId, Later, NodeId, RaftNode, consensus, recovery};
 
-/// How long a backup waits for a leader to supply the state. An election takes about 1 s; a barrier times out after 5 s.
+/// How long a backup waits for a leader to supply the state. This allows for several elections (about 1 s each) and barrier
+/// timeouts (5 s each).
 const PATIENCE: Duration = Duration::from_secs(20);
 
 /// The pause after every node has failed to supply the state.
@@ -27,12 +28,12 @@ impl GroupState {
         self.file.index
     }
 
-    /// The node that led the group.
+    /// The leader that supplied this state.
     pub fn from(&self) -> NodeId {
         self.from
     }
 
-    /// Reads all key-value pairs from the file, and verifies the file again. The iterator ends after an error.
+    /// Reads all key-value pairs from the file, and verifies its checksums on the way. The iterator ends after an error.
     pub fn pairs(&self) -> impl Iterator<Item = io::Result<Pair>> + use<> {
         self.file.pairs().map(|pair| pair.map_err(io::Error::other))
     }

@@ -25,7 +25,7 @@ pub(crate) struct Disk {
     pub life: Life,
     pub log: Log,
     pub state: StateStore,
-    /// The states that were loaded for verification at startup. Each is cached until its group starts.
+    /// Each group's last checkpoint, which startup loaded to verify it. It stays cached until the group starts.
     stored: Mutex<BTreeMap<u32, Stored>>,
     /// Holds the directory's lock.
     dir: Mutex<DataDir>,
@@ -55,7 +55,7 @@ impl Disk {
         self.log.groups().into_iter().filter(|group| *group < GroupId::RESERVED).map(GroupId).collect()
     }
 
-    /// Loads a group's last checkpoint. The first call takes it from the startup cache.
+    /// Loads a group's last checkpoint. The first call reuses the copy that was loaded for verification at startup.
     pub fn stored(&self, group: GroupId) -> Result<Option<Stored>, StateError> {
         match held(&self.stored).remove(&group.0) {
             Some(stored) => Ok(Some(stored)),
@@ -87,7 +87,7 @@ impl Disk {
         }
     }
 
-    /// Closes everything and releases the directory, even if clones of the node still exist.
+    /// Closes the log and the state store, and unlocks the data directory, even if clones of the `RaftNode` still exist.
     pub async fn close(&self) {
         let (log, state) = (self.log.clone(), self.state.clone());
         let closed = tokio::task::spawn_blocking(move || {

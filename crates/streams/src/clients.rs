@@ -39,8 +39,9 @@ pub async fn end_deleted(node: Arc<Node>) {
     loop {
         let sessions = &node.sessions;
         for account in sessions.accounts() {
-            // Compares generations, because a stalled node may learn of an account's deletion and re-creation in one update.
-            // Reads the sessions before the account, so that no session of the re-created account is ended.
+            // Compare generations, because the account may have been deleted and re-created since the last check. Read the
+            // sessions first: otherwise a session of a just re-created account could be compared with the old generation, and be
+            // ended.
             let (handles, generation) = (sessions.of(&account), node.accounts.get(&account).map(|account| account.generation));
             handles
                 .iter()
@@ -73,8 +74,8 @@ pub fn take(node: &Arc<Node>, tls: Option<&watch::Receiver<Tls>>, listeners: imp
     }
 }
 
-/// Builds the settings for one listener's connections. A `loopback` listener may allow logins without TLS, because its clients
-/// are local. That does not hold if load balancers are configured, since they forward remote clients.
+/// Builds the settings for one listener's connections. A `loopback` listener may allow logins without TLS, but only if no load
+/// balancer is configured: a load balancer would forward remote clients to it.
 pub fn terms(
     node: &Arc<Node>,
     tls: Option<&watch::Receiver<Tls>>,

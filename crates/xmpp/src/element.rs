@@ -216,8 +216,8 @@ impl Element {
     }
 }
 
-/// Attributes in the same namespace share the prefix `a{first}`, where `first` is the index of the first of them. If `declares`
-/// is true, the prefix's declaration is written too.
+/// Writes one attribute. A namespaced attribute gets the prefix `a{first}`, where `first` is the index of the element's first
+/// attribute in that namespace. If `declares` is true, also writes the prefix's `xmlns` declaration.
 fn write_attribute(out: &mut String, attribute: &Attribute, first: usize, declares: bool) {
     use std::fmt::Write;
     out.push(' ');

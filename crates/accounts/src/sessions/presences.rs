@@ -32,8 +32,8 @@ impl BoundSessions {
         sessions.iter().filter_map(changed).collect()
     }
 
-    /// Builds the presence that the server sends on the session's behalf (§4.5.2), and returns it with its receivers. `None` if
-    /// the account has no other available session, or if the full JID's availability has changed again.
+    /// Builds the presence that tells the account's other available sessions about `unannounced` (§4.5.2). Returns those sessions
+    /// and the presence. Returns `None` if there are no such sessions, or if `unannounced` is out of date.
     pub fn announcement(&self, unannounced: &Unannounced) -> Option<(Vec<Session>, Encoded)> {
         let jid = &unannounced.session.jid;
         let priority = self.holder(jid).and_then(|bound| bound.priority);
@@ -41,8 +41,8 @@ impl BoundSessions {
         (priority.is_some() == unannounced.is_available && !to.is_empty()).then(|| (to, presence(jid, priority)))
     }
 
-    /// If `change` is a session's initial presence, returns that session and the presences of the account's other available
-    /// sessions. An account is subscribed to its own presence (§4.2.2).
+    /// If `change` is a session's initial presence, returns that session and the presences to send to it: those of the account's
+    /// other available sessions (§4.2.2).
     pub fn introductions(&self, before: &BoundSessions, change: &SessionChange) -> Option<(&BoundSession, Vec<Encoded>)> {
         let SessionChange::Priority { session, .. } = change else { return None };
         let newcomer = self.available(&session.jid).filter(|_| before.available(&session.jid).is_none())?;

@@ -19,7 +19,8 @@ impl Home {
     /// Takes meta's list of live incarnations, and detaches the sessions of those that have ended.
     pub fn living(&mut self, shard: &Shard, living: Lives, out: &mut Vec<HomeOutput>) {
         if self.settings.feature_level >= journal::SINCE_LEVEL {
-            // Keep frames even for a node without seats here: a resuming session catches up from every shard that it has used.
+            // Make the rings keep frames for each dead node, even if it has no seats in this shard. When one of its sessions
+            // resumes elsewhere, the session fetches missed stanzas from every shard that it has used.
             living.ended_since(&self.living).for_each(|ended| self.absent.gone(ended.node));
         }
         self.living = living;
@@ -44,9 +45,10 @@ impl Home {
         self.acknowledged.retain(|node, _| kept.contains(node));
     }
 
-    /// Handles the orderly shutdown of an edge: detaches its seats before it closes its client streams. Otherwise a client could
-    /// rejoin through another node before meta ends this incarnation, and would appear beside its own old seat. Sessions that
-    /// join through this edge later are detached when meta ends the incarnation.
+    /// Detaches the seats of an edge whose node is stopping, before the node closes its client streams. Otherwise a client could
+    /// rejoin through another node while its old seat is still attached, and would be in the room twice.
+    ///
+    /// Seats that the edge gains after this call are detached when meta ends its incarnation.
     pub(super) fn edge_ends(&mut self, shard: &Shard, asking: Asking<'_>, out: &mut Vec<HomeOutput>) {
         let edge = asking.at;
         if self.attachments(shard).contains(&edge) {
@@ -98,11 +100,11 @@ impl Home {
         !shard.rooms_of(attachment).is_empty() || ahead()
     }
 
-    /// The highest index that all nodes have acknowledged, including nodes that were declared dead but may be alive. A node that
-    /// has not subscribed to this home yet counts as 0.
+    /// The log index up to which all nodes have acknowledged their frames, so that the rings may drop them. This includes nodes
+    /// that were declared dead but may be alive. A node that has not subscribed to this home yet counts as 0.
     pub(super) fn acknowledged_by_all(&self) -> u64 {
-        // Keep all frames during the grace period of a dead node, because resuming its sessions may need any frame. If the node
-        // has restarted, its new acknowledgements say nothing about those sessions.
+        // Keep all frames during the grace period of a dead node, because its sessions may need any of them to resume elsewhere.
+        // This holds even if the node has restarted: its new acknowledgements do not cover its former sessions.
         if self.settings.feature_level >= journal::SINCE_LEVEL && self.absent.nodes().next().is_some() {
             return 0;
         }

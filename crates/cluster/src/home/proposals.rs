@@ -1,4 +1,5 @@
-//! The home changes the shard by proposing an entry. It also applies the change to the state against which it decides requests.
+//! Proposes log entries. The home also applies each proposed change to its speculative state, so that it can decide further
+//! requests before the entry commits.
 
 use std::collections::BTreeSet;
 

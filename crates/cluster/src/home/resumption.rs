@@ -1,5 +1,6 @@
-//! Sessions that are resumed on another node (XEP-0198). After the entry that moves a session, the home accepts its requests only
-//! from the new node. So the former node may still be alive, and the move need not wait for meta to declare it dead.
+//! Resumes sessions on another node (XEP-0198). A log entry moves the session to the new node. From then on, the home rejects the
+//! session's requests from the former node. So a resumption is safe even if the former node is alive, and need not wait for meta
+//! to declare that node dead.
 
 use conclave_muc::Change;
 use conclave_xmpp::Session;
@@ -22,7 +23,8 @@ impl Home {
         if !may_move || matches!(request.ask, RequestKind::Resume(_)) {
             return false;
         }
-        // The shard forgets the holder of a long-idle session. Then the session's seat or binding names the node.
+        // The shard forgets the holder of a long-idle session. In that case, use the node recorded in the session's seat or
+        // binding.
         let node = self.holder(shard, &request.session).map(|holder| holder.node).or_else(|| shard.node_of(&request.session));
         node.is_some_and(|node| node != at.node())
     }
@@ -35,8 +37,8 @@ impl Home {
         let (holder, may_move) = if resume.of_account {
             let bound = self.ahead.sessions(shard).get(session);
             let holder = bound.and_then(|bound| Some(Holder { node: bound.attachment.node(), moves: bound.resumption?.moves }));
-            // The snapshot is stale if the session began to use another shard after the snapshot was made. That shard would not
-            // learn of the move, and would still accept the former holder's requests.
+            // The session snapshot lists the shards that the session uses. It is stale if the session has since used a further
+            // shard. That shard would not learn of the new holder, and would still accept requests from the former one.
             let is_stale = bound.and_then(|bound| bound.resumption).is_some_and(|resumption| resumption.shards > resume.shards);
             (holder, !is_stale && holder.is_some_and(|holder| holder.moves.checked_add(1) == Some(next.moves)))
         } else {
@@ -52,7 +54,7 @@ impl Home {
         let unlogged =
             Unlogged { answers: vec![(answer, at)], catching_up: Some((session.clone(), resume.after)), ..Unlogged::default() };
         self.barrier.push(unlogged, self.ahead.proposed());
-        // IQs relayed to the session may have been lost on its former node.
+        // Fail the open IQs that were relayed to this session, because they may have been lost on its former node.
         let settled = self.questions.reconnected(|_, asked| asked == session);
         self.settle(settled, out);
     }
@@ -68,8 +70,8 @@ impl Home {
             self.ahead.change_room(shard, &room, &Change::Reattach { session: session.clone(), attachment: at }, self.time);
         }
         resumption::resumed(session, at, next.moves).iter().for_each(|change| self.ahead.change_sessions(shard, change));
-        // The client resends its unanswered stanzas. They must be decided again, because pending answers are addressed to the
-        // former node.
+        // Forget the session's pending answers, which are addressed to the former node. The client resends its unanswered
+        // stanzas, and the home must then decide them again.
         self.answered.forget(next.node, session.id);
         self.reading.retain(|(reader, _)| *reader != session.id);
     }
@@ -79,7 +81,8 @@ impl Home {
     }
 }
 
-/// The answer to [`RequestKind::Resume`]. It is computed when the barrier releases it.
+/// Builds the answer to [`RequestKind::Resume`], with the session's stanzas from the entries after index `after`. The home calls
+/// this once the request's barrier has passed.
 pub(super) fn caught_up(shard: &Shard, session: &Session, after: u64) -> Verdict {
     shard.said_to(session, after).map_or(Verdict::Missed, |stanzas| Verdict::CaughtUp { upto: shard.applied(), stanzas })
 }

@@ -25,12 +25,13 @@ impl Lives {
         self.nodes.get(&incarnation.node) == Some(&(incarnation.number, true))
     }
 
-    /// Whether an incarnation is known to have ended. One that this copy does not know yet may be live.
+    /// Whether an incarnation is known to have ended. False for an incarnation that is newer than this node's copy of meta.
     pub fn has_ended(&self, incarnation: Incarnation) -> bool {
         match self.nodes.get(&incarnation.node) {
             Some((_, lives)) if planted::is(Bug::IncarnationIgnored) => !lives,
             Some((newest, lives)) => incarnation.number < *newest || incarnation.number == *newest && !lives,
-            // An unknown id up to `last_node` was removed. A higher id belongs to a new node that this copy does not know yet.
+            // The node is not listed. If its id is at most `last_node`, the highest id assigned, it was removed from the cluster.
+            // Otherwise it is newer than this copy of meta.
             None => incarnation.node <= self.last_node,
         }
     }

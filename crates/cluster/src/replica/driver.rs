@@ -46,7 +46,7 @@ pub enum ReplicaDriverOutput<O> {
         /// The entry.
         entry: Vec<u8>,
     },
-    /// Confirm that this node still leads, and report the result with this round number.
+    /// Run a barrier, and pass its result to `barrier_ended` together with this number.
     Barrier(u64),
     /// Send a message on an edge's stream. If the stream does not accept it, treat the edge as disconnected.
     Say {
@@ -65,7 +65,7 @@ pub enum ReplicaDriverOutput<O> {
     Cleared(BareJid, u64),
     /// Run a query on the archive files, and pass the result to [`ReplicaDriver::was_read`].
     Read(Reading),
-    /// Find the revisions of a message in the archive files, and pass them to [`ReplicaDriver::looked_up`].
+    /// Find a message and its corrections in the archive files, and pass them to [`ReplicaDriver::looked_up`].
     LookUp(LookingUp),
 }
 
@@ -104,16 +104,16 @@ pub struct ReplicaDriver<O> {
     /// This node's leadership, while its replica is the home or is about to be.
     leadership: Option<O>,
     subscribers: Vec<Subscriber>,
-    /// Subscriptions that arrived before this home serves, each with its edge and stream id. They wait only for milliseconds.
+    /// Subscriptions that wait until this home has committed its `Activate` entry. Each has its edge and stream id.
     early: Vec<(Incarnation, Subscribe, u64)>,
     /// Requests that wait for capacity in the log, each with its edge and stream id.
     requests: VecDeque<(Incarnation, u64, Box<Request>)>,
-    /// The round number of the running barrier.
+    /// The number of the barrier in progress, if any. Results with another number are ignored.
     barrier: Option<u64>,
     barriers: u64,
     /// When the log last committed an entry.
     progress: u64,
-    /// Since when entries are in flight.
+    /// The time since which the home has had entries in flight; `None` if it has none.
     waits_since: Option<u64>,
     decided: Vec<home::HomeOutput>,
     out: VecDeque<ReplicaDriverOutput<O>>,
@@ -178,7 +178,8 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         Ok(())
     }
 
-    /// Takes the archive changes of all entries since the last call. Replaying the log produces them again.
+    /// Returns the archive changes of the entries applied since the last call. Entries that are replayed after a restart yield
+    /// their changes again.
     pub fn take_archived(&mut self) -> Vec<Archived> {
         self.replica.take_archived()
     }
@@ -189,7 +190,8 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         self.work(at);
     }
 
-    /// Handles the result of a lookup. `revisions` is empty if the archive could not be read.
+    /// Handles the result of an archive lookup. `revisions` has the message and its corrections, or is empty if the archive could
+    /// not be read.
     pub fn looked_up(&mut self, asked: &LookingUp, revisions: Vec<Revision>, at: Moment) {
         self.replica.looked_up(asked, revisions, &mut self.decided);
         self.work(at);
@@ -223,8 +225,8 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
                 }
             }
             KnownLeader::Other(_) => self.resign(),
-            // Keep the activation while no other leader is known. That is safe even if it is stale, because all the home's output
-            // waits for a commit or a barrier.
+            // Keep the activation while no other leader is known. That is safe even if this node has lost the leadership: all
+            // output of the home waits for a commit or a barrier, and neither would succeed.
             KnownLeader::Nobody => {}
         }
         self.work(at);
@@ -239,8 +241,8 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         }
     }
 
-    /// If this replica is the home and its entry timestamps are ahead of the wall clock, dates new entries by the wall clock
-    /// again.
+    /// Sets the shard's entry timestamps back to the wall clock, by beginning a new activation. Does nothing unless this replica
+    /// is the home and the timestamps are ahead of the wall clock.
     pub fn rewind_time(&mut self, at: Moment) {
         if let Some(leadership) = self.leadership.filter(|_| self.replica.serves().is_some() && self.replica.may_rewind(at.time))
         {
@@ -336,8 +338,8 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         self.leadership.is_some() && since.is_some_and(|since| now - since > STUCK_MAX)
     }
 
-    /// Ends the activation, because this node is no longer the home or will begin a new one. Edges then look for the home, and
-    /// retry their unanswered requests.
+    /// Ends the activation, after a change of leader or before a new activation. Edges then look for the home, and retry their
+    /// unanswered requests.
     fn resign(&mut self) {
         self.leadership = None;
         self.replica.end();
@@ -404,7 +406,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
             if !self.has_subscriber(stream_id) {
                 continue;
             }
-            // A presence update can be superseded only by the very next request of its session.
+            // Skip a presence update if the session's next queued request is a newer presence for the same occupant.
             let mut later = self.requests.iter().map(|(_, _, later)| later);
             if request.may_be_superseded()
                 && let Some(next) = later.find(|later| later.session == request.session)

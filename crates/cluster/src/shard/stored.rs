@@ -20,7 +20,8 @@ pub type RecordChange = (Vec<u8>, Option<Vec<u8>>);
 /// The key of the shard's header record, which has the epoch, and the sequence number and time of the newest entry.
 const HEAD: &[u8] = b"head";
 
-/// The keys of remembered requests begin with this. The id of their session follows.
+/// The key prefix of the records that hold a session's logged request numbers, by which a home detects retries. The session's id
+/// follows the prefix.
 const REPEATS: &[u8] = b"repeat/";
 
 /// Tracks what has changed since the last checkpoint.
@@ -28,11 +29,13 @@ const REPEATS: &[u8] = b"repeat/";
 pub struct Dirty {
     /// The changed rooms, as they were at the checkpoint; `None` for a room that was not stored.
     rooms: BTreeMap<BareJid, Option<Room>>,
-    /// By room: the JIDs whose affiliation has changed. Only rooms that have existed ever since the checkpoint are listed.
+    /// By room: the JIDs whose affiliation has changed since the checkpoint. Rooms that were created or destroyed since then are
+    /// not listed.
     affiliates: BTreeMap<BareJid, BTreeSet<BareJid>>,
     /// All bound sessions, as they were at the checkpoint.
     sessions: BoundSessions,
-    /// Sessions with new requests in the log.
+    /// The ids of the sessions whose logged request numbers have changed since the checkpoint. Those numbers serve to detect
+    /// retries.
     pub(crate) repeats: BTreeSet<u64>,
 }
 
@@ -78,7 +81,7 @@ impl Shard {
         changes
     }
 
-    /// All records of the present state. This is cheap: each record is encoded when the caller takes it.
+    /// All records of the current state. The call is cheap, because the iterator encodes the records lazily.
     pub fn freeze(&self) -> impl Iterator<Item = StoredPair> + Send + 'static {
         let head = (HEAD.to_vec(), self.head());
         let rooms: Vec<Room> = self.rooms.values().chain(self.tombstones.values()).cloned().collect();
@@ -91,7 +94,7 @@ impl Shard {
             .chain(repeats)
     }
 
-    /// Reads a shard from its records. `index` is the newest entry that they contain.
+    /// Reads a shard from its records. `index` is the last log entry that was applied to those records.
     pub fn read(index: Option<u64>, records: &[(impl AsRef<[u8]>, impl AsRef<[u8]>)]) -> Result<Shard, Undecodable> {
         let records = || records.iter().map(|(key, value)| (key.as_ref(), value.as_ref()));
         let mut shard = Shard { applied: index.unwrap_or(0), ring: Ring::starting_after(index.unwrap_or(0)), ..Shard::default() };

@@ -14,7 +14,8 @@ use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
 use crate::status::StatusCode;
 
-/// A nick is limited because every stanza of an occupant repeats it, and each join compares it with all other nicks.
+/// The length limit of a nick. It is needed because every stanza of an occupant repeats the nick, and each join compares the new
+/// nick with all others.
 const NICK: Limit = Limit::chars("a nickname", 128);
 
 /// The refusal of an invalid nick.
@@ -79,7 +80,7 @@ pub(crate) fn check_free(existing: &Existing, jid: &BareJid, nick: &Nick) -> Res
     Ok(())
 }
 
-/// §7.2.2, §7.6: whether the nick differs from the one that the client wrote.
+/// Whether the assigned `nick` differs from the one in the presence's `to`, before normalization (§7.2.2, §7.6).
 pub(crate) fn is_changed(stanza: &Presence, nick: &Nick) -> bool {
     let written = stanza.head.to_written.as_deref().or(stanza.head.to.as_ref().map(|to| to.as_str()));
     written.and_then(|to| to.split_once('/')).is_some_and(|(_, asked)| asked != nick.as_str())
@@ -120,7 +121,7 @@ pub(crate) fn apply(room: &mut Room, rename: &Rename, entry: &Entry) -> Vec<Effe
     let Some(existing) = room.existing.as_deref_mut() else { return Vec::new() };
     let Some(before) = existing.occupants.get(&rename.from).cloned() else { return Vec::new() };
     let Some(former) = before.seat(&rename.seat.session.jid) else { return Vec::new() };
-    // Keep the seat's connection state, which a change of nick does not affect.
+    // Take only the presence and the language from `rename`. The rest of the seat, such as its attachment, stays as it is.
     let seat = Seat { presence: rename.seat.presence.clone(), lang: rename.seat.lang.clone(), ..former.clone() };
     let mut effects = leave_for(&jid, existing, &before, &seat.session, &rename.to);
     let former_role = existing.occupants.get(&rename.to).map(|occupant| occupant.role);
@@ -160,9 +161,10 @@ pub(crate) fn leave_for(
     effects
 }
 
-/// The presences to resend to a session after its change of nick. A session that thereby becomes a moderator gets all other
-/// occupants' presences, now with real JIDs (§7.2.4). Any other session gets only its old nick's presence, if other sessions
-/// still use that nick.
+/// The presences to resend to a session after it has changed its nick.
+///
+/// If the change made it a moderator of a semi-anonymous room, it gets all other occupants' presences, now with real JIDs
+/// (§7.2.4). Otherwise it gets at most one presence: that of its old nick, if other sessions still use that nick.
 fn presences_to_resend(
     room: &BareJid,
     existing: &Existing,

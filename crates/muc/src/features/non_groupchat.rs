@@ -23,7 +23,7 @@ pub(crate) fn decide(room: &Room, stanza: &MessageStanza, request: &RoomRequest,
     Err(Refusal::new(Condition::FeatureNotImplemented, text))
 }
 
-/// The elements of this name in the `<x/>` of the message.
+/// The children called `name` of the message's `muc#user` `<x/>`.
 pub(crate) fn said<'a>(stanza: &'a MessageStanza, name: &'a str) -> impl Iterator<Item = &'a Element> {
     let user = stanza.payloads.iter().filter(|payload| payload.is("x", ns::MUC_USER));
     user.flat_map(Element::children).filter(move |child| child.is(name, ns::MUC_USER))

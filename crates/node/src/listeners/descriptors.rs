@@ -7,17 +7,19 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use rustix::process::{Resource, getrlimit};
 
-/// Descriptors that any node needs: about 20 at rest, 8 for commands, 32 for readers of archives, and 20 for peers.
+/// The file descriptors reserved on every node: about 20 for the idle process, 8 for admin commands, 32 for archive readers, and
+/// 20 for peers.
 const RESERVE_FOR_NODE: usize = 80;
 
-/// Descriptors for each shard: the last segment of its archive, and a snapshot in each direction.
+/// The file descriptors reserved per shard: for the newest archive segment, an incoming snapshot and an outgoing snapshot.
 const RESERVE_PER_SHARD: usize = 3;
 
 /// With a high open file limit, the node reserves up to this many extra descriptors. They cover large clusters, and
 /// unauthenticated connections to the peer ports.
 const RESERVE_EXTRA_MAX: usize = 512;
 
-/// Each [`Purpose`] leaves up to this many descriptors free for the next, more important one.
+/// The maximum difference between the connection limits of two adjacent [`Purpose`] variants. Later variants have higher limits,
+/// so that health checks, for example, still connect when XMPP clients have reached their limit.
 const HEADROOM_MAX: usize = 64;
 
 static TAKEN: AtomicUsize = AtomicUsize::new(0);

@@ -1,5 +1,6 @@
 //! The identity of a node on its disk: `DIR/identity/` with `node.json`, `ca.pem`, `cert.pem` and `key.pem`. A node that is to
-//! create a cluster also has `founding.json`. One that has joined through a seed has `entering` until it registers.
+//! create a cluster also has `founding.json`. A node that has joined through a seed has the marker file `entering` until it
+//! registers with meta.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
@@ -53,7 +54,7 @@ pub(crate) struct Founding {
     pub wait_for: Option<u32>,
     /// The CA's private key, PEM.
     pub ca_key: String,
-    /// Nodes that already have their identity, and their addresses.
+    /// The peer addresses, by node id, of the nodes whose identities were created in advance.
     pub invited: BTreeMap<u32, String>,
 }
 
@@ -129,7 +130,7 @@ pub(crate) fn rewrite(dir: &Path, record: &NodeRecord) -> Result<(), IdentityErr
     write(&directory(dir).join(NODE), &render(record))
 }
 
-/// Records that the node has joined through a seed, and has not registered yet.
+/// Records that the node has joined the cluster through a seed, but has not registered with meta yet.
 pub(crate) fn enters(dir: &Path) -> Result<(), IdentityError> {
     write(&directory(dir).join(ENTERING), "This node has not registered with its cluster yet.\n")
 }
@@ -142,10 +143,10 @@ pub(crate) fn has_entered(dir: &Path) -> Result<(), IdentityError> {
     }
 }
 
-/// Deletes the node's identity if the node joined through a seed but never registered. Such a node has no data. Returns whether
-/// the identity was deleted.
+/// Deletes the node's Raft directory and identity if the node joined through a seed but never registered with meta. Such a node
+/// has no data to lose. Returns whether they were deleted.
 ///
-/// The identity is the last thing to be deleted, so that an interrupted call can be retried.
+/// The identity is deleted last, so that an interrupted call can be retried.
 pub(crate) fn give_up(dir: &Path) -> Result<bool, IdentityError> {
     if !directory(dir).join(ENTERING).exists() {
         return Ok(false);

@@ -51,7 +51,8 @@ pub(crate) enum Mode {
 /// Collects the changes of resumable sessions that are not yet replicated to the standby, and makes batches of them.
 #[derive(Debug, Default)]
 pub struct JournalWriter {
-    /// Edges hold this lock for reading while they deliver a frame, so that no batch contains only a part of a frame.
+    /// Edges hold the read lock while they deliver a frame. Making a journal batch takes the write lock, so a batch has either
+    /// all stanzas of a frame or none.
     moment: RwLock<()>,
     /// By shard, the index of the last log entry that the edge has delivered.
     positions: Vec<AtomicU64>,
@@ -60,7 +61,8 @@ pub struct JournalWriter {
     mode: AtomicU8,
     is_urgent: AtomicBool,
     urgent: Notify,
-    /// The number of the last batch that was made. `confirmed` has the number of the last one that a standby has confirmed.
+    /// The number of the last journal batch that was made. `confirmed` has the number of the last one that a standby has
+    /// confirmed.
     made: AtomicU64,
     confirmed: watch::Sender<u64>,
     /// Since when a batch has been waiting for a standby's confirmation; `None` if none is waiting.
@@ -75,12 +77,12 @@ impl JournalWriter {
         Arc::new(JournalWriter { positions, mode: AtomicU8::new(Mode::Alone as u8), ..JournalWriter::default() })
     }
 
-    /// Changes made under this guard go into one batch.
+    /// Returns a guard. All changes to sessions that are made while it is held reach the standby in the same journal batch.
     pub(crate) fn moment(&self) -> RwLockReadGuard<'_, ()> {
         self.moment.read().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Takes the lock exclusively, so that no edge delivers a frame while the guard exists.
+    /// Returns a guard that keeps all edges from delivering frames while it is held.
     pub(crate) fn standstill(&self) -> RwLockWriteGuard<'_, ()> {
         self.moment.write().unwrap_or_else(PoisonError::into_inner)
     }
@@ -105,14 +107,15 @@ impl JournalWriter {
         };
     }
 
-    /// Includes this session in the next batch.
+    /// Includes this session's changes in the next journal batch for the standby.
     pub(crate) fn note(&self, handle: Arc<SessionHandle>) {
         if !self.closed.is_cancelled() {
             self.touched.locked().push(handle);
         }
     }
 
-    /// Makes the replication task send the next batch at once, because a client or a task waits for it.
+    /// Makes the replication task send the next journal batch to the standby at once. Call this when a client or a task waits for
+    /// that batch.
     pub(crate) fn hurry(&self) {
         if !self.is_urgent.load(Ordering::SeqCst) && !self.is_urgent.swap(true, Ordering::SeqCst) {
             self.urgent.notify_one();
@@ -123,7 +126,7 @@ impl JournalWriter {
     pub async fn flush(&self) {
         let (next, mut confirmed) = (self.made.load(Ordering::SeqCst) + 1, self.confirmed.subscribe());
         self.hurry();
-        // `self` owns the sender, so the channel stays open.
+        // `wait_for` fails only if the channel's sender is dropped, and `self` owns the sender.
         let _ = confirmed.wait_for(|confirmed| *confirmed >= next || self.mode() == Mode::Alone).await;
     }
 
@@ -155,7 +158,8 @@ impl JournalWriter {
         positions.filter(|(shard, position)| told.get(shard).copied().unwrap_or(0) != *position)
     }
 
-    /// Makes the next batch from the changed sessions. For a new standby, pass `all` to include every resumable session.
+    /// Makes the next journal batch from the changed sessions. For a new standby, pass `all` to include every resumable session.
+    /// Each returned `Mark` says what a client may receive once the standby confirms the batch.
     fn batch(&self, told: &BTreeMap<u16, u64>, all: Option<&SessionTable>) -> (Batch, Vec<Mark>) {
         let _still = self.standstill();
         self.is_urgent.store(false, Ordering::SeqCst);

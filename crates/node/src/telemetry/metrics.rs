@@ -142,7 +142,7 @@ impl Metrics {
 
     /// All metrics, in OpenMetrics.
     fn text(&self) -> String {
-        // The names of the process's metrics do not begin with `conclave`.
+        // The process metrics need a separate registry, because their names lack the prefix `conclave`.
         let mut of_process = Registry::default();
         of_process.register_collector(Box::new(Process));
         let mut text = String::new();

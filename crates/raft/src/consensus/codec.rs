@@ -181,7 +181,7 @@ pub(crate) fn read_append(request: wire::AppendRequest) -> Result<AppendEntriesR
     })
 }
 
-/// A partial success that matched no entry carries no more information than a conflict, so it is sent as a conflict.
+/// Encodes the reply to an append. `PartialSuccess(None)` is encoded as a conflict, because both say only that no entry matched.
 pub(crate) fn write_append_reply(response: &AppendEntriesResponse<Types>) -> wire::append_reply::Outcome {
     use wire::append_reply::Outcome;
     match response {

@@ -67,7 +67,8 @@ fn lead(replica: &Arc<Replica>, now: Instant, pulses: &mut BTreeMap<NodeId, Name
     if hangs || replica.is_leaving() || followers.is_empty() {
         return false;
     }
-    // openraft sends one heartbeat for a barrier, and does not repeat it if it gets no answer.
+    // While a barrier is in progress, trigger a heartbeat with every pulse. openraft itself sends only one heartbeat per barrier,
+    // and does not retry it.
     let mut needs_heartbeat = replica.leases().is_proving;
     for (peer, committed) in followers {
         let holds = replica.leases().holds(peer, vote, now);
@@ -138,8 +139,8 @@ pub(super) fn answer(replicas: &Replicas, from: NodeId, pulse: wire::Pulse) -> V
     pulse.groups.into_iter().filter_map(grant).collect()
 }
 
-/// Triggers a heartbeat before an idle leader writes, because openraft refuses writes if the last acknowledged heartbeat is old.
-/// While the followers' leases are valid, this node acknowledges the heartbeat locally, without a round trip.
+/// Triggers a heartbeat before an idle leader writes, because openraft refuses writes unless a majority has recently acknowledged
+/// one. This needs no round trip: this node answers the heartbeat on behalf of each follower whose lease is valid.
 pub(super) async fn wake(replica: &Replica) {
     let pulse = replica.timing.pulse();
     let is_awake = |metrics: &openraft::RaftMetrics<Types>| {

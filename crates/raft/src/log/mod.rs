@@ -103,7 +103,7 @@ pub struct LogStats {
     pub tail_bytes: usize,
     /// The bytes queued for the writer.
     pub queue_bytes: usize,
-    /// Calls of fdatasync: one for each batch.
+    /// The number of fdatasync calls: one for each batch of writes.
     pub syncs: u64,
     /// Segment frames written.
     pub frames: u64,
@@ -210,7 +210,7 @@ impl Log {
         self.shared().change(Op::Set { group, slot, value }, done)
     }
 
-    /// Deletes a group with its entries and slots. Does nothing if the log is closed.
+    /// Deletes a group's entries and the values stored for it with `set`. Does nothing if the log is closed.
     pub fn forget(&self, group: u32, done: Done) {
         let _ = self.shared().change(Op::Forget { group }, done);
     }
@@ -222,8 +222,8 @@ impl Log {
 
     /// Like `synced`, but ignores writes that hold only this node's records about its peers.
     ///
-    /// Report this number to peers, which store it. If storing a peer's number raised our own number, two idle nodes would keep
-    /// each other writing forever.
+    /// Nodes report this number to each other, and write the reported numbers to their own logs. If those writes raised the
+    /// number, two idle nodes would keep each other writing forever.
     pub fn synced_but_notes(&self) -> u64 {
         self.shared().synced_but_notes.load(Ordering::Acquire)
     }

@@ -26,9 +26,9 @@ pub(super) struct Output {
 pub(super) struct Plan {
     pub number: u64,
     pub first_frame: u64,
-    /// The ops of the segment's first frame.
+    /// The ops with which the segment begins. They restate each group's index range and key-value slots.
     pub start: Vec<Op>,
-    /// The bytes that must remain free in the segment after the `start` ops.
+    /// The bytes that must remain free in the segment after the ops in `start` are written.
     pub room: u64,
 }
 
@@ -73,13 +73,14 @@ impl Output {
 
     /// Writes the log's end marker, which says that everything before it is synced. Call this only after a sync.
     ///
-    /// The marker lets recovery tell a corrupt last write from a torn one. Only a crash of the machine can lose the marker.
+    /// Recovery thus knows that damage before the marker is corruption, not a torn write. The marker itself is not synced: it
+    /// survives a crash of the process, but maybe not a crash of the machine.
     pub fn seal(&self) -> Result<(), LogError> {
         Ok(self.segment.write(&frame::bare(FrameKind::Seal, self.next_frame, &self.binding), self.end)?)
     }
 
-    /// Switches to a new segment. The new segment is synced before the old one refers to it, so recovery always detects a missing
-    /// segment.
+    /// Switches to a new segment. Syncs the new segment first, and then records in the old one that a successor exists. If
+    /// recovery finds that record but no successor, it knows that a file was lost.
     pub fn roll(&mut self, start: Vec<Op>, room: usize) -> Result<(), LogError> {
         let number = self.segment.number + 1;
         let plan = Plan { number, first_frame: self.next_frame + 1, start, room: frame::padded(room) as u64 };
@@ -94,15 +95,15 @@ impl Output {
 }
 
 impl Plan {
-    /// Creates the segment and writes the `start` ops. Returns the segment and the offset for the next write.
+    /// Creates the segment and writes its initial ops, `self.start`. Returns the segment and the offset for the next write.
     pub fn make(&self, settings: &LogSettings) -> Result<(Segment, u64), LogError> {
         self.make_with(settings, Vec::new())
     }
 
-    /// Like `make`, but also writes the encoded segment frames in `frames` after the `start` ops.
+    /// Like `make`, but also appends `frames`, which holds encoded segment frames.
     pub fn make_with(&self, settings: &LogSettings, frames: Vec<u8>) -> Result<(Segment, u64), LogError> {
         let mut content = self.start(&Binding::new(&settings.storage, self.number));
-        // The `start` ops may take at most half of the segment.
+        // Count `content` twice, so that the segment's initial ops fill at most half of it.
         let least = HEADER_BYTES as u64 + 2 * content.len() as u64 + frames.len() as u64 + self.room + LAST_BYTES;
         let size = settings.next_segment_bytes().max(least);
         if size > u64::from(u32::MAX) {

@@ -42,7 +42,8 @@ pub(super) fn open(settings: &LogSettings) -> Result<Recovered, LogError> {
         segment::remove(&settings.dir, unused)?;
     }
     drop_rubbish(&tail)?;
-    // The previous process may have crashed before a sync, so readable data may exist only in the page cache.
+    // Sync everything that was just read. If the previous process crashed before a sync, some of it may exist only in the page
+    // cache.
     index.segments.values().try_for_each(|held| held.segment.sync())?;
     segment::sync_dir(&settings.dir)?;
     let output = Output::new(settings, tail.segment, tail.end, tail.next_frame);
@@ -50,7 +51,7 @@ pub(super) fn open(settings: &LogSettings) -> Result<Recovered, LogError> {
     Ok(Recovered { index, output })
 }
 
-/// Fails if a live entry was in a segment that is missing from the start of the log.
+/// Fails if a group still needs an entry from before the oldest segment on disk, which means that a segment file was lost.
 pub(super) fn check_complete(settings: &LogSettings, index: &Index) -> Result<(), LogError> {
     let Some((group, entry)) = index.first_gone() else { return Ok(()) };
     let oldest = index.segments.keys().next().map_or(0, |oldest| oldest.saturating_sub(1));

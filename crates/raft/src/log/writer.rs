@@ -19,9 +19,10 @@ pub(super) struct Writer {
     pub output: Output,
     /// The segment frame being built. The buffer is kept to reuse its allocation.
     buffer: Vec<u8>,
-    /// Tells cleanup to check whether old segments are worth emptying. Set after a purge, and after starting a new segment.
+    /// Whether the writer should check if it can free old segments by copying their remaining entries to the end of the log. Set
+    /// after a purge, and after starting a new segment.
     pub crowded: bool,
-    /// The bytes written for callers since the last check of the free space.
+    /// The bytes of queued writes that were written since the writer last checked the free disk space.
     pub unthrottled: usize,
 }
 
@@ -64,7 +65,7 @@ impl Writer {
         jobs.into_iter().filter_map(|job| job.done).for_each(|done| done());
     }
 
-    /// Writes the writer's own ops, such as the copies made by cleanup.
+    /// Writes ops that do not come from the queue, such as entries that the writer copies out of an old segment.
     pub fn write_own(&mut self, ops: &[Op]) {
         let ops: Vec<&Op> = ops.iter().collect();
         let written = self.write(&ops);
@@ -94,7 +95,7 @@ impl Writer {
         self.crowded = true;
     }
 
-    /// Removes segments without live entries from the start of the log.
+    /// Deletes the oldest segments, up to the first one that holds an entry that is still needed.
     pub fn remove_unused(&mut self) {
         loop {
             let oldest = self.shared.lock().index.take_unused(self.output.segment().number);

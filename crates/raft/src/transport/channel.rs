@@ -19,9 +19,9 @@ use super::peer::{Link, Peer};
 
 /// A channel to a peer, for the clients that tonic generates. It stays valid across reconnects.
 ///
-/// While the peer is known to be unreachable, a call fails at once with the reason. Otherwise the caller must enforce its own
-/// timeout: only the peer honours [`tonic::Request::set_timeout`]. A call also fails when its connection closes, which happens
-/// within seconds if the peer falls silent.
+/// A call fails at once while the peer is known to be unreachable. It also fails when its connection closes, which happens within
+/// seconds if the peer falls silent. The caller must enforce any other timeout itself, because [`tonic::Request::set_timeout`]
+/// takes effect only on the peer's side.
 #[derive(Clone)]
 pub struct Channel {
     peer: Arc<Peer>,

@@ -14,15 +14,16 @@ use crate::wire::Hello;
 /// The version of the peer protocol. A peer with another version is rejected.
 pub(super) const PROTOCOL: u32 = 1;
 
-/// The maximum size of a handshake message, which holds names, numbers and one sentence.
+/// The maximum size of a handshake message. That is ample for a few names and numbers, or the reason for a rejection.
 const FRAME_BYTES_MAX: u32 = 4096;
 
 /// Why a node is not among the peers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Absence {
-    /// The node may be a new member that this node has not learned of yet.
+    /// The node may have joined the cluster so recently that we have not learned of it yet.
     Unknown,
-    /// The node was removed, or its invitation expired. That is permanent, because ids are never reused.
+    /// The node was removed from the cluster, or its invitation to join the cluster expired. That is permanent, because node ids
+    /// are never reused.
     Removed,
 }
 
@@ -49,7 +50,7 @@ pub(super) struct Expected<'a> {
     pub remembered: Option<Remembered>,
 }
 
-/// Checks a `Hello` against the rules, in order. Returns the record to remember for the node.
+/// Validates a peer's `Hello`. Returns the record of the peer against which its next `Hello` will be checked.
 pub(super) fn check(hello: &Hello, expected: &Expected<'_>) -> Result<Remembered, Refusal> {
     let node = NodeId(hello.node);
     if hello.protocol != PROTOCOL {
@@ -89,8 +90,8 @@ fn same(node: NodeId, before: &Remembered, now: Remembered) -> Result<Remembered
         if now.life != before.life {
             return Err(Refusal::Life { node, incarnation: now.incarnation });
         }
-        // This is the same process as before, so it has lost no data. Its `Hello` may still have a lower `synced`, if a newer
-        // reply overtook it on another connection.
+        // The peer has not restarted, so it cannot have lost data. A lower `synced` (its synced log position) only means that
+        // this `Hello` is older than a reply that we got on another connection.
         return Ok(Remembered { synced: now.synced.max(before.synced), ..now });
     }
     if now.synced < before.synced {
@@ -125,7 +126,8 @@ pub(super) async fn write_frame(stream: &mut (impl AsyncWrite + Unpin), message:
     stream.flush().await
 }
 
-/// Reads exactly one length-prefixed message, because HTTP/2 follows it. An invalid one is [`io::ErrorKind::InvalidData`].
+/// Reads one length-prefixed message. Never reads past its end, because the following bytes belong to HTTP/2. An invalid message
+/// yields [`io::ErrorKind::InvalidData`].
 pub(super) async fn read_frame<M: Message + Default>(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<M> {
     let length = stream.read_u32().await?;
     if length > FRAME_BYTES_MAX {

@@ -4,7 +4,7 @@ use conclave_xmpp::{BareJid, Jid};
 
 use super::AdminError;
 
-/// The two domains of the service.
+/// The server's two XMPP domains: one for accounts and one for rooms.
 #[derive(Clone, Debug)]
 pub struct Domains {
     pub accounts: BareJid,

@@ -18,8 +18,8 @@ use tracing::{debug, info, warn};
 use super::{ANSWER_BYTES_MAX, AdminRequest, AdminResponse, LINE_BYTES_MAX, Reason, backup};
 use crate::cli::terminal;
 
-/// How many admin connections are served at once; others wait. This bounds CPU use: deriving a password's keys takes
-/// milliseconds.
+/// How many admin connections are served at once; others wait. This bounds CPU use, because a request with a password spends
+/// milliseconds on key derivation.
 const CONNECTIONS_MAX: usize = 8;
 
 /// The timeout for an admin client that neither sends nor reads.

@@ -33,7 +33,7 @@ pub use wire::standing_server::StandingServer;
 /// The timeout for a node's response. A frozen node never responds.
 const ANSWER_MAX: Duration = Duration::from_secs(1);
 
-/// How long a node may take to accept an undrain. It reads its settings file first.
+/// The timeout for asking a node to end its drain. The node reads its settings file before it responds.
 const UNDRAIN_MAX: Duration = Duration::from_secs(5);
 
 /// The gRPC service that reports this node's state to its peers. During the start, it reports only the Raft groups.
@@ -134,14 +134,14 @@ pub(super) async fn undrain(raft: &RaftNode, node: u32, incarnation: u32) -> Res
     })
 }
 
-/// Asks each other node for up to `most` of its newest events. Also returns the nodes for which the request failed.
+/// Asks each other node for up to `most` of its newest events. Returns the events, and the nodes for which the request failed.
 pub async fn gather_events(raft: &RaftNode, most: u32) -> (Vec<NodeEvent>, BTreeSet<u32>) {
     let asked = raft.peers().into_iter().map(|peer| async move { (peer.node, ask_events(raft, peer.node, most).await) });
     let (mut all, mut missing) = (Vec::new(), BTreeSet::new());
     for (node, events) in join_all(asked).await {
         let Some(node) = number(node.0) else { continue };
         match events {
-            // Cap the events to bound memory use, because a peer of a newer version may send more.
+            // Bound the memory use: a peer of a newer version may send more than `EVENTS_MAX` events.
             Some(events) => all.extend(events.into_iter().take(EVENTS_MAX).map(|event| event.seen_by(node))),
             None => {
                 missing.insert(node);

@@ -33,7 +33,8 @@ pub enum AdminResponse {
     /// The response to `DrainWhenSafe`. `waits` says why the drain cannot begin yet. `is_done` is true when the node has no
     /// clients left.
     Drains { waits: Vec<String>, is_done: bool },
-    /// The response to `Undrain`. `ending` is the node's incarnation before its restart, or `None` if the node is not drained.
+    /// The response to `Undrain`, which restarts a drained node. `ending` is the node's incarnation before that restart, or
+    /// `None` if the node is not drained.
     Undrains { ending: Option<u32> },
     /// Sorted by time.
     Events { events: Vec<NodeEvent> },
@@ -43,7 +44,7 @@ pub enum AdminResponse {
     Obeyed { text: String },
     /// The response to `Upgrade`.
     Upgraded(Upgraded),
-    /// In the order in which they are printed.
+    /// The settings, in the order in which they are printed.
     Settings { settings: Vec<SettingLine> },
     /// The old and the new value of a setting. The change is committed, and takes effect on each node when that node applies the
     /// entry.
@@ -115,7 +116,7 @@ impl From<AdminError> for AdminResponse {
 pub struct SettingLine {
     /// The name of the setting, as written in a settings file.
     pub key: String,
-    /// If the value is a list, its items are separated by spaces.
+    /// The setting's value. The items of a list are separated by spaces.
     pub value: String,
 }
 

@@ -14,13 +14,13 @@ use clap_mangen::roff::{Roff, bold, roman};
 
 use crate::cli::args::ConclaveArgs;
 
-/// The directory of the manual pages. All of them are commands, so they are in section 1.
+/// The directory of the manual pages. They all describe commands, so they belong to section 1.
 const PAGES: &str = "man1";
 
 /// The directory of the completions: `conclave.bash`, `_conclave` for zsh, and `conclave.fish`.
 const COMPLETIONS: &str = "completions";
 
-/// The shells that Debian has, and that read completions from files.
+/// The shells to generate completions for: those that Debian packages and that load completions from files.
 const SHELLS: [Shell; 3] = [Shell::Bash, Shell::Zsh, Shell::Fish];
 
 /// The FILES section of conclave(1).
@@ -102,7 +102,7 @@ fn with_short_usage(command: &Command) -> Command {
     command.clone().override_usage(usage.trim_start_matches("Usage: ").to_owned())
 }
 
-/// Keeps the line breaks, because some lines are examples.
+/// Writes the NOTES section of a man page. Keeps the line breaks, because some lines are examples.
 fn write_notes(roff: &mut Roff, notes: &str) {
     roff.control("SH", ["NOTES"]);
     // Turn justification off, because it would misalign the columns of examples.

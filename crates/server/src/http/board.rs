@@ -14,14 +14,14 @@ const FRESH_MAX: Duration = Duration::from_secs(1);
 pub struct BoardSnapshot {
     /// For `/status.json`.
     pub json: Bytes,
-    /// For `/can-stop`. An error says why this node cannot be stopped.
+    /// The response text for `/can-stop`. `Err` says why this node cannot be stopped.
     pub can_stop: Result<String, String>,
 }
 
 /// A pending refresh of the status, which queries all nodes. It takes a second if a node does not respond.
 pub type Looking = Pin<Box<dyn Future<Output = BoardSnapshot> + Send>>;
 
-/// The cached snapshot, and the function that refreshes it.
+/// The cached cluster status, and the function that refreshes it.
 pub struct Board {
     look: Box<dyn Fn() -> Looking + Send + Sync>,
     last: Mutex<Option<(Instant, Arc<BoardSnapshot>)>>,

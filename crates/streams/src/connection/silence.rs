@@ -43,8 +43,8 @@ pub struct Pings {
 }
 
 impl Pings {
-    /// Shortens the timeouts for WebSocket, because TCP reveals nothing about a client behind a proxy. A web client is dropped
-    /// after two unanswered pings: a WebSocket ping frame, and an XMPP ping.
+    /// Shortens the timeouts for WebSocket. Web clients are often behind a proxy, whose TCP acknowledgements do not prove that
+    /// the client is alive. A silent client gets a WebSocket ping, then an XMPP ping, and is then dropped.
     pub(crate) fn over_web(self) -> Pings {
         Pings { after: self.after.min(2 * WEB_BLANK_AFTER), answer_max: self.answer_max.min(WEB_BLANK_AFTER) }
     }

@@ -1,4 +1,4 @@
-//! Why clients would reject a certificate that the node can serve.
+//! Finds the flaws for which clients would reject the node's certificate: wrong dates, or a wrong domain.
 
 use std::fmt;
 use std::time::SystemTime;
@@ -44,8 +44,8 @@ impl Flaws {
         *self == Flaws::default()
     }
 
-    /// Whether a certificate with these flaws is worse for clients than the `current` one. Shared flaws do not count, so that a
-    /// certificate for the wrong domain can still be renewed.
+    /// Whether a new certificate with these flaws is worse for clients than the `current` one. A flaw that both have does not
+    /// count, so a certificate for the wrong domain can still be replaced by its renewal.
     pub(super) fn are_worse_than(&self, current: &Flaws) -> bool {
         // The tuple order ranks an expired certificate as worse than one that is not valid yet.
         let dates = |flaws: &Flaws| (flaws.expired.is_some(), flaws.starts.is_some());

@@ -12,8 +12,8 @@ use super::TlsError;
 /// The markers of an encrypted key: the first line in PKCS #8, and a header in the older formats (RFC 1421 §4.6.1.1).
 const ENCRYPTED: [&[u8]; 2] = [b"-----BEGIN ENCRYPTED PRIVATE KEY-----", b"Proc-Type: 4,ENCRYPTED"];
 
-/// The contents of the certificate file and the key file. A renewal compares contents, because the modification time is
-/// unreliable when a symbolic link is replaced.
+/// The contents of the certificate file and the key file. The node detects a renewed certificate by comparing contents, because
+/// the modification time is unreliable when a symbolic link is replaced.
 #[derive(Clone, PartialEq, Eq)]
 pub struct PemContents {
     certificate: Vec<u8>,

@@ -24,8 +24,8 @@ pub enum Action {
         /// The account may not exist.
         account: BareJid,
     },
-    /// Ask the login rate limiter whether the client may learn the result, then call [`Stream::admitted`]. Only a stream made
-    /// with [`Stream::with_brake`] emits this action.
+    /// Ask the login rate limiter whether the client may be told if its login succeeded, then call [`Stream::admitted`]. Only a
+    /// stream made with [`Stream::with_brake`] emits this action.
     Admit(Attempt),
     /// The client has logged in. The limits for authenticated clients now apply.
     Authenticated {

@@ -19,7 +19,7 @@ impl Stream {
         let mut stream = Stream::new(settings, seed, tls);
         stream.frames = Some(Box::default());
         stream.parser.push(HEADER);
-        // An error is not lost: if `HEADER` exceeds a limit, the parser returns the error again for the first message.
+        // Discard the result of parsing `HEADER`. If it is an error, the parser reports it again for the first WebSocket message.
         let _ = stream.parser.next();
         stream
     }
@@ -34,7 +34,8 @@ impl Stream {
         let limits = if self.is_authenticated() { self.settings.authenticated } else { self.settings.before_authentication };
         while let Some(frames) = &mut self.frames {
             let received = frames.next(limits.stanza_bytes_max);
-            // WebSocket overhead is counted separately, so that the XML can use the whole limit announced in the stream features.
+            // Apply the byte limit to the WebSocket framing separately from the XML, so that the XML can use the whole limit
+            // announced in the stream features.
             if let Some(max) = limits.stream_bytes_max.filter(|max| frames.overhead > *max) {
                 let text = format!("WebSocket: more than {max} bytes of framing and blanks were sent before authentication");
                 return Err(error(StreamCondition::PolicyViolation, text));
@@ -74,8 +75,8 @@ fn without_declaration(message: &[u8]) -> &[u8] {
     message.strip_prefix(b"<?xml ").and_then(|rest| rest.splitn(2, |byte| *byte == b'>').nth(1)).unwrap_or(message)
 }
 
-/// Adds `stanza-too-big` to a `policy-violation`. The WebSocket decoder reports that condition only for an oversized message, and
-/// each message is one stanza.
+/// Adds `stanza-too-big` to a `policy-violation` from the WebSocket decoder. The decoder reports `policy-violation` only for an
+/// oversized message, and each message is one stanza.
 fn with_size_condition(error: StreamError) -> StreamError {
     if error.condition == StreamCondition::PolicyViolation { error.stanza_too_big() } else { error }
 }

@@ -1,4 +1,4 @@
-//! The encoding of the letters in an answer.
+//! Encodes and decodes the letters that a home sends with its answer to a request.
 
 use conclave_muc::Letter;
 use conclave_xmpp::{BareJid, Head, Message, Stanza};

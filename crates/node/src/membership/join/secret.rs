@@ -79,7 +79,8 @@ impl Secrets {
         self.0.first().map_or("", String::as_str)
     }
 
-    /// The secret that matches the other side's proof; `None` if none does.
+    /// The secret with which `side` computed the HMAC `proof`; `None` if no secret matches. `exported` is the TLS connection's
+    /// exported keying material.
     pub fn proved(&self, side: Side, exported: &[u8], proof: &[u8]) -> Option<&str> {
         self.0.iter().map(String::as_str).find(|secret| mac(secret, side, exported).verify_slice(proof).is_ok())
     }
@@ -95,7 +96,7 @@ pub fn check_secret(entering: &Entering) -> Result<(), SecretError> {
     Secrets::read(&entering.secret_file).map(drop)
 }
 
-/// The proof that one side of a connection knows a secret.
+/// An HMAC by which `side` proves that it knows `secret`. It covers `exported`, the TLS connection's exported keying material.
 pub(super) fn proof(secret: &str, side: Side, exported: &[u8]) -> Vec<u8> {
     mac(secret, side, exported).finalize().into_bytes().to_vec()
 }

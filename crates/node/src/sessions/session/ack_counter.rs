@@ -13,8 +13,10 @@ use super::handle::SessionHandle;
 use crate::locks::Locked;
 use crate::planted::{self, Bug};
 
-/// How many stanzas a client may send beyond the count that the standby has confirmed. The client may resend them all, and a
-/// shard remembers only `UNANSWERED_MAX` request numbers to detect duplicates. The other 8 are for the node's own requests.
+/// How many stanzas a client may send beyond the count that the standby has confirmed.
+///
+/// After a resumption the client may resend them all, and the shards must detect the duplicates. A shard stores only
+/// `UNANSWERED_MAX` request numbers per session for that. Of those, 8 are left for requests that the node itself makes.
 const UNCONFIRMED_MAX: u64 = UNANSWERED_MAX as u64 - 8;
 
 #[derive(Debug, Default)]
@@ -32,7 +34,8 @@ struct Counts {
     open: BTreeSet<u64>,
     /// The position of a stanza that will never be handled, because the session ended before it was routed.
     given_up: Option<u64>,
-    /// The request numbers of stanzas that were handled while an earlier stanza was still unhandled.
+    /// The request numbers of stanzas that were handled out of order, so the handled count does not cover them yet. If the client
+    /// resends such a stanza, it is skipped.
     early: BTreeSet<u64>,
     /// The count of handled stanzas that the standby has confirmed; `None` if acknowledgements do not wait for a standby.
     confirmed: Option<u64>,
@@ -62,11 +65,12 @@ pub struct Numbered {
 pub struct Turn {
     /// One of the session's permits for unanswered requests.
     pub permit: Option<OwnedSemaphorePermit>,
-    /// A share of the account's budget for long replies in flight.
+    /// The part of the account's memory budget that is reserved for a long reply, such as the reply to a join.
     pub reply: Option<OwnedSemaphorePermit>,
-    /// The stanza that led to the request, if stanzas are counted.
+    /// The guard of the stanza that caused the request; `None` if the client's stanzas are not counted (XEP-0198).
     pub stanza: Option<Arc<Unhandled>>,
-    /// The request number derived from the stanza. With `None`, the request gets the session's next number.
+    /// The request number derived from the stanza's position in the stream. With `None`, the session's request counter supplies
+    /// the number.
     pub numbered: Option<Numbered>,
 }
 
@@ -77,8 +81,8 @@ impl AckCounter {
         AckCounter { counts: Mutex::new(counts), ..AckCounter::default() }
     }
 
-    /// Counts the client's next stanza, and returns its guard. `stanza` is `None` for a malformed one. Returns `None` if another
-    /// node has already handled the stanza.
+    /// Counts the client's next stanza; pass `None` for a malformed stanza. The stanza counts as handled when the returned guard
+    /// is dropped. Returns no guard for a resent stanza that the session's former holder has already handled.
     pub fn begin(self: &Arc<AckCounter>, stanza: Option<&Stanza>) -> Option<Arc<Unhandled>> {
         let mut counts = self.counts.locked();
         let before = counts.begun;
@@ -102,7 +106,8 @@ impl AckCounter {
         self.counts.locked().handled()
     }
 
-    /// The count that the server may acknowledge to the client. Any node that resumes the session reports at least this count.
+    /// The number of handled stanzas that the server may acknowledge to the client. A resumption on another node never falls back
+    /// to a lower number.
     pub fn acknowledged(&self) -> u64 {
         let counts = self.counts.locked();
         if planted::is(Bug::AcknowledgedUnkept) { counts.handled() } else { counts.acknowledged() }
@@ -169,7 +174,8 @@ impl Counts {
 }
 
 impl Unhandled {
-    /// The request number derived from this stanza; `None` if the request is to get the session's next number.
+    /// The request number derived from this stanza's position in the stream. With `None`, the session's request counter supplies
+    /// the number.
     pub fn numbered(&self) -> Option<Numbered> {
         self.numbered
     }
@@ -179,7 +185,7 @@ impl Unhandled {
         self.reserved.get_or_init(|| (handle.clone(), handle.outbound().reserve()));
     }
 
-    /// Marks the last stanza as never handled, because the session ends before it is routed. It must not be acknowledged.
+    /// Prevents this stanza from ever being acknowledged. Call it if the session ends before the stanza is routed.
     pub fn give_up(&self) {
         self.acks.counts.locked().given_up = Some(self.before);
     }

@@ -25,7 +25,8 @@ pub(super) async fn bind(hub: &Hub, handle: &Arc<SessionHandle>) -> Result<(), N
     let session = handle.session.clone();
     let shard = hub.shard_of(&session.jid.to_bare());
     if hub.has_long_been_without_home(shard) {
-        // Fails early, because each timed-out attempt would leave behind an unbind request that waits for a home.
+        // Fail at once. A bind request would time out and need an unbind request, and those would pile up until the shard has a
+        // home.
         return Err(NotBound::Unreachable);
     }
     let before = hub.rebindings.0.load(Ordering::SeqCst);
@@ -42,8 +43,8 @@ pub(super) async fn bind(hub: &Hub, handle: &Arc<SessionHandle>) -> Result<(), N
     }
     handle.standing().bound = true;
     if before != hub.rebindings.0.load(Ordering::SeqCst) {
-        // The node has rebound its sessions meanwhile, but skipped this one. The home may have bound this session to an ended
-        // incarnation of the node.
+        // While this bind was in flight, the node rebound its sessions and skipped this one, which was not bound yet. Rebind it
+        // now, because the home may have recorded the node's former incarnation for it.
         rebind(hub, handle);
     }
     Ok(())
@@ -51,8 +52,8 @@ pub(super) async fn bind(hub: &Hub, handle: &Arc<SessionHandle>) -> Result<(), N
 
 /// Ends the earlier sessions of a client installation that is about to bind `resource` (XEP-0386 §3.2).
 ///
-/// That bind will replace only the session with the same resource. This function ends each other session by binding its resource
-/// and unbinding at once. The replacement goes through the log, so it ends the session on any node, even a parked session.
+/// A session that has `resource` is skipped, because the coming bind replaces it. To end any other session, this function binds
+/// that session's resource and unbinds it at once. This works for sessions on any node, even parked ones.
 pub async fn end_earlier(
     hub: &Arc<Hub>,
     (account, generation): (&BareJid, u64),
@@ -83,7 +84,7 @@ pub fn rebind_all(hub: &Hub) {
 }
 
 /// Rebinds the sessions of one shard's accounts, after this node has lost frames of that shard. A lost frame may have reported
-/// that a session was replaced.
+/// that a newer session took a full JID. Rebinding detects that, and ends the older session.
 pub fn rebind_of(hub: &Hub, shard: u16) {
     hub.rebindings.0.fetch_add(1, Ordering::SeqCst);
     let all = hub.sessions.all().into_iter();

@@ -30,26 +30,27 @@ pub struct SessionHandle {
     pub generation: u64,
     /// The JID, escaped for the `to` attribute.
     pub to: Bytes,
-    /// The number of the next request, unless that request takes its number from a stanza.
+    /// The counter that numbers the session's requests. It is not used for requests whose number derives from a stanza's position
+    /// in the stream.
     pub next_number: AtomicU64,
     /// The session's request permits. Each unanswered request holds one.
     pub unanswered: Arc<Semaphore>,
     standing: Mutex<BindingState>,
     rooms: Mutex<RoomsOfSession>,
-    /// The session's unanswered IQs to other occupants. They are recorded even without resumption, because the client may enable
-    /// it while an IQ is open.
+    /// The session's unanswered IQs to other occupants, for the journal. They are recorded even if the session is not resumable,
+    /// because the client may enable resumption while an IQ is unanswered.
     questions: Mutex<Questions>,
     awaited: Mutex<Awaited>,
     outbound: Outbound,
     /// The session's journal state; set when the session enters this node's journal.
     pub(super) kept: OnceLock<Box<Kept>>,
-    /// The budget of the account; set when the node's table creates the session.
+    /// The resource budget that all sessions of the account share on this node; set when `SessionTable` creates the session.
     pub(super) budget: OnceLock<Arc<Budget>>,
     end: OnceLock<EndCause>,
     ended: Notify,
 }
 
-/// The session's state at its account's home, as of the last request.
+/// This node's record of the session's binding and presence priority at the account's home.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct BindingState {
     /// Whether the home was ever asked to bind the session.

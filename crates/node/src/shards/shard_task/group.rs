@@ -49,7 +49,8 @@ impl Proposals {
         }
     }
 
-    /// Adds an entry at the end. The queue needs no bound, because a home limits its entries `in_flight`.
+    /// Queues an entry. `in_flight` is the home's number of entries in flight. The home limits that number, so this queue needs
+    /// no bound of its own.
     pub fn push(&mut self, leadership: Leadership, entry: Bytes, in_flight: usize) {
         self.batch_delay.add(in_flight, ticks::now());
         self.waiting.push_back((leadership, entry));
@@ -109,8 +110,8 @@ async fn submitted(submitting: &mut Option<Submitting>) -> (Leadership, Result<P
 
 /// Runs Raft's ReadIndex. Returns true if a majority confirms that this node still led the shard at some moment after the call.
 pub(super) async fn barrier(group: Group) -> bool {
-    // The home need not wait for the returned index: it has applied its own `Activate` entry, and tracks its later proposals
-    // itself.
+    // ReadIndex normally also waits until the returned index is applied. The home need not: it has applied everything up to its
+    // `Activate` entry, and proposed all later entries itself.
     let passed = group.read_barrier().await.is_ok();
     if !passed {
         tokio::time::sleep(BARRIER_PAUSE).await;

@@ -9,8 +9,11 @@ use conclave_xmpp::{BareJid, Fragment, Timestamp};
 
 use super::records::{Wipe, stanza_id, tombstones_of};
 
-/// The limit on tombstones read for one message. Normally the first one matches the message. A mismatch occurs if a moderator
-/// gave a wrong stanza id in the old id format.
+/// How many tombstones are read to find the one for a retracted message. Tombstones are looked up by the log index in their
+/// stanza id, and normally the first one matches.
+///
+/// A room cannot verify stanza ids from before feature level 4. So a moderator can create a tombstone whose id has the right
+/// index but is otherwise wrong.
 const TOMBSTONES_MAX: usize = 4;
 
 pub(super) struct Room<'a> {

@@ -62,14 +62,14 @@ pub enum BackupError {
     Newer { version: String },
     #[error("is damaged in {place}: {reason}. Use another backup")]
     Damaged {
-        /// The name of the affected group.
+        /// The name of the affected Raft group.
         place: String,
         /// The check that failed.
         reason: String,
     },
     #[error("is truncated: it ends in {place}. Check that it was copied completely")]
     Cut {
-        /// The name of the group at which the backup is cut off.
+        /// The name of the Raft group in whose data the file ends prematurely.
         place: String,
     },
     #[error("is incomplete: {0}")]

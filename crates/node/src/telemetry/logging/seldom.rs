@@ -14,7 +14,7 @@ const MINUTE: Duration = Duration::from_secs(60);
 pub struct Seldom<T>(Arc<Mutex<Collected<T>>>);
 
 struct Collected<T> {
-    /// Whether a task waits for the end of the minute.
+    /// Whether the task that logs a summary each minute is running.
     is_awaited: bool,
     last: Option<T>,
     number: u64,

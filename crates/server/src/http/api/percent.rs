@@ -1,4 +1,5 @@
-//! Percent-encoding in paths and queries. The extractors of axum accept a stray `%`, which the API refuses.
+//! Percent-encoding in paths and queries. axum's extractors are not used, because they accept a stray `%`, which the API must
+//! refuse.
 
 use std::borrow::Cow;
 

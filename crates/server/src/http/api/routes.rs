@@ -1,4 +1,4 @@
-//! The router: which call serves a method and a path.
+//! Routes each HTTP method and path to its API call.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -36,7 +36,7 @@ pub fn router(api: Api) -> Router {
     router.fallback(unknown_path).with_state(Arc::new(api))
 }
 
-/// axum serves HEAD with the handler of GET.
+/// Converts an HTTP method to axum's filter. HEAD needs no filter, because axum serves it with the handler of GET.
 fn filter(verb: Verb) -> MethodFilter {
     match verb {
         Verb::Get => MethodFilter::GET,

@@ -1,4 +1,4 @@
-//! Executes a call. It continues if the client disconnects, because a change must not be left half done.
+//! Executes an API call. Execution continues if the client disconnects, because a change must not be left half done.
 
 use conclave_node::Node;
 use schemars::JsonSchema;
@@ -13,7 +13,7 @@ use super::schema::{After, IdleDays, ReasonText};
 use crate::admin::operations::rooms::{RoomDestroy, RoomIdle, RoomList, RoomShow};
 use crate::admin::{AdminError, AdminRequest, AdminResponse, Reason};
 
-/// What the node has to do for a call.
+/// What the node has to do for an API call.
 pub enum Work {
     /// Run one request.
     Request(AdminRequest),

@@ -6,8 +6,8 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 use conclave_xmpp::{Iq, Jid};
 
-/// The most IQs remembered; a further one evicts the oldest. Only IQs to real JIDs count, so querying all occupants of a room
-/// does not use up the limit. Few clients know this many real JIDs.
+/// The maximum number of unanswered IQs tracked per session. A further IQ evicts the oldest. IQs to occupant JIDs do not count,
+/// so querying all occupants of a large room does not reach the limit.
 const AWAITED_MAX: usize = 256;
 
 /// The unanswered IQs, oldest first. Each is stored as a hash of its receiver and its id, because both may be long.
@@ -18,14 +18,15 @@ pub(crate) struct Awaited(VecDeque<(u64, Answer)>);
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Answer {
     First,
-    /// The request has timed out, and the session has already got an error.
+    /// The IQ timed out, and the client already got an error for it. The late answer is dropped.
     Second,
 }
 
 impl Awaited {
     pub fn note(&mut self, request: &Iq) {
         let key = key(request.head.to.as_ref(), request);
-        // A client may retry a timed-out IQ with the same id. The answer to the retry must not be dropped.
+        // The client may be retrying a timed-out IQ with the same id. Forget that timeout, or the answer to the retry would be
+        // dropped as late.
         self.0.retain(|awaited| *awaited != (key, Answer::Second));
         if self.0.len() == AWAITED_MAX {
             self.0.pop_front();
