@@ -15,12 +15,14 @@ use crate::shared::{SharedArchive, reading};
 use crate::sync_mark::Synced;
 use crate::{Damage, Position, Record, names};
 
-/// Large enough that a busy day needs few files, small enough to fetch a segment in a second or two.
+/// The size limit of a segment. It is large enough that a busy day needs few files, and small enough that a replica fetches a
+/// segment in a second or two.
 pub const SEGMENT_BYTES_MAX: u64 = 32 << 20;
 
 pub(crate) const DAY_MS: u64 = 86_400_000;
 
-/// A segment holds the records of one day. Expiry deletes only whole segments, so even a quiet shard must close its segments.
+/// The day of a timestamp, counted from 1970. Each day starts a new segment. Expiry deletes only whole segments, so a quiet shard
+/// would otherwise keep expired records for a long time.
 pub(crate) fn day_of(time_ms: u64) -> u64 {
     time_ms / DAY_MS
 }
@@ -35,8 +37,8 @@ pub struct Archive {
     pub(crate) last: Option<Position>,
     /// What was last written to the file `synced`: the list of segments, and the synced length of the open one.
     pub(crate) synced: Synced,
-    /// Whether adopting another replica's segment failed halfway. Appends and syncs then fail until a restart completes the
-    /// adoption.
+    /// Whether installing a segment from another replica failed halfway. Appends and syncs then fail until a restart completes
+    /// the installation.
     pub(crate) is_unfinished: bool,
     /// A counter that increases whenever record offsets may have become invalid.
     pub(crate) layout: u64,
@@ -59,12 +61,14 @@ impl Archive {
         Self::open_with(dir, SEGMENT_BYTES_MAX)
     }
 
-    /// The position of the last appended record, even if it has expired since. `None` if no record was ever appended.
+    /// The `(index, part)` of the last appended record, even if that record has expired since. `None` if no record was ever
+    /// appended.
     pub fn last(&self) -> Option<(u64, u32)> {
         self.last
     }
 
-    /// Appends the record without syncing. Ignores a record at or before the last position, because a restart replays the log.
+    /// Appends the record without syncing. Ignores the record unless its `(index, part)` is greater than that of the last one.
+    /// Such duplicates occur when a restart replays the Raft log.
     ///
     /// After an error, open the archive again.
     pub fn append(&mut self, record: &Record) -> io::Result<()> {
@@ -102,9 +106,11 @@ impl Archive {
     fn ends_before(&self, head: &RecordHeader) -> bool {
         let (Some(tail), Some(last)) = (&self.tail, self.last) else { return false };
         let is_full = tail.bytes + head.whole_bytes() > self.segment_bytes_max;
-        // No segment may span a gap, because segments with the same first record must be identical on all replicas.
+        // If this replica lacks records before the new one, start a new segment. Otherwise the open segment would skip records,
+        // and differ from the segment of the same name on other replicas.
         let is_after_gap = self.missing().is_some_and(|missing| last.0 < missing && missing < head.index);
-        // All records of an entry are in one segment, so that no two segments have the same name.
+        // Never split the records of one log entry. A segment is named after its first log index, so a split could give two
+        // segments the same name.
         last.0 < head.index && (is_full || is_after_gap || day_of(head.time_ms) != tail.day)
     }
 
@@ -120,7 +126,8 @@ impl Archive {
         Ok(())
     }
 
-    /// Syncs the open segment and writes its index. The next segment starts afterwards, so only the last one can be incomplete.
+    /// Syncs the open segment and writes its index. This happens before the next segment is created, so a crash can leave only
+    /// the newest segment incomplete.
     fn close(&mut self) -> io::Result<()> {
         let Some(tail) = self.tail.take() else { return Ok(()) };
         tail.file.sync()?;

@@ -1,7 +1,8 @@
-//! Filler records, which free the space of records that can no longer be queried.
+//! Filler records, which free the disk space of records that can no longer be queried.
 //!
-//! A filler is a wiped record whose body spans the records after it. The body becomes a hole in the file. All other records keep
-//! their offsets, so the segment still ends where it does on other replicas, and older versions can read it.
+//! A filler is a record that is marked as wiped, and whose length is extended to cover the following records. Its body becomes a
+//! hole in a sparse file. All other records keep their offsets. So the segment has the same length as on other replicas, and
+//! older versions can read it.
 
 use std::io;
 use std::sync::Arc;
@@ -35,7 +36,8 @@ pub(crate) struct Filler {
 pub(crate) struct Runs {
     /// Each filler, with the number of records that it spans.
     runs: Vec<(Filler, u64)>,
-    /// The record added last. No `Filler` may replace it, because it may define the segment's last position.
+    /// The offset and header of the record added last. No `Filler` may cover it: it may be the segment's last record, which tells
+    /// up to which log index the segment reaches.
     last: Option<(u64, RecordHeader)>,
 }
 
@@ -54,8 +56,8 @@ impl Runs {
         }
     }
 
-    /// Returns the `Filler`s if they free at least `bytes_min` more than wiping each record would. A wiped record still needs a
-    /// disk block for its header.
+    /// Returns the planned `Filler`s; `None` if they save less than `bytes_min` compared with wiping the records one by one. They
+    /// save space because each separately wiped record keeps a disk block for its header.
     pub fn worth(self, bytes_min: u64) -> Option<Vec<Filler>> {
         let gain = |(run, count): &(Filler, u64)| (run.end - run.offset).min(count * BLOCK_BYTES).saturating_sub(2 * BLOCK_BYTES);
         let is_worth = self.runs.iter().map(gain).sum::<u64>() >= bytes_min;

@@ -25,12 +25,13 @@ impl ArchiveReader {
         self.read(|view| page::get(&self.shared, view, owner, (index, part)))
     }
 
-    /// Like [`get`](Self::get), but also works while the archive lacks other records. `None` if the record is absent or damaged.
+    /// Reads one record; `None` if it is absent or damaged. Unlike [`get`](Self::get), this does not fail while the archive has a
+    /// gap.
     pub fn find(&self, owner: u64, index: u64, part: u32) -> io::Result<Option<Record>> {
         self.read_if_whole(|view| page::find_record(view, owner, (index, part)))
     }
 
-    /// How many records this owner has. Records in a damaged segment may not be counted.
+    /// How many records the room or account `owner` has. The count may omit records in damaged segments.
     pub fn count(&self, owner: u64) -> u64 {
         let _files = reading(&self.shared.files);
         self.shared.view().count(owner)
@@ -78,8 +79,8 @@ impl ArchiveReader {
         attempt().or_else(|error| if self.mend(&error) { attempt() } else { Err(error) }).map_err(|error| self.name(&error))
     }
 
-    /// Runs `read`, and returns `Ok(None)` if the data is corrupt. A transient failure stays an error, because it triggers no
-    /// repair.
+    /// Runs `read`, and returns `Ok(None)` if it fails on a corrupt file, which is then recorded for repair. A transient I/O
+    /// failure triggers no repair, and is returned as an error.
     pub(crate) fn read_if_whole<T>(&self, read: impl Fn(&SegmentsSnapshot) -> io::Result<Option<T>>) -> io::Result<Option<T>> {
         self.read(read).or_else(|failure| match self.shared.damage_of(&failure.file) {
             Some(_) => Ok(None),

@@ -43,7 +43,7 @@ pub struct Selected {
 }
 
 impl ArchiveSegment {
-    /// `None` if the index is lost.
+    /// The summary from the segment's index; `None` if the index is lost.
     pub fn summary(&self) -> Option<SegmentSummary> {
         match &self.index {
             Index::Live(live) => Some(reading(live).summary()),
@@ -52,18 +52,18 @@ impl ArchiveSegment {
         }
     }
 
-    /// `None` if the index is lost.
+    /// The segment's range of log indexes, its size and its hash; `None` if its index is lost.
     pub fn info(&self) -> Option<SegmentInfo> {
         let SegmentSummary { first: (first, _), last: (last, _), bytes, hash, .. } = self.summary()?;
         Some(SegmentInfo { name: names::segment_name(self.first), first, last, bytes, closed: !self.is_open(), hash })
     }
 
-    /// A lower bound on the positions in the segment; exact unless the index is lost.
+    /// The `(index, part)` of the segment's first record. If the index file is lost, this is only a lower bound.
     pub fn begin(&self) -> Position {
         self.summary().map_or((self.first, 0), |summary| summary.first)
     }
 
-    /// An upper bound on the positions in the segment; exact unless the index is lost.
+    /// The `(index, part)` of the segment's last record. If the index file is lost, this is only an upper bound.
     pub fn last(&self) -> Position {
         match &self.index {
             Index::Live(live) => reading(live).last(),
@@ -82,7 +82,7 @@ impl ArchiveSegment {
         }
     }
 
-    /// How many records each owner has; `None` if the index is lost.
+    /// The id of each room or account in this segment, with its number of records; `None` if the index is lost.
     pub fn owners(&self) -> io::Result<Option<Vec<(u64, u32)>>> {
         match &self.index {
             Index::Live(live) => {
@@ -111,7 +111,7 @@ impl ArchiveSegment {
         is_after && is_before && in_time
     }
 
-    /// The first `max` entries that match the query, in the query's direction.
+    /// The first `max` index entries that match the query. They are newest first if `query.backwards` is set.
     pub fn select(&self, query: &RecordQuery, max: usize) -> io::Result<Selected> {
         self.with_run(query.owner, |run| {
             let from = run.count_while(&|entry| query.after.is_some_and(|after| entry.position() <= after))?;

@@ -77,8 +77,8 @@ impl Archive {
 fn read_strictly(segment: &ArchiveSegment) -> io::Result<Live> {
     let (mut live, mut scan) = (Live::new(), Scan::new(&segment.path, segment.first)?);
     while let Some(record) = scan.next()? {
-        // The body of a `NOBODY` record spans evicted records. After a crash it may still hold their bytes, until the next
-        // eviction zeroes it.
+        // A wiped body must be all zeros, unless its owner is `NOBODY`. Such a body covers evicted records, and after a crash it
+        // may hold their bytes until the next eviction.
         if record.head.wiped && record.head.owner != NOBODY && !is_zero(&record.body) {
             return Err(Damage::new(&segment.path, record.offset, "a wiped body is not empty").into());
         }

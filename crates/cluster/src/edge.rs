@@ -26,7 +26,8 @@ pub use sessions::Sessions;
 /// The timeout of a request, in milliseconds. After it, the edge tells the session that the outcome is unknown.
 pub const PATIENCE_MS: u64 = 4_500;
 
-/// The edge acknowledges its frames after this many entries, so that replicas can drop them.
+/// The edge sends an acknowledgement each time it has advanced by this many log entries. Replicas can then drop the acknowledged
+/// frames.
 const ACKNOWLEDGE_EVERY: u64 = 64;
 
 /// Actions for the edge's driver, which must execute them in the order in which the edge emits them.
@@ -175,13 +176,14 @@ impl<H: Clone> Edge<H> {
     /// the replica is not the home.
     pub fn subscribed(&mut self, epoch: Option<u64>, from: u64, reset: bool, life: u32, out: &mut Vec<EdgeOutput>) {
         if reset {
-            // An edge that never had a frame has no occupants to notify.
+            // An edge that has never received a frame has no occupants that must be removed, so it does not go astray.
             if self.have.is_some() {
                 self.astray.get_or_insert_with(Astray::new).take(&mut self.rooms);
                 self.waiting.values_mut().for_each(|waiting| waiting.has_missed_frames = true);
             }
             self.rooms.clear();
-            // Another replica may have sent later frames meanwhile. They must not be applied twice.
+            // Never move `have` back. Another replica may have sent frames after `from` meanwhile, and they must not be applied
+            // twice.
             self.have = self.have.max(Some(from));
         }
         if let Some(astray) = &mut self.astray {
@@ -223,7 +225,7 @@ impl<H: Clone> Edge<H> {
                 return Err(Hole { have, previous });
             }
             self.have = Some(index);
-            // A planted bug; active only in tests.
+            // A deliberate bug that tests can switch on, to check that they detect a lost frame.
             if planted::loses_frame() {
                 return Ok(());
             }
@@ -308,7 +310,8 @@ impl<H: Clone> Edge<H> {
                     let why = match sessions.find(session) {
                         Some(handle) if send(sessions, &handle, bytes) => continue,
                         Some(_) => Undelivered::Crowded,
-                        // The stanza waits in the ring until the session is resumed or the home bounces the stanza.
+                        // `NO_NODE` marks a stanza for a detached session, so do not bounce it here. It stays in the ring until
+                        // the session is resumed or the home bounces it.
                         None if *node == Direct::NO_NODE => continue,
                         None => Undelivered::Gone,
                     };
@@ -333,7 +336,7 @@ impl<H: Clone> Edge<H> {
         let mut seats = self.rooms.remove(room).unwrap_or_default();
         for part in parts {
             match part {
-                // Do not seat a session again until it has been told that it was removed.
+                // The edge is astray and has yet to tell this session of its removal from the room. Ignore a new seat until then.
                 RoomEvent::Seat(SeatChange::Taken { session, .. }) if self.is_to_hear(room, session) => {}
                 RoomEvent::Seat(change) => {
                     let (former, is_here) = match change {
@@ -345,14 +348,15 @@ impl<H: Clone> Edge<H> {
                     let find = |session: &Session| sessions.find(session).filter(|_| is_here);
                     seats.apply(change, |session| find(session).inspect(|handle| sessions.seated(handle, room, true)));
                 }
-                // The receiver was on another node when the frame was made.
+                // Skip a stanza for a single session that was on another node when the frame was made.
                 RoomEvent::Send { only: Some(node), .. } if *node != self.node => {}
                 RoomEvent::Send { to, shown_nick, views, .. } => {
                     if let Audience::Session(session) = to
                         && seats.get(session).is_none()
                     {
-                        // A session without a seat here still gets replies, and the presence that announces its removal. Until an
-                        // astray edge has announced the removal, it drops the session's stanzas in logged frames, except for IQs.
+                        // A session without a seat here still gets replies, and the presence that announces its removal. There is
+                        // one exception: the edge is astray and has yet to announce that removal. Then the session gets only the
+                        // IQs from the frames of log entries.
                         let found = sessions.find(session).zip(views.single());
                         let lacks = logged && self.is_to_hear(room, session);
                         if let Some((handle, stanza)) = found.filter(|(_, stanza)| !lacks || stanza.name == StanzaName::Iq) {
@@ -373,8 +377,8 @@ impl<H: Clone> Edge<H> {
         self.astray.as_ref().is_some_and(|astray| astray.believes(room, session))
     }
 
-    /// If the edge is astray, checks whether the frame removes its occupants. Returns `true` if the frame completes the removal,
-    /// so that the edge can recover.
+    /// If the edge is astray, checks whether the frame removes this node's occupants from their rooms. Returns `true` if no
+    /// further removal is expected, so that the astray state can end.
     fn hears_that_it_is_unseated(&mut self, frame: &EncodedFrame) -> bool {
         let unseated = frame.unseated.filter(|unseated| unseated.node == self.node);
         let heard = self.astray.as_mut().zip(unseated).map(|(astray, unseated)| astray.hears(frame, unseated.number));
@@ -434,7 +438,8 @@ impl<H: Clone> Edge<H> {
         out.push(EdgeOutput::Answered { session, number, verdict: Some(verdict) });
     }
 
-    /// Drops the pending `Rebind` requests of a session that ends. A retry after the end would leave the session bound forever.
+    /// Drops the pending `Rebind` requests of a session that ends. A retry after its `Unbind` would bind the session again, and
+    /// nothing would ever unbind it.
     fn forget_rebinding(&mut self, of: &Session, out: &mut Vec<EdgeOutput>) {
         let is_rebinding = |ask: &RequestKind| matches!(ask, RequestKind::Session(SessionRequest::Rebind { .. }));
         for request in self.take_waiting(of.id, u64::MAX, is_rebinding) {
@@ -442,8 +447,9 @@ impl<H: Clone> Edge<H> {
         }
     }
 
-    /// Gives up on a session's unanswered requests that precede `gone`, its request to leave all rooms. The home has decided
-    /// those requests, but the answers were lost. A retry would take effect after the session has left.
+    /// Gives up on the unanswered requests that a session sent before `gone`, its request to leave all rooms. The home decides
+    /// requests in order, so their answers must have been lost. They are not retried, because a retry would take effect after the
+    /// session has left.
     fn forget_before(&mut self, gone: &Request, sessions: &impl Sessions<Handle = H>, out: &mut Vec<EdgeOutput>) {
         let is_of_node = |ask: &RequestKind| ask.is_repeated_until_answered() && !matches!(ask, RequestKind::LeaveRooms(_));
         for request in self.take_waiting(gone.session.id, gone.number, |ask| !is_of_node(ask)) {
@@ -452,7 +458,8 @@ impl<H: Clone> Edge<H> {
         }
     }
 
-    /// Removes and returns the unanswered requests of a session whose number is below `below` and whose kind matches `which`.
+    /// Removes and returns a session's unanswered requests. Takes only requests with a number below `below` and a kind that
+    /// matches `which`.
     fn take_waiting(&mut self, session: u64, below: u64, which: impl Fn(&RequestKind) -> bool) -> Vec<Request> {
         let places: Vec<((u64, u64), u64)> =
             self.places.range((session, 0)..(session, below)).map(|(key, place)| (*key, *place)).collect();

@@ -9,9 +9,9 @@ use crate::{C2S_TLS_PORT, CertificateFiles, Entering, Limits, PlainWithoutTls, S
 
 pub(super) struct Draft {
     settings: Settings,
-    /// The keys to which a source gave a valid value.
+    /// The keys that got a valid value from the settings file, the environment or a flag.
     valid: Vec<&'static str>,
-    /// The keys to which a source gave an invalid value. They are not reported as missing as well.
+    /// The keys that got an invalid value. They already have an error, so they are not also reported as missing.
     wrong: Vec<&'static str>,
 }
 
@@ -50,7 +50,7 @@ impl Draft {
             complain("`c2s` and `c2s_tls` are both empty; clients need an address to connect to".to_owned());
         }
         let entering = self.entering(&mut complain);
-        // Tokens and messages must not cross a network in cleartext.
+        // The HTTP API carries API tokens and chat messages, which must not cross a network in cleartext.
         if let Some(open) = api.iter().find(|address| lacks_certificate && !address.ip().is_loopback()) {
             complain(format!("`api` listens on {open}, which is not a loopback address: that needs `certificate` and `key`"));
         }
@@ -91,7 +91,8 @@ impl Draft {
         };
     }
 
-    /// The settings for joining through seeds. They are only valid together.
+    /// Collects the settings for joining a cluster through seed nodes. Reports an error if one of them needs another that is
+    /// missing.
     fn entering(&self, complain: &mut impl FnMut(String)) -> Option<Entering> {
         let Settings { seeds, cluster_secret_file, enter_listen, peer_advertise, cluster, never_enters, .. } = &self.settings;
         let wrong =

@@ -27,7 +27,7 @@ pub(super) enum Scope {
     Creation,
     /// The cluster keeps one value for all nodes, and `conclave settings set` changes it.
     Service,
-    /// The cluster keeps one value, which never changes. Each node must be given the same.
+    /// Like `Service`, but the value never changes, and the settings of every node must state the same value.
     Domain,
 }
 
@@ -36,7 +36,7 @@ impl Key {
     pub(super) fn similar_to(name: &str) -> Option<&'static Key> {
         let name = name.to_lowercase();
         let distances = Key::all().map(|key| (strsim::osa_distance(&name, key.name), key));
-        // Short names get a lower limit, because two edits could turn them into an unrelated key.
+        // Allow fewer edits for a short name, because two edits could turn it into an unrelated key.
         let close = distances.filter(|(distance, _)| *distance <= 2.min(name.len() / 4));
         close.min_by_key(|(distance, _)| *distance).map(|(_, key)| key)
     }

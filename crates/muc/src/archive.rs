@@ -68,8 +68,8 @@ pub struct Selection {
     pub after_id: Option<String>,
     /// Only messages before the one with this id.
     pub before_id: Option<String>,
-    /// Those ids in `after_id`, `before_id` and `page` that are valid stanza ids of this room. The archive may lack their
-    /// messages.
+    /// The ids from `after_id`, `before_id` and `page` that this room verifiably issued as stanza ids. Such an id may belong to a
+    /// message that is not in the archive.
     pub issued: Vec<String>,
     /// Only the messages with these ids. If empty, this filter does not apply.
     pub ids: Vec<String>,
@@ -90,7 +90,8 @@ impl Selection {
         !bounds && self.ids.is_empty() && self.with.is_none()
     }
 
-    /// Whether `with` filters by sender. False if `with` is the room's bare JID, which matches every occupant (§4.1.1).
+    /// Whether the query's `with` field selects a sender. The room's bare JID does not, because it matches all messages (XEP-0313
+    /// §4.1.1).
     fn is_by_sender(&self, room: &BareJid) -> bool {
         self.with.as_ref().is_some_and(|with| with.as_str() != room.as_str())
     }
@@ -155,8 +156,8 @@ fn find<'a, S: MessageSource>(query: &'a Query, selection: &'a Selection, source
     Ok(Ok(if counts { found.counted(wanted, source)? } else { found.read(wanted, source)? }))
 }
 
-/// Resolves the stanza ids that bound the page to log indexes. An unknown id is an error, because the client could otherwise miss
-/// messages between two pages.
+/// Resolves the stanza ids that bound the page to log indexes. An unknown id is an error, because guessing its position could
+/// make the client miss messages between two pages.
 fn wanted<S: MessageSource>(query: &Query, selection: &Selection, source: &Retained<S>) -> Searched<Wanted, S> {
     let (after, before, newest) = match &selection.page {
         PagePosition::First => (None, None, false),
@@ -179,8 +180,8 @@ fn wanted<S: MessageSource>(query: &Query, selection: &Selection, source: &Retai
 
 /// The log index that the stanza id `id` refers to; `None` if the id is unknown.
 ///
-/// The id of a message that was not archived is accepted, because clients catch up from the last id that they saw. If retention
-/// may have hidden a later message, the result is `None`, so that the client learns of the gap.
+/// Clients catch up from the last id that they saw, so the id is accepted even if its message was never archived. But if messages
+/// after it may have expired, the id counts as unknown. The resulting error tells the client that it has missed messages.
 fn bound<S: MessageSource>(
     query: &Query,
     selection: &Selection,
@@ -191,7 +192,8 @@ fn bound<S: MessageSource>(
     if !selection.issued.iter().any(|issued| issued == id) {
         return Ok(named(id, source)?.map(|kept| kept.index));
     }
-    // An archive's id is the log index of its first message.
+    // No message after `place` has expired if the archive still has one at or before `place`, or still has its first message.
+    // `query.archive` is the log index of that first message.
     let before = Some(place.max(query.archive).saturating_add(1));
     let is_whole =
         query.archive == 0 || !source.page(&Wanted { before, newest: true, max: 1, ..Wanted::default() })?.messages.is_empty();

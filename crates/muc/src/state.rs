@@ -45,7 +45,8 @@ pub struct RoomState {
     pub subject: Option<Subject>,
     /// The messages that newcomers are shown, the oldest first.
     pub history: QueueSync<Arc<GroupchatMessage>>,
-    /// The ids of the latest messages that operators sent through the room, oldest first. They serve to detect retries.
+    /// The ids of the latest messages that operators sent in the room's name, oldest first. A request that repeats one of these
+    /// ids is a retry.
     pub announced: QueueSync<CompactString>,
     /// When the room was last used, accurate to an hour; `None` if it has not been used since the cluster reached feature level 3.
     pub used: Option<Timestamp>,
@@ -62,7 +63,7 @@ pub struct RoomState {
     pub creator: Option<BareJid>,
     /// The room's vCard, with its picture.
     pub vcard: Option<Arc<VCard>>,
-    /// The hats, and who wears them.
+    /// The room's hats (XEP-0317), and the users to whom they are assigned.
     pub hats: Hats,
     /// In slow mode, the senders who must wait before their next message, oldest first.
     pub speakers: QueueSync<SlowedSender>,
@@ -77,9 +78,9 @@ pub struct RoomState {
 /// The current subject.
 #[derive(Clone, Debug)]
 pub struct Subject {
-    /// The message that set it. Newcomers get it.
+    /// The message that set the subject. The room sends it to each user who joins.
     pub message: Arc<GroupchatMessage>,
-    /// Its text. Service discovery shows it.
+    /// The text of the subject, for service discovery.
     pub text: Arc<str>,
 }
 
@@ -174,7 +175,7 @@ pub(crate) struct Existing {
     /// When the room unlocks automatically if no owner configures it; `None` in rooms created at feature level 1.
     pub locked_until: Option<Timestamp>,
     pub occupant_key: [u8; 32],
-    /// The ids of the latest messages that operators sent through the room. They serve to detect retries.
+    /// The ids of the latest messages that operators sent in the room's name. A request that repeats one of these ids is a retry.
     pub announced: QueueSync<CompactString>,
     /// When the room was last used, accurate to an hour; `None` if it has not been used since the cluster reached feature level 3.
     pub used: Option<Timestamp>,
@@ -198,7 +199,8 @@ pub(crate) struct Existing {
     pub moderated: QueueSync<Arc<Moderated>>,
     /// The version state of the affiliation and presence lists; `None` until a client requests versioning.
     pub versions: Option<Arc<Versions>>,
-    /// A copy of the generations in [`Room`]. It is not stored with the room's state.
+    /// A copy of the account generations in [`Room`], from which occupant ids are derived. It is not stored with the room's
+    /// state.
     pub generations: Generations,
 }
 
@@ -259,22 +261,22 @@ impl Existing {
         if self.locked_until.is_some() {
             return self.is_locked_at(context.now);
         }
-        // A room created at feature level 1 does not store its unlock time, so use the service's current timeout. That setting
-        // may have been raised after the room unlocked. So also check the occupants: only owners can join a locked room.
+        // A room created at feature level 1 does not store its unlock time, so use the service's current timeout. Raising that
+        // timeout must not lock a room again that is already in use. Only owners can join a locked room, so any other occupant
+        // proves that the room has unlocked.
         let is_young = |since: Timestamp| since > context.now.minus(context.service.lock_milliseconds);
         let is_owner = |occupant: &Arc<Occupant>| self.authority(&occupant.jid, &context.service) == Affiliation::Owner;
         let owners_only = || self.occupants.values().all(is_owner);
         self.locked.is_some_and(is_young) && owners_only()
     }
 
-    /// Whether the room is still locked: it was neither configured nor unlocked by its timeout. This ignores the service's
-    /// timeout setting, so a room created at feature level 1 counts as locked until it is configured.
+    /// Whether the room is still locked: it is not configured, and `locked_until` has not passed. A room created at feature level
+    /// 1 has no `locked_until`, so here it counts as locked until it is configured.
     pub fn is_locked_at(&self, now: Timestamp) -> bool {
         self.locked.is_some() && self.locked_until.is_none_or(|until| now < until)
     }
 
-    /// Whether the room is still locked, and will be destroyed if its creator leaves now (§10.1.3). False for a room that is
-    /// persistent from the start.
+    /// Whether the room is still locked and not persistent. Such a room is destroyed if its creator leaves (§10.1.3).
     pub fn awaits_configuration(&self, now: Timestamp) -> bool {
         self.is_locked_at(now) && !self.config.persistent
     }

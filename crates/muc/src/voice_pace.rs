@@ -20,9 +20,9 @@ const REMEMBERED_MAX: usize = 1000;
 pub struct VoicePace(BTreeMap<Arc<str>, Timestamp>);
 
 impl VoicePace {
-    /// Counts a request, or refuses it and says when to ask again.
+    /// Records a voice request by the occupant id `by`. Fails if that user asked too recently; the error says when to ask again.
     pub fn count(&mut self, by: &Arc<str>, now: Timestamp) -> Result<(), StanzaError> {
-        // A time in the future means that the clock was set back.
+        // Forget old requests. Also forget requests dated in the future, which occur after the clock was set back.
         self.0.retain(|_, asked| *asked <= now && asked.plus(INTERVAL_MS) > now);
         if let Some(asked) = self.0.get(by) {
             let minutes = (asked.plus(INTERVAL_MS).0 - now.0).div_ceil(60_000);

@@ -65,7 +65,8 @@ impl Group {
         Box::pin(async move { consensus::replace(&self.0, old, new).await })
     }
 
-    /// Removes a voter or learner. To remove itself, a leader transfers its leadership, then refuses and names the new leader.
+    /// Removes a voter or learner. If `node` is the leader itself, it only transfers its leadership, and returns a refusal that
+    /// names the new leader.
     pub fn remove(&self, node: NodeId) -> Later<'_, Result<(), NotCommitted>> {
         Box::pin(async move { consensus::remove(&self.0, node).await })
     }
@@ -94,8 +95,8 @@ impl std::fmt::Debug for Group {
 pub struct ReplicaStatus {
     /// Raft's term.
     pub term: u64,
-    /// The last known leader, which may be outdated. [`Group::leader`] names this node only if a majority has recently confirmed
-    /// it.
+    /// The last known leader, which may be outdated. [`Group::leader`] is stricter: it reports this node as the leader only if a
+    /// majority has recently confirmed that.
     pub leader: Option<NodeId>,
     /// The index of the last entry in the log.
     pub last: Option<u64>,

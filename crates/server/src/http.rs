@@ -28,7 +28,7 @@ const PATHS: [&str; 6] = ["/", "/status.json", "/can-stop", "/metrics", "/health
 /// A health check. Its text becomes the response body, on success and on failure. It must not block.
 pub type Check = Box<dyn Fn() -> Result<String, String> + Send + Sync>;
 
-/// The sources of the listener's responses.
+/// The data and the health checks from which the monitoring listener builds its HTTP responses.
 pub struct Answers {
     /// Serves `/metrics`.
     pub metrics: Arc<Metrics>,

@@ -56,8 +56,9 @@ impl Logins {
         true
     }
 
-    /// Counts and logs a failed login. The filter in `deploy/fail2ban` depends on the format of the line. The address precedes
-    /// the account name, which the client controls. The level is `info`, because the log suppresses repeated warnings.
+    /// Counts and logs a failed login. The filter in `deploy/fail2ban` depends on the format of the line. The address comes
+    /// first, so that a crafted account name cannot pose as the address. The level is `info`, because repeated warnings are
+    /// suppressed and fail2ban must see the repeats.
     fn note_failure(&self, client: RemoteEnd, account: &str) {
         self.metrics.login_failures.inc();
         if !self.lines.locked().take(LoginSource::of(client.peer()), self.began.elapsed()) {

@@ -19,8 +19,8 @@ use tracing::warn;
 
 use crate::connection::{Terms, handshake};
 
-/// How many rejected clients may be sent the reason concurrently. Further connections are closed silently, so that a flood is
-/// cheap.
+/// How many rejected clients may be sent a stream error concurrently. Further connections are closed silently, so that a flood of
+/// connections costs the server little.
 const TOLD_AT_ONCE_MAX: usize = 64;
 
 /// Timeout for a rejected client's direct TLS handshake or WebSocket upgrade.
@@ -56,8 +56,8 @@ impl Farewells {
         Farewells(Arc::new(Inner { metrics, told, full, address_full, no_header }))
     }
 
-    /// Rejects a connection for which no slot is free. `why` names the exhausted limit: all connections, those of this address,
-    /// or file descriptors. `max` is the connection limit for the log.
+    /// Rejects a connection because a limit is reached. `why` names the limit: total connections, connections per address, or
+    /// file descriptors. `max` is the connection limit, and is only used in the log message.
     pub(crate) fn without_place(&self, tcp: TcpStream, client: IpAddr, (why, max): (TurnedAway, usize), terms: &Arc<Terms>) {
         self.0.metrics.turned_away.count(why);
         let full =
@@ -111,7 +111,8 @@ async fn tell(tcp: TcpStream, error: StreamError, terms: &Terms) -> io::Result<(
     timeout(FAREWELL_MAX, told).await?
 }
 
-/// Raises the alarm `open_files`. It lasts until a tenth of the clients' descriptors is free, so that it does not flap.
+/// Raises the alarm `open_files`. To avoid flapping, the alarm is cleared only when at most 90% of the file descriptors allowed
+/// for clients are in use.
 fn raise_open_files(alarms: &Alarms) {
     if alarms.is_raised(Alarm::OpenFiles) {
         return;

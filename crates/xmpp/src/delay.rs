@@ -10,8 +10,8 @@ pub fn delay(from: &str, stamp: Timestamp) -> Element {
     Element::new("delay", ns::DELAY).with("from", from).with("stamp", &stamp.to_string())
 }
 
-/// Appends a `<delay/>` as the last child of a serialized stanza. `text` may lack the beginning of the start tag. Returns `None`
-/// if the stanza is an IQ or already has a timestamp, or if `stamp` is zero (unknown).
+/// Appends a `<delay/>` as the last child of a serialized stanza. Only the end of `text` changes, so `text` may begin in the
+/// middle of the start tag. Returns `None` if the stanza is an IQ or already has a timestamp, or if `stamp` is zero (unknown).
 pub(crate) fn stamped(name: StanzaName, text: &[u8], from: &str, stamp: Timestamp) -> Option<Vec<u8>> {
     let text = str::from_utf8(text).ok().filter(|_| name != StanzaName::Iq && stamp != Timestamp::default())?;
     let end = format!("</{}>", name.as_str());

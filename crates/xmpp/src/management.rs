@@ -43,14 +43,14 @@ pub fn session_of(secret: &[u8; 32], account: &BareJid, given: &str) -> Option<u
 /// Why a client's count of received stanzas is invalid.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Miscount {
-    /// The count is too low: the server has already discarded stanzas that the client would need.
+    /// The count is too low: the server would have to resend stanzas that it has already discarded.
     Low,
     /// The count is too high: only this many stanzas were sent.
     High(u64),
 }
 
-/// Expands the 32-bit count `h` to 64 bits. Fails unless the result is in `before..=sent`. `before` is the number of discarded
-/// stanzas.
+/// Expands `h`, the client's 32-bit count of received stanzas, to 64 bits. Fails unless the result is in `before..=sent`.
+/// `before` is the number of stanzas that the server no longer keeps for resending.
 pub(crate) fn counted(h: u32, before: u64, sent: u64) -> Result<u64, Miscount> {
     let more = i64::from(h.wrapping_sub(before as u32) as i32);
     match before.checked_add_signed(more) {

@@ -36,8 +36,8 @@ impl Timestamp {
     }
 }
 
-/// Parses to nanoseconds since 1970. Clients send the last second of the year 9999 to mean "forever". `jiff::Timestamp` is not
-/// used, because its range ends a day earlier.
+/// Parses to nanoseconds since 1970. This avoids `jiff::Timestamp`, which cannot represent the last second of the year 9999.
+/// Clients send that time to mean "forever".
 fn nanoseconds(text: &str) -> Option<i128> {
     let pieces = Pieces::parse(text).ok()?;
     let local = pieces.date().to_datetime(pieces.time()?).duration_since(jiff::civil::date(1970, 1, 1).into());

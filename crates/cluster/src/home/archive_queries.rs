@@ -21,8 +21,8 @@ pub struct Reading {
 }
 
 impl Reading {
-    /// Takes the archive id from the committed room. The entry that created the archive may have been in flight when the room
-    /// decided the query.
+    /// Updates the query's archive id from the room's committed state. The id may be stale, because the entry that creates the
+    /// archive may have been uncommitted when the room authorised the query.
     pub(super) fn of_committed(mut self, shard: &Shard) -> Reading {
         self.query.archive = self.archive_in(shard).unwrap_or(self.query.archive);
         self

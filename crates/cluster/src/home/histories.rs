@@ -8,8 +8,8 @@ use crate::shard::Shard;
 /// The feature level that introduced the entry which trims a history.
 const SINCE_LEVEL: u32 = 6;
 
-/// Milliseconds between two scans of all rooms. Hourly is enough: retention is set in days, and a join never shows an expired
-/// message anyway.
+/// Milliseconds between two scans of all rooms for expired history. Hourly is enough: retention is set in days, and a join skips
+/// expired messages even before they are deleted.
 const SEARCH_EVERY_MS: u64 = 3_600_000;
 
 impl Home {

@@ -1,7 +1,9 @@
 //! Private messages that were sent to several sessions of one nick. A session that ends bounces its unread messages, without
-//! knowing whether the other sessions read them. The home forwards the error only once every session has bounced the message.
+//! knowing whether the other sessions read them. The home forwards a bounce to the sender only once all those sessions have
+//! bounced the message.
 //!
-//! This state is not logged. After a failover the next home forwards every such error; its text says that the outcome is unknown.
+//! This state is not logged, so after a failover the next home forwards every bounce of an earlier message. The text of a bounce
+//! says that the outcome is unknown.
 
 use std::collections::VecDeque;
 
@@ -11,8 +13,9 @@ use conclave_xmpp::{BareJid, Condition, Message, MessageKind, Nick, Stanza, Stan
 
 use crate::delivery::request::Request;
 
-/// The maximum number of remembered messages, which take about a megabyte. A parked session bounces its messages after five
-/// minutes, so this covers ten messages a second. Above that rate, senders may get needless errors, but no message is lost.
+/// The maximum number of private messages whose bounces are tracked (about a megabyte). A bounce can come five minutes late, when
+/// a parked session expires, so the limit suffices for ten messages a second. Above that rate, a sender may get an error for a
+/// message that another session did read.
 const REMEMBERED_MAX: usize = 4096;
 
 /// The most recent private messages to shared nicks in all rooms of the shard, oldest first.
@@ -53,8 +56,9 @@ impl SharedWhispers {
     /// receiving session has not bounced that message.
     pub fn bounces_in_vain(&mut self, room: &BareJid, stanza: &Stanza, request: &Request) -> bool {
         let Some((sender, id)) = bounced(stanza) else { return false };
-        // Several messages may match, because clients may omit or reuse ids. A session bounces its newest messages, one per
-        // request, so take the newest match that no other request of the session has bounced.
+        // Several messages may match, because clients may omit or reuse ids. A session's unread messages are its newest, so take
+        // the newest match that it has not bounced yet. A retry of a bounce has the same request number, and matches the same
+        // message again.
         let is_open = |receiver: &Receiver| {
             receiver.session == request.session.id && receiver.bounced_by.is_none_or(|number| number == request.number)
         };

@@ -16,7 +16,7 @@ pub const TOKENS_MAX: usize = 1_000;
 /// The maximum length of a token's name. The name appears in the log line of every change made with the token.
 const NAME_CHARS_MAX: usize = 64;
 
-/// The maximum lifetime of a token: ten years. A token that never needs renewal gets forgotten.
+/// The maximum lifetime of a token: ten years. Operators would lose track of a token that never expires.
 const DAYS_MAX: u32 = 3_650;
 
 const DAY_SECONDS: u64 = 24 * 60 * 60;

@@ -9,8 +9,9 @@ use super::{Meta, MetaChange, MetaRefusal, NodeEntry};
 /// The level of a cluster whose level was never raised.
 pub const FEATURE_LEVEL_FIRST: u32 = 1;
 
-/// The highest level that this version supports. Version 0.1.0 was first released with level 1. A new kind of record, or a new
-/// field, belongs to the level after the last release, and is written only in clusters that have reached that level.
+/// The highest feature level that this version supports. The first release (0.1.0) had level 1.
+///
+/// Assign each new record type or field to the first unreleased level. Write it only in clusters that have reached that level.
 pub const FEATURE_LEVEL: u32 = 8;
 
 impl Meta {
@@ -20,7 +21,8 @@ impl Meta {
     }
 
     /// The level that an upgrade should request: the highest that all nodes support. If the cluster is already at that level,
-    /// returns the highest that any node supports. Meta's refusal of that request then names the outdated nodes.
+    /// returns the highest that any node supports. If some nodes lack that level, meta refuses the request and names them, which
+    /// tells the operator what to upgrade.
     pub fn feature_level_to_ask_for(&self) -> u32 {
         let spoken = || self.came().map(|(_, entry)| entry.speaks());
         let all = spoken().min().unwrap_or_default();
@@ -52,7 +54,8 @@ impl Meta {
         if speaks >= level { Ok(()) } else { Err(MetaRefusal::Behind { nodes: vec![node], level }) }
     }
 
-    /// The nodes that have ever registered, running or not. Invited nodes are checked when they register.
+    /// The nodes that have ever registered, running or not. A node that is only invited is left out; its feature level is checked
+    /// when it registers.
     fn came(&self) -> impl Iterator<Item = (&u32, &NodeEntry)> {
         self.nodes.iter().filter(|(_, entry)| entry.incarnation != 0)
     }

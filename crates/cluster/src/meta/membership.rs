@@ -29,7 +29,7 @@ pub enum MembershipStep {
     AddLearner(u32),
     /// A learner gets a vote.
     Promote(u32),
-    /// A learner gets the vote of another node, which leaves the group.
+    /// A learner becomes a voter in place of another node, which leaves the group.
     Replace {
         /// The node that leaves.
         old: u32,
@@ -47,7 +47,7 @@ impl GroupView {
         self.wanted_step().filter(|step| self.majority_is_reached(*step))
     }
 
-    /// Whether the leader reaches a majority of the nodes that vote after a step.
+    /// Whether the leader can reach a majority of the voters that the group would have after `step`.
     fn majority_is_reached(&self, step: MembershipStep) -> bool {
         let mut voters = self.voters.clone();
         match step {
@@ -89,8 +89,8 @@ impl GroupView {
     }
 }
 
-/// The learners that should leave the group, each with the leader's monotonic time at which it became unwanted. They keep
-/// replicating for a while, so that they learn of their removal.
+/// The learners that are to be removed from the group, each with the time when the leader first noticed that (monotonic). They
+/// keep replicating for a while, so that they learn of their removal.
 #[derive(Debug, Default)]
 pub struct Leaving(BTreeMap<u32, Duration>);
 

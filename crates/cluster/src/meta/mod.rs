@@ -67,7 +67,7 @@ pub struct Meta {
     pub(crate) meta_voters: Vec<u32>,
     pub(crate) placements: BTreeMap<u16, Placement>,
     pub(crate) accounts: Accounts,
-    /// How many accounts were deleted, counted since feature level 2.
+    /// The number of accounts deleted since the cluster reached feature level 2.
     pub(crate) deletions: u64,
     /// Deleted accounts that some shard has yet to remove from its rooms.
     pub(crate) deleted_accounts: BTreeMap<BareJid, Deletion>,

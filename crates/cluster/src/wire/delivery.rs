@@ -37,7 +37,7 @@ pub enum ToHome {
     Subscribe(Subscribe),
     /// A request of a session.
     Request(Box<Request>),
-    /// The edge has all its frames up to this index.
+    /// The edge confirms that it has received its frames up to this log index.
     Acknowledge(u64),
 }
 
@@ -84,7 +84,7 @@ pub enum ToEdge {
         /// The node that is the home, as far as this replica knows.
         home: Option<u32>,
     },
-    /// The edge has all its frames up to this index.
+    /// The replica has sent all frames for this edge up to this log index.
     Position(u64),
     /// The edge has missed frames, and the home's ring does not have them. Other replicas may have them.
     Missing,
@@ -297,8 +297,8 @@ fn encode_request(request: &Request) -> proto::Request {
     }
 }
 
-/// Decodes a request. An undecodable one becomes [`RequestKind::Unreadable`], which the home answers. An error would end the
-/// stream, and the edge would then retry that request forever and block all others.
+/// Decodes a request. An undecodable one becomes [`RequestKind::Unreadable`], which the home answers. Returning `Err` instead
+/// would end the stream. The edge would then reconnect and resend that request forever, blocking all its other requests.
 fn decode_request(request: proto::Request) -> Decoded<Request> {
     let session = read_session(request.session)?;
     let ask = request.ask.and_then(|ask| decode_ask(ask, &session).ok()).unwrap_or(RequestKind::Unreadable);

@@ -20,7 +20,7 @@ pub(crate) fn decide(
 ) -> Result<Outcome, Refusal> {
     let existing = room.visible_to(&request.session, context)?;
     let decliner = request.session.jid.to_bare();
-    // Users who could not have been invited may not decline.
+    // Refuse declines from users who cannot have a valid invitation: outcasts, and non-members of a members-only room.
     match existing.authority(&decliner, &context.service) {
         Affiliation::Outcast => return Err(Refusal::forbidden("§7.2.7: you are banned from this room")),
         Affiliation::None if existing.config.members_only => {
@@ -40,7 +40,8 @@ pub(crate) fn decide(
         // Send no error if the inviter is absent, because outsiders must not learn who is in the room.
         return Ok(Outcome::Nothing);
     }
-    // Drop the reason if several accounts sent invitations under the same nick: the room cannot tell which one is meant.
+    // If several accounts sent invitations under the same nick, all of them get the decline. Omit its `<reason/>` then, because
+    // the text is meant for only one of them.
     let reason = reason.filter(|_| inviters.len() == 1 && may_give_reason(existing, &decliner, context));
     let reason = reason.map(|reason| Element::new("reason", ns::MUC_USER).with_text(&reason));
     let declined = Element::new("decline", ns::MUC_USER).with("from", decliner.as_str()).with_children(reason);
@@ -52,8 +53,9 @@ pub(crate) fn decide(
     Ok(Outcome::Send(vec![Effect::Send { to: Audience::Sessions(sessions.into()), what: What::Stanza(told) }]))
 }
 
-/// Whether the room forwards the reason of a decline. Repeated declines could serve as private messages, so the sender must be
-/// allowed to send private messages. In a password-protected room, a non-occupant must also be affiliated or invited.
+/// Whether the room forwards the `<reason/>` of a decline. That text could be abused as a private message, so the decliner must
+/// be allowed to send private messages. In a password-protected room, the decliner must also be an occupant, affiliated or
+/// invited.
 fn may_give_reason(existing: &Existing, decliner: &BareJid, context: &Context) -> bool {
     let authority = existing.authority(decliner, &context.service);
     let is_invited = || inviters::valid(existing, context.now).any(|invited| invited.invitee == *decliner);
@@ -71,8 +73,8 @@ fn inviters(room: &Room, existing: &Existing, decliner: &BareJid, to: &Jid, cont
     if account == *room.jid() {
         let nick = Nick::of(to).and_then(Result::ok);
         if context.service.feature_level < inviters::SINCE {
-            // At this feature level the room stores no invitations. The occupant who now has the nick is nearly always the
-            // inviter.
+            // Below this feature level the room does not store who invited whom. Fall back to the occupant who now has the nick,
+            // who is nearly always the inviter.
             return nick.and_then(|nick| existing.occupants.get(&nick)).map(|bearer| bearer.jid.clone()).into_iter().collect();
         }
         return invitations

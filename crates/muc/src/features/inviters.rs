@@ -17,14 +17,16 @@ use crate::room::{Existing, Room};
 /// The feature level from which nodes can read [`Change::Invite`].
 pub(crate) const SINCE: u32 = 6;
 
-/// The maximum number of invitations that a room remembers. It equals the default occupant limit. All three replicas keep the
-/// invitations in memory.
+/// The maximum number of invitations that a room stores to route declines. The limit bounds the memory on all three replicas, and
+/// equals the default occupant limit.
 const REMEMBERED_MAX: usize = 1000;
 
-/// How long a room remembers an invitation: a week. Only online users receive invitations, so most answer immediately.
+/// How long a room stores an invitation to route its decline. A week is ample: only online users receive invitations, and most of
+/// them answer immediately.
 const LASTS_MS: u64 = 7 * 24 * 3_600_000;
 
-/// Repeating an invitation within this period (an hour) changes nothing, so a retry after a failover logs no second entry.
+/// The room does not store the same invitation again within this period (an hour). So a request that is retried after a failover
+/// logs no second entry.
 const REPEAT_MS: u64 = 3_600_000;
 
 /// The invitations of a room, keyed by number and therefore oldest first.
@@ -35,7 +37,8 @@ pub(crate) fn valid(existing: &Existing, now: Timestamp) -> impl Iterator<Item =
     existing.invitations.values().map(Arc::as_ref).filter(move |invited| now < invited.until)
 }
 
-/// The change to commit before the letters to `invitees` are sent; `None` if nothing needs to be logged.
+/// Builds the change that records the invitations and grants `memberships`. It must be committed before the invitations are sent.
+/// `None` if there is nothing to record or grant.
 pub(crate) fn decide(
     existing: &Existing,
     inviter: &Occupant,
@@ -73,7 +76,7 @@ fn evicted(all: Vec<&Invited>) -> Vec<u64> {
         *count += 1;
         ranked.push((*count, invited.number));
     }
-    // The sort is stable, so of two invitations with the same rank the newer one is kept.
+    // `ranked` is newest first and the sort is stable, so among equal ranks the older invitations are evicted first.
     ranked.sort_by_key(|(rank, _)| *rank);
     ranked.into_iter().skip(REMEMBERED_MAX).map(|(_, number)| number).collect()
 }

@@ -12,12 +12,12 @@ use crate::request::RoomRequest;
 use crate::role::Role;
 use crate::room::{Outcome, Room, addressed_nick};
 
-/// Answers with the presence of the occupant, if the asker may see it. Otherwise, if the nick is reserved, the room answers that
-/// the account is absent. For any other nick there is no answer.
+/// Answers a presence probe with the occupant's presence, if the sender may see it. Otherwise a reserved nick gets an unavailable
+/// presence as the answer, and any other nick gets no answer.
 pub(crate) fn decide(room: &Room, stanza: &Presence, request: &RoomRequest) -> Result<Outcome, Refusal> {
     let (existing, asker) = room.must_be_occupant(&request.session)?;
     let Some(nick) = addressed_nick(stanza.head.to.as_ref())? else { return Ok(Outcome::Nothing) };
-    // Moderators can list the occupants of every role anyway (§8.5).
+    // A moderator may also probe occupants whose presence is not broadcast, because it can list them anyway (§8.5).
     let sees_all = asker.role == Role::Moderator;
     let is_seen = |occupant: &&Arc<Occupant>| {
         sees_all || occupant.nick == asker.nick || existing.config.presence_broadcast.shows(occupant.role)

@@ -10,7 +10,7 @@ use crate::percent;
 use crate::request::Context;
 use crate::room::{Existing, Room};
 
-/// The maximum number of contacts per room. More than a few would not be useful.
+/// The maximum number of contact JIDs that a room publishes. More than a few would not be useful.
 const CONTACTS_MAX: usize = 10;
 /// The maximum length of a URL. Browsers accept somewhat longer ones.
 const URL_CHARS_MAX: usize = 1000;
@@ -18,7 +18,7 @@ const URL_CHARS_MAX: usize = 1000;
 const CONTACTS_VAR: &str = "muc#roomconfig_contactjid";
 const LOGS_VAR: &str = "muc#roomconfig_logs";
 
-/// Contacts are opt-in: an owner's JID is published only if an owner lists it here.
+/// The configuration field for the room's contact JIDs. An owner's JID is published only if it is listed in this field.
 pub(crate) const CONTACTS: ConfigField = ConfigField {
     var: CONTACTS_VAR,
     since: 4,

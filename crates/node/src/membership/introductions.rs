@@ -15,7 +15,7 @@ use tracing::info;
 use super::calls::{self, wire};
 use super::{Inner, number_of};
 
-/// The pause before the other nodes are asked again.
+/// The minimum pause between two rounds of asking the peers for their lists of nodes.
 const PAUSE: Duration = Duration::from_secs(1);
 
 const ANSWER_MAX: Duration = Duration::from_secs(1);
@@ -23,7 +23,8 @@ const ANSWER_MAX: Duration = Duration::from_secs(1);
 /// Asks the peers for their lists of nodes when an unknown node tries to connect or is named as the leader of meta. If a peer
 /// lists the unknown node, this node accepts it from then on.
 ///
-/// An unknown node can be new only if its number exceeds all numbers in the local replica of meta.
+/// Node numbers only increase. So the peers are asked only if the unknown node's number exceeds all numbers in the local replica
+/// of meta.
 pub(super) async fn ask(inner: Arc<Inner>) {
     let (mut strangers, mut named) = (inner.raft.strangers(), inner.named.subscribe());
     loop {

@@ -79,8 +79,8 @@ pub type OnReplica = Box<dyn Fn(u16, Group, Applied) + Send + Sync>;
 /// Called with a description of what a starting node waits for.
 pub type OnWait<'a> = &'a (dyn Fn(String) + Send + Sync);
 
-/// Decides whether a voter may be removed from a shard (`true`). The arguments include the shard, that voter, and the remaining
-/// voters.
+/// Returns `true` if a voter may be removed from a shard. The arguments are this node, the shard, the voter to remove, and the
+/// remaining voters.
 pub(crate) type RemovalGuard = Box<dyn for<'a> Fn(&'a RaftNode, u16, NodeId, &'a [NodeId]) -> BoxFuture<'a, bool> + Send + Sync>;
 
 /// This node as a member of its cluster. Cheap to clone.
@@ -106,12 +106,12 @@ struct Inner {
     applied: watch::Receiver<u64>,
     me: watch::Sender<Incarnation>,
     failure: watch::Sender<Option<String>>,
-    /// Locked while this node decides a request. `Some` means that `meta` includes all proposals so far; it is valid only during
-    /// that `Leadership`.
+    /// Locked while this node decides a request as meta's leader. Holds the current `Leadership` if all earlier proposals are
+    /// known to be applied to `meta`. With any other value, the next decision first waits for those proposals.
     settled: tokio::sync::Mutex<Option<Leadership>>,
-    /// The heartbeats of the other nodes, while this node leads meta.
+    /// Tracks the heartbeats of the other nodes. Used only while this node leads meta.
     liveness: Mutex<Liveness>,
-    /// The nodes that want to stop, while this node leads meta.
+    /// The nodes that have asked for permission to stop. Used only while this node leads meta.
     stop_wishes: Mutex<StopWishes>,
     preferred_homes: balance::PreferredHomes,
     began: Instant,

@@ -84,7 +84,8 @@ impl Way {
         let candidates = self.hint.take().into_iter().chain(heard).chain(peers);
         let next = candidates.into_iter().find(|node| !self.avoided.contains(node));
         match next {
-            // Raft does not know this node as the leader, so ask it only once. If it does not lead, its answer names the leader.
+            // Only the leader that Raft knows is asked repeatedly. Any other candidate is asked once: if it does not lead, its
+            // answer names the leader.
             Some(node) if heard != Some(node) => drop(self.avoided.insert(node)),
             Some(_) => {}
             None => self.avoided.clear(),

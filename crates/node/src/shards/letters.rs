@@ -10,8 +10,8 @@ use tracing::warn;
 #[derive(Debug)]
 pub struct Posted {
     pub(crate) letter: Letter,
-    /// The id by which the receiving shard detects a duplicate; see [`conclave_cluster::journal::numbers::of_letter`]. `None` if
-    /// no retried request can repeat the letter.
+    /// The id by which the receiving shard detects a duplicate; see [`conclave_cluster::journal::numbers::of_letter`]. Duplicates
+    /// arise when the request that caused the letter is retried. `None` if that cannot happen.
     pub(crate) id: Option<u64>,
     /// Dropped after the letter is delivered or has bounced. Until then, the stanza that caused the letter does not count as
     /// handled (XEP-0198).

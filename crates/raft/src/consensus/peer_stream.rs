@@ -15,8 +15,8 @@ use crate::node::held;
 use crate::transport::Transport;
 use crate::wire::{self, to_follower::Word, to_leader::Answer};
 
-/// The maximum bytes of unanswered appends on one stream. Further appends go as separate calls, so a pulse never queues behind
-/// more than this, and a stalled group blocks no other.
+/// The maximum bytes of unanswered appends on one stream. Further appends go as separate gRPC calls. This bounds the delay of
+/// pulses on the stream, and keeps a stalled group from blocking the appends of other groups.
 const APPEND_BYTES_MAX: usize = 64 * 1024;
 
 /// The bytes added to each append's size, so that the byte limit also bounds the number of appends.
@@ -43,7 +43,7 @@ struct Stream {
     append_bytes: Arc<Semaphore>,
     pulses: Arc<Semaphore>,
     is_accepted: AtomicBool,
-    /// `None` when the stream has ended.
+    /// The sent messages that await a reply; `None` once the stream has ended.
     unanswered: Mutex<Option<Unanswered>>,
 }
 

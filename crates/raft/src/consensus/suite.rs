@@ -22,7 +22,7 @@ use crate::steps::{Applied, Step};
 
 type Storage = openraft::StorageError<Types>;
 
-/// Makes a log and a machine in a directory of their own.
+/// Creates a log and a state machine in a new temporary directory.
 struct Builder {
     segment_bytes: u64,
     tail_bytes_max: usize,

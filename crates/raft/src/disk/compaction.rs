@@ -1,4 +1,5 @@
-//! Compacts the log when the disk is short of space. Ordinary checkpoints and purges count entries and ignore their size.
+//! Compacts the log when the disk is short of space. Ordinary checkpoints and purges do not suffice then, because the number of
+//! entries triggers them, not their size.
 
 use std::time::Duration;
 
@@ -7,14 +8,15 @@ use futures_util::future::join_all;
 use crate::directory::Volume;
 use crate::{Group, Later, RaftNode};
 
-/// Unpurged entries may take `1 / ROOM_PARTS` of the space available to the log. Their segment files take up to twice as much.
+/// Unpurged entries may take `1 / ROOM_PARTS` of the disk space available to the log. The segment files can be twice as large,
+/// because they also hold purged entries.
 const ROOM_PARTS: u64 = 4;
 
 /// If a follower has answered within this time, the leader keeps the entries that the follower lacks. Sending it a snapshot
 /// instead would need more disk space.
 const SILENT_MAX: Duration = Duration::from_secs(2);
 
-/// How long the checkpoint of a group may take before the other groups go on without it.
+/// How long compaction waits for a group's checkpoint. After that, it skips the group.
 const CHECKPOINT_MAX: Duration = Duration::from_secs(5);
 
 /// The pause between checks whether a purge has happened. After `PURGE_MISSES_MAX` failed checks, the purge is left for later.
@@ -43,8 +45,8 @@ impl RaftNode {
     }
 }
 
-/// The maximum bytes of unpurged entries. `room` is the disk space available to the log. It is split into the reserve and the
-/// rest, and the entries get a fraction of the larger part.
+/// The maximum bytes of unpurged entries. `room` is the disk space available to the log. Normally the limit is a fraction of
+/// `room - reserve`. On a nearly full disk it is a fraction of the remaining reserve, if that is more.
 fn live_bytes_max(room: u64, reserve: u64) -> u64 {
     room.saturating_sub(reserve).max(room.min(reserve)) / ROOM_PARTS
 }
@@ -53,15 +55,15 @@ async fn compact(group: Group) {
     let Ok(Some(saved)) = tokio::time::timeout(CHECKPOINT_MAX, group.checkpoint()).await else { return };
     let status = group.status();
     let followers = status.matched.iter().filter(|(node, _)| status.silent_for.get(node).is_some_and(|time| *time < SILENT_MAX));
-    // A follower that lacks purged entries needs a snapshot in any case.
+    // Keep no entries for a follower that already lacks purged ones: it needs a snapshot in any case.
     let matched = followers.map(|(_, matched)| *matched).filter(|matched| *matched >= status.purged);
     let upto = matched.map(|matched| matched.unwrap_or(0)).fold(saved, u64::min);
     let first = || group.status().purged.map_or(0, |purged| purged + 1);
     let (raft, mut misses) = (&group.0.raft, 0);
     while misses < PURGE_MISSES_MAX {
         let from = first();
-        // Purge one batch at a time. openraft may postpone this purge, and its next automatic purge must not end at a lower
-        // index.
+        // Purge at most `purge_batch_size` entries at a time. openraft may postpone our request and schedule its own purge of one
+        // batch. That purge must not end at a lower index than our request.
         if from > upto || raft.trigger().purge_log(upto.min(from + raft.config().purge_batch_size - 1)).await.is_err() {
             return;
         }

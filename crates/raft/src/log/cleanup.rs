@@ -5,7 +5,8 @@ use super::op::Op;
 use super::reader::Run;
 use super::writer::{Writer, or_stop};
 
-/// An idle group can pin old segments with a few entries. With more segments than this, the writer may copy those forward.
+/// If the log has more segments than this, the writer may copy the live entries of the oldest segment to the end of the log.
+/// Otherwise a few entries of an idle group could keep old segments from being deleted.
 const SEGMENTS_HELD_MAX: usize = 4;
 
 impl Writer {
@@ -35,11 +36,11 @@ impl Index {
         Some(oldest.remove().segment.number)
     }
 
-    /// Selects live entries to copy out of the oldest segment, about `bytes_max` in total. Selects none if the log is short, or
-    /// if at least half of it is live.
+    /// Selects live entries to copy out of the oldest segment, about `bytes_max` in total. Selects none if the log has at most
+    /// `SEGMENTS_HELD_MAX` segments, or if at least half of its bytes are live.
     ///
-    /// So cleanup at most doubles the bytes written. The log takes at most twice its live bytes or five segments, whichever is
-    /// more.
+    /// With these thresholds, copying at most doubles the bytes written. They also bound the log's size to twice its live bytes
+    /// or five segments, whichever is more.
     fn worth_moving(&self, bytes_max: usize) -> Vec<Run> {
         let used = self.live_bytes();
         let is_worth = self.segments.len() > SEGMENTS_HELD_MAX && used * 2 < self.disk_bytes();

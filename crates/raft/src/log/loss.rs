@@ -34,8 +34,8 @@ struct LaterFrames {
 /// Rewrites a corrupt log so that it opens again. Each group keeps the entries before its first lost entry. The log must be
 /// closed. The files are first copied into `keep_copy_in`.
 ///
-/// Of the writes after the corruption, only key-value slots, purges and group deletions are kept. No lost write can have undone
-/// those.
+/// Of the readable ops after the corruption, only `Set`, `Purge` and `Forget` are kept. They stay valid whatever the lost writes
+/// before them contained.
 pub(crate) fn accept_loss(settings: LogSettings, keep_copy_in: &Path) -> Result<Report, LogError> {
     let settings = settings.within_limits();
     let mut replay = Replay::new(&settings);
@@ -163,8 +163,8 @@ fn cut(index: &mut Index, later: &LaterFrames, report: &mut Report) {
     }
 }
 
-/// Writes the remaining data into one new segment, then removes the old segments. After an interruption, the log still fails to
-/// open, and the original files are safe in the copy that `accept_loss` made.
+/// Writes the remaining data into one new segment, then removes the old segments. If this is interrupted, the log stays corrupt.
+/// Nothing more is lost then, because `accept_loss` has copied the original files.
 fn rewrite(settings: &LogSettings, index: &Index, first_frame: u64) -> Result<(), LogError> {
     let old = segment::list(&settings.dir)?;
     let number = old.last().map_or(1, |last| last + 1);

@@ -59,7 +59,7 @@ impl Run {
         self.places.iter().map(|place| place.whole() as usize).sum()
     }
 
-    /// Reads its entries, and verifies each.
+    /// Reads the entries of this run from the file, and verifies each.
     pub fn read(&self) -> Result<Vec<Bytes>, LogError> {
         let offset = self.places.first().map_or(0, |place| u64::from(place.offset));
         let mut bytes = Bytes::from(self.segment.read(offset, self.bytes())?);
@@ -100,7 +100,7 @@ fn find(state: &State, group: u32, range: Range<u64>, bytes_max: usize) -> Resul
     for index in range.start.max(seen.span.first)..range.end.min(seen.span.next) {
         let found = match seen.recent(index) {
             Some(entry) => Ok(entry),
-            // An entry that is not cached has already been written.
+            // Entries leave the cache only after they are written, so this one must be in a file.
             None => Err(state.index.place(group, index).ok_or(LogError::Hole { group, index, expected: seen.span.first })?),
         };
         bytes = bytes.saturating_add(found.map_or_else(|place| place.length as usize, Bytes::len));

@@ -31,7 +31,8 @@ pub(super) struct Tail {
     /// torn write, or both.
     pub rubbish_end: u64,
     pub next_frame: u64,
-    /// A segment that was created but never used: the process stopped before the previous segment referred to it.
+    /// The number of a segment that was created but never used, because the process stopped before it closed the previous
+    /// segment.
     pub unused: Option<u64>,
 }
 
@@ -90,8 +91,8 @@ impl<'a> Replay<'a> {
         Ok(Tail { segment: loaded.segment.clone(), end, rubbish_end, next_frame, unused })
     }
 
-    /// Whether segment `number` was created but never used. Such a segment holds only its `Start` frame, numbered to follow the
-    /// previous segment.
+    /// Whether segment `number` was created but never used. Such a segment holds only its `Start` disk frame, whose sequence
+    /// number must continue those of the previous segment.
     fn is_unused(&self, number: u64) -> Result<bool, LogError> {
         let loaded = Loaded::load(self.settings, number)?;
         let first = frame::read(&loaded.bytes, HEADER_BYTES, &loaded.binding);
@@ -119,8 +120,8 @@ impl<'a> Replay<'a> {
         self.open_end(loaded, at, at)
     }
 
-    /// Reads a segment's `Start` frame, and returns the offset after it. The oldest segment's frame initialises the index. The
-    /// frames of later segments must match the index.
+    /// Reads a segment's `Start` disk frame, and returns the offset after it. In the oldest segment, `Start` initialises
+    /// `self.index`. In later segments, it must match what the replay has put into `self.index` so far.
     fn start(&mut self, loaded: &Loaded) -> Result<usize, LogError> {
         let frame = frame::read(&loaded.bytes, HEADER_BYTES, &loaded.binding);
         let frame = frame.ok_or_else(|| loaded.damaged(HEADER_BYTES, "the first frame is invalid"))?;

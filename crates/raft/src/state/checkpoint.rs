@@ -85,11 +85,11 @@ pub(super) fn run(shared: &Shared) {
     }
 }
 
-/// Saves all queued checkpoints. They stay in the queue until this holds the writer's lock, so that `StateStore::replace` can
-/// still discard obsolete ones.
+/// Saves all queued checkpoints. It takes them from the queue only once it holds the writer's lock. Until then,
+/// `StateStore::replace` can still discard a checkpoint of the state that it replaces.
 fn save_waiting(shared: &Shared) {
-    // Declared outside the closure, because dropping a checkpoint's `done` callback wakes its caller. If the save fails, the
-    // process must exit before that.
+    // If the save fails, the process must exit before any caller that waits for a checkpoint wakes up. Dropping a checkpoint
+    // wakes its caller, so `taken` must outlive the closure.
     let mut taken = BTreeMap::new();
     let saved = shared.live("save a checkpoint to", |writer| {
         taken = shared.queue.take();

@@ -5,8 +5,8 @@ use std::time::Duration;
 /// The maximum number of groups on a node: 1,024 shards and meta.
 pub(super) const GROUPS_MAX: usize = 1025;
 
-/// The calls that one group can have in flight to one peer: an append or snapshot chunk, a heartbeat, a pre-vote, a vote, and the
-/// long-lived stream by which the node's other services subscribe to the group's leader.
+/// The number of calls that one group can have in flight to one peer. Four are Raft's: an append or snapshot chunk, a heartbeat,
+/// a pre-vote and a vote. The fifth is the stream by which an edge subscribes to the home.
 pub(super) const CALLS_PER_GROUP: usize = 5;
 
 /// The transport's limits. The defaults suit nodes in one data centre.
@@ -14,11 +14,13 @@ pub(super) const CALLS_PER_GROUP: usize = 5;
 pub(crate) struct TransportLimits {
     /// The maximum number of unauthenticated connections. Further ones are closed at once, to bound the memory.
     pub handshakes_max: usize,
-    /// The timeout for the TLS and node handshakes together. It is generous, because a peer may have to sync its disk in between.
+    /// The total timeout for the TLS handshake and the exchange of `Hello` messages. It is generous, because a peer may have to
+    /// sync its disk before it answers.
     pub handshake_max: Duration,
-    /// The TCP connect timeout for one address. A live host answers much sooner. A timeout means unreachable, never dead.
+    /// The TCP connect timeout for one address. A live host answers much sooner. After a timeout the peer counts as unreachable,
+    /// but not as proven dead.
     pub connect_max: Duration,
-    /// How long a call waits for a connection that is being made before it fails.
+    /// How long a call waits for the connection to the peer to be established. After that, the call fails.
     pub wait_max: Duration,
     /// The maximum bytes of one gRPC message, in either direction. Snapshots are sent in smaller chunks.
     pub message_bytes_max: usize,

@@ -18,11 +18,11 @@ use crate::wire::Hello;
 pub(crate) struct Remembered {
     /// The random id of the peer's data directory.
     pub storage: [u8; 16],
-    /// The number of starts on that directory.
+    /// How many times the peer has started on its data directory.
     pub incarnation: u64,
     /// The random id that the peer's latest known process generated at startup.
     pub life: [u8; 16],
-    /// How far the peer has reported its log as synced, as the number of a segment frame.
+    /// The sequence number of the last disk frame that the peer has reported as synced in its Raft log.
     pub synced: u64,
 }
 
@@ -32,7 +32,7 @@ pub(crate) trait Memory: Send + Sync {
     fn recall(&self, node: NodeId) -> Option<Remembered>;
     /// Stores a peer's record. The future completes once the record is on disk.
     fn remember(&self, node: NodeId, peer: Remembered) -> Pin<Box<dyn Future<Output = ()> + Send + '_>>;
-    /// How far our own log is synced, as the number of a segment frame.
+    /// The sequence number of the last synced disk frame in this node's Raft log.
     fn synced(&self) -> u64;
 }
 
@@ -58,7 +58,7 @@ impl Heard {
         Self { synced, written: Instant::now(), due: false }
     }
 
-    /// Marks the peer's record as written now. The next higher `synced` from the peer then schedules another write.
+    /// Notes that the peer's record is being stored now. Another write is scheduled when the peer next reports a higher `synced`.
     fn write(&mut self, synced: u64) {
         *self = Self::written(self.synced.max(synced));
     }
@@ -69,7 +69,7 @@ impl Acquaintances {
         Self { memory, interval, heard: Mutex::default(), writing: tokio::sync::Mutex::default() }
     }
 
-    /// How far our own log is synced, as the number of a segment frame.
+    /// The sequence number of the last synced disk frame in this node's Raft log.
     pub fn synced(&self) -> u64 {
         self.memory.synced()
     }

@@ -137,8 +137,9 @@ impl Transport {
         Some(Channel::new(peer, origin, self.local.limits.wait_max))
     }
 
-    /// Waits for capacity to send or fetch a message of this size. Hold the permit until the message has arrived; a short message
-    /// needs none. Await this before starting the call's timeout, so that a busy link does not cause timeouts.
+    /// Waits until a message of this size fits into `long_bytes_max`, the limit on bytes in flight for this peer. Hold the permit
+    /// until the message has arrived. A short message gets `None` at once. Await this before starting the call's timeout, so that
+    /// a busy link does not cause timeouts.
     pub async fn turn(&self, node: NodeId, bytes: usize) -> Option<OwnedSemaphorePermit> {
         let limits = &self.local.limits;
         let peer = self.peers.get(node).filter(|_| bytes >= limits.long_bytes_min)?;
@@ -162,7 +163,7 @@ impl Transport {
         self.peers.get(node).is_some_and(|peer| peer.is_dead())
     }
 
-    /// Like `is_dead`, but waits up to `within` for the proof if the connection is up or has just broken.
+    /// Whether the peer is proven dead. If its connection is still up or has just broken, waits up to `within` for such a proof.
     pub async fn dies(&self, node: NodeId, within: Duration) -> bool {
         match self.peers.get(node) {
             Some(peer) => peer.dies(within).await,

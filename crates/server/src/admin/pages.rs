@@ -13,7 +13,7 @@ const ROWS_BYTES_MAX: usize = ANSWER_BYTES_MAX / 2;
 pub(crate) trait Row: Serialize + Sized {
     /// The sort key, which is also the cursor for the next page.
     fn key(&self) -> &str;
-    /// The rows of a page, and whether more follow. `None`: the response is of another type.
+    /// Extracts the rows from a response, and whether more pages follow. `None` if the response is not a list of this row type.
     fn of(response: AdminResponse) -> Option<(Vec<Self>, bool)>;
 }
 

@@ -174,7 +174,7 @@ fn accept_loss(node: &WhichNode, only_archives: bool, out: &mut impl Write) -> R
     let (dir, failed) = (node.directory()?, |error: &dyn std::fmt::Display| CliError::Refused(error.to_string()));
     let loss = (!only_archives).then(|| conclave_raft::accept_loss(&membership::raft_dir(&dir)));
     let loss = loss.transpose().map_err(|error| failed(&error))?;
-    // The node cannot start while `stopped` holds the directory's lock.
+    // `stopped` locks the data directory, so that the node cannot start while its archives are changed.
     let stopped = conclave_raft::Stopped::open(&membership::raft_dir(&dir)).map_err(|error| failed(&error))?;
     let lost = archives::accept_loss(&dir, loss.as_ref().map(|_| &stopped)).map_err(|error| failed(&error))?;
     match loss {

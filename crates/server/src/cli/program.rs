@@ -1,7 +1,7 @@
 //! The program: parses the command line, runs the command, and exits with 0 or 1.
 //!
-//! It is part of the library, so that the tests of whole clusters can run the same program without building the binary of another
-//! package.
+//! This code is in the library rather than the binary. The cluster tests are in another package, and can thus run it without
+//! building this package's binary.
 
 mod check;
 
@@ -58,8 +58,8 @@ fn serve_node(serve: &Serve) -> Result<(), Box<dyn Error>> {
         return check::run(&settings, &mut std::io::stdout());
     }
     logging::init(&settings.log, settings.log_format);
-    // Fail now if the data directory is empty and the settings do not allow creating a node in it. Without `seeds`, this is the
-    // only such check.
+    // Fail if the data directory is empty and the settings forbid creating a new node. If `seeds` is not set, no later step of
+    // the startup checks this.
     conclave_node::membership::member(&settings)?;
     let runtime = Runtime::new()?;
     let served = runtime.block_on(run::serve(settings, serve.end_with_stdin));

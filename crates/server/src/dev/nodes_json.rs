@@ -28,7 +28,7 @@ pub struct DevNodeLine {
 }
 
 impl DevNodeLine {
-    /// Takes the addresses that the node reports.
+    /// Builds a node's entry in `nodes.json` from the process id and the addresses in its status.
     pub(super) fn of(place: &NodeLayout, status: &NodeStatus) -> DevNodeLine {
         DevNodeLine {
             node: place.number,

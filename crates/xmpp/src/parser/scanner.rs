@@ -41,11 +41,11 @@ pub(super) enum TokenKind {
 /// Which elements are open at the scanner's position.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum ScanContext {
-    /// None: the stream header has not arrived yet.
+    /// No element is open, because the stream header has not arrived yet.
     Prolog,
     /// Only the stream element.
     Stream,
-    /// The stream element and a child of it.
+    /// The stream element and one of its children are open.
     Stanza,
 }
 

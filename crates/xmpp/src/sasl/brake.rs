@@ -13,23 +13,23 @@ use std::time::Duration;
 use super::{Buckets, LoginSource};
 use crate::jid::BareJid;
 
-/// The allowed burst: a minute's worth of failures.
+/// The burst size of the rate limit: all login failures that are allowed in one minute may occur at once.
 const MINUTE: Duration = Duration::from_secs(60);
 
 /// The longest time that the leaky bucket of an address or an account needs to drain. Throttling therefore ends at most this long
 /// after the last failure.
 const LEVEL_MAX: Duration = Duration::from_secs(10 * 60);
 
-/// An address gets this many spare login attempts for each account, even when the failure rate is exceeded. They allow for typos
-/// by the account's owner or a colleague.
+/// The number of login attempts that an IP address may still make for each account when the failure rate is exceeded. They keep a
+/// few typos from locking out a legitimate user.
 const SPARE_TRIES: u32 = 3;
 
-/// How long an address waits to regain one of its `SPARE_TRIES`. The wait is long, because every address of a botnet has its own
-/// tries.
+/// How long an IP address waits to regain one of its `SPARE_TRIES`. The wait is long, because a botnet gets these tries once for
+/// each of its many addresses.
 const SPARE_TRY_EVERY: Duration = Duration::from_secs(5 * 60);
 
-/// The longest delay of a login attempt that uses one of the `SPARE_TRIES`. Other attempts wait [`DELAY_FACTOR`] times as long,
-/// which is still within clients' timeouts.
+/// The longest delay of a throttled login while its IP address has `SPARE_TRIES` left. With none left, the delay is
+/// [`DELAY_FACTOR`] times as long, which is still within clients' timeouts.
 const DELAY_MAX: Duration = Duration::from_secs(5);
 const DELAY_FACTOR: u32 = 3;
 
@@ -54,8 +54,8 @@ pub struct Brake {
     by_source: Buckets,
     by_account: Buckets,
     by_both: Buckets,
-    /// Addresses with a recent successful login. They are not tracked per account, because an attacker at such an address could
-    /// then learn which accounts exist.
+    /// IP addresses with a recent successful login to any account. If they were tracked per account, an attacker at such an
+    /// address could tell from the delays which accounts exist.
     familiar: Buckets,
 }
 

@@ -1,4 +1,5 @@
-//! Remembered invitations and invite tokens, in entries and in the state of a room.
+//! The encoding of a room's invite tokens, and of the invitations that it stores to route declines. Log entries and the room's
+//! stored state both use it.
 
 use conclave_muc::change::{Invitations, InviteToken, Invited, TokenChange};
 use conclave_xmpp::{BareJid, Nick, Timestamp};

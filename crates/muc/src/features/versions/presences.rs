@@ -29,7 +29,7 @@ pub struct PresenceChange {
     pub from: ListVersion,
     /// The nick.
     pub nick: Nick,
-    /// The account that held the nick in version `from`; `None` if that version did not show the nick.
+    /// The account that had the nick before this change; `None` if no presence with that nick was visible then.
     pub bearer: Option<BareJid>,
 }
 
@@ -42,8 +42,8 @@ impl PresenceVersions {
     pub(super) fn note(&mut self, before: &Existing, entry: &Entry, what: &What) {
         let from = self.current;
         self.current = next(before, entry, from);
-        // Changes are recorded by nick, but an affiliated user who is not in the room may have no nick. So the next client must
-        // get the full list.
+        // Any other `what` is the presence of an affiliated user who is not in the room. That user may have no nick to record the
+        // change under. So drop the recorded changes, which makes clients get the full list.
         let What::Presence(shown) = what else { return self.forget() };
         let Occupant { nick, jid, .. } = shown.occupant.as_ref();
         let was_shown = shown.unavailable || shown_occupant(before, nick).is_some();
@@ -58,8 +58,8 @@ impl PresenceVersions {
         self.changes = QueueSync::default();
     }
 
-    /// The presences that have changed since the version `known`; `None` if the room does not know that version. Users who joined
-    /// and left while the newcomer was away are omitted.
+    /// The presences that have changed since `known`, the version that the joining client has cached. `None` if the room does not
+    /// know that version. Users who both joined and left since then are omitted.
     pub(super) fn since(
         &self,
         room: &BareJid,
@@ -78,7 +78,7 @@ impl PresenceVersions {
         changed.remove(&newcomer.nick);
         let now = |(nick, bearer): (&Nick, &Option<BareJid>)| match shown_occupant(existing, nick) {
             Some(occupant) => Some(What::Presence(Box::new(Shown::of(room, existing, occupant)))),
-            // Hide the real JID: the newcomer may have had no right to see it while that occupant was in the room.
+            // The nick's occupant has left. Hide its real JID, which the joining user may never have been allowed to see.
             None => bearer.clone().map(|jid| {
                 let left = presence::absent(room, existing, &jid, existing.affiliation(&jid), Some(nick.clone()));
                 What::Stanza(left.encode(View::Plain))
@@ -92,19 +92,20 @@ fn shown_occupant<'a>(existing: &'a Existing, nick: &Nick) -> Option<&'a std::sy
     existing.occupants.get(nick).filter(|occupant| existing.config.presence_broadcast.shows(occupant.role))
 }
 
-/// The version after `from`. It hashes the time too, so that a cluster restored from a backup never repeats an earlier version.
+/// The version of the presence list that follows `from`. The hash includes the entry's time, because log indexes can repeat after
+/// a restore from a backup, and versions must not.
 fn next(existing: &Existing, entry: &Entry, from: ListVersion) -> ListVersion {
     ListVersion::of(&existing.occupant_key, &format!("presences {from} {} {}", entry.index, entry.time.0))
 }
 
-/// Converts between the room's version and the version that a viewer gets, in either direction. The result depends on
-/// `sees_jids`, so a client gets the full list again when its right to see real JIDs changes.
+/// Converts the room's version of the presence list to the version that a client gets, or back. It flips one bit for clients that
+/// may see real JIDs. When that right changes, the client's cached version no longer matches, so it gets the full list.
 pub(super) fn as_seen(version: ListVersion, sees_jids: bool) -> ListVersion {
     ListVersion(version.0 ^ u64::from(sees_jids))
 }
 
-/// Whether an entry changed which roles are broadcast, or the presences of affiliated users who are not in the room. Such changes
-/// cannot be recorded by nick.
+/// Whether the presence list changed in a way that cannot be recorded per nick. There are two cases: the set of broadcast roles
+/// changed, or affiliations changed in a room that broadcasts presences for absent affiliated users.
 pub(super) fn cannot_be_told_by_nicks(before: &Existing, after: &Existing) -> bool {
     let broadcast = &after.config.presence_broadcast;
     before.config.presence_broadcast != *broadcast || (broadcast.none && !before.affiliates.ptr_eq(&after.affiliates))

@@ -1,4 +1,5 @@
-//! A connection for joining: TLS with unverified certificates, then both sides prove that they know the secret.
+//! The connection by which a new node joins the cluster. It uses TLS without verifying certificates. Both sides then prove that
+//! they know the cluster secret.
 
 use std::io;
 use std::sync::Arc;
@@ -15,7 +16,7 @@ use tokio_rustls::{TlsAcceptor, TlsConnector, client, server};
 use super::secret::{Secrets, Side, proof};
 use super::wire;
 
-/// The maximum size of a message. A token with the addresses of a thousand nodes fits.
+/// The maximum size of a message. It fits a join token that lists the addresses of a thousand nodes.
 const MESSAGE_BYTES_MAX: u32 = 256 * 1024;
 
 const EXPORTED: &[u8] = b"EXPORTER-conclave-entering";
@@ -33,7 +34,7 @@ pub(super) fn acceptor() -> io::Result<TlsAcceptor> {
     Ok(TlsAcceptor::from(Arc::new(config.map_err(io::Error::other)?)))
 }
 
-/// Connects to a seed. Returns when both sides have proved that they know the secret.
+/// Connects to a seed node. Returns when both sides have proved that they know the cluster secret.
 pub(super) async fn call(seed: &str, secrets: &Secrets) -> Result<client::TlsStream<TcpStream>, String> {
     let tcp = TcpStream::connect(seed).await.map_err(|cause| cause.to_string())?;
     let name = ServerName::try_from(NAME).map_err(|cause| cause.to_string())?;
@@ -53,7 +54,7 @@ pub(super) async fn call(seed: &str, secrets: &Secrets) -> Result<client::TlsStr
     }
 }
 
-/// Accepts a connection. If the caller does not know the secret, sends it a refusal and returns `None`.
+/// Accepts a connection. If the remote node does not know the cluster secret, sends it a refusal and returns `None`.
 pub(super) async fn take(
     tcp: TcpStream,
     acceptor: &TlsAcceptor,

@@ -2,8 +2,8 @@
 //! writes nothing to a Raft log.
 //!
 //! On this node a session has one owner: a connection, or a small task while the session is parked. Connections that want to
-//! resume the session wait in line, and each asks the one before it. So each gets the session in turn, the last one keeps it, and
-//! no connection waits for a later one.
+//! resume the session form a queue. Each requests the session from its predecessor, so the session passes along the queue and
+//! stays with the newest connection. No connection waits for a later one, which rules out deadlocks.
 
 mod claim;
 
@@ -36,8 +36,8 @@ pub struct Parking {
     /// The key for resumption tokens. It is the same on all nodes.
     secret: [u8; 32],
     seconds_max: u32,
-    /// Whether the operator has set `resume_seconds_max` explicitly. If not, resumption is offered only from the feature level at
-    /// which sessions can move between nodes.
+    /// Whether the operator has set `resume_seconds_max` explicitly. If not, resumption is offered only if the cluster's feature
+    /// level lets sessions move between nodes.
     is_asked_for: bool,
     pace: Pace,
     hub: Arc<Hub>,
@@ -47,7 +47,8 @@ pub struct Parking {
     holders: Mutex<HashMap<u64, Holder>>,
 }
 
-/// A channel to request the session from the connection or task that claimed it last, and when the session was parked, if it is.
+/// The connection or task that claimed a session last. The channel asks it to hand the session over. The `Instant` is when the
+/// session was parked; `None` if it is not parked.
 type Holder = (oneshot::Sender<Successor>, Option<Instant>);
 
 /// The channel that hands the session to the next connection that resumes it.
@@ -69,8 +70,8 @@ pub struct Ticket {
     place: ClaimTicket,
 }
 
-/// A place in the line of connections that want to resume one session. Dropping it tells the next in line that the session is not
-/// on this node.
+/// A connection's position in the queue of connections that want to resume one session. If it is dropped without a handover, the
+/// next connection in the queue learns that the session is not on this node.
 struct ClaimTicket {
     parking: Arc<Parking>,
     session: u64,
@@ -92,7 +93,8 @@ impl Parking {
         })
     }
 
-    /// Makes a session resumable, and returns its token. `None` if the client or the settings rule out resumption.
+    /// Makes a session resumable for `seconds`, capped by the settings, and returns its resumption token. `None` if `seconds` is
+    /// 0 or resumption is disabled.
     pub async fn issue(self: &Arc<Self>, session: &OpenSession, seconds: u32, acks: Arc<AckCounter>) -> Option<(String, Ticket)> {
         let is_on = self.is_asked_for || session.can_be_kept();
         let seconds = Some(seconds.min(self.seconds_max)).filter(|seconds| is_on && *seconds > 0)?;
@@ -120,12 +122,12 @@ impl Parking {
         Some(ClaimTicket { parking: self.clone(), session, claims, successor: None })
     }
 
-    /// Requests the session from the connection or task that claimed it last, and waits for the answer. Returns the caller's
-    /// ticket, and the session if it was handed over.
+    /// Requests the session from the connection or task that claimed it last, and waits for the answer. Returns the ticket
+    /// through which the caller receives later claims, and the session if it was handed over.
     async fn take(self: &Arc<Self>, session: u64) -> (ClaimTicket, Option<Box<Parked>>) {
         let ((holder, claims), (successor, handed)) = (oneshot::channel(), oneshot::channel());
-        // Send the request under the lock, so that the previous owner cannot record the session as parked between the insert and
-        // the send.
+        // Insert and send under one lock. Otherwise the previous owner, still unaware of this claim, could mark our new entry as
+        // parked.
         drop(self.holders.locked().insert(session, (holder, None)).map(move |(former, _)| former.send(successor)));
         let place = ClaimTicket { parking: self.clone(), session, claims, successor: None };
         (place, handed.await.ok())
@@ -157,7 +159,7 @@ impl Parked {
         // because the next owner may park it again.
         drop(notices);
         match self.ticket.place.successor.take() {
-            // The send fails only if the process is exiting, because the receiving task never stops waiting.
+            // The claiming task waits without a timeout, so the send fails only if the process is exiting.
             Some(successor) => drop(successor.send(self)),
             None => drop(self.end()),
         }

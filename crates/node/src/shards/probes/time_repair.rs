@@ -1,4 +1,5 @@
-//! `conclave cluster repair-time`: rewinds the time of shards that are ahead, or accepts wall clocks that have jumped.
+//! `conclave cluster repair-time`: rewinds shards whose time lies in the future, or makes nodes trust their system clocks again
+//! after a jump.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -17,7 +18,8 @@ use crate::ticks;
 /// The pause before the nodes are asked again whether the repair has taken effect.
 const RETRY: Duration = Duration::from_millis(200);
 
-/// Within this time every node compares the clocks again, even if a peer does not answer.
+/// How long `accept` waits for all nodes to use their system clocks. It is enough for every node to compare its clock with its
+/// peers again, even if a peer does not answer.
 const COMPARED_MAX: Duration = Duration::from_secs(5);
 
 impl Probes {
@@ -39,8 +41,8 @@ impl Probes {
         }
     }
 
-    /// Repairs the time on all nodes, and returns a summary for the operator. It retries until no shard is ahead, so the caller
-    /// must set a timeout.
+    /// Repairs the time on all nodes, and returns a summary for the operator. It retries until no shard's time lies in the
+    /// future, so the caller must set a timeout.
     ///
     /// # Errors
     /// The feature level is too low, or a clock has jumped.
@@ -69,8 +71,8 @@ impl Probes {
         }
     }
 
-    /// Makes all nodes trust their system clocks. Returns when every node uses its system clock, so that a repair can follow at
-    /// once.
+    /// Makes the nodes trust system clocks that have jumped. Waits until every node uses its system clock again, so that the
+    /// operator can rewind the shards right afterwards.
     async fn accept(&self, cluster: &Cluster) -> Result<String, String> {
         let request = RepairRequest { accept_clock: true };
         let Some(jumped) = nodes(&self.ask_all(cluster, request).await, |reply| reply.has_jumped) else {

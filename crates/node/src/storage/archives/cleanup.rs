@@ -13,7 +13,8 @@ use tracing::info;
 
 use super::files::Files;
 
-/// An eviction frees an extra `limit / SLACK_PARTS`, so that the next message does not cause another.
+/// An eviction shrinks the archives to `limit / SLACK_PARTS` bytes below their size limit, so that the next message does not
+/// trigger another eviction.
 const SLACK_PARTS: u64 = 10;
 
 /// If nothing could be evicted, the next attempt waits until the archives have grown by this many bytes.
@@ -25,8 +26,8 @@ const RECORD_BYTES: u64 = 84;
 /// Queued cleanup work.
 pub(super) enum Pending {
     Wipe(OwnerWipe),
-    /// Syncs the archive for a checkpoint. The shard's queued `Wipe`s run first, because a restart does not replay the entries
-    /// before a checkpoint.
+    /// Syncs the archive for a checkpoint. The shard's queued `Wipe`s must finish first. A restart does not replay the entries
+    /// before a checkpoint, so it would lose an unfinished wipe.
     Sync(Box<dyn FnOnce() + Send>),
 }
 

@@ -62,7 +62,8 @@ fn path() -> Option<PathBuf> {
     })
 }
 
-/// The file at `path`, unless it is the running executable.
+/// Returns `path` and its metadata if it is a different file from the running executable. `None` if it is the same file, or on an
+/// error.
 fn replaced(path: &Path, running: &Path) -> Option<(PathBuf, Metadata)> {
     let (new, running) = (metadata(path).ok()?, metadata(running).ok()?);
     ((new.dev(), new.ino()) != (running.dev(), running.ino())).then(|| (path.to_owned(), new))
@@ -85,8 +86,8 @@ fn version_in(mut file: impl Read) -> io::Result<Option<String>> {
     }
 }
 
-/// Finds the version after the prefix `BEFORE`. Skips matches without a version, because the constant `BEFORE` is itself in the
-/// executable.
+/// Finds the version that follows the prefix `BEFORE`. An executable also contains the bare prefix, as this function's search
+/// pattern, so matches without a version are skipped.
 fn find(bytes: &[u8]) -> Option<String> {
     let starts = bytes.windows(BEFORE.len()).enumerate().filter(|(_, window)| *window == BEFORE);
     let mut versions = starts.filter_map(|(at, _)| version_at(&bytes[at + BEFORE.len()..]));

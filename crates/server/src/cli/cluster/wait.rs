@@ -1,4 +1,4 @@
-//! `conclave cluster wait`, and the polling of the other commands that wait.
+//! `conclave cluster wait`, and a polling loop that other commands also use to wait for the cluster.
 
 use std::io::Write;
 use std::thread::sleep;
@@ -49,7 +49,8 @@ fn caught_up(status: &ClusterStatus, number: u32) -> Result<(), String> {
     })
 }
 
-/// Polls until `is_so` succeeds and the cluster has no faults. The local node may restart meanwhile.
+/// Polls the cluster's status until the condition `is_so` returns `Ok` and the cluster has no faults. The local node may restart
+/// meanwhile.
 pub(super) fn until(
     seconds: u64,
     which: &WhichNode,
@@ -69,7 +70,7 @@ pub(super) fn settled(which: &WhichNode, is_so: impl Fn(&ClusterStatus) -> Resul
     }
 }
 
-/// The status, from a local node that may be restarting.
+/// Asks the local node for the cluster's status. Any error becomes `Pending` (try again), because the node may be restarting.
 pub(super) fn look(which: &WhichNode) -> Result<ClusterStatus, Pending> {
     status(which).map_err(|error| match &error {
         CliError::Client(ClientError::NoNode(path) | ClientError::NoAnswer(path, _)) => {

@@ -45,7 +45,7 @@ pub async fn read(headers: &HeaderMap, body: &mut Body) -> Result<Value, Problem
     }
 }
 
-/// Editors on Windows add a byte order mark, which a parser may ignore (RFC 8259 §8.1).
+/// Parses a JSON body. Skips a leading byte order mark, which editors on Windows add (RFC 8259 §8.1 allows that).
 fn parse(bytes: &Bytes) -> Result<Value, Problem> {
     let text = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes);
     let problem = |text: String| Problem::new(StatusCode::BAD_REQUEST, text);
