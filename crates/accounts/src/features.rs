@@ -18,7 +18,8 @@ pub struct AccountFeature {
     pub namespace: &'static str,
     /// The lowest cluster feature level at which this kind of IQ is supported.
     pub since_level: u32,
-    /// Refuses a request that is invalid whatever the account has stored. The sender's node calls it, so the error needs no home.
+    /// Validates the request as far as is possible without the account's data. The sender's node calls this, and refuses an
+    /// invalid request without asking the home.
     pub check: fn(&AccountIq) -> Result<(), StanzaError>,
     pub(crate) decide: fn(&AccountData, &AccountIq) -> Result<AccountOutcome, StanzaError>,
 }

@@ -13,19 +13,21 @@ use crate::segment_file::HEADER_BYTES;
 /// The most records that one step reads, so that eviction does not block the writer for long.
 const STEP_RECORDS_MAX: usize = 100_000;
 
-/// A shorter hole may not cover a whole block, and then frees no space.
+/// The smallest hole worth punching into a segment file. A smaller one may not cover a whole file system block, and would then
+/// free no space.
 const HOLE_BYTES_MIN: u64 = 2 * BLOCK_BYTES;
 
-/// Runs one step of freeing `bytes`, and evicts the oldest records first. Returns whether it deleted anything.
+/// Runs one step of freeing `bytes` of disk space, by evicting the oldest records. Returns whether it deleted anything.
 ///
-/// A closed segment no larger than `bytes` is deleted whole, even if other archives still keep older records of the same day.
+/// The order is not exact within a day: if the oldest closed segment is no larger than `bytes`, all of it is deleted, although
+/// other archives may have older records of that day.
 pub fn evict(archives: &mut [&mut Archive], bytes: u64, now_ms: u64) -> io::Result<bool> {
     let closed = archives.iter().enumerate().filter_map(|(at, archive)| Some((archive.oldest_closed()?, at)));
     match closed.min() {
         Some(((newest_ms, size), at)) if size <= bytes => {
             archives[at].forget_oldest(1)?;
-            // Also delete all segments of earlier days, including open ones of quiet shards. The cap at `now_ms` keeps a
-            // timestamp in the future from deleting today's segments.
+            // In all archives, also delete the segments from days before the one just deleted. That includes segments that are
+            // still open because their shard is idle. `min(now_ms)` protects today's segments if `newest_ms` lies in the future.
             archives
                 .iter_mut()
                 .try_for_each(|archive| archive.forget_before(day_of(newest_ms.min(now_ms)) * DAY_MS).map(drop))?;
@@ -101,8 +103,9 @@ impl Front {
         if self.offset + bytes >= self.length {
             return Ok(false);
         }
-        // A wiped body may still take space, because older versions wiped by writing zeros. A record of `NOBODY` stands for
-        // records that are already evicted. It always counts as freed, so that each eviction makes progress.
+        // Do not count a record whose space is already free. For a wiped record, ask the file system: older versions wrote zeros
+        // instead of punching a hole. A record owned by `NOBODY` is the filler of an earlier eviction. Treat it as free, or this
+        // eviction could count the same bytes again and make no progress.
         let is_freed = || self.head.owner == NOBODY || self.file.is_hole(self.offset + bytes / 2);
         let is_hole = self.head.wiped && bytes >= HOLE_BYTES_MIN && is_freed();
         self.head = self.segment.head(&self.file, self.offset + bytes)?;
@@ -113,7 +116,8 @@ impl Front {
 }
 
 impl Archive {
-    /// The oldest segment's newest timestamp and its bytes on disk. `None` unless a later segment exists.
+    /// The newest timestamp in the oldest segment, and that segment's size on disk. `None` if the archive has fewer than two
+    /// segments.
     fn oldest_closed(&self) -> Option<(u64, u64)> {
         let view = self.shared.view();
         let [oldest, _, ..] = &view.segments[..] else { return None };
@@ -121,8 +125,8 @@ impl Archive {
         Some((newest_ms.into_iter().chain(self.later_ms()).min().unwrap_or(0), oldest.disk_bytes()))
     }
 
-    /// The earliest timestamp in all segments but the oldest. Eviction caps the oldest segment's timestamps at this value,
-    /// because a wrong clock may have set them.
+    /// The earliest timestamp in the segments after the oldest one. A later timestamp in the oldest segment comes from a wrong
+    /// clock, so eviction uses this value in its place.
     fn later_ms(&self) -> Option<u64> {
         self.shared.view().segments.iter().skip(1).filter_map(|segment| Some(segment.summary()?.oldest_ms)).min()
     }

@@ -1,8 +1,9 @@
-//! A node's journal: the state that another node needs to resume its sessions (XEP-0198). The node sends the journal to its
-//! *standby* in batches. It writes a stanza to a client only once the standby has it, so a client is never ahead of the journal.
+//! A node's journal: the state that another node needs to resume this node's sessions (XEP-0198). The node sends the journal to
+//! its *standby* in batches. It writes a stanza to a client only once the standby has it, so a client is never ahead of the
+//! journal.
 //!
-//! Each batch is a consistent cut. Its session updates contain the stanzas of all entries up to its `positions`, and of no later
-//! entry. The homes supply the rest: see [`crate::Shard::said_to`].
+//! Each batch names a log index for each shard (`positions`). The journal then has the stanzas of all entries up to that index,
+//! and of no later entry. When a session resumes, the homes supply the later stanzas: see [`crate::Shard::said_to`].
 
 pub mod numbers;
 pub mod questions;
@@ -20,7 +21,7 @@ pub const SINCE_LEVEL: u32 = 5;
 /// A session may move between nodes once in this many milliseconds, on average. Moves are limited because they cost log entries.
 const MOVE_EVERY_MS: u64 = 1000;
 
-/// The burst size of the rate limit for moves.
+/// How many times a session may move between nodes in a burst, before `MOVE_EVERY_MS` applies.
 const MOVES_BURST: u64 = 20;
 
 /// The changes of a node's sessions since its last batch.
@@ -67,16 +68,18 @@ pub struct SnapshotHeader {
     pub generation: u64,
     /// Its full JID.
     pub jid: FullJid,
-    /// How often it has moved between nodes.
+    /// How many times the session has moved between nodes.
     pub moves: u32,
-    /// How long it waits for its client to resume, in seconds.
+    /// How long the parked session waits for its client to resume it, in seconds.
     pub seconds: u32,
-    /// The priority of its presence; `None` if it is unavailable.
+    /// The priority in the session's presence; `None` if the session is unavailable.
     pub priority: Option<i8>,
-    /// The keys are the shard of the account and the shards of all rooms that the session has sent requests to. The value is the
-    /// log index up to which the session has received that shard's stanzas. `None` means as far as the node's edge has delivered.
+    /// For each shard that the session uses, the log index up to which the session has received stanzas. `None` stands for the
+    /// last index that the node's edge has delivered.
+    ///
+    /// A session uses the shard of its account, and the shard of each room that it has sent a request to.
     pub shards: BTreeMap<u16, Option<u64>>,
-    /// The state of the rate limit for moves: the time at which the leaky bucket is empty again.
+    /// A leaky bucket limits how often the session moves between nodes. This is the time at which that bucket is empty again.
     pub moves_level: Timestamp,
 }
 
@@ -91,8 +94,8 @@ pub struct Handled {
 }
 
 impl SnapshotHeader {
-    /// Counts a move against the rate limit. Returns how many milliseconds the move must wait; the wait is capped, even if a
-    /// clock is wrong.
+    /// Counts a move of the session to another node. Returns how many milliseconds the rate limit delays the move. The delay is
+    /// at most `MOVE_EVERY_MS`, even if a node's clock is wrong.
     pub fn count_move(&mut self, now: Timestamp) -> u64 {
         let free = now.plus(MOVES_BURST * MOVE_EVERY_MS);
         self.moves += 1;
@@ -102,7 +105,7 @@ impl SnapshotHeader {
 }
 
 impl SessionSnapshot {
-    /// Fills in each shard index that is `None` with the position of the node's edge for that shard.
+    /// Replaces each `None` in `header.shards` with `position(shard)`: the last log index that the node's edge has delivered.
     pub fn at(mut self, position: impl Fn(u16) -> u64) -> SessionSnapshot {
         self.header.shards.iter_mut().for_each(|(shard, after)| *after = after.or(Some(position(*shard))));
         self

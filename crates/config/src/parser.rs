@@ -9,7 +9,8 @@ use conclave_xmpp::BareJid;
 use crate::value::Value;
 use crate::{Settings, syntax};
 
-/// The error text says why a value is invalid. The text is empty if the user needs only the description of the allowed values.
+/// A parsed value, or the reason why it is invalid. An empty reason means that the error message only describes the allowed
+/// values.
 pub(super) type Parsed<T> = Result<T, String>;
 
 type Show<T> = Box<dyn Fn(&T) -> String + Send + Sync>;
@@ -44,7 +45,8 @@ pub(super) struct FieldParser {
 }
 
 impl<T: 'static> Parser<T> {
-    /// `read` returns `None` for a value of the wrong TOML type.
+    /// Builds a parser of two steps. `read` extracts the TOML value, and returns `None` if its type is wrong. `parse` then
+    /// validates and converts it.
     fn new<V: 'static>(
         kind: Kind,
         allowed: &str,
@@ -109,7 +111,7 @@ pub(super) fn whole_list<T: 'static>(
     Parser::new(Kind::List, allowed, Value::list, move |list| parse(&list), move |value| items(value).join(" "))
 }
 
-/// The text form is sorted and has no duplicates, so that equal sets of accounts compare equal.
+/// A parser for a list of accounts. It formats the list sorted and without duplicates, so that equal sets give equal strings.
 pub(super) fn accounts(allowed: &str) -> Parser<Vec<BareJid>> {
     let show: Show<Vec<BareJid>> = Box::new(|accounts| {
         let mut texts: Vec<String> = accounts.iter().map(ToString::to_string).collect();

@@ -11,8 +11,8 @@ const PORTS: Range<u16> = 12_000..32_000;
 
 const PORT_TRIES: usize = 100;
 
-/// A random loopback address for one cluster, so that no other program takes a node's port while the node is down. On Linux all
-/// of 127.0.0.0/8 is loopback; other systems have only 127.0.0.1.
+/// Picks a random loopback address for one cluster. Other programs do not use that address, so they cannot take a node's port
+/// while the node is down. This works only on Linux; other systems have just 127.0.0.1.
 pub fn own_host() -> Ipv4Addr {
     let [high, middle, low, ..] = seed::fresh();
     // The second half of 127.0.0.0/8 is left to other programs.

@@ -38,8 +38,8 @@ struct Stored {
 }
 
 impl Stopped {
-    /// Opens the directory. Makes the same repairs as a start, such as dropping a torn last write, but does not increment the
-    /// incarnation.
+    /// Opens the directory, and makes the repairs that a starting node would make, such as dropping a torn last write. Unlike a
+    /// start, it does not increment the `incarnation` counter stored in the directory.
     ///
     /// # Errors
     /// [`OpenError`], if the directory is in use, was written by a newer version, or is not a data directory.

@@ -1,4 +1,5 @@
-//! Accepting data loss: only an operator may decide this, and only for a node without peers.
+//! Discards a node's corrupt data so that it can start again. Only an operator may request this, and only for a node without
+//! peers.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -68,8 +69,10 @@ fn repair_log(data_dir: &DataDir, loss: &mut Loss) -> Result<Log, OpenError> {
     }
 }
 
-/// Gives an empty state to each group whose state is lost and whose log is partly purged. Nothing is salvaged from a corrupt
-/// database: in tests with flipped bits, sled returned either everything or nothing.
+/// Repairs the state store. A group gets an empty state if its checkpoint is lost and its log is too far purged to rebuild the
+/// state.
+///
+/// Nothing is salvaged from a corrupt database: in tests with flipped bits, sled returned either everything or nothing.
 fn repair_state(data_dir: &DataDir, log: &Log, loss: &mut Loss) -> Result<(), OpenError> {
     let dir = &data_dir.path;
     let failed = |error: StateError| disk::state_error(dir, error);
@@ -84,8 +87,8 @@ fn repair_state(data_dir: &DataDir, log: &Log, loss: &mut Loss) -> Result<(), Op
     };
     for group in log.groups().into_iter().filter(|group| *group < GroupId::RESERVED) {
         let extent = log.extent(group);
-        // The group lost even its first entry, which named the voters. Without this repair, the group could neither elect a
-        // leader nor be created again.
+        // A group that has lost its whole log and its state has no voters. It could neither elect a leader nor be created again.
+        // Mark its log as purged, so that the code below makes this node its only voter.
         if extent.purged.is_none() && extent.last.is_none() && !stored.contains_key(&group) {
             log.purge(group, 0, consensus::beginning_at(0), None).map_err(|error| disk::log_error(error, ""))?;
         }

@@ -1,4 +1,5 @@
-//! Builds a data directory from another cluster's states. Each group starts from its state, with this node as its only voter.
+//! Builds a data directory from a backup of another cluster. Each Raft group starts from its saved state, with this node as its
+//! only voter.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -55,7 +56,7 @@ impl Restoring {
                 StateError::Closed
             })
         });
-        // The checkpoint's metadata needs the node id, so it stays empty until `finish`.
+        // Leave the checkpoint's metadata empty for now. It contains the node id, which is not known until `finish`.
         let put = self.state.replace(group.0, index, bytes::Bytes::new(), pairs);
         failed.map_or(Ok(()), Err)?;
         put.map_err(|error| disk::state_error(&self.data_dir.path, error))?;

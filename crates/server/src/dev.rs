@@ -93,7 +93,7 @@ impl Nodes {
         create_directory(&dev.dir)?;
         let dir = std::path::absolute(&dev.dir).map_err(|cause| DevError::File(dev.dir.clone(), cause))?;
         let lock = lock(&dir)?;
-        // Other programs wait for this file, and must not find a stale one.
+        // Programs that use the cluster wait for `nodes.json` to appear, so remove the file of an earlier run.
         nodes_json::remove(&dir)?;
         let certificates = certificates::prepare(&dir)?;
         let places = members::places(&dir, dev, ports::check)?;
@@ -138,7 +138,8 @@ fn create_directory(path: &Path) -> Result<(), DevError> {
     created.map_err(|cause| DevError::File(path.to_owned(), cause))
 }
 
-/// Locks the directory, because two commands would overwrite each other's files. The kernel releases the lock even after a crash.
+/// Locks the directory, because two runs of `conclave dev` would overwrite each other's files. The kernel releases the lock even
+/// after a crash.
 fn lock(dir: &Path) -> Result<File, DevError> {
     let path = dir.join("lock");
     let opened = OpenOptions::new().write(true).create(true).truncate(false).open(&path);

@@ -94,7 +94,7 @@ pub async fn serve(settings: Settings, end_with_stdin: bool) -> Result<(), Start
     Ok(())
 }
 
-/// Stops the node and restarts the process. If a shutdown is requested meanwhile (`wanted`), it does not restart.
+/// Stops the node and restarts the process. Skips the restart if a shutdown is requested meanwhile, which completes `wanted`.
 async fn stop_and_restart(running: Running, wanted: impl Future<Output = ()>) -> Result<(), StartError> {
     info!(name: "node_restarts", "this node is being undrained; restarting");
     running.stop().await;

@@ -56,7 +56,8 @@ fn destination(requests: &Requests, stanza: Stanza) -> Destination {
     routing::route(StanzaOrigin::Client(&requests.handle().session.jid), stanza, &context)
 }
 
-/// Sends the requests in the admin's name, so that the rooms check the admin's rights and record the admin as the actor.
+/// Runs an ad-hoc command by sending its requests to the rooms. They are sent in the name of `admin`, so each room checks that
+/// account's rights and records it as the actor.
 async fn run_command(hub: &Arc<Hub>, admin: &BareJid, plan: CommandPlan) -> Result<Encoded, StanzaError> {
     for (done, (room, request)) in plan.requests.iter().enumerate() {
         let answer = ask_as(hub, admin, hub.shard_of(room), RequestKind::Room(room.clone(), request.stanza(room))).await;

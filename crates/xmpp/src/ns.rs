@@ -37,7 +37,7 @@ namespaces! {
     ERRORS = "urn:xmpp:errors";
     /// RFC 6120 §7: resource binding.
     BIND = "urn:ietf:params:xml:ns:xmpp-bind";
-    /// RFC 3921 session; never advertised, always answered.
+    /// The legacy session establishment of RFC 3921. The server does not advertise it, but answers such requests.
     SESSION = "urn:ietf:params:xml:ns:xmpp-session";
     /// Namespaces in XML: the `xml` prefix.
     XML = "http://www.w3.org/XML/1998/namespace";

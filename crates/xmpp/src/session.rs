@@ -10,7 +10,7 @@ pub struct Attachment(pub u64);
 impl Attachment {
     /// The node that has the connection.
     pub fn node(self) -> u32 {
-        // The upper half is 32 bits wide.
+        // The cast loses nothing, because only 32 bits remain after the shift.
         (self.0 >> 32) as u32
     }
 }

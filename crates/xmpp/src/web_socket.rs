@@ -54,9 +54,10 @@ impl Framing {
     }
 }
 
-/// Returns the WebSocket frame header for an element of `length` bytes, followed by `start`. `start` is the element's beginning,
-/// and must include its whole name. The result also declares the element's namespace, because no stream header does so (RFC 7395
-/// §3.3.3).
+/// Builds the first bytes of the WebSocket message for an element of `length` bytes: the frame header, then `start`.
+///
+/// `start` is the beginning of the element, and must include its whole name. A namespace declaration is inserted after the name
+/// if needed, because over WebSocket no stream header provides one (RFC 7395 §3.3.3).
 pub fn message_head(start: &[u8], length: usize) -> Vec<u8> {
     let (name, rest) = start.split_at(start.iter().position(|byte| b" />".contains(byte)).unwrap_or(start.len()));
     let declaration: &[u8] = match name {

@@ -7,9 +7,9 @@ use conclave_xmpp::{
 use super::{BoundSession, BoundSessions};
 
 impl BoundSessions {
-    /// The sessions that receive a stanza. A stanza to a bound full JID reaches that session, even if it is unavailable.
-    /// Otherwise the receivers are the account's sessions that accept this kind of stanza. If the result is empty, see
-    /// [`BoundSessions::unreachable`].
+    /// The sessions that receive a stanza. A stanza to a bound full JID reaches that session, even if the session is unavailable.
+    /// Otherwise the receivers are the account's sessions that accept this kind of stanza. If there are none,
+    /// [`BoundSessions::unreachable`] builds the error for the sender.
     pub fn receivers(&self, from: &Session, to: &Jid, stanza: &Stanza) -> Vec<BoundSession> {
         if let Some(holder) = to.to_full().and_then(|full| self.holder(&full)) {
             return vec![holder.clone()];
@@ -77,7 +77,8 @@ impl BoundSession {
 fn goes_to_account(message: &Message, from: &FullJid, to: &Jid) -> bool {
     match message.kind {
         MessageKind::Chat => true,
-        // A sender at another domain is a room. Its invitation is meant for the user, whichever resource the inviter named.
+        // There is no federation, so a message from another domain is a room's invitation. The account gets it even if the
+        // inviter named an unbound resource.
         MessageKind::Normal => to.resource().is_none() || from.domain() != to.domain(),
         MessageKind::Headline => to.resource().is_none(),
         MessageKind::Groupchat | MessageKind::Error => false,

@@ -9,12 +9,12 @@ use conclave_xmpp::{BareJid, Element, Fragment, FullJid, Jid, Presence, Presence
 pub struct Request {
     /// The session that asks.
     pub session: Session,
-    /// The generation of the account that logged in. Homes refuse requests from the generation of a deleted account.
+    /// The account's generation when the session logged in. Homes refuse the request if that account has since been deleted.
     pub generation: u64,
     /// The request's number. A later stanza of the client has a higher one: see [`crate::journal::numbers`].
     pub number: u64,
-    /// The lowest request number of this session that the edge may still retry at this shard. Before sending, the edge lowers it
-    /// to the number of the session's first unanswered request.
+    /// The edge will never retry a request of this session with a number below `floor` at this shard. Before sending, the edge
+    /// lowers `floor` to the number of the session's oldest unanswered request.
     pub floor: u64,
     /// The request itself.
     pub ask: RequestKind,
@@ -33,7 +33,7 @@ pub enum RequestKind {
     /// The session binds or unbinds its full JID, or reports its priority.
     Session(SessionRequest),
     /// The edge is about to close its client streams, and the clients will reconnect to other nodes. The home detaches the seats
-    /// of the edge's sessions, and removes its bound sessions.
+    /// of the edge's sessions, and unbinds those sessions from their accounts.
     EdgeEnds,
     /// A request that this version cannot decode.
     Unreadable,
@@ -52,9 +52,11 @@ pub enum RequestKind {
     EndSessions(Vec<Session>),
     /// An IQ that the server answers for an account. Since feature level 8.
     Account(Box<AccountIq>),
-    /// The vCard of an account. Used in place of [`RequestKind::Account`] for occupants, and at feature levels 4 to 7.
+    /// Reads an account's vCard. From feature level 8 on, it serves only queries that are addressed to a room occupant; other
+    /// queries use [`RequestKind::Account`]. At levels 4 to 7 it serves all vCard queries.
     VCardOf(BareJid),
-    /// Replaces or deletes the vCard of the session's account, at feature levels 4 to 7. The node has validated the content.
+    /// Replaces the vCard of the session's account; `None` deletes it. The sending node has validated the vCard. Used only at
+    /// feature levels 4 to 7.
     SetVCard(Option<Fragment>),
     /// Moves the session to the requesting node. Since feature level 5.
     Resume(Resume),
@@ -67,14 +69,14 @@ pub struct Resume {
     pub moves: u32,
     /// The log index up to which the resuming node already has the session's stanzas.
     pub after: u64,
-    /// Whether the request is addressed to the shard of the session's account. That shard is asked first, and grants each move to
-    /// only one node.
+    /// Whether this request goes to the shard of the session's account. A resuming node asks that shard first. If several nodes
+    /// try to resume the session at once, that shard accepts only one.
     pub of_account: bool,
-    /// The number of shards that the node notifies of the move.
+    /// The number of shards that the session uses. The resuming node sends this request to each.
     pub shards: u32,
 }
 
-/// What administrators look for among all rooms.
+/// The criterion by which an administrator searches all rooms.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Search {
     /// Rooms in which this account is an occupant or has an affiliation.
@@ -85,7 +87,7 @@ pub enum Search {
     CreatedBy(BareJid),
 }
 
-/// The bound sessions that administrators want to see.
+/// The filter and the page for an administrator's list of bound sessions.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct WhichSessions {
     /// Only the sessions of this bare or full JID; `None` lists those of all accounts.
@@ -118,8 +120,8 @@ impl RequestKind {
         }
     }
 
-    /// Whether the edge retries the request forever. A timeout of such a request could leave an ended session bound or seated, or
-    /// a live session unreachable.
+    /// Whether the edge retries the request until it is answered, without a timeout. If the edge gave up on these requests, an
+    /// ended session could keep its JID or its seats, or a live session could become unreachable.
     pub fn is_repeated_until_answered(&self) -> bool {
         use SessionRequest::{Rebind, Resumable, Unbind};
         matches!(

@@ -8,8 +8,8 @@ use conclave_xmpp::BareJid;
 use super::{ApiToken, Authority, Deletion, ServiceSettings};
 use crate::incarnation::Incarnation;
 
-/// The requests of nodes and administrators. Each is safe to retry if its outcome is unknown; a second `Register` only uses up an
-/// incarnation number.
+/// The requests of nodes and administrators to meta. Each is safe to retry if its outcome is unknown. A repeated `Register` is
+/// not idempotent, but only wastes an incarnation number.
 #[derive(Clone, PartialEq, Debug)]
 pub enum MetaRequest {
     /// Creates the cluster.
@@ -24,14 +24,14 @@ pub enum MetaRequest {
         secret: Secret,
         /// The cluster's CA.
         authority: Authority,
-        /// The initial nodes, which all count as invited.
+        /// The initial nodes. Meta treats them as already invited to the cluster, so they may register.
         nodes: Vec<NewNode>,
         /// The settings of the service.
         service: ServiceSettings,
     },
     /// Invites a new node.
     Invite {
-        /// Where other nodes will reach it.
+        /// The address at which other nodes will reach the invited node.
         peer: String,
     },
     /// Withdraws the invitation of a node that has not joined in time.
@@ -49,9 +49,9 @@ pub enum MetaRequest {
         version: String,
         /// Where clients reach it.
         clients: Vec<String>,
-        /// Where monitoring reaches it over HTTP.
+        /// The node's HTTP address for monitoring.
         http: Option<String>,
-        /// The highest feature level that it supports.
+        /// The highest feature level that the node supports.
         feature_level: u32,
         /// The service settings from the node's own configuration. Meta adopts those for which it has no value yet. The domains
         /// must match the cluster's.
@@ -69,14 +69,14 @@ pub enum MetaRequest {
         /// The node.
         node: u32,
     },
-    /// Drains a node, unless another node is down or draining. If all running nodes request this, the whole cluster is stopping,
-    /// and each may drain.
+    /// Drains a node, unless another node is down or draining. Exception: if all running nodes request this, the whole cluster is
+    /// stopping, so all of them may drain.
     DrainWhenSafe {
         /// The node.
         node: u32,
         /// Whether every Raft group of the node keeps a majority without the node, according to the groups' leaders.
         is_safe: bool,
-        /// The nodes that have recently made the same request. The meta leader fills this in.
+        /// The nodes that have recently requested `DrainWhenSafe`. The leader of meta fills this in.
         leaving: Vec<u32>,
     },
     /// Removes a node permanently.
@@ -97,7 +97,8 @@ pub enum MetaRequest {
     Cleared {
         /// The account.
         account: BareJid,
-        /// The number of the deletion, and the shards that have removed the account from their rooms.
+        /// The shards that have removed the account from their rooms. It also has the deletion's number, because an account name
+        /// can be deleted more than once.
         cleared: Deletion,
     },
     /// Changes a service setting.
@@ -179,16 +180,16 @@ pub enum MetaRefusal {
     LastNode(u32),
     /// The node was designated to create a shard's group, and has not reported success yet.
     Making(u32),
-    /// Some shards would lack a running majority, either during the removal or after it.
+    /// The node cannot be removed: some shards would lack a majority of running replicas, during the removal or after it.
     TooFewRun {
         /// The node that was to be removed.
         node: u32,
         /// The nodes that are down and have replicas of the affected shards, ascending.
         silent: Vec<u32>,
     },
-    /// Too many invitations are open.
+    /// Too many invited nodes have not joined the cluster yet.
     TooManyInvited {
-        /// The maximum number of open invitations.
+        /// The maximum number of nodes that are invited to the cluster but have not joined yet.
         max: u32,
     },
     /// The node ids, or a node's incarnation numbers, are exhausted.
@@ -240,7 +241,7 @@ pub enum MetaRefusal {
         /// The maximum number of tokens.
         max: u32,
     },
-    /// The request needs records of a higher feature level than that of the cluster.
+    /// The cluster's feature level is too low for this request.
     LevelTooLow {
         /// The present level.
         is: u32,

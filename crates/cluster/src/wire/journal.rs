@@ -11,7 +11,8 @@ use crate::journal::{Batch, Handled, SessionUpdate, SnapshotHeader};
 use crate::wire::{Decoded, Undecodable, sessions};
 use v1 as proto;
 
-/// The generated code of `delivery.proto` refers to this module by the name `v1`.
+/// The code generated from `journal.proto`. It must be named `v1`, because the code generated from `delivery.proto` uses that
+/// name.
 #[allow(missing_docs)]
 pub(super) mod v1 {
     include!(concat!(env!("OUT_DIR"), "/conclave.journal.v1.rs"));

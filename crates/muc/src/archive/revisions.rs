@@ -36,12 +36,12 @@ pub struct Lookup {
 /// The metadata of a message or of one of its corrections.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Revision {
-    /// The fields of the message that a tombstone would keep.
+    /// The fields of the message that remain after a retraction.
     pub(crate) message: Retracted,
     origin_id: Option<CompactString>,
     /// If this message is a correction, the id of the corrected message.
     corrects: Option<CompactString>,
-    /// Whether a tombstone has already replaced this message.
+    /// Whether the message has already been retracted, so that only its tombstone remains.
     pub(crate) is_wiped: bool,
     /// Whether this message retracts another one.
     pub(crate) is_retraction: bool,

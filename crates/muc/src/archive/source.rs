@@ -109,7 +109,7 @@ impl Wanted {
     }
 }
 
-/// The batch size of a scan, in messages. It bounds the scan's memory.
+/// How many messages `scan` reads at a time. This bounds its memory use.
 pub(super) const SCANNED_AT_ONCE: usize = 100;
 
 /// Visits up to about `max` messages in the range `wanted`, page by page. Returns whether it visited the whole range.

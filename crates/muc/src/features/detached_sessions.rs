@@ -16,8 +16,8 @@ use crate::planted::{self, Bug};
 use crate::room::{Existing, Room};
 use crate::status::StatusCode;
 
-/// Detaches all sessions of a node incarnation that has ended. Each seat records the index of `entry`, unless it is already
-/// detached.
+/// Detaches all sessions of a node incarnation that has ended. Each seat records the log index at which it was detached; a seat
+/// that is already detached keeps its earlier index.
 pub(crate) fn detach(room: &mut Room, attachment: Attachment, entry: &Entry) -> Vec<Effect> {
     let Some(existing) = room.existing.as_deref_mut() else { return Vec::new() };
     for occupant in with_seats_at(existing, attachment) {
@@ -66,8 +66,8 @@ pub(crate) fn expire(room: &mut Room, session: &Session, since: u64) -> Vec<Effe
     }
 }
 
-/// Removes all sessions of a node incarnation, because stanzas to them were lost. Each session is addressed directly, because its
-/// node no longer knows who is in the room.
+/// Removes all sessions of a node incarnation whose edge has missed frames for good. That edge no longer knows who is in the
+/// room, so the effects name each session that it must notify.
 pub(crate) fn lose(room: &mut Room, attachment: Attachment) -> Vec<Effect> {
     let jid = room.jid().clone();
     let Some(existing) = room.existing.as_deref_mut() else { return Vec::new() };

@@ -1,5 +1,5 @@
-//! Direct invitations (XEP-0249) that the room builds on behalf of operators. The service delivers them. Mediated invitations
-//! from occupants also use this module's [`membership`].
+//! Direct invitations to a room (XEP-0249) that an operator requests. The room only builds the invitation; the requesting node
+//! delivers it. Mediated invitations from occupants also use this module's [`membership`].
 
 use conclave_xmpp::{BareJid, Condition, Element, ns};
 
@@ -10,8 +10,10 @@ use crate::refusal::Refusal;
 use crate::request::{RoomIq, Service};
 use crate::room::{Existing, Outcome};
 
-/// Returns the invitation in the IQ result. If the room is members-only and the invitee is not a member, grants membership and
-/// returns an empty result instead. The service then repeats the request to get the invitation.
+/// Decides an operator's request to invite a user to the room. The IQ result contains the invitation.
+///
+/// If the invitee needs membership to join, this only grants the membership, and the result is empty. The requesting node must
+/// then repeat the request to get the invitation.
 pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     let RoomIq { room, existing, payload: asked, request, context, .. } = *iq;
     let jid = BareJid::parse(asked.attribute("jid").unwrap_or_default());
@@ -33,7 +35,7 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     }
 }
 
-/// The admin item that makes the invitee a member; `None` if the invitee can join without it (§7.8.2).
+/// The `muc#admin` `<item/>` that makes the invitee a member of the room; `None` if the invitee can already join (§7.8.2).
 pub(crate) fn membership(existing: &Existing, jid: &BareJid, service: &Service) -> Result<Option<Element>, Refusal> {
     match existing.authority(jid, service) {
         Affiliation::Outcast => Err(Refusal::not_allowed("this user is banned from the room; lift the ban first")),

@@ -18,7 +18,7 @@ use crate::request::{Context, RoomIq};
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
 
-/// The feature level from which nodes can read tokens.
+/// The feature level from which nodes can read log entries with invite tokens.
 pub(crate) const SINCE: u32 = 4;
 /// The maximum number of valid tokens per room. They stay in memory while the room exists.
 const TOKENS_MAX: usize = 50;
@@ -46,8 +46,8 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     }
 }
 
-/// Whether a user may issue invite tokens. Admins and owners may; members may if the configuration lets them invite. This also
-/// holds in an open room, because a token grants membership.
+/// Whether a user may issue invite tokens. Admins and owners may; members may if the configuration lets them invite. The rule is
+/// just as strict in a room that anyone can join, because a token also grants membership.
 fn may_invite(existing: &Existing, authority: Affiliation) -> bool {
     authority >= Affiliation::Admin || (authority == Affiliation::Member && existing.config.allow_invites)
 }
@@ -119,14 +119,14 @@ pub(crate) fn given<'a>(
     valid(existing, context.now).find(|token| token.token == password).filter(may_still_invite)
 }
 
-/// The change by which a session enters as a member.
+/// The change for a join with an invite token: the user becomes a member of the room, and the session joins.
 pub(crate) fn admitted(existing: &Existing, token: &InviteToken, join: Join, context: &Context) -> Change {
     let jid = join.seat.session.jid.to_bare();
     let membership = affiliation_change::with_consequences(existing, &context.service, jid, Affiliation::Member, None, None);
     Change::Admit(Box::new(Admission { token: token.token.clone(), membership, join }))
 }
 
-/// Applies a change of the tokens, and drops the expired ones.
+/// Applies a change to the room's invite tokens, and drops the expired tokens.
 pub(crate) fn apply(room: &mut Room, change: &TokenChange, entry: &Entry) -> Vec<Effect> {
     let result = match change {
         TokenChange::Issued(token) => room.result_with(entry, &to_element(token, entry.time)),

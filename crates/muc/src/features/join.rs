@@ -25,8 +25,8 @@ use crate::status::StatusCode;
 /// with capabilities and a signature takes about one kilobyte.
 const PRESENCE: Limit = Limit::xml_bytes("a presence in a room", 8 * 1024);
 
-/// Runs the admission checks. The first check refuses a nick without visible characters. A nick that is not a valid resourcepart
-/// never reaches the room.
+/// Decides a join by running the admission checks in order. The nick is already a valid resourcepart, but is refused here if it
+/// has no visible characters.
 pub(crate) fn decide(room: &Room, stanza: &Presence, request: &RoomRequest, context: &Context) -> Result<Outcome, Refusal> {
     let asked = addressed_nick(stanza.head.to.as_ref()).map_err(|refusal| refusal.by(By::Room))?.ok_or_else(no_nick)?;
     let jid = request.session.jid.to_bare();
@@ -106,8 +106,10 @@ pub(crate) fn seat(stanza: &Presence, request: &RoomRequest, context: &Context) 
     Ok(Seat { session, attachment: request.attachment, detached: None, presence, lang, follows: Follows::of(stanza) })
 }
 
-/// Keeps the stored presence if a client rejoins with the same presence. Presences stored before feature level 4 lack the element
-/// that [`avatar::with_update`] adds. Adding that element now would look like a change of presence.
+/// If a client rejoins with an unchanged presence, returns `seat` with the stored presence instead of the new one.
+///
+/// The two can still differ: since feature level 4, [`avatar::with_update`] adds an element to new presences. Other occupants
+/// would see that difference as a change of presence.
 fn as_before(existing: &Existing, nick: &Nick, replaces: Option<&FullJid>, seat: Seat, stanza: &Presence) -> Seat {
     match replaces.and_then(|jid| existing.occupants.get(nick)?.seat(jid)) {
         Some(former) if former.presence == cleaned(&stanza.payloads) => Seat { presence: former.presence.clone(), ..seat },

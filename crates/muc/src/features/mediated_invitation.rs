@@ -16,13 +16,14 @@ use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
 
 const INVITATIONS: Limit = Limit::items("a message", LETTERS_MAX, "invitations");
-/// The limit for the thread id in an invitation's `<continue/>` (§7.9). The message to the invitee contains that id twice.
+/// The size limit of the thread id in an invitation's `<continue/>` (§7.9). The room copies the id twice into the message to the
+/// invitee.
 const THREAD: Limit = Limit::bytes("a thread id", ID_BYTES_MAX);
 
 /// One invitation, as the occupant wrote it.
 struct Invitation<'a> {
     to: Jid,
-    /// §7.8.2: the optional reason. If it is empty, the room still sends the element, because clients look for it.
+    /// §7.8.2: the inviter's reason; empty if none was given. The room always sends `<reason/>`, because clients expect it.
     reason: String,
     /// §7.9: the `<continue/>` element, if the invitation continues a one-to-one chat.
     continued: Option<&'a Element>,
@@ -109,8 +110,8 @@ fn memberships(
     let asker = Asker { authority: asker.authority.max(Affiliation::Admin), ..asker };
     let actor = Actor { nick: Some(inviter.nick.clone()), jid: request.session.jid.clone() };
     let moderation = admin::decide_items(room, &asker, actor, &items.iter().collect::<Vec<_>>())?;
-    // Record the memberships in the moderation log only if an admin or owner invited. Otherwise members could push moderators'
-    // actions out of that log.
+    // Record the new memberships in the moderation log only if the inviter is an admin or owner. That log has a limited size, so
+    // members could otherwise displace the moderators' actions by inviting.
     Ok(Some(Moderation { is_noted: is_admin, ..moderation }))
 }
 

@@ -167,7 +167,8 @@ pub(crate) fn to_others(existing: &Existing, shown: Shown, former_role: Option<R
     Some(Effect::Send { to: Audience::Others(shown.occupant.nick.clone()), what: What::Presence(Box::new(shown)) })
 }
 
-/// Sends the presence to the others who see real JIDs, if the room shows occupants of this role.
+/// Sends an occupant's presence to those other occupants who may see real JIDs. Sends nothing unless the room broadcasts presence
+/// for that occupant's role.
 pub(crate) fn to_other_real_jid_viewers(existing: &Existing, shown: &Shown) -> Vec<Effect> {
     if existing.config.non_anonymous || !existing.config.presence_broadcast.shows(shown.role) {
         return to_others(existing, shown.clone(), None).into_iter().collect();

@@ -12,7 +12,8 @@ use crate::refusal::Refusal;
 use crate::request::{Context, RoomIq};
 use crate::room::Existing;
 
-/// The feature level from which nodes can read a configuration that changes affiliations.
+/// The feature level from which a submitted configuration form may change the lists of owners and admins. Older nodes cannot read
+/// such a log entry.
 const SINCE: u32 = 4;
 
 const ADMINS_VAR: &str = "muc#roomconfig_roomadmins";

@@ -44,8 +44,8 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     }
     nickname::check_length(Some(existing), &jid, &nick)?;
     check_available(existing, &jid, &nick)?;
-    // If the account is a member only through its domain, registering adds an affiliation record, which counts against the room's
-    // limit.
+    // An account may be a member only because its whole domain is. Registering then gives the account its own affiliation, so
+    // check the room's limit on affiliations.
     if !existing.affiliates.contains_key(&jid) {
         admin::check_places(existing, 1)?;
     }

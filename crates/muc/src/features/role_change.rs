@@ -1,5 +1,5 @@
-//! Changes of roles by moderators: kick (§8.2), voice (§8.3-8.4), moderator (§9.6-9.7), and the lists of roles (§8.5, §9.8). Bans
-//! and lost memberships also remove occupants by [`apply`].
+//! Role changes by moderators: kick (§8.2), voice (§8.3-8.4), moderator (§9.6-9.7), and the lists of roles (§8.5, §9.8).
+//! [`apply`] is also used to remove an occupant who is banned or loses membership.
 
 use std::sync::Arc;
 
@@ -26,7 +26,7 @@ pub(crate) fn decide(existing: &Existing, asker: &Asker, item: &Element, role: R
     if role != target.role || timed::has_end(item) {
         check_rank(existing, asker, target, role)?;
     }
-    // A timed mute affects the account under all its nicks.
+    // A timed mute affects all occupants of the target's account, so the moderator must be allowed to mute each of them.
     if role == Role::Visitor && timed::has_end(item) {
         existing.occupants_of(&target.jid).iter().try_for_each(|other| check_rank(existing, asker, other, role))?;
     }

@@ -77,8 +77,8 @@ impl Room {
         }
     }
 
-    /// Whether a request bypasses the room tombstone. Operators can recreate the room, by joining it or with a command. Former
-    /// owners cannot, because they have sent the occupants elsewhere.
+    /// Whether a request is allowed although the room has a tombstone. Leaves are allowed, and operators may recreate the room
+    /// with a join or a command. Former owners may not recreate it: by destroying it, they sent its occupants elsewhere.
     fn passes(&self, request: &RoomRequest, context: &Context) -> bool {
         match &request.what {
             RequestBody::Gone { .. } => true,

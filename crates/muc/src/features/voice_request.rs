@@ -31,7 +31,7 @@ pub(crate) fn decide(
     let (existing, sender) = room.must_be_occupant(&request.session)?;
     let form = DataForm::submitted(x, ns::MUC_REQUEST)?;
     if form.kind == FormKind::Cancel {
-        // §8.6: the moderator skips the request.
+        // §8.6: the moderator has chosen not to act on the voice request.
         return Ok(Outcome::Nothing);
     }
     check_role(&form)?;

@@ -97,7 +97,7 @@ impl AccountStore {
         }
     }
 
-    /// Creates an account. The caller must not cancel this future, or that of any other account change.
+    /// Creates an account. Like every change of an account, this is not cancel-safe: the caller must await it to the end.
     pub async fn add(&self, name: &str, password: &str) -> Result<BareJid, AccountError> {
         let account = self.account(name)?;
         let credentials = self.derive(password).await?;

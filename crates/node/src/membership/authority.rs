@@ -5,7 +5,8 @@ use rcgen::{
     KeyUsagePurpose,
 };
 
-/// A CA with its key. Its certificates need no expiry, because nodes refuse a removed node even if its certificate is valid.
+/// A CA with its key. The certificates that it issues need not expire: nodes refuse a peer that was removed from the cluster,
+/// even if the peer's certificate is valid.
 pub(crate) struct Authority {
     /// In PEM.
     pub certificate: String,
@@ -14,7 +15,7 @@ pub(crate) struct Authority {
     issuer: Issuer<'static, KeyPair>,
 }
 
-/// A node's certificate and private key. The certificate proves the node's number.
+/// A node's certificate and private key. The certificate proves the node's id to its peers.
 pub(crate) struct Certified {
     /// In PEM.
     pub certificate: String,
@@ -50,7 +51,8 @@ impl Authority {
     }
 }
 
-/// The parameters of the CA certificate. They must never change, because the nodes' certificates refer to them.
+/// The parameters of the CA certificate. No version may change them: new node certificates take their issuer from these
+/// parameters, and it must match the cluster's existing CA certificate.
 fn authority_params(cluster: &str) -> CertificateParams {
     let mut params = CertificateParams::default();
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));

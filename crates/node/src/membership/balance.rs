@@ -18,8 +18,8 @@ use crate::locks::Locked;
 /// A replica that has acknowledged nothing for this long (several heartbeats) is not offered the leadership.
 const SILENT_MAX: Duration = Duration::from_secs(1);
 
-/// Caches each shard's preferred home, and the state of meta used to compute it. The preferred homes rarely change, but every
-/// group leader on this node asks several times a second and at each change of meta.
+/// Caches each shard's preferred home, with the state of meta from which it was computed. The result rarely changes, but every
+/// Raft leader on this node needs it several times a second, and at each change of meta.
 #[derive(Debug, Default)]
 pub(super) struct PreferredHomes(Mutex<Option<Reckoned>>);
 
@@ -136,8 +136,8 @@ fn is_draining(meta: &Meta, node: u32) -> bool {
     meta.nodes().get(&node).is_some_and(|entry| entry.draining || entry.state == NodeState::Leaving)
 }
 
-/// The draining and leaving nodes. They must not become leader even if the chosen successor is slow: they would hand over again,
-/// and the group would pause twice.
+/// The nodes that are draining or leaving the cluster. A leadership transfer bars them from winning, even if the intended new
+/// leader is slow. Such a node would have to transfer the leadership again, which would pause the group a second time.
 fn draining(meta: &Meta) -> Vec<NodeId> {
     meta.nodes().keys().copied().filter(|node| is_draining(meta, *node)).map(raft_id).collect()
 }

@@ -20,7 +20,8 @@ pub struct ClusterSettings {
     pub peer_listen: Option<SocketAddr>,
     /// The address (`host:port`) at which other nodes reach this one. `None`: derived from the identity or the listening address.
     pub peer_advertise: Option<String>,
-    /// How this node forms or joins a cluster through seeds. `None`: it was invited, or is to create a cluster.
+    /// How this node forms or joins a cluster through seeds. `None` if it uses no seeds: it then joins with a token from `cluster
+    /// invite`, or creates a new cluster.
     pub entering: Option<Entering>,
     /// The number of shards. Used only when the cluster is created.
     pub shards: u16,
@@ -45,15 +46,16 @@ pub struct ClusterTiming {
     /// A node that has sent no heartbeat for this long counts as dead, and its sessions are detached. The cluster-wide setting
     /// `node_silent_ms` overrides this.
     pub silent_max: Duration,
-    /// A node whose process is known to have exited counts as dead after this long. The delay lets a restarting node end its old
-    /// incarnation itself.
+    /// How long meta waits before it declares a node dead whose process is known to have exited. A node that restarts within this
+    /// time ends its old incarnation itself.
     pub dead_max: Duration,
-    /// How long another node must have been the preferred leader before leadership moves to it. The delay avoids transfers right
-    /// after a change, when all nodes are busy.
+    /// A group's leader hands over to the node that meta prefers only after that preference has lasted this long. The delay
+    /// avoids transfers right after a change of the cluster, when all nodes are busy.
     pub calm: Duration,
-    /// How often a leader rechecks a group that still needs a change.
+    /// How often a node rechecks a Raft group whose replicas or leader are not yet where meta wants them.
     pub look_again: Duration,
-    /// How long an invitation stays open before the leader of meta withdraws it. A new leader restarts the timer.
+    /// How long an invited node has to join the cluster. The leader of meta then withdraws the invitation. A new leader restarts
+    /// the timer.
     pub invitation_max: Duration,
     /// How long a node must be down before a new node with the same address may replace it. The delay allows for a restart.
     pub succeed_after: Duration,

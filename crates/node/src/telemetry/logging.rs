@@ -57,7 +57,7 @@ pub fn init(directives: &str, format: LogFormat) {
     }
 }
 
-/// Replaces the log directives. Returns the number of this change, for [`change_back`].
+/// Replaces the log filter with `directives`. Returns a sequence number, with which [`change_back`] can undo this change.
 pub fn change(directives: &str) -> Result<u64, String> {
     check_directives(directives)?;
     let number = CHANGES.fetch_add(1, Ordering::SeqCst) + 1;
@@ -74,7 +74,8 @@ pub fn change_back(number: u64, directives: &str) -> bool {
 fn set(directives: &str) -> Result<(), String> {
     let levels = LEVELS.get().ok_or("logging is not initialized in this process")?;
     levels.reload(targets(directives)).map_err(|cause| cause.to_string())?;
-    // Libraries that use the `log` crate check this level first.
+    // Update the `log` crate's own maximum level too. Libraries that use that crate check it before our filter sees their
+    // messages.
     log::set_max_level(LevelFilter::current().to_string().parse().unwrap_or(log::LevelFilter::Trace));
     Ok(())
 }
@@ -147,8 +148,8 @@ const MOVED: &[(&str, &str)] = &[
 /// the new path.
 fn with_moved_targets(directives: &str) -> String {
     let mut named: Vec<_> = directives.split(',').filter_map(|directive| directive.split_once('=')).collect();
-    // If two directives have the same target, the later one wins. So the added directives go from general to specific, and the
-    // user's original ones come last.
+    // Of two directives with the same target, the later one wins. Sort by length, so that a directive derived from a specific
+    // module overrides one derived from its parent. The user's original directives go last, and override both.
     named.sort_by_key(|(target, _)| target.len());
     let mut all = Vec::new();
     for (target, level) in named {

@@ -20,7 +20,7 @@ const ROUND_MAX: Duration = Duration::from_secs(5);
 
 type Asked = oneshot::Sender<Result<u64, GroupRefusal>>;
 
-/// A handle to the task that runs the heartbeat rounds.
+/// A handle to the task that confirms barriers by sending rounds of heartbeats.
 pub(crate) struct Barrier(mpsc::Sender<Asked>);
 
 impl Barrier {
@@ -29,7 +29,7 @@ impl Barrier {
         let (asked, mut waiting) = mpsc::channel::<Asked>(WAITING_MAX);
         tokio::spawn(async move {
             let mut batch = Vec::new();
-            // A round counts only for callers that asked before it began.
+            // A round of heartbeats confirms only the barriers that were requested before the round began.
             while waiting.recv_many(&mut batch, WAITING_MAX).await > 0 {
                 held(&leases).is_proving = true;
                 let outcome = round(&raft, timing).await;
@@ -42,7 +42,8 @@ impl Barrier {
         Self(asked)
     }
 
-    /// Waits for a round that began after this call. Returns the read index, up to which this replica has applied the log.
+    /// Waits until a majority confirms a round of heartbeats that began after this call. Returns the read index; this replica has
+    /// applied the log up to it.
     pub async fn pass(&self) -> Result<u64, GroupRefusal> {
         let (asked, outcome) = oneshot::channel();
         self.0.send(asked).await.map_err(|_| GroupRefusal::stopped())?;

@@ -10,7 +10,7 @@ use crate::transport::tests::line::SlowLine;
 
 const MEGABIT: f64 = 125_000.0;
 
-/// More than the 300 entries that openraft sends at once.
+/// The number of entries in the test. It exceeds the 300 that openraft sends in one append.
 const ENTRIES: usize = 350;
 
 impl Trial {
@@ -57,7 +57,8 @@ async fn a_barrier_passes_between_distant_nodes_but_not_without_a_majority() {
         loop {
             let leader = trial.leader().await;
             let group = &trial.groups[&leader];
-            // One barrier is not enough: the replies to the leader's first appends may confirm it.
+            // Pass three barriers. The first alone would not test heartbeats, because the replies to the new leader's first
+            // appends may confirm it.
             if group.read_barrier().await.is_ok() && group.read_barrier().await.is_ok() && group.read_barrier().await.is_ok() {
                 return leader;
             }

@@ -117,7 +117,7 @@ pub(crate) async fn create(replica: &Replica, voters: &[NodeId]) -> Result<(), G
     let voters: BTreeSet<u64> = voters.iter().map(|voter| voter.0).collect();
     let failed = |reason: String| GroupStartError::Failed { group: replica.group, reason };
     match replica.raft.initialize(voters).await {
-        // openraft does not wait for the disk here.
+        // `initialize` returns before the group's first entry is on disk, so wait for the sync.
         Ok(()) => replica.log.on_disk().await.map_err(|error| failed(error.to_string())),
         Err(RaftError::APIError(InitializeError::NotAllowed(_))) => Err(GroupStartError::Exists(replica.group)),
         Err(error) => Err(failed(error.to_string())),
@@ -169,21 +169,24 @@ fn config(settings: &RaftSettings) -> Result<Arc<Config>, String> {
     let millis = |duration: std::time::Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
     let config = Config {
         cluster_name: settings.identity.cluster.clone(),
-        // Pulses decide when heartbeats are sent, so this value acts only as a heartbeat's timeout. A barrier cannot pass if a
-        // round trip takes longer, so we use the maximum that openraft allows.
+        // openraft uses this value as both the interval and the timeout of heartbeats. Only the timeout matters here, because our
+        // pulses decide when heartbeats are sent. A barrier fails if its heartbeats time out, so use the maximum that openraft
+        // allows.
         heartbeat_interval: millis(settings.timing.election_min).saturating_sub(1),
         election_timeout_min: millis(settings.timing.election_min),
         election_timeout_max: millis(settings.timing.election_max),
         // A node that returns from a partition must not depose a working leader.
         enable_pre_vote: Some(true),
-        // A restarted leader must be elected again. Otherwise two runs of the process would share one `Leadership`.
+        // A restarted leader must be elected again. Otherwise it would keep its term, and its `Leadership` before and after the
+        // restart could not be told apart.
         enable_leader_restore: Some(false),
-        // The replica triggers checkpoints itself, because it also uses a time interval.
+        // The replica triggers checkpoints itself, because openraft's policy cannot trigger them by elapsed time.
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: settings.sizes.keep_entries,
         // Each purge writes a log record, so purging entry by entry would double the writes.
         purge_batch_size: (settings.sizes.keep_entries / 4).clamp(1, 256),
-        // Proposals are already limited by bytes before they reach this queue.
+        // This queue can be long without using much memory, because the total bytes of proposals are limited before they reach
+        // it.
         api_channel_size: Some(4096),
         ..Config::default()
     };
@@ -192,7 +195,8 @@ fn config(settings: &RaftSettings) -> Result<Arc<Config>, String> {
 
 /// Turns openraft's timer on or off whenever the replica's role changes. Reports a failure if openraft's task ends unexpectedly.
 async fn watch_core(failure: tokio::sync::watch::Sender<Option<String>>, replica: Arc<Replica>) {
-    // The server metrics seldom change, and their channel closes when openraft's task ends.
+    // Watch the server metrics: they show role changes, and seldom change otherwise. Their channel also closes when openraft's
+    // task ends.
     let mut changes = replica.raft.server_metrics();
     loop {
         pulse::set_clock(&replica);

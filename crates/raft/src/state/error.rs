@@ -3,7 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// Why a state cannot be read, stored or received.
+/// Why a group's state cannot be read, stored, or received from a peer.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum StateError {
     /// The data is corrupt. A database must be moved aside and rebuilt; a snapshot must be sent again.

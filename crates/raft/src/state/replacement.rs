@@ -9,7 +9,7 @@ use super::head::Head;
 use super::store::Shared;
 use super::{Pair, StateError, StateHash, check_lengths};
 
-/// The target size of a batch. A batch exceeds it by at most one pair.
+/// The new state is written in batches of about this size. A batch exceeds it by at most one key-value pair.
 const PIECE_BYTES: usize = 1024 * 1024;
 
 /// See [`super::StateStore::replace`].
@@ -31,7 +31,7 @@ pub(super) fn replace(
     let hash = head.hash;
     let old = shared.live("replace a group's state in", |writer| {
         shared.queue.drop_group(group);
-        // The records must be on disk before the header refers to them.
+        // Sync the new records before `switch` makes the group's header point to them.
         writer.sync()?;
         let old = writer.switch(group, head)?;
         writer.sync()?;

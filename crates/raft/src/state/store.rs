@@ -31,10 +31,11 @@ pub(crate) struct StateStore {
 }
 
 impl StateStore {
-    /// Opens or creates the database in `dir/state`, and reads the headers of its groups.
+    /// Opens or creates the database in `dir/state`, and reads each group's header record.
     ///
     /// # Errors
-    /// [`StateError::Damaged`] if the database does not open, lacks saved writes, or has disappeared. No file is removed then.
+    /// [`StateError::Damaged`] if the database does not open, has lost synced writes, or has disappeared. No file is removed
+    /// then.
     pub fn open(dir: &Path) -> Result<StateStore, StateError> {
         let path = dir.join(DIRECTORY);
         let writer = guarded(&path, || open_writer(dir, &path))?;
@@ -187,12 +188,15 @@ fn open_writer(dir: &Path, path: &Path) -> Result<Writer, StateError> {
     Writer::new(database, saves, found)
 }
 
-/// Moves `dir/state` and `dir/state.saves` to the first free `dir/state.damaged-<n>`, and returns that path. The store must be
-/// closed. Nothing is deleted, to allow a diagnosis. After a crash between the two moves, the next start does the second.
+/// Moves a damaged database (`dir/state`) and its write counter (`dir/state.saves`) to the first free `dir/state.damaged-<n>`,
+/// where they stay for diagnosis. Returns that path. The store must be closed.
+///
+/// If the process crashes after moving the database, the next start moves the counter.
 pub(crate) fn set_aside(dir: &Path) -> io::Result<PathBuf> {
     let aside = (1..).map(|n| dir.join(format!("{DIRECTORY}.damaged-{n}")));
     let aside = aside.into_iter().find(|path| path.symlink_metadata().is_err()).ok_or(io::ErrorKind::AlreadyExists)?;
-    // Move the database first. If we crash now, the remaining `state.saves` tells the next start that the database is missing.
+    // Move the database before its write counter, `state.saves`. After a crash in between, the next start finds a counter without
+    // a database, and so detects the loss.
     match std::fs::rename(dir.join(DIRECTORY), &aside) {
         Err(cause) if cause.kind() == io::ErrorKind::NotFound => DirBuilder::new().mode(0o700).create(&aside)?,
         moved => moved?,

@@ -24,7 +24,8 @@ use crate::node::held;
 /// a dying process may close its listener after its other sockets.
 const LOOKS_AFTER_MILLIS: [u64; 8] = [0, 1, 2, 4, 8, 16, 32, 64];
 
-/// A dying process closes its remaining sockets within this time.
+/// How long we assume that an exiting peer process takes to close all its sockets. A connection that stays open longer shows that
+/// the peer is alive.
 const DYING_MAX: Duration = Duration::from_millis(200);
 
 /// The maximum number of addresses tried for one host name.
@@ -132,7 +133,8 @@ impl Dialler {
             Some(End::Broken) if brief => return self.glance(met).await,
             Some(End::Broken) => return self.check(met).await,
             Some(End::Failed(reason)) => Failure::Other(format!("the connection failed: {reason}")),
-            // `Cut` occurs only when the peer is removed or this node stops. Both also cancel this task.
+            // `Cut` occurs only when the peer is removed or this node stops. Either event cancels this task, so just wait for
+            // that.
             Some(End::Cut) => std::future::pending().await,
             Some(End::Closed) => {
                 let limit = self.local.limits.ping_max;
@@ -164,7 +166,8 @@ impl Dialler {
             if let Event::Broke { life } = event {
                 tokio::select! {
                     biased;
-                    // Our outgoing connection has ended too. The caller will check whether the peer is dead.
+                    // Our own connection to the peer ended during the `is_gone` test. The caller will check whether the peer is
+                    // dead.
                     end = &mut *ended => return Some(end.unwrap_or(End::Closed)),
                     gone = self.is_gone(life) => if gone { return None },
                 }
@@ -191,8 +194,8 @@ impl Dialler {
         made
     }
 
-    /// Like `check`, for a connection that broke soon after it was made. Only tests whether the peer still listens, because
-    /// reconnecting at once could loop indefinitely.
+    /// Handles a connection that broke soon after it was made. Tests whether the peer still listens, and returns the matching
+    /// failure. Unlike `check`, it does not reconnect at once, because that could become an endless loop.
     async fn glance(&mut self, life: [u8; 16]) -> Result<Connection, Failure> {
         self.peer.set(Link::Checking);
         let gone = self.is_gone(life).await;
@@ -213,7 +216,8 @@ impl Dialler {
                 }
                 Err(error) if is_broken(&error) => {}
                 Err(_) => return false,
-                // The peer never sends first, so any result of a read means that the connection has ended.
+                // The peer sends nothing until we do, so the read returns only if the connection ends. A timeout means that the
+                // peer is still alive.
                 Ok(mut tcp) => match timeout(DYING_MAX, tcp.read_u8()).await {
                     Ok(_) => {}
                     Err(_) => return false,

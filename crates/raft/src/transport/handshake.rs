@@ -137,7 +137,8 @@ fn expected<'a>(
     Expected { cluster: &local.cluster, us: local.node, dialled, certified, absent, remembered: None }
 }
 
-/// Interprets the peer's answer to our `Hello`. A permanent rejection also marks this node as failed.
+/// Interprets the peer's answer to our `Hello`. If the peer rejects this node permanently, also stores the reason in
+/// `local.unfit`, which marks this node as failed.
 fn answered(local: &Local, node: NodeId, answer: Answer) -> Result<Option<Hello>, Failure> {
     if answer.refusal.is_empty() {
         return Ok(answer.hello);

@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::{ANSWER_BYTES_MAX, AdminRequest, AdminResponse, identity, socket};
 use crate::cli::terminal;
 
-/// The timeout for one response. The node may be deriving password keys for several administrators at once.
+/// The timeout for one response. It is long because the node may be busy hashing passwords for several administrators.
 const ANSWER_MAX: Duration = Duration::from_secs(30);
 
 /// A connection to a node.
@@ -61,7 +61,8 @@ impl AdminClient {
         }
     }
 
-    /// Sends a request and waits for the response. The text of a refusal may quote a user, and is returned escaped.
+    /// Sends a request and waits for the response. Escapes the text of a refusal for the terminal, because it may contain user
+    /// input.
     pub fn ask(&mut self, ask: &AdminRequest) -> Result<AdminResponse, ClientError> {
         let line = self.exchange(ask).map_err(|cause| ClientError::NoAnswer(self.path.clone(), cause))?;
         match serde_json::from_str(&line) {

@@ -20,7 +20,7 @@ pub trait Rooms: Send + Sync {
     async fn list(&self) -> Result<Vec<RoomRow>, String>;
     /// Describes a room and its home. The result names the shard's home even if the room does not exist.
     async fn show(&self, room: BareJid) -> Result<RoomShown, String>;
-    /// Sends a request from the service to the home of a room. Returns the payload of the response, if it has one.
+    /// Sends an operator's request to a room's home, in the name of the MUC service. Returns the response's payload, if any.
     async fn act(&self, room: BareJid, request: ServiceRequest) -> Result<Result<Option<Element>, NotDone>, String>;
     async fn search(&self, search: Search) -> Result<Vec<FoundRoom>, String>;
     /// Sends an invitation from the room. Returns whether a session of the account received it.

@@ -44,7 +44,7 @@ pub fn run(TokenArgs { command, node }: &TokenArgs, out: &mut impl Write) -> Res
             let may = request.may.iter().map(|right| right.trim().to_owned()).collect();
             let ask = AdminRequest::TokenAdd(TokenAdd { may, ..request.clone() });
             let AdminResponse::TokenMade { token } = obtain(node, &ask)? else { return Err(CliError::strange()) };
-            // Nothing else is printed, so that scripts can take the output as it is.
+            // Print only the token, so that scripts can use the output without parsing it.
             token + "\n"
         }
         TokenCommand::List(form) => {

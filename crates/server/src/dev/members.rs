@@ -10,7 +10,7 @@ use conclave_node::membership;
 use super::DevError;
 use crate::cli::args::DevArgs;
 
-/// The offsets from `--port` of each kind of port. The gaps leave room for all nodes.
+/// Each kind of port has a range that starts at `--port` plus its offset. A range has one port for each node.
 const TLS_OFFSET: u16 = 100;
 const HTTP_OFFSET: u16 = 200;
 const PEER_OFFSET: u16 = 300;
@@ -64,8 +64,8 @@ pub(super) fn places(
     let places: Vec<NodeLayout> = (1..=dev.nodes).zip(peers.iter().copied()).map(place).collect();
     check(&places, known.is_some())?;
     if known.is_none() {
-        // Store the peer addresses only after the port check has passed. After a failed check, the user must be able to retry
-        // with other ports.
+        // Store the peer addresses only after `check` has accepted the ports. Later runs reuse the stored addresses, so storing
+        // unusable ones would keep the user from retrying with other ports.
         store_peers(dir, &peers)?;
     }
     Ok(places)

@@ -17,7 +17,8 @@ use super::{DevError, DevNodeLine, Nodes, banner, nodes_json, probe};
 use crate::admin::NodeStatus;
 use crate::cli::complaint::complain;
 
-/// How often nodes are polled. A child process is polled only until it is ready.
+/// How often the supervisor polls the nodes' admin sockets. It polls its own child processes only until they are ready, because
+/// it sees their exit directly.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The timeout for polling a node. It is short because kill and start commands wait during a poll. A timeout leaves the node's
@@ -53,19 +54,19 @@ pub(super) enum State {
     Down,
 }
 
-/// A node as the page shows it.
+/// A node as the web page of `conclave dev` shows it.
 #[derive(Clone, Serialize, Debug)]
 pub(super) struct NodeView {
     pub node: usize,
     pub state: State,
-    /// The process id, or how the node exited.
+    /// Text for display: the node's process id while it runs, or else how it exited.
     detail: String,
     websocket: Option<String>,
     #[serde(skip)]
     pub dir: PathBuf,
 }
 
-/// The page's handle to the supervisor.
+/// The handle through which the web page of `conclave dev` watches, kills and starts nodes.
 pub(super) struct Control {
     pub views: watch::Receiver<Vec<NodeView>>,
     commands: mpsc::Sender<Command>,
@@ -84,7 +85,7 @@ struct Command {
 }
 
 impl Control {
-    /// Returns when the process has been killed or spawned.
+    /// Asks the supervisor to kill or start a node. Returns when the node's process has been killed or spawned.
     pub(super) async fn act(&self, node: usize, action: Action) -> Result<(), ActionError> {
         let (done, result) = oneshot::channel();
         self.commands.send(Command { node, action, done }).await.map_err(|_| ActionError::ShuttingDown)?;
@@ -101,8 +102,8 @@ impl Supervisor {
         (Supervisor { views, commands }, Control { views: watched, commands: sender })
     }
 
-    /// Runs until the last node exits, and returns that exit as an error. Keeps running if the user killed that node from the web
-    /// page.
+    /// Supervises the nodes until none is running, and returns the last node's exit as an error. Does not return if the user
+    /// killed the last node from the web page.
     pub(super) async fn run(mut self, nodes: &mut Nodes) -> DevError {
         let mut polls = interval(POLL_INTERVAL);
         polls.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -159,7 +160,8 @@ impl Supervisor {
             let is_up = self.state(node) == Some(State::Up);
             let child = nodes.running.iter().find(|child| child.number == node);
             match result {
-                // Another process owns the directory, so the child is about to fail.
+                // The answer came from a process other than our child. That process has locked the node's directory, so the child
+                // will fail to start.
                 Ok(status) if child.is_some_and(|child| child.pid() != Some(status.pid)) => {}
                 Ok(status) if !is_up || status.pid != nodes.lines[node - 1].pid => self.came_up(nodes, node, &status),
                 Err(cause) if is_up && matches!(cause.kind(), ErrorKind::NotFound | ErrorKind::ConnectionRefused) => {
@@ -222,7 +224,8 @@ async fn kill(nodes: &mut Nodes, node: usize) -> Result<(), DevError> {
     if let Some(at) = nodes.running.iter().position(|child| child.number == node) {
         return nodes.running.remove(at).kill().await;
     }
-    // Ask the node for its current pid. The node is not a child process, so the system may have reused the stored pid.
+    // Ask the node for its pid instead of using the stored one. The node is not our child, so it may have exited unnoticed, and
+    // another process may have the stored pid by now.
     let pid = status(&nodes.places[node - 1].dir).await.map_err(DevError::Process)?.pid;
     let pid = i32::try_from(pid).ok().and_then(Pid::from_raw).ok_or(DevError::Process(ErrorKind::InvalidData.into()))?;
     kill_process(pid, Signal::KILL).map_err(|cause| DevError::Process(cause.into()))

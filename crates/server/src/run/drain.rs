@@ -35,7 +35,8 @@ pub async fn follow(node: Arc<Node>) {
     }
     node.cluster.hand_over(HAND_OVER_MAX).await;
     node.end_streams().await;
-    // Occupants that were connected to this node can reconnect through another one within the grace period.
+    // Ask meta to end this node's incarnation. The node's occupants keep their seats if they reconnect through another node
+    // within the grace period.
     let incarnation = *me.borrow();
     while let Err(error) = node.cluster.ask(MetaRequest::End { incarnation, why: EndReason::Drained }).await {
         warn!(%error, "cannot report to the cluster that this node is drained; retrying");

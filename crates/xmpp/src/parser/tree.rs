@@ -1,4 +1,5 @@
-//! Builds an [`Element`] from a complete stanza with quick-xml. Earlier steps have made the checks that quick-xml omits.
+//! Builds an [`Element`] from a complete stanza with quick-xml. The parser's earlier stages have already made the well-formedness
+//! checks that quick-xml omits.
 
 use quick_xml::XmlVersion;
 use quick_xml::escape::resolve_xml_entity;
@@ -10,7 +11,8 @@ use super::namespaces::Namespaces;
 use crate::element::{Attribute, Element};
 use crate::ns;
 
-/// Parses a stanza within the stream's `namespaces`. `namespace_bytes_max` limits the total size of its expanded namespaces.
+/// Parses a stanza with the stream's `namespaces` in scope. `namespace_bytes_max` limits the total length of the namespace URIs,
+/// where a URI counts once for each element or attribute in that namespace.
 pub(super) fn read(stanza: &str, namespaces: &mut Namespaces, namespace_bytes_max: usize) -> Result<Element, Fault> {
     let mut tree = Tree { open: Vec::new(), namespaces, namespace_bytes: 0, namespace_bytes_max };
     let mut reader = Reader::from_str(stanza);
@@ -154,7 +156,7 @@ fn add_attribute(
     Ok(())
 }
 
-/// The fault for input that passed the scanner and the checks, but that quick-xml rejects.
+/// The error for input that passed the parser's own checks, but that quick-xml rejects.
 fn unreadable(at: usize) -> Fault {
     Fault::malformed(at, "invalid XML")
 }

@@ -58,7 +58,8 @@ impl Stream {
         Ok(())
     }
 
-    /// Completes the login if the resumption succeeded. If `session` is `None`, continues with the inline bind.
+    /// Continues a SASL2 login after its attempt to resume a session. If `session` is `Some`, the login is complete. Otherwise
+    /// the resumption failed, and the login goes on to bind a resource.
     pub(super) fn resumed_inline(&mut self, outcome: Element, session: Option<FullJid>, out: &mut Vec<Action>) -> Done {
         self.inline().into_iter().for_each(|inline| inline.outcomes.push(outcome.clone()));
         if session.is_none() {

@@ -17,7 +17,7 @@ pub(super) fn encode_change(change: &Change, level: u32) -> proto::entry::Change
     use proto::entry::Change as To;
     match change {
         Change::Join(join) => To::Join(encode_join(join, level)),
-        // Homes propose `Admit` and `Token` only from level 4 on.
+        // No check of `level` is needed: homes propose `Admit` and `Token` only from feature level 4 on.
         Change::Admit(admission) => To::Admission(proto::Admission {
             token: admission.token.to_string(),
             membership: Some(encode_item(&admission.membership, level)),
@@ -38,19 +38,19 @@ pub(super) fn encode_change(change: &Change, level: u32) -> proto::entry::Change
             renamed: rename.renamed && level >= 2,
         }),
         Change::Message(said) => To::Message(encode_said(said, level)),
-        // Homes propose `Announce` and `Create` only from level 3 on.
+        // No check of `level` is needed: homes propose `Announce` and `Create` only from feature level 3 on.
         Change::Announce(announcement) => To::Announcement(proto::Announcement {
             id: announcement.id.as_ref().map(ToString::to_string),
             content: announcement.content.as_str().to_owned(),
         }),
-        // Homes propose this only from level 4 on.
+        // No check of `level` is needed: homes propose `Retract` only from feature level 4 on.
         Change::Retract(retraction) => To::Retract(proto::Retraction {
             id: retraction.id.to_string(),
             by: retraction.by.to_string(),
             reason: retraction.reason.clone(),
             revisions: encode_revisions(&retraction.revisions, level),
         }),
-        // Homes propose this only from level 6 on.
+        // No check of `level` is needed: homes propose `TrimHistory` only from feature level 6 on.
         Change::TrimHistory(before) => To::TrimHistoryMs(before.0),
         Change::Create(whole) => To::Create(proto::WholeRoom {
             config: Some(encode_config(&whole.config)),
@@ -66,12 +66,12 @@ pub(super) fn encode_change(change: &Change, level: u32) -> proto::entry::Change
             To::NotedModeration(encode_moderation(moderation, level))
         }
         Change::Moderate(moderation) => To::Moderation(encode_moderation(moderation, level)),
-        // Homes propose `Invite` and `Reaffirm` only from level 6 on.
+        // No check of `level` is needed: homes propose `Invite` and `Reaffirm` only from feature level 6 on.
         Change::Invite(change) => To::Invitations(encode_invitations(change, level)),
         Change::Reaffirm(items) => {
             To::Reaffirm(proto::Moderation { actor: None, items: items.iter().map(|item| encode_item(item, level)).collect() })
         }
-        // Homes propose this only from level 4 on.
+        // No check of `level` is needed: homes propose `Unmute` only from feature level 4 on.
         Change::Unmute(unmute) => {
             To::Unmute(proto::Unmute { jid: unmute.jid.to_string(), heard: unmute.heard.iter().map(Nick::to_string).collect() })
         }
@@ -93,7 +93,7 @@ pub(super) fn encode_change(change: &Change, level: u32) -> proto::entry::Change
             reason: end.reason.clone(),
             grave_until_ms: end.tombstone_until.map(|until| until.0).filter(|_| level >= 4),
         }),
-        // Homes propose `VCard` and `Hat` only from level 4 on.
+        // No check of `level` is needed: homes propose `VCard` and `Hat` only from feature level 4 on.
         Change::VCard(vcard) => To::Vcard(looks::encode_vcard(vcard.as_deref())),
         Change::Hat(change) => To::Hat(looks::encode_hat_change(change)),
         Change::Detach { attachment } => To::Detach(attachment.0),

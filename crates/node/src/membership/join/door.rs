@@ -24,14 +24,16 @@ use crate::membership::error::ClusterError;
 use crate::membership::registration::certify;
 use crate::membership::{Cluster, ClusterSettings, Inner, registration};
 
-/// The limits on concurrent connections: in total, and per IP address. New nodes are few, and ask once a second.
+/// The limits on concurrent connections to the join port: in total, and per IP address. They can be low, because few nodes join
+/// at a time, and each asks only once a second.
 const CONNECTIONS_MAX: usize = 64;
 const CONNECTIONS_OF_ONE_MAX: usize = 8;
 
 /// The timeout of a whole connection. Admitting a node needs a commit in meta, which may have to elect a leader first.
 const CONNECTION_MAX: Duration = Duration::from_secs(10);
 
-/// How long a caller with a wrong secret still counts against the connection limits, so that guessing is slow.
+/// A connection that used a wrong cluster secret counts against the connection limits for this much longer. This slows down
+/// guessing.
 const WRONG_SECRET_PAUSE: Duration = Duration::from_secs(1);
 
 /// The minimum interval between warnings about callers with a wrong secret.
@@ -51,14 +53,15 @@ pub(in crate::membership) struct Door {
 /// Whether this node belongs to a cluster yet.
 enum State {
     New(Newcomer),
-    /// The node has an identity. The `Weak` is empty until `open_for` is called.
+    /// The node belongs to a cluster. The `Weak` points to the running node, and is empty until `open_for` is called.
     Member(wire::Member, Weak<Inner>),
 }
 
 impl Door {
-    /// Opens the join port, and serves it until `stop`. Returns `None` if the settings have no cluster secret.
+    /// Opens the join port, and serves it until `stop` is cancelled. Returns `None` if the settings have no cluster secret.
     ///
-    /// `cluster` is the name of this node's cluster. If the node has no cluster yet, it describes itself to callers with `new`.
+    /// `cluster` is the name of this node's cluster. If it is `None`, other nodes that connect get `new` as this node's
+    /// description.
     pub async fn open(
         settings: &ClusterSettings,
         new: Newcomer,
@@ -67,7 +70,8 @@ impl Door {
     ) -> Result<Option<Arc<Door>>, ClusterError> {
         let Some(entering) = &settings.entering else { return Ok(None) };
         match Secrets::read(&entering.secret_file) {
-            // A member can run without the secret. The file is reread at every use, so it can be fixed later.
+            // A node that is already in a cluster can run without the cluster secret. The secret's file is reread at every use,
+            // so the operator can fix it later.
             Err(cause) if cluster.is_some() => warn!("{cause}; no node can join through this one until that is corrected"),
             read => drop(read?),
         }
@@ -90,12 +94,12 @@ impl Door {
         Ok(Some(door))
     }
 
-    /// From now on, answers as a member of `cluster`, even if this node has not registered yet.
+    /// From now on, the join port tells other nodes that this node belongs to `cluster`, even before it has registered with meta.
     pub fn belongs_to(&self, cluster: &str, settings: &ClusterSettings) {
         *self.state.locked() = joining(cluster, settings);
     }
 
-    /// Accepts joining nodes from now on, and starts looking for members whose addresses have changed.
+    /// Starts admitting new nodes to the cluster. Also starts the task that finds peers whose addresses have changed.
     pub fn open_for(&self, inner: &Arc<Inner>) {
         if let State::Member(_, member) = &mut *self.state.locked() {
             *member = Arc::downgrade(inner);
@@ -170,7 +174,7 @@ impl Door {
         }
     }
 
-    /// The running node, or the reason why the caller has to wait.
+    /// This node's state, once it is running. Until then, an error that tells a joining node why it has to wait.
     fn member(&self) -> Result<Arc<Inner>, String> {
         let inner = match &*self.state.locked() {
             State::New(_) => None,
@@ -187,13 +191,13 @@ impl Door {
         entered.map_or_else(wire::answer::Answer::Wait, wire::answer::Answer::Token)
     }
 
-    /// The token for a new node, or the reason why it has to wait.
+    /// Returns the token with which the node `new` can join the cluster, or the reason why that node has to wait.
     async fn let_in(&self, inner: &Arc<Inner>, new: &Newcomer) -> Result<String, String> {
         let meta = inner.meta();
         if !meta.has_begun() {
             return Err("the cluster is not initialized yet".to_owned());
         }
-        // Without a leader this node's view is stale: lost nodes still appear to run.
+        // While meta has no leader, this node's replica of meta may be stale, and may show dead nodes as running.
         if inner.meta_group.leader().now() == Leader::Nobody {
             return Err(
                 "no majority of the cluster's nodes is running, so no node can join: restart the others; `conclave cluster \
@@ -217,13 +221,13 @@ impl Door {
         Ok(token.to_string())
     }
 
-    /// The node number already reserved for the address `peer`; `None` if the caller needs a new number. An error says why the
-    /// caller has to wait.
+    /// The node id that is already reserved for a joining node at the address `peer`; `None` if that node needs a new id. An
+    /// error says why the node has to wait.
     fn place(&self, meta: &Meta, peer: &str, succeed_after: Duration) -> Result<Option<u32>, String> {
         let same = |(_, entry): &(&u32, &NodeEntry)| entry.peer == peer && entry.state != NodeState::Leaving;
         let Some((node, entry)) = meta.nodes().iter().rev().find(same) else { return Ok(None) };
         if entry.incarnation == 0 {
-            // The caller was invited before, but the response was lost.
+            // The joining node was given this id before but never registered, so the response must have been lost.
             return Ok(Some(*node));
         }
         if entry.runs() {

@@ -1,5 +1,6 @@
-//! A stopping node migrates its sessions to a target node, which resumes them as if their clients had reconnected. Migrated
-//! sessions keep their full resumption timeout. Sessions that no node takes stay with the standby for the grace period.
+//! A stopping node migrates its sessions to a target node, which resumes them as if their clients had reconnected. The client of
+//! a migrated session has its full resumption timeout to reconnect. If no node accepts a session, the client has only the grace
+//! period, during which the standby keeps the session.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,24 +13,25 @@ use super::{Mode, wire};
 use crate::sessions::hub::Hub;
 use crate::sessions::session::handle::{EndCause, SessionHandle};
 
-/// The most sessions that a node moves at once. Each has requests in flight at several shards.
+/// The most sessions that a node migrates at once. This bounds the load, because migrating a session sends requests to several
+/// shards.
 pub const MOVES_MAX: usize = 256;
 
-/// The base timeout for migrating up to `MOVES_MAX` sessions. It suffices on a fast link with low latency.
+/// The timeout of one call that migrates up to `MOVES_MAX` sessions. `offer` extends it for high latency and long queues.
 ///
-/// `MIGRATION_MAX` bounds the whole migration, because a service manager is waiting for the node to exit.
+/// `MIGRATION_MAX` limits all calls together, because a service manager such as systemd is waiting for the node to exit.
 const MIGRATION_CALL_MAX: Duration = Duration::from_secs(2);
 const MIGRATION_MAX: Duration = Duration::from_secs(10);
 
-/// The number of round trips needed to migrate one session. The target node locates, fetches and mirrors the session, and the
-/// session's shards log the move.
+/// The number of round trips needed to migrate one session. The target node finds and fetches the session snapshot, and sends it
+/// to its own standby. Each shard that the session uses also logs the new holder.
 const MOVE_ROUND_TRIPS: u32 = 12;
 
-/// The assumed transfer rate of queued stanzas, used to extend a migration's timeout. It is half of 16 Mbit/s, because the
-/// stanzas travel twice: to the target node, and on to that node's standby.
+/// The assumed rate at which a migration transfers queued stanzas, for computing its timeout. This assumes a link of 16 Mbit/s
+/// that carries each stanza twice: to the target node, and on to that node's standby.
 const BYTES_PER_MS: usize = 1000;
 
-/// Timeout for the standby to acknowledge the last batch.
+/// How long a stopping node waits for its standby to acknowledge the last journal batch.
 const LAST_BATCH_MAX: Duration = Duration::from_millis(500);
 
 /// Migrates all sessions that can continue on another node, and closes the journal.
@@ -55,7 +57,7 @@ pub(crate) async fn migrate(hub: &Hub) {
 async fn move_to_targets(hub: &Hub) -> bool {
     let all = hub.sessions.all();
     let mut kept: Vec<_> = all.into_iter().filter(|handle| handle.is_mirrored()).collect();
-    // Migrate the shortest queues first, so that a few long ones cannot use up the time for all others.
+    // Migrate the sessions with the fewest queued bytes first, so that a few long queues cannot use up `MIGRATION_MAX`.
     kept.sort_by_cached_key(|handle| bytes(handle));
     let mut targets = hub.peers.successors();
     for (turn, some) in kept.chunks(MOVES_MAX).enumerate() {

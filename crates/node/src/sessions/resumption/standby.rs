@@ -25,12 +25,12 @@ use crate::shards::delivery::caller;
 use crate::telemetry::alarms::{Alarm, Alarms};
 use crate::ticks;
 
-/// How long a holder waits for the homes to answer a session's pending requests, before it hands out the session snapshot.
-/// Without the wait, the client's stanzas could be lost: some clients do not resend unacknowledged ones.
+/// How long a holder waits for the answers to a session's pending requests before it gives the session snapshot to the next
+/// holder. A stanza that is still pending could be lost, because some clients do not resend unacknowledged stanzas.
 pub(crate) const SETTLING_MAX: Duration = Duration::from_millis(100);
 
-/// When a holder's stream ends, the standby keeps the journal for the grace period plus this margin. The margin is needed because
-/// the grace period begins only when meta notices the failure.
+/// After a holder disconnects, the standby keeps its journal for the grace period plus this margin. The margin covers the time
+/// until meta notices the holder's failure, because the grace period begins only then.
 const KEPT_BEYOND_GRACE: Duration = Duration::from_secs(60);
 
 /// The sessions that a stopping node migrates to this one.
@@ -50,15 +50,15 @@ struct StandbyState {
     /// Weak, because the hub owns this service.
     hub: OnceLock<Weak<Hub>>,
     target: OnceLock<mpsc::Sender<Migration>>,
-    /// The journals, by the id of the process that writes each.
+    /// The stored journals. The key identifies the holder's process.
     journals: Mutex<BTreeMap<u64, Held>>,
 }
 
 struct Held {
     journal: Journal,
     of: Incarnation,
-    /// This node's incarnation when it began to store the journal. A later incarnation does not trust the journal, because the
-    /// holder may have chosen another standby.
+    /// This node's incarnation when it began to store the journal. If this node has been declared dead since then, the holder may
+    /// have chosen another standby, so the journal may be stale.
     by: Incarnation,
     /// The sessions whose snapshots another node has fetched in order to resume them. Their stanzas must not bounce when the
     /// journal expires.
@@ -139,8 +139,9 @@ impl Standby {
         Ok(wire::Nothing {})
     }
 
-    /// Waits for the grace period plus `KEPT_BEYOND_GRACE`, then drops the journal unless a batch newer than `last` has arrived.
-    /// If the holder is dead, also bounces the undelivered stanzas from other users.
+    /// Drops a holder's journal after the grace period plus `KEPT_BEYOND_GRACE`, unless a batch numbered above `last` has
+    /// arrived. If the holder is dead, also bounces the stanzas that other users sent to its sessions and that were not
+    /// delivered.
     async fn expire(self, process: u64, last: u64) {
         let Ok(grace) = self.hub().map(|hub| hub.grace()) else { return };
         sleep(grace + KEPT_BEYOND_GRACE).await;
@@ -153,7 +154,7 @@ impl Standby {
         }
     }
 
-    /// Removes and returns the journal of `process`, unless it has a batch later than `last`.
+    /// Removes and returns the journal of the holder's `process`, unless a batch numbered above `last` has arrived.
     fn take(&self, process: u64, last: u64) -> Option<Held> {
         let mut journals = self.0.journals.locked();
         journals.get(&process).filter(|held| held.journal.number() <= last)?;
@@ -168,7 +169,7 @@ impl Standby {
 /// An incoming stream of journal batches. Dropping it starts the journal's expiry timer.
 struct JournalStream {
     standby: Standby,
-    /// The id of the sending process and the number of its last batch; `None` before the first batch.
+    /// The id of the holder's process, and the number of the last journal batch received; `None` before the first batch.
     last: Option<(u64, u64)>,
 }
 
@@ -220,7 +221,8 @@ fn read(session: wire::Session) -> Result<Session, Status> {
     Ok(Session { jid, id: session.id })
 }
 
-/// The alarm is raised when a batch has waited this long for a standby. Failing over from a crashed or hung standby takes less.
+/// `Alarm::NoStandby` is raised when a journal batch has waited this long for a standby. Replacing a crashed or hung standby
+/// takes less time, and so raises no alarm.
 const WAITING_MAX: Duration = Duration::from_secs(3);
 
 const CHECK_EVERY: Duration = Duration::from_secs(1);

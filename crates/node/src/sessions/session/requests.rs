@@ -32,11 +32,12 @@ pub use park_notice::ParkingNotices;
 pub struct Requests {
     hub: Arc<Hub>,
     handle: Arc<SessionHandle>,
-    /// The shards in which the session has sent a request to a room. Only these shards can have seats of the session.
+    /// The shards of all rooms to which the session has sent a request. The session can have seats only in these shards.
     shards: BTreeSet<u16>,
     /// The pending answers to the session's join requests.
     entering: Vec<HomeDecision>,
-    /// While this guard lives, the stanza being routed does not count as handled (XEP-0198). Empty if stanzas are not counted.
+    /// A weak reference to the guard of the stanza being routed. The stanza counts as handled (XEP-0198) only when that guard is
+    /// dropped. Empty if the session does not count stanzas.
     pub routed: Weak<Unhandled>,
 }
 
@@ -63,7 +64,8 @@ impl Requests {
         &self.handle
     }
 
-    /// Counts a stanza against the account's byte rate. Returns the stanza to route; `None` if it was refused.
+    /// Counts a stanza against the account's limit of bytes per minute. Returns the stanza to route, or `None` if it was refused.
+    /// Over the limit, some stanzas lose their payload instead of being refused.
     pub fn within_budget(&self, stanza: Stanza) -> Option<Stanza> {
         let Some(budget) = self.handle.budget.get() else { return Some(stanza) };
         match budget.count(stanza) {
@@ -114,11 +116,11 @@ impl Requests {
         self.entering.extend(enters.then_some(answer));
     }
 
-    /// Adds `shard` to the header of the session snapshot. Call it before the first request to a room of that shard, because the
-    /// next holder contacts only the shards in the header.
+    /// Adds `shard` to the list of shards in the session snapshot. Call it before the first request to a room of that shard: if
+    /// the session moves, the next holder contacts only the listed shards.
     ///
-    /// Tells the standby first, and then the account's shard, which from then on refuses snapshots without `shard`. Returns false
-    /// unless both confirm in time.
+    /// This informs the standby first, and then the account's shard. From then on, the account's shard refuses a snapshot that
+    /// lacks `shard`. Returns whether both confirmed in time.
     async fn register_shard(&mut self, shard: u16) -> bool {
         if !self.shards.contains(&shard) && self.handle.is_mirrored() {
             self.handle.change_header(|header| header.shards.extend([(shard, None)]));
@@ -135,8 +137,8 @@ impl Requests {
         true
     }
 
-    /// Tells the account's shard how often the session has moved between nodes, and how many shards it uses. Returns whether the
-    /// shard confirmed. The shard refuses if another node holds the session.
+    /// Reports two counts to the account's shard: the session's moves between nodes, and the shards that the session uses.
+    /// Returns whether the account's shard confirmed them. It refuses if another node holds the session.
     pub(super) async fn note_at_account(&self) -> bool {
         let Some(SnapshotHeader { jid, moves, shards, .. }) = self.handle.header() else { return false };
         let asked = SessionRequest::Resumable { session: self.handle.session.clone(), moves, shards: shards.len() as u32 };
@@ -144,7 +146,8 @@ impl Requests {
         answer.await == Ok(Some(Verdict::Done))
     }
 
-    /// Checks whether the session may join one more room. Only a session near its limit waits here.
+    /// Checks whether the session may join one more room without exceeding `max` rooms. Near that limit, first waits for the
+    /// answers to the session's pending requests.
     async fn admit(&mut self, room: &BareJid, max: usize) -> Result<(), StanzaError> {
         // Drops the answered joins from `entering`. The successful ones are already in `rooms()`, because an edge records a seat
         // before it answers the join.
@@ -152,7 +155,8 @@ impl Requests {
         if self.handle.rooms().admit(room, self.entering.len(), max).is_ok() {
             return Ok(());
         }
-        // Pending requests may still lower the count: a room may refuse a join, or the session may be leaving one.
+        // The session seems to be at its limit of rooms. But a pending join may fail, or a pending leave may succeed, so wait for
+        // the answers and check again.
         self.all_answered().await;
         self.handle.rooms().admit(room, 0, max)
     }
@@ -176,8 +180,9 @@ impl Requests {
         let shard = self.hub.shard_of(&account);
         self.handle.standing().priority = priority;
         self.handle.change_header(|header| header.priority = priority);
-        // This stanza causes two requests, but only one can carry the stanza's number for duplicate detection. The broadcast
-        // carries it, because setting the priority is idempotent. The home answers both requests in order.
+        // The presence causes two requests: one sets the priority, and one broadcasts the presence. Only one can carry the
+        // stanza's number for duplicate detection. The first needs no number, because it is idempotent. The home answers in
+        // order, so it suffices to await the second.
         drop(self.hub.ask(
             &self.handle,
             shard,
@@ -188,8 +193,11 @@ impl Requests {
         let _ = self.hub.ask(&self.handle, shard, RequestKind::User(account.into(), Stanza::Presence(presence)), turn).await;
     }
 
-    /// Makes the session non-resumable, and leaves all its rooms. Unread private messages from occupants bounce, unless the
-    /// client `has_closed` its stream cleanly: such a client reads all stanzas, even if it does not acknowledge them.
+    /// Makes the session non-resumable, and leaves all its rooms. Private messages from occupants bounce if the client has not
+    /// read them.
+    ///
+    /// `has_closed` means that the client closed its stream cleanly. Nothing bounces then, because such a client reads all
+    /// stanzas even if it does not acknowledge them.
     pub async fn end_in_rooms(&mut self, has_closed: bool) {
         self.routed = Weak::new();
         if self.handle.moves().is_some() {
@@ -210,8 +218,8 @@ impl Requests {
 
     /// Leaves all rooms. Returns when that is committed, or after `LEAVE_MAX`.
     pub async fn leave_rooms(&mut self, presence: &[Element]) {
-        // The leave uses the stanza's number plus one, because the broadcast of the same presence may have used the number
-        // itself.
+        // An unavailable presence can cause two requests to one shard: a broadcast to the account's sessions, and this leave. The
+        // broadcast uses the stanza's request number, so the leave uses the next number.
         let numbered = self.routed.upgrade().and_then(|stanza| stanza.numbered());
         let numbered = numbered.map(|numbered| Numbered { number: numbered.number + 1, ..numbered });
         // A leave must not be blocked, so it takes no request permit and does not wait for unanswered requests.

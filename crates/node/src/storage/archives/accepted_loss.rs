@@ -13,8 +13,8 @@ use crate::membership::group_of;
 /// Drops the unreadable parts of a stopped node's archives, and keeps every intact message. Returns what was lost. Call it only
 /// if no other node has an intact copy.
 ///
-/// Pass `log` for a single-node cluster. Messages beyond the log's end are then dropped too, because the log will reuse their
-/// indexes.
+/// In a single-node cluster, pass the node's Raft log as `log`. Messages with an index beyond the log's end are then dropped too,
+/// because new entries will reuse those indexes.
 pub fn accept_loss(node: &Path, log: Option<&Stopped>) -> io::Result<Vec<Damage>> {
     let mut lost = Vec::new();
     let all = match std::fs::read_dir(node.join(DIR)) {
@@ -29,7 +29,7 @@ pub fn accept_loss(node: &Path, log: Option<&Stopped>) -> io::Result<Vec<Damage>
             let _ = archive.verify(&segment.name);
         }
         lost.extend(archive.accept_loss()?);
-        // Erases the deleted messages again: earlier passes skipped those that were unreadable at the time.
+        // Wipe the retracted and deleted messages again. The original wipes skipped any that were unreadable at the time.
         repeat_wipes(&mut archive)?;
         if let Some(log) = log {
             let last = log.replicas().get(&group_of(shard)).map_or(0, |replica| replica.index);

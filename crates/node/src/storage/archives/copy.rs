@@ -14,7 +14,8 @@ use crate::membership::Cluster;
 use crate::membership::LAG_MAX;
 use wire::archives_client::ArchivesClient;
 
-/// How many times all replicas are asked before the backup accepts a gap or fails. A replica may be lagging or restarting.
+/// How many times a backup asks all replicas for archive data, because a replica may be lagging or restarting. After that, the
+/// backup fails or goes on with an incomplete archive.
 const ATTEMPTS: usize = 10;
 
 const ROUND: Duration = Duration::from_secs(1);
@@ -54,8 +55,8 @@ enum Way {
 }
 
 impl Archives {
-    /// Begins to copy the archive of a shard. The first of `nodes` has applied the log up to the index `upto`. `archived` is the
-    /// log index of the newest archived message.
+    /// Begins to copy a shard's archive from the replicas on `nodes`, up to the log index `upto`. The first node has applied the
+    /// log that far. `archived` is the log index of the newest archived message; a replica that lacks it is incomplete.
     ///
     /// # Errors
     /// None of the nodes answers.
@@ -78,8 +79,8 @@ impl Archives {
             }
             let has_all = |replica: &Replica| replica.missing.is_none() && replica.last >= archived;
             if replicas.iter().any(has_all) {
-                // Uses only replicas with a complete archive. A replica with a gap may have split its records into segments
-                // differently.
+                // Use only the replicas with a complete archive. Segments are fetched by name, and on a replica with a gap the
+                // same name may cover different records.
                 replicas.retain(has_all);
             } else if attempts < ATTEMPTS {
                 sleep(ROUND).await;
@@ -91,7 +92,7 @@ impl Archives {
         }
     }
 
-    /// Makes the cluster keep each replica until another replica of the shard has a copy of the archive.
+    /// Installs a check that delays the removal of a shard's replica until a remaining replica has a copy of its archive.
     pub fn guard_removals(&self, cluster: &Cluster) {
         let archives = self.clone();
         cluster.guard_removals(Box::new(move |raft, shard, old, staying| {
@@ -100,8 +101,8 @@ impl Archives {
         }));
     }
 
-    /// Whether the replica on node `old` may be removed. A node in `staying` must have an archive at least as complete as the one
-    /// on `old`, even if the one on `old` is partly damaged.
+    /// Whether the replica on node `old` may be removed. It may if a node in `staying` has the archive data that is still intact
+    /// on `old`, or if `old` cannot be queried.
     pub async fn may_go(&self, raft: &RaftNode, shard: u16, old: NodeId, staying: &[NodeId]) -> bool {
         let Ok(old) = self.replica(raft, shard, old).await else { return true };
         for node in staying {
@@ -153,7 +154,8 @@ impl<'a> Copying<'a> {
     /// The contents of the next segment; `None` after the last one.
     ///
     /// # Errors
-    /// No replica supplied the segment, and at least one failure may be temporary.
+    /// No replica supplied the segment, even after retries. A segment that is damaged on all replicas is not an error: the result
+    /// reports it in `lacks`.
     pub async fn next(&mut self) -> Result<Option<Copied>, String> {
         let Some(name) = self.names.pop_first() else { return Ok(None) };
         let mut attempts = 0;

@@ -14,7 +14,7 @@ use wire::part::Part;
 /// The writer starts a new checksummed part of the file at this size, so that a bad checksum narrows down where the damage is.
 const PAIRS_BYTES: usize = 64 * 1024;
 
-/// The maximum overhead of a record, besides its body.
+/// The most bytes that an archive record takes in a backup, not counting its body.
 const RECORD_BYTES: usize = 64;
 
 /// Writes one backup. Until [`Writer::end`] is called, readers reject the backup as truncated.
@@ -62,8 +62,8 @@ impl<W: Write> Writer<W> {
         self.put(Part::GroupEnd(end))
     }
 
-    /// Writes records of a shard's archive. Call it before writing the shard's state. A call without records still marks the
-    /// shard as having an archive. `lacks` describes what could not be read.
+    /// Writes records of a shard's archive. Call it before writing the shard's state. Even if `records` is empty, the backup then
+    /// shows that the shard has an archive. `lacks` describes any part of the archive that could not be read.
     pub fn archive(&mut self, group: GroupId, records: Vec<Record>, lacks: Option<String>) -> io::Result<()> {
         let mut part = wire::Records { group: group.0, records: Vec::new(), lacks: lacks.unwrap_or_default() };
         let mut bytes = 0;

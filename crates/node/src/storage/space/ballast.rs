@@ -12,8 +12,8 @@ use tracing::{debug, warn};
 
 use crate::membership::raft_dir;
 
-/// The size of the placeholder file. Deleting it must free enough for the files written at startup, and for the small segments
-/// that the log uses on a full disk.
+/// The size of the placeholder file that the node deletes when the disk is full. The freed space must suffice for the files
+/// written at startup, and for the small segments that the Raft log then uses.
 const BYTES_MAX: u64 = 8 * 1024 * 1024;
 
 /// On a tiny disk, the placeholder file takes at most the disk's size divided by this.
@@ -27,8 +27,8 @@ pub fn make_room_to_start(dir: &Path) {
     }
 }
 
-/// Deletes the placeholder file when the free space is less than the file's size. Creates the file if `enough` bytes would remain
-/// free.
+/// Deletes the placeholder file that reserves disk space, if the free space is less than the file's size. Creates the file if at
+/// least `enough` bytes would remain free afterwards.
 pub(super) fn adjust(dir: &Path, volume: Volume, enough: u64) {
     let (path, bytes) = (path(dir), BYTES_MAX.min(volume.size / DISK_PARTS));
     if volume.free < bytes {

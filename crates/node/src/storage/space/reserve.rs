@@ -9,21 +9,23 @@ use crate::membership::raft_dir;
 
 const MIB: u64 = 1024 * 1024;
 
-/// The default reserve is the disk's size divided by this. The status and the alerts warn earlier, at 15 % free space.
+/// The default disk reserve is the disk's size divided by this. The cluster status and the monitoring alerts warn before it is
+/// reached, at 15 % free space.
 const DISK_PARTS: u64 = 10;
 
 /// The lower bound of the default reserve. After the disk alarm is raised, the node still needs space for the requests in flight,
 /// the log, checkpoints and a snapshot.
 const DERIVED_MIN: u64 = 64 * MIB;
 
-/// The upper bound of the default reserve. Even a fast disk needs no more, because the log throttles its writes when less than
-/// the reserve is free.
+/// The upper bound of the default disk reserve. Even a fast disk cannot fill this much space quickly, because the Raft log
+/// throttles its writes once less than the reserve is free.
 const DERIVED_MAX: u64 = 1024 * MIB;
 
 /// On a tiny disk, the default reserve is at most the disk's size divided by this.
 const TINY_DISK_PARTS: u64 = 3;
 
-/// The alarm lasts until an extra `reserve / HYSTERESIS_PARTS` is free, so that it does not flap.
+/// The alarm for low disk space is cleared only when the free space exceeds the reserve by `reserve / HYSTERESIS_PARTS`. This
+/// keeps the alarm from flapping.
 const HYSTERESIS_PARTS: u64 = 4;
 
 #[derive(Clone, Copy)]
@@ -38,12 +40,12 @@ impl Reserve {
         Reserve { bytes: if setting == 0 { derived } else { setting } }
     }
 
-    /// The free bytes at which the alarm is cleared.
+    /// The free bytes at which the alarm for low disk space is cleared.
     pub fn enough(self) -> u64 {
         self.bytes + self.bytes / HYSTERESIS_PARTS
     }
 
-    /// Whether the alarm should be on. `is_raised` is its current state.
+    /// Whether the alarm for low disk space should be on when `free` bytes are left. `is_raised` says whether it is on now.
     pub fn is_short(self, free: u64, is_raised: bool) -> bool {
         free < if is_raised { self.enough() } else { self.bytes }
     }

@@ -97,7 +97,7 @@ impl UserRooms {
     }
 }
 
-/// Builds one page of accounts. The caller passes one extra account to signal that more follow.
+/// Builds a page of at most `LIST_MAX` accounts. If `accounts` is longer, the response says that more follow.
 pub(crate) fn page_of(accounts: &[BareJid]) -> AdminResponse {
     let more = accounts.len() > LIST_MAX;
     AdminResponse::Accounts { accounts: accounts.iter().take(LIST_MAX).map(BareJid::to_string).collect(), more }
@@ -134,7 +134,7 @@ pub(crate) fn calls() -> Vec<Call> {
         Call::new(Verb::Delete, "/accounts/{account}", ApiRight::Accounts, AdminRequest::UserDel)
             .named("delete_account", "user del", "Delete an account and close its sessions")
             .rename("name", "account"),
-        // An unknown account gets `fits: false`. Only a path with an empty name gets 404.
+        // The password check answers `fits: false` for an unknown account. It answers 404 only if `{account}` is empty.
         Call::new(Verb::Post, "/accounts/{account}/check", ApiRight::Accounts, AdminRequest::UserCheck)
             .named("check_password", "user check", "Check the password of an account")
             .rename("name", "account")

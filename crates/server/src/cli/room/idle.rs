@@ -33,7 +33,7 @@ pub(super) fn destroy(days: u32, node: &WhichNode, form: &AsJson, out: &mut impl
                 }
                 destroyed.push(room);
             }
-            // A user has joined or destroyed the room since it was listed.
+            // Skip a room that a user has joined or destroyed since it was listed as idle.
             AdminResponse::Refused { reason: Reason::Exists | Reason::Absent, .. } => {}
             AdminResponse::Refused { text, .. } => return Err(CliError::Refused(text)),
             _ => return Err(CliError::strange()),
