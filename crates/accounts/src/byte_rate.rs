@@ -18,7 +18,8 @@ const MINUTE_MS: u64 = 60_000;
 /// A leaky bucket of the bytes that one account has sent.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ByteRate {
-    /// The leaky bucket's level for stanzas of any size. The unit is bytes times `MINUTE_MS`, to avoid rounding.
+    /// The leaky bucket's level for stanzas of any size, in bytes multiplied by `MINUTE_MS`. With this scale, the amount that
+    /// leaks per millisecond is a whole number.
     all: u64,
     /// Like `all`, but only for short stanzas.
     short: u64,
@@ -31,15 +32,15 @@ pub struct ByteRate {
 /// What becomes of a stanza that exceeds the limit.
 #[derive(PartialEq, Debug)]
 pub enum Excess {
-    /// The stanza is dropped, and its sender gets this error.
+    /// The stanza is dropped, and its sender gets this error. `None` if the stanza must not be answered.
     Refused(Option<Encoded>),
-    /// This stanza, without the original payload, is routed instead.
+    /// The stanza is still routed, but without its original payload. This is the shortened stanza.
     Shortened(Box<Stanza>),
 }
 
 impl ByteRate {
-    /// Counts a stanza of this [`size`]. If it exceeds the limit, returns the milliseconds until it would pass. `now` is
-    /// monotonic time in milliseconds. `per_minute` must be above 0.
+    /// Counts `stanza`, of `size` bytes, against the limit. If the limit is exceeded, `Err` holds the milliseconds until the
+    /// stanza would be allowed. `now` is monotonic time in milliseconds. `per_minute` must be above 0.
     pub fn count(&mut self, stanza: &Stanza, size: u64, per_minute: u64, now: u64) -> Result<(), u64> {
         let is_short = size <= SHORT_BYTES_MAX;
         if is_short && !may_be_refused(stanza) {
@@ -78,7 +79,8 @@ impl Excess {
             let seconds = wait_ms.div_ceil(1000);
             return Excess::Refused(stanza.error_reply(&StanzaError::wait(format!("{limit}; try again in {seconds} s"))));
         }
-        // Replace a reply with an error, so that the requester still gets exactly one reply.
+        // The stanza is a reply or an unavailable presence. A reply becomes an error, so that the requester still gets exactly
+        // one reply.
         let error = vec![StanzaError::wait(format!("the reply was dropped, because {limit}; try again later")).to_element()];
         match &mut stanza {
             Stanza::Presence(presence) if presence.kind == PresenceKind::Unavailable => presence.payloads = Vec::new(),

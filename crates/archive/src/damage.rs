@@ -40,7 +40,7 @@ impl Damage {
         Self::within(&error).cloned().ok_or(error)
     }
 
-    /// Converts any error, permanent or transient, to the form that queries return.
+    /// Converts any I/O error, permanent or transient, to a `Damage`, which is the error type of queries.
     pub(crate) fn of(error: &io::Error, file: &Path) -> Self {
         Fault::within(error).map_or_else(|| Self::new(file, 0, error.to_string()), |fault| fault.damage.clone())
     }

@@ -19,10 +19,11 @@ const NAME: &str = "missing";
 
 const BYTES: usize = 12;
 
-/// Replaces the index at which the gap ends if the file `missing` is corrupt. No log entry has this index.
+/// Means that the end of the gap is unknown, because the file `missing`, which stores it, is corrupt. No log entry has this
+/// index.
 const UNKNOWN: u64 = u64::MAX;
 
-/// Records up to this index may be missing.
+/// A gap in the archive: records up to the log index `upto` may be missing.
 #[derive(Debug, Clone)]
 pub struct Missing {
     pub upto: u64,
@@ -44,7 +45,8 @@ impl Archive {
         Ok(())
     }
 
-    /// Declares that all missing records were fetched or have expired. Advances `last` to at least the end of the gap.
+    /// Declares that all missing records were fetched or have expired. If the archive's last position (`self.last`) is before the
+    /// end of the gap, advances it to that end.
     pub fn close_gap(&mut self) -> io::Result<()> {
         self.last = self.last.max(self.missing().map(|upto| (upto, 0)));
         self.sync()?;
@@ -59,7 +61,7 @@ impl Archive {
     /// Loads the gap from the file `missing`.
     pub(crate) fn load_missing(&mut self) -> io::Result<()> {
         if let Some(upto) = in_directory(&self.dir)? {
-            // If the file is corrupt, assume that the gap may extend to the last record.
+            // `UNKNOWN` means that the file `missing` is corrupt. Then assume that the gap extends to the archive's last record.
             self.hide(Some(if upto == UNKNOWN { self.last.map_or(0, |last| last.0) } else { upto }));
         }
         Ok(())

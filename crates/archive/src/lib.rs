@@ -77,7 +77,7 @@ pub struct Record {
     pub body: Vec<u8>,
 }
 
-/// A query for one page of an owner's records.
+/// A query for one page of the records of one room or account.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct RecordQuery {
     pub owner: u64,
@@ -107,13 +107,14 @@ pub struct RecordPage {
 pub struct SegmentInfo {
     /// The segment's file name.
     pub name: String,
-    /// The index of its first record.
+    /// The log index of the segment's first record.
     pub first: u64,
-    /// The index of its last record.
+    /// The log index of the segment's last record.
     pub last: u64,
     pub bytes: u64,
     /// Whether the segment is closed to appends.
     pub closed: bool,
-    /// SHA-256 of all record headers. Wiping a body keeps the hash. Replacing records with a `Filler` changes it.
+    /// SHA-256 of all record headers. Wiping a record's body does not change the hash. Replacing evicted records with one
+    /// placeholder record (`Filler`) does.
     pub hash: [u8; 32],
 }

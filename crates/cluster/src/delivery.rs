@@ -50,8 +50,8 @@ impl SharedFrame {
         Arc::new(SharedFrame { encoded, bytes: OnceLock::new() })
     }
 
-    /// The frame for `node`, without the stanzas that are addressed to single sessions on other nodes. Otherwise a slow edge's
-    /// queue would retain the room history for every join on other nodes. No memory limit accounts for those stanzas.
+    /// The frame for `node`, without the stanzas that are addressed to single sessions on other nodes. Such stanzas can be large,
+    /// like the history sent on a join. In a slow edge's queue they would hold memory that no limit counts.
     pub fn narrowed_to(self: &Arc<Self>, node: u32) -> Arc<SharedFrame> {
         let is_foreign = |part: &RoomEvent| matches!(part, RoomEvent::Send { only: Some(only), .. } if *only != node);
         let EncodedFrame { index, time, sections, direct, answers, unseated } = &self.encoded;
@@ -100,14 +100,14 @@ pub enum RoomEvent {
 /// A stanza, encoded once for each view that a receiver needs.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Views {
-    /// It looks the same in all views.
+    /// The stanza is the same in all views.
     Same(Encoded),
     /// One slot for each [`View`]; `None` if no receiver has this view.
     Each([Option<Encoded>; 3]),
 }
 
 impl Views {
-    /// The stanza for a receiver with this view; `None` if the home knew of no such receiver.
+    /// The stanza in this view; `None` if the home did not encode the view because no receiver needed it.
     pub fn get(&self, view: View) -> Option<&Encoded> {
         match self {
             Views::Same(encoded) => Some(encoded),
@@ -148,7 +148,7 @@ impl EncodedFrame {
     }
 
     /// Whether this frame is logged and holds a private message or a direct stanza between users. The edge acknowledges such a
-    /// frame at once, because a client cannot recover these stanzas from a room's history.
+    /// frame at once: if the edge's node crashes, the home bounces the unacknowledged stanzas as undelivered.
     pub fn is_for_one(&self) -> bool {
         let whisper = |part: &RoomEvent| matches!(part, RoomEvent::Send { to: Audience::Occupant(_), views: Views::Same(stanza), .. } if stanza.name == StanzaName::Message);
         self.index.is_some() && (!self.direct.is_empty() || self.sections.iter().any(|(_, parts)| parts.iter().any(whisper)))

@@ -98,7 +98,9 @@ pub enum Change {
     /// §8, §9: roles and affiliations change. The items are applied atomically.
     Moderate(Moderation),
     /// §9, §10: an admin request that sets affiliations to their current values. Nothing changes, and the sender only gets the IQ
-    /// result. The request is logged so that a retry cannot undo a later change. Since feature level 6.
+    /// result. Since feature level 6.
+    ///
+    /// Logging the request lets the home recognise a retry as a duplicate. Otherwise the retry could undo a later change.
     Reaffirm(Vec<Item>),
     /// A timed mute expires. Since feature level 4.
     Unmute(Unmute),
@@ -136,7 +138,7 @@ pub enum Change {
     Reattach {
         /// The session.
         session: Session,
-        /// The node incarnation that now holds its connection.
+        /// The node incarnation that now holds the session's connection.
         attachment: Attachment,
     },
     /// A session has been detached for too long and leaves. This does nothing if the session has come back or left in the
@@ -144,7 +146,7 @@ pub enum Change {
     Expire {
         /// The session.
         session: Session,
-        /// The index of the entry that detached it.
+        /// The log index of the entry that detached the session.
         since: u64,
     },
     /// Stanzas for a node incarnation were lost and cannot be resent. That node's sessions are removed with status 333.
@@ -198,7 +200,7 @@ pub struct HistoryWish {
     pub chars: Option<u64>,
     /// At most this many messages.
     pub stanzas: Option<u64>,
-    /// No message from before this time.
+    /// The client wants no history message from before this time.
     pub since: Option<Timestamp>,
 }
 
@@ -207,7 +209,7 @@ pub struct HistoryWish {
 pub struct Leave {
     /// The session.
     pub session: Session,
-    /// The presence that it leaves with.
+    /// The content of the session's unavailable presence.
     pub presence: Fragment,
     /// `xml:lang` of that presence.
     pub lang: Option<CompactString>,
@@ -243,8 +245,8 @@ pub struct Said {
     pub historic: bool,
     /// Whether the content has its own `<delay/>` (§7.9). The room then adds none.
     pub dated: bool,
-    /// Whether the stanza id includes a keyed hash, which makes it unguessable. At feature level 1 the id is only the log index,
-    /// so a new cluster would repeat ids.
+    /// Whether the stanza id includes a keyed hash, which makes it unguessable. False at feature level 1, where the id is only
+    /// the log index, so that two clusters issue the same ids.
     pub keyed_id: bool,
     /// When the message was sent; set only if slow mode (XEP-0500) applies to the sender. Since feature level 4.
     pub slowed: Option<ClockTime>,
@@ -261,7 +263,7 @@ pub struct Said {
 /// A moderator retracts a message.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Retraction {
-    /// The stanza id of the message.
+    /// The stanza id of the retracted message.
     pub id: CompactString,
     /// The nick of the moderator.
     pub by: Nick,
@@ -278,7 +280,7 @@ pub struct Retracted {
     pub stanza_id: CompactString,
     /// The nick under which the message was sent; `None` if the room itself sent it, or if the sender is unknown.
     pub nick: Option<Nick>,
-    /// The occupant id of that sender.
+    /// The occupant id of the retracted message's sender.
     pub occupant_id: Option<Arc<str>>,
     /// The id that the sender assigned.
     pub id: Option<CompactString>,
@@ -293,7 +295,8 @@ pub struct Configuration {
     pub removed: Vec<Nick>,
     /// The occupants whose role changes as a result, each with its new role.
     pub roles: Vec<(Nick, Role)>,
-    /// The affiliation changes from the form's lists of owners and admins. They are applied first. Since feature level 4.
+    /// The affiliation changes that result from the owner and admin lists in the configuration form. They are applied before the
+    /// configuration. Since feature level 4.
     pub ranks: Option<Moderation>,
 }
 
@@ -344,7 +347,7 @@ pub struct WholeRoom {
 /// A groupchat message from the room itself.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Announcement {
-    /// The id that the author assigned. The room remembers it, so that a retry is not broadcast again.
+    /// The message id that the author assigned. The room remembers recent ids, and does not broadcast a retry with the same id.
     pub id: Option<CompactString>,
     /// The content.
     pub content: Fragment,
@@ -353,7 +356,7 @@ pub struct Announcement {
 /// An invitation that an occupant has sent through the room.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Invited {
-    /// Identifies the invitation within the room. A new invitation gets a higher number than all stored ones.
+    /// Identifies the mediated invitation within the room. A new invitation gets a higher number than all stored ones.
     pub number: u64,
     /// The account that invited.
     pub inviter: BareJid,
@@ -381,7 +384,7 @@ pub struct Invitations {
 pub struct InviteToken {
     /// The secret that a user sends as the room password.
     pub token: CompactString,
-    /// The account that has issued it.
+    /// The account that issued the invite token.
     pub creator: BareJid,
     /// When it expires.
     pub until: Timestamp,
@@ -389,12 +392,12 @@ pub struct InviteToken {
     pub left: Option<u32>,
 }
 
-/// A change of the room's tokens.
+/// A change of the room's invite tokens (XEP-0488).
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum TokenChange {
-    /// A token is valid from now on.
+    /// The room issues an invite token.
     Issued(InviteToken),
-    /// A token is no longer valid.
+    /// The room revokes this invite token.
     Revoked(CompactString),
 }
 

@@ -81,7 +81,8 @@ impl What {
     }
 }
 
-/// The presence that tells a session that a technical problem has removed it from the room (§11.1). It is sent after the fact.
+/// The presence that tells a session that a technical problem has removed it from the room (§11.1). The edge sends it if no frame
+/// has told the session of its removal.
 pub fn removed_untold(room: &BareJid, nick: &Nick) -> Encoded {
     removed(room, nick, StatusCode::Failure)
 }
@@ -166,7 +167,8 @@ fn user_element(shown: &Shown, versions: NamedVersions, view: View) -> Element {
         .with_children(own.then(|| StatusCode::Own.to_element()))
 }
 
-/// One item per session where real JIDs are shown, otherwise exactly one.
+/// The `<item/>` elements of a presence. A view with real JIDs has one for each session of the occupant; the plain view has just
+/// one.
 fn items(shown: &Shown, view: View) -> Vec<Element> {
     match view {
         View::Plain => vec![item(shown, None, view)],
@@ -223,7 +225,7 @@ pub(crate) fn cleaned_message(stanza: &MessageStanza) -> Fragment {
 }
 
 /// §7.9: whether `payload` is a `<delay/>` that the sender may include in its message. The delay must have a `from` other than
-/// the room or its service. A subject change may include no delay, because only the room timestamps a subject (§7.2.15).
+/// the room or its service. Always false in a subject change, because only the room timestamps a subject (§7.2.15).
 pub(crate) fn is_senders_stamp(stanza: &MessageStanza, payload: &Element) -> bool {
     let room = stanza.head.to.as_ref().map(Jid::to_bare);
     let is_the_rooms = |from: Jid| room.as_ref().is_some_and(|room| from.to_bare() == *room || from.as_str() == room.domain());

@@ -33,7 +33,7 @@ pub(crate) struct Record {
     pub node: NodeId,
     /// A random id that distinguishes this directory from a recreated one, or from another node's.
     pub storage: [u8; 16],
-    /// Starts so far, this one included.
+    /// How often the node has started on this directory, including the current start.
     pub incarnation: u64,
     /// Whether the log and the state store have been created. Until then, the node has no data to lose.
     pub complete: bool,

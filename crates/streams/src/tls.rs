@@ -27,7 +27,7 @@ pub use renewal::Renewal;
 /// The ALPN protocol name for direct TLS (XEP-0368 §3).
 pub const ALPN: &[u8] = b"xmpp-client";
 
-/// The two acceptors, which share one certificate.
+/// The acceptors for STARTTLS and for direct TLS. They share one certificate.
 #[derive(Clone)]
 pub struct Tls {
     /// For STARTTLS (RFC 6120 §5).
@@ -127,8 +127,8 @@ fn config(
         })
 }
 
-/// Accepts TLS connections with one certificate. A renewal creates new acceptors with an empty TLS session cache. So the channel
-/// binding always uses the certificate that the client was shown, even in a resumed TLS session.
+/// Accepts TLS connections with one certificate. Renewing the certificate creates new acceptors, which cannot resume earlier TLS
+/// sessions. So channel binding always uses the certificate that the client was shown.
 #[derive(Clone)]
 pub struct Acceptor {
     config: Arc<ServerConfig>,
@@ -146,8 +146,8 @@ impl Acceptor {
     }
 }
 
-/// The channel binding `tls-exporter` (RFC 9266); `None` before TLS 1.3. Earlier versions need the extended master secret, and
-/// this code cannot tell whether it was negotiated.
+/// The channel binding `tls-exporter` (RFC 9266); `None` before TLS 1.3. With earlier versions, this binding is safe only if the
+/// extended master secret was negotiated, and this code cannot check that.
 fn exporter(connection: &ServerConnection) -> Option<Vec<u8>> {
     if connection.protocol_version() != Some(ProtocolVersion::TLSv1_3) {
         return None;

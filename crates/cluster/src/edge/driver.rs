@@ -19,20 +19,20 @@ const PAUSE: u64 = 25;
 /// The maximum delay between two attempts to find the home, in milliseconds.
 const PAUSE_MAX: u64 = 200;
 
-/// The timeout for a replica's first message, in milliseconds. It stays just below the request timeout of 4.5 s, because a new
-/// home replies only after its first commit, and a busy home replies late.
+/// The timeout for a replica's first message on a stream, in milliseconds. It is long because a new home replies only after its
+/// first commit, and a busy home replies late. It stays below the edge's request timeout of 4.5 s.
 ///
-/// The caller has a shorter timeout for opening the stream.
+/// Opening the stream has a separate, shorter timeout, which the driver's caller enforces.
 const ANSWER_MAX: u64 = 4000;
 
-/// How long the edge waits for another replica to supply the frames that the home lacks, in milliseconds.
+/// How long the edge waits for a replica to supply missed frames that are not in the home's ring, in milliseconds.
 const PULL_MAX: u64 = 300;
 
 /// After this many milliseconds without a home, the edge takes frames from any replica.
 const AWAY_AFTER: u64 = 1500;
 
-/// While the home is unreachable, the edge switches replicas at this interval, in milliseconds. It must switch because a
-/// partitioned replica looks like an idle one. Even the local replica may be partitioned.
+/// While the home is unreachable, the edge gets frames from a replica, and switches to the next one at this interval, in
+/// milliseconds. The edge cannot tell whether a silent replica, even the local one, is idle or cut off from its group.
 const AWAY_MAX: u64 = 1500;
 
 /// Deadlines that need not be exact are rounded up to a multiple of this many milliseconds, so that the edges of a node wake
@@ -71,12 +71,12 @@ pub enum EdgeDriverOutput {
     },
     /// Send a stanza back to the user who sent it.
     Bounce(Bounce),
-    /// The edge is now subscribed to the home on this node; `None` if it has lost the home.
+    /// The node whose home the edge is now subscribed to; `None` if the edge has lost the home.
     Home(Option<u32>),
     /// Log that frames are missing. The driver subscribes again to get them.
     Hole(Hole),
-    /// The edge has permanently missed frames. Rebind the sessions of the shard's accounts, because a missed frame may have said
-    /// that a newer session has replaced one of them.
+    /// The edge has permanently missed frames. One of them may have said that a local session was replaced by a newer one. So the
+    /// caller must bind the sessions of the shard's accounts again.
     Missed,
 }
 
@@ -115,7 +115,7 @@ pub struct EdgeDriver<S: Sessions> {
     without_home_since: u64,
     /// Whether the edge needs frames that are not in the home's ring. Another replica may still have them.
     lacks: bool,
-    /// How many other replicas were asked for the frames that the home lacks.
+    /// How many other replicas were asked for missed frames that are not in the home's ring.
     asked_others: usize,
     /// A round-robin counter over the replicas that are tried while there is no home.
     away_next: usize,
@@ -234,7 +234,7 @@ impl<S: Sessions> EdgeDriver<S> {
         self.pass_on();
     }
 
-    /// Switches to a new incarnation of this node, which keeps all its sessions.
+    /// Subscribes again if this node has a new incarnation. The node's sessions are kept.
     pub fn note_me(&mut self, me: Incarnation, now: u64) {
         if self.me != me {
             self.me = me;
@@ -318,7 +318,7 @@ impl<S: Sessions> EdgeDriver<S> {
                 }
             }
             ToEdge::Joined { reset: false, .. } => {}
-            // Only the home may declare frames permanently lost.
+            // This replica cannot supply the frames, so close its stream. Only the home may declare frames permanently lost.
             ToEdge::Joined { .. } | ToEdge::NotHome { .. } | ToEdge::Missing => self.leave_away(now),
             ToEdge::Position(index) => self.edge.nothing_until(index, &mut self.decided),
         }
@@ -351,7 +351,8 @@ impl<S: Sessions> EdgeDriver<S> {
         }
     }
 
-    /// The leader according to the local replica. A remote leader is skipped after three failures, because it may have crashed.
+    /// The leader according to the local replica. After three failed attempts to find the home, returns `None` instead of a
+    /// remote leader, because that leader may have crashed.
     fn leader_here(&self) -> Option<u32> {
         self.leader.filter(|leader| *leader == self.me.node || self.failed < 3)
     }
@@ -361,8 +362,8 @@ impl<S: Sessions> EdgeDriver<S> {
         replicas.get((self.failed as usize).checked_rem(replicas.len())?).copied()
     }
 
-    /// Asks the next replica for frames that are not in the home's ring, for example because the home has loaded a snapshot.
-    /// After trying all replicas, the edge asks the home to continue without those frames.
+    /// Asks the next replica for missed frames that are not in the home's ring. The ring may lack them, for example, after the
+    /// home has loaded a snapshot. Once all replicas were asked, the edge asks the home to continue without those frames.
     fn ask_others(&mut self, replicas: &[u32], now: u64) {
         self.leave_away(now);
         let other = replicas.iter().copied().filter(|node| Some(*node) != self.hint).nth(self.asked_others);
@@ -371,7 +372,7 @@ impl<S: Sessions> EdgeDriver<S> {
         self.retry_at = now + if self.away.is_some() { PULL_MAX } else { 0 };
     }
 
-    /// When the edge should subscribe to the next replica, unless it finds a home first.
+    /// When an edge without a home should subscribe to the next replica to get frames; `None` if no such subscription is planned.
     fn next_away_at(&self) -> Option<u64> {
         let alone = !self.edge.is_subscribed() && self.edge.have().is_some() && self.me.number != 0;
         alone.then(|| self.away_at.max(self.without_home_since + AWAY_AFTER))

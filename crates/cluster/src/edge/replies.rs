@@ -34,8 +34,8 @@ impl Reply {
         views.single().filter(|stanza| session.id == self.asker && stanza.name == StanzaName::Iq)
     }
 
-    /// Returns the requester and the stanza if `direct` is part of the reply (an archive result or an error). Returns `None` for
-    /// logged frames, whose direct stanzas come from users.
+    /// Returns the requester and the stanza if `direct` belongs to this reply, as an archive result or an error does. Always
+    /// `None` if the frame is logged: the direct stanzas of such a frame come from users.
     pub fn outside<'a>(&self, direct: &'a Direct) -> Option<(&'a Session, &'a [u8])> {
         let Direct::Stanza { session, bytes, .. } = direct else { return None };
         let is_torn = planted::is(Bug::PageTorn) && StanzaName::of(bytes) == Some(StanzaName::Message);
@@ -56,10 +56,11 @@ impl<H: Clone> Edge<H> {
         let answer = frame.answers.first().filter(|answer| answer.verdict == Verdict::Done)?;
         let reply = Reply { asker: answer.session, is_logged: frame.index.is_some(), is_wanted: true };
         let waiting = self.places.get(&(answer.session, answer.number)).and_then(|place| self.waiting.get(place));
-        // The edge has told the session that the outcome is unknown, and RFC 6120 §8.2.3 allows no second reply.
+        // If the request no longer waits, the edge has already sent the session a timeout error. RFC 6120 §8.2.3 allows no second
+        // reply.
         let Some(Waiting { request, has_missed_frames, .. }) = waiting else { return Some(Reply { is_wanted: false, ..reply }) };
-        // An error may replace only the reply to a read-only query. After a logged change, an error would falsely report a
-        // failure, and the reply is short anyway.
+        // The code below may replace the reply with an error, but only for a read-only query. For a logged change, an error would
+        // falsely report a failure. Such a reply is short, so it is always delivered.
         let is_query = !reply.is_logged && matches!(&request.ask, RequestKind::Room(_, Stanza::Iq(iq)) if iq.is_request());
         let Some(handle) = is_query.then(|| sessions.find(&request.session)).flatten() else { return Some(reply) };
         let error = match reply.amount(frame) {

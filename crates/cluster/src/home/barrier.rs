@@ -1,7 +1,7 @@
-//! Refusals, answers and other stanzas that are not logged. They wait for proof that this replica is still the home.
+//! Refusals, answers and other stanzas that are not logged. They wait in a queue for proof that this replica is still the home.
 //!
-//! The proof is a read barrier (ReadIndex) that started later, or the commit of an entry that was proposed later. One proof
-//! covers all items queued before it.
+//! The proof for an item is a barrier that started after the item was queued, or the commit of an entry proposed after that
+//! moment. So one proof can release many items.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -31,14 +31,14 @@ pub struct Unlogged {
     pub asker: Option<(Session, Attachment)>,
     /// Letters of a room.
     pub letters: Vec<Letter>,
-    /// A deleted account that all rooms have forgotten, and the number of its deletion.
+    /// A deleted account that this shard has removed from all its rooms, and the number that meta gave to the deletion.
     pub cleared: Option<(BareJid, u64)>,
     /// A query to a room's archive.
     pub reading: Option<Reading>,
-    /// A lookup in the archive of a room.
+    /// A lookup in a room's archive. The home needs its result to decide a retraction.
     pub looking_up: Option<LookingUp>,
-    /// A resumed session and a log index. When this output is released, the session's stanzas after that index are added to the
-    /// answer.
+    /// A resumed session that must catch up, and a log index. When the home releases this output, it adds to the answer all
+    /// stanzas that were sent to the session after that index.
     pub catching_up: Option<(Session, u64)>,
 }
 
@@ -132,7 +132,7 @@ impl Home {
         self.barrier.push(unlogged, self.ahead.proposed());
     }
 
-    /// Answers the requests whose relayed IQs got a reply or failed. The edge drops duplicate answers.
+    /// Queues an answer for each IQ between occupants that has got its reply or has failed. The edge drops duplicate answers.
     pub(super) fn settle(&mut self, settled: impl IntoIterator<Item = Settled>, out: &mut Vec<HomeOutput>) {
         for Settled { asker, at, number, reply } in settled {
             let answer = Answer { session: asker.id, number, verdict: reply.map_or(Verdict::Done, Verdict::Reply) };
@@ -169,7 +169,8 @@ impl Home {
     }
 }
 
-/// Builds the frame for the room's current occupants, who may differ from those at the time of the decision.
+/// Builds the frame for unlogged output. It goes to the room's current occupants, who may have changed while the output waited
+/// for its barrier.
 pub(super) fn soft_frame(shard: &Shard, unlogged: Unlogged) -> Frame {
     let mut frame = Frame::default();
     if let Some((room, effects)) = unlogged.room {

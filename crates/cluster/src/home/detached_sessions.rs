@@ -29,7 +29,7 @@ impl Home {
         }
     }
 
-    /// Ends the sessions whose grace period has expired, and bounces their stanzas.
+    /// Ends the sessions whose grace period has expired, and bounces the stanzas that were waiting for them.
     pub(super) fn end_detached_sessions(&mut self, shard: &Shard, now: u64, out: &mut Vec<HomeOutput>) {
         while self.has_capacity() && self.detached_sessions.front().is_some_and(|first| first.until <= now) {
             let Some(DetachedSession { bound, had, .. }) = self.detached_sessions.pop_front() else { return };
@@ -39,7 +39,7 @@ impl Home {
                     let change = SessionChange::Unbound { session: session.clone() };
                     self.change_sessions(shard, None, change, out);
                 }
-                // A newer session has taken the resource.
+                // The session was not resumed, and a newer session has taken its resource. Only the bouncing remains to be done.
                 None if shard.repeats.holder(session.id).map(|holder| holder.moves) <= moves => {}
                 Some(_) if planted::is(Bug::UntakenAfterResume) => {}
                 Some(_) | None => continue,

@@ -1,5 +1,5 @@
-//! Deleted accounts that still have affiliations or nicks in rooms. The name can be reused only after every shard has removed
-//! them.
+//! Deleted accounts that still have affiliations or nicks in rooms. An account's name can be reused only after every shard has
+//! removed the account from its rooms.
 
 use conclave_accounts::{AccountRefusal, AccountRequest};
 use conclave_xmpp::BareJid;
@@ -51,8 +51,8 @@ impl Meta {
         self.deleted_accounts.contains_key(account)
     }
 
-    /// The generation for a new account: the number of account deletions so far. Deletions are numbered by the same counter, and
-    /// a shard refuses an account whose generation is lower than the last deletion of its name.
+    /// The generation for a new account: the number of account deletions so far. A deletion's number comes from the same counter.
+    /// So shards accept the new account: they refuse only generations below the number of the name's last deletion.
     pub(super) fn next_generation(&self) -> u64 {
         if self.feature_level() >= GENERATIONS_SINCE_LEVEL { self.deletions } else { 0 }
     }

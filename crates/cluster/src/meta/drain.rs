@@ -5,11 +5,14 @@ use std::time::Duration;
 
 use super::{Meta, MetaChange, MetaRefusal, NodeEntry, NodeState};
 
-/// A node that waits to stop asks every second. Its request expires if it is not renewed within this time.
+/// A node that wants to stop asks the meta leader for permission every second. The leader forgets a request that is not repeated
+/// within this time.
 const WISH_MAX: Duration = Duration::from_secs(5);
 
 impl Meta {
     /// Lets one node drain at a time. If all running nodes want to stop, the whole cluster is shutting down, and all may drain.
+    ///
+    /// `is_safe` says whether every Raft group keeps a majority without `node`. `leaving` are the nodes that want to stop.
     pub(super) fn drain_when_safe(&self, node: u32, is_safe: bool, leaving: &[u32]) -> Result<Vec<MetaChange>, MetaRefusal> {
         let entry = self.nodes.get(&node).ok_or(MetaRefusal::NoSuchNode(node))?;
         if entry.draining {

@@ -12,12 +12,13 @@ const FRAMES_MAX: usize = 16_384;
 /// The maximum total memory of the frames, in bytes.
 const WEIGHT_MAX: usize = 8 * 1024 * 1024;
 
-/// The ring keeps this many frames even if all edges have acknowledged them. An acknowledgement may come from a connection that
-/// has since broken without the home noticing.
+/// The ring keeps this many frames even if all edges have acknowledged them. This is a safety margin for an edge whose connection
+/// has broken without the home noticing.
 const FRAMES_MIN: usize = 256;
 
-/// How long acknowledged frames are kept if sessions are resumable, in milliseconds. A node writes the index of its last frame to
-/// its journal only once a second. So a resumed session may need frames that its former node has acknowledged.
+/// How long the ring keeps acknowledged frames if sessions are resumable, in milliseconds. A session that resumes on another node
+/// continues from the frame index in its journal. The holder updates that index only once a second, so it may lag behind the
+/// frames that the holder has acknowledged.
 pub const JOURNAL_LAG_MS: u64 = 5_000;
 
 /// Frames in the order of their entries, without gaps after `floor`.
@@ -45,8 +46,8 @@ impl Ring {
         }
     }
 
-    /// Drops the frames up to index `acknowledged`, which all edges have. A frame stays if it is less than `kept_ms` older than
-    /// the last acknowledged frame.
+    /// Drops the frames up to index `acknowledged`, which all edges have. Keeps the last `kept_ms` milliseconds of those frames,
+    /// counted back from the newest of them.
     pub fn trim(&mut self, acknowledged: u64, kept_ms: u64) {
         let known = self.frames.partition_point(|frame| frame.index <= Some(acknowledged));
         let Some(last) = known.checked_sub(1).and_then(|last| self.frames.get(last)).map(|frame| frame.time) else { return };
@@ -69,7 +70,7 @@ impl Ring {
         Some(self.after(index)?.filter(move |frame| frame.concerns(node)))
     }
 
-    /// The ring's `floor`, and all its frames that concern a node.
+    /// Returns the index after which the ring is complete, and all frames in the ring that concern `node`.
     pub fn all_of(&self, node: u32) -> (u64, Vec<Arc<Frame>>) {
         (self.floor, self.frames.iter().filter(|frame| frame.concerns(node)).cloned().collect())
     }

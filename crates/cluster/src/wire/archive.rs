@@ -1,4 +1,4 @@
-//! Messages in the archives of rooms as bytes (`proto/archive.proto`).
+//! Encodes and decodes the messages in room archives (`proto/archive.proto`).
 
 use conclave_muc::archive::{ArchivedMessage, Sender};
 use conclave_muc::{Affiliation, Role};

@@ -69,7 +69,7 @@ pub enum Item {
         affiliation: Affiliation,
         /// The nick that is reserved for the account from now on.
         nick: Option<Nick>,
-        /// The reason. The room keeps it and shows it in lists.
+        /// The reason for the change. The room stores it, and shows it in its lists of affiliations.
         reason: Option<String>,
         /// The occupant to remove because it uses the newly reserved nick but belongs to another account.
         evicted: Option<Nick>,

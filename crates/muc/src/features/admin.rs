@@ -22,16 +22,17 @@ const ITEMS: Limit = Limit::items("the request", 200, "items");
 /// to that occupant. A legitimate request needs at most three items per occupant: role, account affiliation and domain
 /// affiliation.
 const ITEMS_PER_OCCUPANT: Limit = Limit::items("the request", 4, "items that concern the same occupant");
-/// A reason is limited because it is stored with an affiliation or in the archive, or is broadcast.
+/// The length limit of a `<reason/>`. The room may store the text with an affiliation, archive it, or broadcast it.
 pub const REASON: Limit = Limit::chars("a reason", 1000);
 
 /// The maximum number of affiliations in a room, including bans. They stay in memory while the room exists, and each list must
 /// fit into one stanza.
 const AFFILIATES_MAX: usize = 20_000;
-/// How many of the `AFFILIATES_MAX` affiliations only admins and owners can add. Otherwise members could prevent bans by filling
-/// the lists.
+/// Of the `AFFILIATES_MAX` affiliations, this many are reserved for changes by admins and owners. Otherwise members could add
+/// further members up to the limit, and no ban could be added.
 const AFFILIATES_RESERVE: usize = 200;
-/// The maximum total bytes of the affiliates' JIDs, nicks and reasons, so that a list fits into a session's queue.
+/// The maximum total bytes of the JIDs, nicks and reasons in a room's affiliations. A reply that lists the affiliations must fit
+/// into a session's queue.
 const AFFILIATES_BYTES_MAX: usize = 2 * 1024 * 1024;
 /// The part of [`AFFILIATES_BYTES_MAX`] that only admins and owners can fill.
 const AFFILIATES_BYTES_RESERVE: usize = 128 * 1024;
@@ -92,7 +93,7 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
 
 /// The items of a request that passed all checks.
 struct Judged {
-    /// The items that the room applies and announces.
+    /// The admin items that the room applies and announces, that is, all except those in `repeated`.
     news: Moderation,
     /// The items that set an affiliation to its current value.
     repeated: Vec<Item>,
@@ -161,7 +162,7 @@ fn judge<'a>(
     Ok(Judged { news: moderation, repeated })
 }
 
-/// Counts the item for each occupant that it affects, and enforces the limit per occupant.
+/// Increments `counts` for each occupant that `item` affects. Fails if a count exceeds `ITEMS_PER_OCCUPANT`.
 fn count_occupants(item: &Item, counts: &mut BTreeMap<Nick, usize>) -> Result<(), Refusal> {
     let nicks: Vec<&Nick> = match item {
         Item::Role { nick, mute, .. } => std::iter::once(nick).chain(mute.iter().flat_map(|mute| &mute.others)).collect(),
@@ -179,7 +180,8 @@ fn count_occupants(item: &Item, counts: &mut BTreeMap<Nick, usize>) -> Result<()
 fn check_whole(before: &Room, after: &Room) -> Result<(), Refusal> {
     let (before, after) = (before.existing.as_deref(), after.existing.as_deref());
     let size = |room: Option<&Existing>| room.map_or(0, |existing| existing.affiliates.size());
-    // A room from an older version may exceed the limit. Its admins may still make changes that do not grow the list.
+    // An older version may have stored more affiliations than the limit. In such a room, refuse only changes that raise the
+    // count.
     if size(after) > AFFILIATES_MAX.max(size(before)) {
         return Err(Refusal::not_acceptable(format!("a room may have at most {AFFILIATES_MAX} affiliations; remove some first")));
     }

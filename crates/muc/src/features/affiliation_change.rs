@@ -24,7 +24,8 @@ pub(crate) fn decide(existing: &Existing, asker: &Asker, item: &Element, affilia
     if affiliation == Affiliation::Outcast {
         check_ban(asker, &jid)?;
     }
-    // Use the target's stored affiliation, even if the target is a service admin. `check_ban` already protects service admins.
+    // This check uses the target's stored affiliation, and ignores any rights that it has as a service admin. `check_ban` above
+    // has already refused a ban of a service admin.
     asker.authority.may_change(existing.affiliation(&jid), affiliation)?;
     check_domain(&jid, affiliation)?;
     let nick = nick_after(existing, asker, item, &jid, affiliation)?;
@@ -36,10 +37,11 @@ pub(crate) fn decide(existing: &Existing, asker: &Asker, item: &Element, affilia
 
 /// Whether an item changes nothing and needs no announcement.
 ///
-/// Some clients set `none` before each invitation. Announcing that would report the loss of a membership that never existed.
+/// Some clients set a user's affiliation to `none` before inviting the user. Announcing that would report the loss of a
+/// membership that never existed.
 ///
-/// If an item repeats an occupant's affiliation other than `none`, the result is false. Other servers resend the presence in that
-/// case, and clients wait for it.
+/// Exception: if the user is in the room, an unchanged affiliation other than `none` is still announced. Other servers resend the
+/// user's presence in that case, and clients wait for it.
 pub(crate) fn is_no_news(existing: &Existing, item: &Item) -> bool {
     let Item::Affiliation { jid, affiliation, nick, reason, evicted, roles, until } = item else { return false };
     let after = Affiliate { affiliation: *affiliation, nick: nick.clone(), reason: reason.clone(), until: *until };
@@ -162,7 +164,7 @@ pub(crate) fn may_read(config: &RoomConfig, rank: Affiliation, role: Role, list:
     by_rank || by_membership || by_role
 }
 
-/// The list of all accounts and domains with an affiliation.
+/// One `<item/>` for each account or domain that has `affiliation`. Fails if `asker` may not read that list.
 pub(crate) fn list(existing: &Existing, asker: &Asker, affiliation: Affiliation) -> Result<Vec<Element>, Refusal> {
     if affiliation == Affiliation::None {
         return Err(Refusal::bad_request("users without an affiliation cannot be listed"));
@@ -182,9 +184,10 @@ pub(crate) fn list(existing: &Existing, asker: &Asker, affiliation: Affiliation)
     Ok(existing.affiliates.iter().filter(|(_, affiliate)| affiliate.affiliation == affiliation).map(item).collect())
 }
 
-/// Evicts any occupant whose nick is now reserved for another account, and stores the new affiliation. Then broadcasts the
-/// presences of the affected occupants, or sends a message if no occupant is affected. Storing comes before the broadcast, so
-/// that the presences of removed occupants show the new affiliation.
+/// Applies an affiliation change, and announces it with the presences of the affected occupants. If no occupant is affected, a
+/// message announces it instead. An occupant whose nick is now reserved for another account is removed first.
+///
+/// The affiliation is stored before the presences are built, so that they show it even for removed occupants.
 pub(crate) fn apply(room: &BareJid, existing: &mut Existing, item: &Item, actor: Option<&Actor>) -> Vec<Effect> {
     let Item::Affiliation { jid, affiliation, nick, reason, evicted, roles, until } = item else { return Vec::new() };
     let mut effects = evicted.as_ref().map(|nick| evict(room, existing, nick)).unwrap_or_default();

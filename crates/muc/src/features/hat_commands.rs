@@ -10,12 +10,12 @@ use crate::features::commands::{Call, Command, Run, Step};
 use crate::features::hats::Hat;
 use crate::refusal::Refusal;
 
-/// The feature level from which nodes can read hats.
+/// The first feature level that supports hats.
 pub(crate) const SINCE: u32 = 4;
 
 /// The maximum number of hats in a room. Their list is one stanza, and building a presence checks every hat.
 const HATS_MAX: usize = 32;
-/// The maximum number of wearers per hat. A hat and its wearers are stored as one record.
+/// The maximum number of wearers per hat. It bounds the size of the record that stores a hat with all its wearers.
 const WEARERS_MAX: usize = 500;
 /// The maximum number of hats per account. Every presence of the account carries all of them.
 const WORN_MAX: usize = 8;

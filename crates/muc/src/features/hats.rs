@@ -24,7 +24,7 @@ pub struct Hat {
     pub title: String,
     /// The hat's colour as a hue angle in degrees (XEP-0392), exactly as the admin submitted it.
     pub hue: Option<String>,
-    /// The accounts that wear it, whether they are in the room or not.
+    /// The accounts that wear the hat, whether they are in the room or not.
     pub wearers: BTreeSet<BareJid>,
 }
 

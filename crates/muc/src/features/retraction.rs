@@ -42,7 +42,7 @@ pub(crate) fn check_not_forged(stanza: &MessageStanza) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// The message with this stanza id, if it is in the history or is the subject.
+/// The message with this stanza id, if it is in the room's history or has set the current subject.
 fn shown<'a>(existing: &'a Existing, id: &str) -> Option<&'a Arc<GroupchatMessage>> {
     let subject = existing.subject.as_ref().map(|subject| &subject.message);
     existing.history.iter().chain(subject).find(|message| message.stanza_id == id)
@@ -81,10 +81,11 @@ fn lookup(room: &Room, existing: &Existing, id: &str) -> Lookup {
     Lookup { room: room.jid().clone(), archive: existing.archive.unwrap_or_default(), id: id.into(), given_by: None }
 }
 
-/// A message's revisions (the original and its corrections), starting with the one that `lookup` names. `None` if the archive
-/// must be searched first. Revisions that were not archived come from the history.
+/// A message's revisions (the original and its corrections), from the archive and the room's history. The one that `lookup` names
+/// comes first. `None` if the archive has yet to be searched.
 ///
-/// An uncommitted revision may have a wrong stanza id here. Wiping that id has no effect.
+/// A revision that is not committed yet may be listed with a stanza id other than its final one. Wiping such an id erases
+/// nothing.
 fn revisions(existing: &Existing, lookup: &Lookup, request: &RoomRequest) -> Option<Vec<Revision>> {
     let archived = request.revisions.clone().or_else(|| existing.archive.is_none().then(Vec::new))?;
     let recent = existing.history.iter().chain(existing.subject.as_ref().map(|subject| &subject.message));
@@ -96,12 +97,14 @@ fn to_wipe(revisions: Vec<Revision>, context: &Context) -> Vec<Retracted> {
     revisions.into_iter().filter(|revision| can_log && !revision.is_wiped).map(|revision| revision.message).collect()
 }
 
-/// On a full disk, a retraction stanza with more content than this is reduced to the bare retraction. The usual fallback text of
-/// clients fits.
+/// While a disk is full, a retraction with more content than this keeps only the elements that name the retracted message. The
+/// limit allows for the fallback body that clients usually add.
 const FULL_DISK_BYTES_MAX: usize = 1024;
 
-/// Decides an occupant's retraction of its own message. `turn` says whether voice and slow mode would allow an ordinary message
-/// now: `Err` is the refusal, and `Ok` holds the send time for slow mode to record, if any.
+/// Decides an occupant's retraction of its own message.
+///
+/// `turn` is the result of the voice and slow-mode checks for an ordinary message. If they pass and slow mode applies to the
+/// sender, it holds the send time to record.
 pub(crate) fn decide_own(
     existing: &Existing,
     lookup: Lookup,
@@ -119,8 +122,8 @@ pub(crate) fn decide_own(
     let named = revisions.first();
     said.retracts =
         named.map(|named| named.message.stanza_id.clone()).or_else(|| lookup.given_by.is_none().then(|| lookup.id.clone()));
-    // The first retraction of a message bypasses the voice and slow-mode checks. Retracting a retraction does not, or a muted
-    // user could post an endless chain of them.
+    // A retraction that wipes a message is accepted even if the voice or slow-mode check (`turn`) failed. Any other retraction
+    // must pass these checks. Otherwise a muted user could post endlessly by retracting its own retractions.
     match (wipes_a_message(&revisions, context)?, turn) {
         (true, Ok(None)) if !context.disk_full || said.content.as_str().len() <= FULL_DISK_BYTES_MAX => {}
         (true, _) => said.content = without_text(&lookup.id),
@@ -149,7 +152,7 @@ fn without_text(id: &str) -> Fragment {
     Fragment::of([&Element::new("retract", ns::RETRACT).with("id", id), &old])
 }
 
-/// Removes a message and its revisions from the history and from the subject.
+/// Removes a message and its corrections from the history. If one of them set the room's subject, clears the subject.
 pub(crate) fn forget(existing: &mut Existing, id: &str, revisions: &[Retracted]) {
     let is_gone =
         |message: &GroupchatMessage| message.stanza_id == id || revisions.iter().any(|gone| gone.stanza_id == message.stanza_id);
@@ -173,7 +176,8 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
         return Err(Refusal::forbidden("only moderators can retract the messages of others"));
     }
     let id = payload.attribute("id").unwrap_or_default();
-    // A room from before feature level 4 has archived messages whose ids it cannot verify.
+    // Stanza ids from before feature level 4 cannot be verified. So a room of that age, which has no `created` time, accepts any
+    // id in such a format.
     let may_be_old = existing.created.is_none() && stanza_id::is_unsealed(id);
     if shown(existing, id).is_none() && !existing.has_sealed(id) && !may_be_old {
         return Err(Refusal::item_not_found("this room has no message with this id; use the stanza-id that the room assigned"));
@@ -281,9 +285,10 @@ pub(crate) fn tombstones(room: &Room, entry: &Entry) -> Vec<Tombstone> {
     revisions.iter().cloned().chain(unlisted).filter_map(tombstone).collect()
 }
 
-/// The tombstone's fields for a retraction whose log entry lists no revisions. They come from the room's state only, because all
-/// replicas must build the same tombstone and some may lack part of the archive. The sender is therefore known only if the
-/// message is recent or the sender is in the room.
+/// The fields for the tombstone of the retracted message `id`, for log entries that do not carry these fields. The sender is
+/// known only if the message is recent or the sender is in the room.
+///
+/// This reads only the room's state. Some replicas may lack part of the archive, and all must build the same tombstone.
 fn as_remembered(existing: &Existing, id: &str) -> Retracted {
     if let Some(message) = shown(existing, id) {
         let GroupchatMessage { stanza_id, nick, occupant_id, id, .. } = GroupchatMessage::clone(message);

@@ -21,7 +21,7 @@ pub(super) async fn run(mut steps: Applied, published: Published) -> Result<(), 
     let mut apply = Apply { meta: StoredMeta::default(), count: 0 };
     while let Some(step) = steps.next().await {
         apply.take(step)?;
-        // Apply all waiting steps, and publish once.
+        // Also apply everything else that Raft has already queued, so that meta is published once for the whole batch.
         while let Some(step) = steps.try_next() {
             apply.take(step)?;
         }

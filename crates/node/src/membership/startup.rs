@@ -1,4 +1,4 @@
-//! How a node starts: from its directory to its registration.
+//! How a node starts: from opening its data directory to registering with meta.
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -31,12 +31,12 @@ use crate::seed;
 use conclave_config::Entering;
 
 impl Cluster {
-    /// Starts the node as a member of its cluster. A directory without an identity joins through the seeds, or else becomes the
-    /// first node of a new cluster. `on_replica` is called for each replica of a shard as it starts. `services` are served on the
-    /// peer connections.
+    /// Starts the node as a member of its cluster. If the data directory has no identity yet, the node joins through the seeds or
+    /// creates a new cluster. `on_replica` is called whenever a local shard replica starts. `services` are served on the peer
+    /// connections.
     ///
-    /// Returns when this node is registered. That needs a majority, for which the node waits without a timeout. It calls `waits`
-    /// once it has opened its files and listens, and then every few seconds.
+    /// Returns when the node has registered with meta. That needs a majority of meta's voters, and there is no timeout. The
+    /// callback `waits` is told what the node is waiting for: once the node listens, and then every few seconds.
     pub async fn start_telling(
         settings: ClusterSettings,
         services: Routes,
@@ -45,7 +45,7 @@ impl Cluster {
     ) -> Result<Cluster, ClusterError> {
         let dir = settings.dir.clone();
         match open(settings, services, on_replica, waits).await {
-            // The node joined through a seed, but its invitation expired before it registered.
+            // A seed invited this node into the cluster, but the invitation expired before the node registered with meta.
             Err(error) if registration::says_removed(&error.to_string()) && identity::give_up(&dir)? => {
                 Err(ClusterError::Failed(format!(
                     "this node's invitation expired before it reached a majority of the other nodes at their `peer_advertise`; \
@@ -68,8 +68,8 @@ async fn open(
     // If the start fails or is cancelled, dropping this guard closes the listener for joining nodes.
     let given_up = stop.clone().drop_guard();
     let new = join::newcomer(&settings);
-    // Load the identity before opening the join port. If a member claimed to have no cluster, other nodes could create a second
-    // one.
+    // Load the identity before opening the join port, where new nodes ask whether this node has a cluster. A false "no" could
+    // make them create a second cluster.
     let known = identity::load(&settings.dir)?;
     let door = Door::open(&settings, new.clone(), known.as_ref().map(|known| &*known.record.cluster), &stop).await?;
     let identity = match known {
@@ -95,7 +95,8 @@ async fn open(
     waits(registration::awaited(&raft));
     // The first node creates the meta group; its leader adds the other nodes later.
     let voters = founding.is_some().then_some(&[FIRST][..]);
-    // If the local state of meta is lost, starting the group waits for other nodes.
+    // If this node has lost its state of meta, `start_group` fetches it from a peer and may wait forever. So also watch for a
+    // failure of Raft.
     let (meta_group, steps) = tokio::select! {
         started = replicas::start_group(&raft, META, voters) => started?,
         reason = raft.failed() => {
@@ -178,7 +179,7 @@ fn advertised(settings: &ClusterSettings, identity: &StoredIdentity, listening: 
     let listens = (!listening.ip().is_unspecified()).then(|| listening.to_string());
     let said = settings.peer_advertise.clone();
     let told = || identity.record.address.clone();
-    // A configured `peer_listen` takes precedence, because it is newer than the address in the identity.
+    // If `peer_listen` is set, prefer the listening address. The address in the identity was stored earlier and may be outdated.
     let found = if settings.peer_listen.is_some() { listens.or_else(told) } else { told().or(listens) };
     said.or(found).ok_or(ClusterError::Advertise(listening))
 }
@@ -199,10 +200,11 @@ fn raft_settings(settings: &ClusterSettings, identity: &StoredIdentity) -> concl
     }
 }
 
-/// Spawns the tasks that run even before the node is registered.
+/// Spawns the tasks that run even before the node has registered with meta.
 fn run(inner: &Arc<Inner>, steps: Applied, published: Published) {
     let of_meta = inner.clone();
-    // This task ignores `stop`, because it must still apply the node's last request. It ends when the meta group stops.
+    // This task ignores the node's `stop` token, because a stopping node's last request to meta must still be applied. The task
+    // ends when the meta group stops.
     inner.tasks.spawn(async move {
         if let Err(reason) = meta_task::run(steps, published).await {
             of_meta.fail(format!(
@@ -223,7 +225,8 @@ fn run(inner: &Arc<Inner>, steps: Applied, published: Published) {
     inner.spawn(succession::follow(inner.clone()));
 }
 
-/// Initializes the cluster if this is its first node, and registers the node. Then spawns the tasks that need a registered node.
+/// Initializes the cluster if this is its first node, and registers the node with meta, which assigns its incarnation. Then
+/// spawns the remaining tasks.
 async fn registered(inner: &Arc<Inner>, founding: Option<Founding>, waits: OnWait<'_>) -> Result<(), ClusterError> {
     let registering = async {
         if let Some(founding) = founding {

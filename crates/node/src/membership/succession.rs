@@ -12,10 +12,10 @@ use super::Inner;
 use super::decisions::{Outcome, decide};
 use crate::ticks;
 
-/// How often the leader checks for replaced nodes.
+/// How often the leader of meta looks for nodes whose address a newer node has taken.
 const LOOK: Duration = Duration::from_secs(1);
 
-/// Removes replaced nodes, while this node leads meta.
+/// Removes from the cluster each node whose address a newer node has taken. Acts only while this node leads meta.
 pub(super) async fn follow(inner: Arc<Inner>) {
     let mut ticks = ticks::every(LOOK);
     loop {
@@ -28,7 +28,7 @@ pub(super) async fn follow(inner: Arc<Inner>) {
             Outcome::Judged { outcome: Ok(_), .. } => {
                 info!(node, "removed a stopped node, because a new node has taken over its address");
             }
-            // For example, one of the old node's shards may lack a majority now.
+            // The next tick retries. The removal can fail, for example, while one of the old node's shards lacks a majority.
             other => debug!(node, ?other, "cannot remove a replaced node yet"),
         }
     }

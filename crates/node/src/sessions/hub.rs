@@ -38,7 +38,8 @@ const LIST_MAX: Duration = Duration::from_secs(5);
 /// The first feature level at which a home can return one page of its rooms instead of all.
 const PAGES_SINCE: u32 = 4;
 
-/// A stopping node does not wait for a shard that has had no home for this long: a leadership transfer takes less time.
+/// A stopping node does not wait for a shard that has had no home for this long. A mere leadership transfer would have finished
+/// by then.
 const HOMELESS_MAX: Duration = Duration::from_secs(2);
 
 /// A home's decision; `None` if the outcome is unknown.
@@ -171,11 +172,11 @@ impl Hub {
         Duration::from_millis(self.terms.borrow().home.grace_ms)
     }
 
-    /// Asks the homes to detach all sessions of this node, before the node ends the client streams.
+    /// Asks the homes to detach all sessions of this node. Call this before ending the client streams.
     ///
-    /// Returns the shards that have not committed the detachment within `limit`. Every other shard has also answered all earlier
-    /// requests of the sessions. If a shard has had no home for `HOMELESS_MAX`, the node sends the request but counts it as
-    /// failed at once.
+    /// Returns the shards that have not committed the detachment within `limit`. A shard that has had no home for `HOMELESS_MAX`
+    /// is asked too, but is returned without waiting. Shards that are not returned have answered all earlier requests of the
+    /// sessions.
     pub async fn detach_all(&self, limit: Duration) -> Vec<u16> {
         let homeless = self.homes.missing_for(HOMELESS_MAX);
         let (mut failed, at_home): (Vec<u16>, Vec<u16>) = self.shards().partition(|shard| homeless.contains(shard));
@@ -203,8 +204,8 @@ impl Hub {
 
     /// Asks a shard to detach this node's sessions, and returns whether the shard has committed that.
     ///
-    /// Asks twice, because clients may send more requests while the first detachment is in flight. The second detachment follows
-    /// those requests.
+    /// Asks twice, because clients may send more requests while the first detachment is in flight. The shard handles the second
+    /// detachment after those requests, so it covers them too.
     async fn detach_in(&self, shard: u16) -> bool {
         for _ in 0..2 {
             if self.ask_own(shard, RequestKind::EdgeEnds).await != Ok(Some(Verdict::Done)) {
@@ -294,7 +295,8 @@ impl Hub {
         Ok(all)
     }
 
-    /// Bound sessions, sorted by account and resource. The error is as in [`Hub::search_rooms`].
+    /// Bound sessions, sorted by account and resource. The error lists the shards that are unreachable, or whose homes run a
+    /// version without this query.
     pub async fn bound_sessions(&self, which: &WhichSessions) -> Result<Vec<BoundAt>, Vec<u16>> {
         let sessions = |verdict| match verdict {
             Verdict::Sessions(sessions) => Some(sessions),
@@ -318,7 +320,7 @@ impl Hub {
     pub async fn end_sessions(&self, sessions: Vec<Session>) {
         if let Some(first) = sessions.first() {
             let shard = self.shard_of(&first.jid.to_bare());
-            // A caller that needs certainty checks whether the sessions are still bound.
+            // The result is ignored. To learn whether the sessions have ended, the caller checks whether they are still bound.
             let _ = timeout(LIST_MAX, self.ask_own(shard, RequestKind::EndSessions(sessions))).await;
         }
     }

@@ -17,9 +17,10 @@ pub(super) enum Op {
     Purge { group: u32, upto: u64, note: Bytes },
     /// Stores `value` under the group's key `slot`, replacing any earlier value.
     Set { group: u32, slot: u64, value: Bytes },
-    /// Deletes the group with its entries and slots.
+    /// Deletes the group with its entries and the values that `Set` has stored for it.
     Forget { group: u32 },
-    /// Repeats a group's index range at the start of a segment. `Set` ops with the group's key-value slots follow.
+    /// Restates a group's range of log indexes at the start of a segment. It is followed by `Set` ops that restate the group's
+    /// stored values.
     Span { group: u32, span: Span },
 }
 

@@ -20,7 +20,7 @@ pub(super) struct Shared {
     work: Condvar,
     room: Notify,
     pub synced: AtomicU64,
-    /// Like `synced`, but ignores writes that hold only this node's records about its peers.
+    /// The number of the last synced segment frame, ignoring frames that hold only this node's records about its peers.
     pub synced_but_notes: AtomicU64,
     /// The size for new segments. The writer recomputes it from the free space whenever it starts a segment.
     pub segment_bytes: AtomicU64,
@@ -38,7 +38,7 @@ pub(super) struct State {
     queue: VecDeque<Job>,
     /// The bytes of all unsynced jobs, whether queued or being written.
     queue_bytes: usize,
-    /// The number of the last queued job.
+    /// The sequence number of the most recently queued job.
     jobs: u64,
     tail_bytes: usize,
     closing: bool,

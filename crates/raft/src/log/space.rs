@@ -9,17 +9,20 @@ use super::writer::Writer;
 use super::{Log, LogSettings};
 use crate::directory::Volume;
 
-/// A new segment takes at most `1 / FREE_PARTS` of the free space, because the log may hold five segments or more.
+/// A new segment takes at most `1 / FREE_PARTS` of the free space. Several segments must fit, because even a nearly empty log may
+/// keep five.
 const FREE_PARTS: u64 = 32;
 
-/// The smallest size to which a full disk shrinks segments. Each segment costs three syncs and a file descriptor.
+/// The minimum segment size, even on a nearly full disk. Smaller segments would be costly: each takes three syncs and a file
+/// descriptor.
 const SEGMENT_BYTES_MIN: u64 = 256 * 1024;
 
 /// The writer checks the free space each time it has written this many bytes.
 const LOOK_BYTES: usize = 64 * 1024;
 
-/// Throttling makes the disk's reserve last at least this long. The node needs up to two seconds to notice a full disk and stop
-/// proposals. The remaining time is a margin for archives and checkpoints, which store the same data again.
+/// Writes are throttled so that using up the disk's reserve takes at least this long. The node needs up to two seconds to notice
+/// a full disk and stop proposals. The rest is a margin, because archives and checkpoints write the logged data to the same disk
+/// again.
 const RESERVE_SECONDS: u64 = 16;
 
 /// The lowest throttled rate, in bytes per second: a few thousand typical entries.
@@ -58,7 +61,8 @@ impl Writer {
         }
         let (bytes, reserve) = (std::mem::take(&mut self.unthrottled), self.shared.reserve.load(Ordering::Relaxed));
         let free = Volume::free_at(&self.shared.settings.dir);
-        // Add the size of the unpurged entries: applying them may take the same amount of disk space again.
+        // Start throttling before the reserve is reached: applying the unpurged entries may take as much disk space again as they
+        // take in the log.
         if free < reserve.saturating_add(self.shared.lock().index.live_bytes()) {
             std::thread::sleep(Duration::from_millis(bytes as u64 * 1000 / RATE_MIN.max(reserve / RESERVE_SECONDS)));
         }

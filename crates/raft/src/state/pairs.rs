@@ -131,7 +131,8 @@ impl Pairs {
         Ok(bytes)
     }
 
-    /// Checks the length against the rest of the file first, so that a corrupt length cannot cause a huge allocation.
+    /// Reads the next `bytes` bytes. First checks that the file has that many left, so that a corrupt length cannot cause a huge
+    /// allocation.
     fn read(&mut self, bytes: usize) -> Result<Vec<u8>, StateError> {
         self.left = self.left.checked_sub(bytes as u64).ok_or_else(|| self.damaged("it is truncated"))?;
         let mut read = vec![0; bytes];

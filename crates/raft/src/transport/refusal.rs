@@ -55,8 +55,7 @@ pub(super) enum Refusal {
 }
 
 impl Refusal {
-    /// Whether the rejection is permanent. It is if the node is no longer a member, or has lost data that its identity depends
-    /// on.
+    /// Whether the rejection is permanent: the rejected node was removed from the cluster, or has lost data that it had stored.
     pub fn unfit(&self) -> bool {
         matches!(
             self,

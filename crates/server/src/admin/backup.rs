@@ -21,7 +21,8 @@ use super::{AdminError, AdminResponse};
 /// The line with which the client confirms that the backup is stored.
 pub const KEPT: &str = "kept";
 
-/// The timeout for a client that reads nothing. It may be writing to a slow network or a busy disk.
+/// How long the node waits for a client that has stopped reading the backup. The timeout is long, because the client may be
+/// writing to a slow network or a busy disk.
 pub const SILENCE_MAX: Duration = Duration::from_secs(10 * 60);
 
 /// The capacity of the queue to the socket, in chunks. Most chunks have 64 KiB.

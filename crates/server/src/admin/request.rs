@@ -1,4 +1,4 @@
-//! The list of all requests: which handler each has, and how it is logged.
+//! All admin requests, with the handler and the log message of each.
 
 use conclave_node::Node;
 use serde::{Deserialize, Serialize};
@@ -27,7 +27,7 @@ pub enum AdminRequest {
     DrainWhenSafe(safe_stop::DrainWhenSafe),
     Linger(safe_stop::Linger),
     Events,
-    /// The bytes of the backup follow the response, so the listener handles this request itself.
+    /// Requests a backup. The admin socket's listener handles this itself, because it streams the backup after the response.
     Backup,
     Log(upkeep::SetLogLevel),
     /// Reloads the certificate.

@@ -18,8 +18,8 @@ pub struct BindError {
     cause: io::Error,
 }
 
-/// Tries to bind all ports, so that the error lists every one that is in use. `has_run` is true if an earlier start has stored
-/// the peer addresses.
+/// Tries to bind all ports, so that the error lists every one that is in use. `has_run` is true if the cluster has run before, in
+/// which case its peer ports are stored and cannot change.
 pub(super) fn check(places: &[NodeLayout], has_run: bool) -> Result<(), DevError> {
     let here = |port: u16| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
     let refused: Vec<BindError> = places
@@ -42,7 +42,7 @@ pub(super) fn check(places: &[NodeLayout], has_run: bool) -> Result<(), DevError
     if refused.is_empty() { Ok(()) } else { Err(DevError::Ports { refused, has_run }) }
 }
 
-/// Lists the ports and what the user can do.
+/// Builds the error message: it lists the ports that cannot be bound, and says what the user can do.
 pub(super) fn explain(refused: &[BindError], has_run: bool) -> String {
     let mut text = "no node was started, because these ports cannot be bound:".to_owned();
     for BindError { address, node, purpose, cause } in refused {

@@ -18,7 +18,8 @@ use crate::web;
 /// The first byte of a TLS handshake. No HTTP request begins with it.
 const TLS_HANDSHAKE: u8 = 22;
 
-/// Does everything that precedes the XML stream. `out` gets the actions for stream bytes that arrived with the handshake.
+/// Performs the handshakes that precede the XML stream: direct TLS or the WebSocket upgrade. If XML arrives together with a
+/// handshake, the stream parses it and adds the resulting actions to `out`.
 pub(crate) async fn begin(tcp: TcpStream, deadline: Instant, terms: &Terms, out: &mut Vec<Action>) -> io::Result<(Io, Stream)> {
     let (io, binding) = match (&terms.entrance, &terms.tls) {
         (Entrance::Web(web), _) => {

@@ -23,8 +23,8 @@ use super::{Connection, Woken};
 /// answer.
 const ACKNOWLEDGING_MAX: Duration = Duration::from_millis(25);
 
-/// How long a resumption waits until the client's earlier stanzas are answered and the standby knows that. Requests to homes time
-/// out sooner, so this timeout means that no standby is reachable.
+/// How long a resumption waits for the client's earlier stanzas to be answered, and for the standby to confirm their count. An
+/// answer or a timeout error always comes sooner, so this expires only if no standby is reachable.
 const CONFIRMING_MAX: Duration = Duration::from_secs(6);
 
 /// After another node has fetched the session snapshot, a resumption on this node waits this long, so that the other node can
@@ -57,7 +57,7 @@ impl Managed {
     }
 }
 
-/// Waits until an acknowledgement is due, or another connection wants the session. Cancel-safe.
+/// Waits until the client is due an `<a/>`, or until another connection tries to resume the session. Cancel-safe.
 pub(super) async fn woken(managed: Option<&mut Managed>) -> Woken {
     let Some(Managed { acks, ticket, owed, requests, .. }) = managed else { return pending().await };
     let is_due = async {
@@ -84,8 +84,8 @@ impl Connection {
     pub(super) async fn manage(&mut self, step: Managing) -> Result<(), StreamError> {
         match (step, &mut self.session, &mut self.managed) {
             (Managing::Enable { seconds }, Some(session), _) => {
-                // Stanzas from before `<enable/>` must be answered first. They are not counted, so a resuming client would not
-                // resend them.
+                // First wait for the answers to the client's stanzas from before `<enable/>`. Stream management does not count
+                // those stanzas, so the client would not resend them after a resumption.
                 session.requests.all_answered().await;
                 let acks = Arc::<AckCounter>::default();
                 session.outflow.begin_counting(session.requests.handle().outbound());
@@ -95,7 +95,8 @@ impl Connection {
                 self.answer(|stream, out| stream.enabled(enabled, out));
             }
             (Managing::Request, _, Some(managed)) => managed.request(0),
-            // Only a count that is too high is an error. A decreasing count does no harm, and xmpp.js sends such counts.
+            // Acknowledging more stanzas than were sent is an error. A count below the previous one is tolerated: it does no
+            // harm, and xmpp.js sends such counts.
             (Managing::Acknowledged(has), Some(session), Some(managed)) => {
                 if let Err(Miscount::High(sent)) = session.handle().outbound().with(|backlog| backlog.acknowledge(has)) {
                     return Err(count_too_high(has, sent));
@@ -165,8 +166,8 @@ impl Connection {
             Err(Unclaimed::NotNow) => return self.cut(),
             Err(Unclaimed::TooHigh(sent)) => return Err(count_too_high(has, sent)),
         };
-        // The client resends every stanza beyond the count in `<resumed/>`. To avoid duplicates, the code below waits until that
-        // count can include every stanza whose routing has begun.
+        // The client resends every stanza beyond the count in `<resumed/>`, so a stanza that is still being routed would arrive
+        // twice. The code below therefore waits until all such stanzas are handled and counted.
         let (acks, handle) = (parked.ticket.acks.clone(), parked.session.handle().clone());
         if self.is_deleted(account, &handle) {
             // The account was deleted while no node had the session.
@@ -189,8 +190,8 @@ impl Connection {
             parked.park();
             return self.cut();
         }
-        // Whether the session has just moved here. The former holder may have sent stanzas that this node does not know of. In
-        // that case the client is not at fault if `has` seems too high.
+        // Whether the session has just moved here from another node. That node may have sent stanzas that this node does not know
+        // of. The client's count of received stanzas (`has`) may then be correct although it seems too high.
         let has_come = !handle.outbound().with(|backlog| backlog.is_proven());
         let result = match handle.outbound().resume(has, account.domain()) {
             Ok(()) => {
@@ -205,8 +206,8 @@ impl Connection {
                 Ok((handle.session.jid.clone(), begun))
             }
             Err(miscount) => {
-                // If the client has already acknowledged more than `has` stanzas, this `<resume/>` is stale. The session stays
-                // parked for the client's newer connection.
+                // `has` is the count of received stanzas in this `<resume/>`. If the client has already acknowledged more, it did
+                // so on a newer connection, and this request is stale. Then keep the session parked.
                 match handle.outbound().with(|backlog| backlog.is_acknowledged_beyond(has)) {
                     true => parked.park(),
                     false => drop(parked.end()),

@@ -31,7 +31,7 @@ pub struct Credentials {
     pub iterations: u32,
     /// For SCRAM-SHA-1: 20 bytes each.
     pub sha1: ScramKeys,
-    /// For SCRAM-SHA-256 and PLAIN: 32 bytes each.
+    /// The keys for SCRAM-SHA-256, which also verify PLAIN logins. Each key has 32 bytes.
     pub sha256: ScramKeys,
 }
 
@@ -47,7 +47,7 @@ pub struct ScramKeys {
 /// Why a password cannot be stored.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum CredentialsError {
-    /// SASLprep (RFC 4013) rejects the password, so clients might encode it differently.
+    /// SASLprep (RFC 4013) rejects the password. Without that normalization, clients might encode the password in different ways.
     Unpreparable(String),
     /// The password is empty, before or after SASLprep.
     EmptyPassword,

@@ -20,7 +20,7 @@ const AGAIN: Duration = Duration::from_secs(1);
 
 pub(super) const ANSWER_MAX: Duration = Duration::from_secs(3);
 
-/// Timeout for a seed to admit this node. The seed needs a majority for that.
+/// Timeout for a seed to admit this node to the cluster. The seed must commit the admission in meta, which needs a majority.
 const ENTER_MAX: Duration = Duration::from_secs(10);
 
 /// Obtains an identity for the directory: either this node creates the cluster, or a seed admits it. Retries without a timeout,

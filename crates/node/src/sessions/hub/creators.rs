@@ -1,8 +1,8 @@
-//! Counts an account's rooms in the shards that have no replica on this node. Such shards exist in clusters of more than three
-//! nodes.
+//! For the limit on rooms per account, counts an account's rooms in the shards that have no replica on this node. Such shards
+//! exist in clusters of more than three nodes.
 //!
-//! The node counts whenever an account asks a home on this node for a new room. The home does not wait for the count, so a shard
-//! without a home does not block the creation of rooms in other shards.
+//! The node counts whenever an account asks a home on this node for a new room. That home decides without waiting for the count.
+//! Otherwise one unreachable shard would block the creation of rooms in other shards.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
@@ -17,7 +17,7 @@ use tokio::sync::mpsc;
 use super::Hub;
 use crate::shards::shard_task::Replicas;
 
-/// How many accounts may wait to have their rooms counted. If the queue is full, an account's count is put off until it next
+/// The capacity of the queue of accounts whose rooms must be counted. If the queue is full, the account is skipped until it next
 /// creates a room.
 const WAITING_MAX: usize = 256;
 

@@ -21,13 +21,13 @@ use crate::ticks;
 /// Unused budgets are not swept while the table has fewer accounts than this.
 const SWEEP_MIN: usize = 64;
 
-/// The assumed size of a room's long reply, such as the occupants and history sent on a join, or a list of affiliations.
+/// The memory reserved for a reply that may be long, such as the occupants and history sent on a join, or a list of affiliations.
 const REPLY_BYTES: u64 = 4 * 1024 * 1024;
 
 /// The number of semaphore permits that represent the whole memory limit of an account.
 const PERMITS: u64 = 1 << 20;
 
-/// An account may always have this many long replies in flight, however low its memory limit is.
+/// However low its memory limit is, an account may have this many requests with long replies, such as joins, in flight.
 const REPLIES_MIN: u64 = 4;
 
 /// The budgets of all accounts. A budget outlives the account's sessions until its rate limit has recovered, so reconnecting
@@ -97,19 +97,21 @@ impl Budget {
         Err(Excess::of(stanza, per_minute, wait_ms))
     }
 
-    /// Waits until the account has memory for one more long reply, and reserves that memory; `None` if there is no memory limit.
+    /// Waits until the account's budget allows one more long reply (`REPLY_BYTES`), and reserves that memory. Returns `None` if
+    /// there is no memory limit.
     ///
-    /// Call this before sending the request, because a reply takes memory at the home long before it reaches a queue.
+    /// Call this before sending the request: the reply takes memory at the home long before it reaches the session's queue.
     pub async fn reserve_reply(&self) -> Option<OwnedSemaphorePermit> {
         let permits = (PERMITS * REPLY_BYTES).checked_div(self.limits().memory_bytes_max)?.clamp(1, PERMITS / REPLIES_MIN);
         // The semaphore is never closed.
         self.replies.clone().acquire_many_owned(permits as u32).await.ok()
     }
 
-    /// Ends the session with the longest queue if the account's queues together exceed the limit.
+    /// Ends the session with the longest queue if the queues of the account's open sessions together exceed the limit. It also
+    /// does so if all queues, including those of ended sessions, exceed 1.5 times the limit.
     ///
-    /// Including the queues of ended sessions, the total may reach 1.5 times the limit. Such a queue takes seconds to be freed,
-    /// and the client may log in again meanwhile. Without this allowance, the account's other sessions would be ended too.
+    /// The second threshold is higher because an ended session's queue takes seconds to be freed. A client that logs in again
+    /// meanwhile would otherwise cause the account's other sessions to be ended too.
     pub fn limit_queues(&self) {
         let Some((_, ledger)) = self.node.terms.get() else { return };
         let Some(max) = self.limits().queue_bytes_max(ledger.of(&self.account)) else { return };

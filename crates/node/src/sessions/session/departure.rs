@@ -15,20 +15,20 @@ use super::ack_counter::{Numbered, Turn};
 use super::handle::SessionHandle;
 use crate::sessions::hub::Hub;
 
-/// After a session has moved away, this node waits for the grace period plus this margin. Then it vacates the seats that were
-/// left behind.
+/// After a session has moved to another node, this node waits for the grace period plus this margin. Then it vacates those of the
+/// session's seats that no other node has taken over.
 ///
-/// The wait lets a third node finish the move if the new holder crashes. The margin is the time that meta needs to notice the
-/// crash.
+/// If the new holder crashes midway, the wait lets the client resume on a third node, which takes over the remaining seats. The
+/// margin is the time that meta needs to notice the crash.
 const LEFT_BEYOND_GRACE: Duration = Duration::from_secs(10);
 
-/// Removes a moved session from this node, and drops its pending requests. A second call does nothing.
+/// Removes a session that has moved to another node, and drops its pending requests. A second call does nothing.
 pub(super) fn let_go(hub: &Arc<Hub>, handle: &Arc<SessionHandle>) {
     let Some(header) = handle.stop_mirroring() else { return };
     hub.sessions.forget(handle);
     drop(handle.outbound().close());
-    // Tell every edge to drop the session's unanswered requests, if there are any. A stanza to another user may be waiting at any
-    // shard.
+    // If the session has unanswered requests, notify the edges of all shards: a stanza to another user goes to the receiver's
+    // shard, which can be any. Otherwise notify only the shards that know the session.
     match handle.unanswered.available_permits() < UNANSWERED_MAX {
         true => hub.shards().for_each(|shard| hub.let_go(shard, handle.session.id)),
         false => header.shards.keys().for_each(|shard| hub.let_go(*shard, handle.session.id)),

@@ -27,7 +27,8 @@ pub struct SessionTable {
 }
 
 impl SessionTable {
-    /// The table's ids are above those of every earlier process of the node, and differ from those of all other nodes.
+    /// Creates an empty table. The session ids that it assigns exceed those from earlier runs of this node, and differ from those
+    /// of all other nodes.
     pub fn new(limits: Amount, node: u32, metrics: Arc<Metrics>) -> SessionTable {
         let next_id = AtomicU64::new(id_at_this_moment(node));
         SessionTable { accounts: RwLock::default(), node, next_id, limits, budgets: BudgetTable::new(metrics.clone()), metrics }
@@ -109,7 +110,8 @@ impl SessionTable {
         self.len() == 0
     }
 
-    /// Ends all sessions, one by one. A signal shared by all connections would make each message take a node-wide lock.
+    /// Ends all sessions by signalling each one. A single shared signal would be slow: every connection would take its lock for
+    /// every message.
     pub fn end_all(&self, end: EndCause) {
         let accounts = self.accounts.read().unwrap_or_else(PoisonError::into_inner);
         accounts.values().flatten().for_each(|handle| handle.end(end));

@@ -21,7 +21,8 @@ pub(super) struct Files {
     pub shards: BTreeMap<u16, Archive>,
     pub freeing: Freeing,
     names: BTreeMap<u16, RoomNames>,
-    /// The pending erasures of each shard. They run in batches, because each run waits for the disk.
+    /// The pending erasures of each shard. They are collected and run together, so that the writer waits for the disk once per
+    /// batch.
     wipes: BTreeMap<u16, Vec<Wipe>>,
 }
 
@@ -30,8 +31,8 @@ impl Files {
         Files { dir, shards: BTreeMap::new(), freeing: Freeing::default(), names: BTreeMap::new(), wipes: BTreeMap::new() }
     }
 
-    /// Records a gap if the archive ends before `archived`, the log index of the last message according to the replica's state.
-    /// That happens when the replica started from another replica's snapshot.
+    /// Records a gap if the archive lacks messages, as it does when the replica started from another replica's snapshot.
+    /// `archived` is the log index of the newest message that the archive should have.
     pub fn begin(&mut self, shard: u16, archived: u64) {
         let (dir, archive) = self.of(shard);
         let has = archive.last().map_or(0, |(index, _)| index);
@@ -56,9 +57,10 @@ impl Files {
         self.names.values_mut().for_each(RoomNames::save);
     }
 
-    /// Executes the `Wipe`s collected since the last call. Some may be repeats, because a restart replays the log.
+    /// Executes the `Wipe`s collected since the last call. Some may have run before, because a restart replays the log.
     ///
-    /// The messages of an ended room can no longer be queried, so [`Files::free_some`] erases them later.
+    /// Erasing the messages of an ended room is left to [`Files::free_some`]. That is not urgent, because no query can reach
+    /// them.
     pub fn finish_wiping(&mut self) {
         for (shard, wipes) in std::mem::take(&mut self.wipes) {
             let (dir, archive) = self.of(shard);
@@ -137,8 +139,8 @@ impl Files {
     pub fn adopt(&mut self, shard: u16, name: &str, file: &Path) -> Result<(), String> {
         let (dir, archive) = self.of(shard);
         archive.adopt_segment(name, file).map_err(|damage| damage.to_string())?;
-        // The segment may hold deleted messages that the peer had not erased yet. If this archive still has a gap, erasing can
-        // wait for `complete`, because nothing reads the segment until then.
+        // The segment may hold deleted messages that the peer had not erased yet, so repeat the erasures. While the archive has a
+        // gap, nothing reads the segment, and `Files::complete` repeats them when it closes the gap.
         if archive.missing().is_none() {
             repeat_wipes(archive).unwrap_or_else(|cause| stop(dir, "wipe messages in", &cause));
         }
@@ -147,7 +149,7 @@ impl Files {
     }
 
     /// Marks the gap that ends at `upto` as filled, unless a newer gap has opened since. First executes every stored `Wipe`
-    /// again, because a fetched segment may delete messages in other segments.
+    /// again, because a fetched segment may contain `Wipe`s for messages in other segments.
     pub fn complete(&mut self, shard: u16, upto: Option<u64>) {
         let (dir, archive) = self.of(shard);
         if upto.is_some() && archive.missing() == upto {

@@ -8,7 +8,7 @@ use conclave_archive::{Archive, OwnerWipe};
 
 use super::records::{WIPES, Wipe, tombstones_of};
 
-/// Executes every `Wipe` stored in the archive again.
+/// Repeats all erasures that the archive has recorded as `Wipe` records.
 pub(crate) fn repeat_wipes(archive: &mut Archive) -> io::Result<()> {
     for records in archive.records_of_owners(WIPES..=u64::MAX, 0..=u64::MAX) {
         for mut room in wipe(archive, records?.iter().filter_map(Wipe::of))? {
@@ -18,7 +18,8 @@ pub(crate) fn repeat_wipes(archive: &mut Archive) -> io::Result<()> {
     Ok(())
 }
 
-/// Erases single messages and tombstones at once. Returns the erasures of whole rooms, which the caller must finish.
+/// Erases retracted messages, and the message tombstones of ended rooms. For the other messages of an ended room it only returns
+/// an `OwnerWipe`, which the caller must run to completion.
 pub(super) fn wipe(archive: &mut Archive, wipes: impl IntoIterator<Item = Wipe>) -> io::Result<Vec<OwnerWipe>> {
     let (mut records, mut rooms, mut ended, mut last) = (Vec::new(), Vec::new(), BTreeSet::new(), 0);
     for wipe in wipes {
@@ -26,7 +27,7 @@ pub(super) fn wipe(archive: &mut Archive, wipes: impl IntoIterator<Item = Wipe>)
             Wipe::Message(ref kept) => {
                 records.extend(archive.reader().find(kept.archive, kept.index, 0)?.filter(|record| wipe.concerns(record)));
             }
-            // `room`, the number of the room's archive, is also the log index of its first message.
+            // A room's archive id (`room`) is the log index of its first message, so the range starts there.
             Wipe::Room { archive: room, index } => {
                 rooms.push(archive.begin_wipe(room, room..=index));
                 ended.insert(room);
@@ -34,7 +35,7 @@ pub(super) fn wipe(archive: &mut Archive, wipes: impl IntoIterator<Item = Wipe>)
             }
         }
     }
-    // Tombstones contain nicks and reasons, so they are wiped with their room.
+    // The tombstones of retracted messages contain nicks and reasons, so they are wiped when their room ends.
     if let Some(&first) = ended.first() {
         for tombstones in archive.records_of_owners(tombstones_of(first)..=tombstones_of(last), first..=last) {
             records.extend(tombstones?.into_iter().filter(|tombstone| ended.contains(&tombstone.id_hash)));

@@ -9,7 +9,7 @@ use prometheus_client::metrics::MetricType;
 
 use super::Counter;
 
-/// A fixed set of reasons, so that each has a counter from the start.
+/// A fixed set of reasons that serve as the values of a metric label. Each has a counter even before it first occurs.
 pub trait ReasonLabel: Copy + 'static {
     /// The values of the label, in the order of the reasons.
     const WORDS: &'static [&'static str];
@@ -77,8 +77,8 @@ reasons! {
         Lost = "lost",
         /// The client violated the protocol, or exceeded a limit on what it may send.
         Error = "error",
-        /// Another connection bound the same resource, or tried to resume the session and acknowledged more stanzas than were
-        /// sent.
+        /// Another connection bound the same resource. This also counts a resumption that ended the session by acknowledging more
+        /// stanzas than were sent.
         Replaced = "replaced",
         /// The client read too slowly.
         SlowReader = "slow_reader",

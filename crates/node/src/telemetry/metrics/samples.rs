@@ -21,7 +21,7 @@ pub struct ShardFigures {
     pub shard: Option<u16>,
     /// The shard's leader as this node knows it; `None` if no leader is known.
     pub leader: Option<u32>,
-    /// Whether this node is its home: it leads, and its epoch is committed.
+    /// Whether this node is the shard's home: it leads, and its `Activate` entry is committed.
     pub is_home: bool,
     /// The index of the entry with which the home began to serve; `None` if there is no such entry, or no local replica.
     pub epoch: Option<u64>,
@@ -31,7 +31,7 @@ pub struct ShardFigures {
     pub committed: Option<u64>,
     /// The number of rooms in the local replica.
     pub rooms: u64,
-    /// The number of occupants in those rooms, including detached ones.
+    /// The number of occupants in the local replica's rooms, including detached occupants.
     pub occupants: u64,
 }
 

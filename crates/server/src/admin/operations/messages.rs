@@ -58,8 +58,8 @@ impl RoomInvite {
     }
 }
 
-/// Invites a user. A members-only room can take two requests: the first makes the user a member, and the second produces the
-/// invitation.
+/// Invites a user to a room. For a members-only room, this may send the request twice: the first one makes the user a member, and
+/// the second one produces the invitation.
 async fn invite(rooms: &dyn Rooms, room: BareJid, jid: BareJid, reason: Option<String>) -> Result<AdminResult, String> {
     let request = ServiceRequest::Invite { jid: jid.clone(), reason };
     let mut made = rooms.act(room.clone(), request.clone()).await?;

@@ -17,7 +17,7 @@ pub(crate) fn list(node: &Node) -> AdminResponse {
     }
 }
 
-/// Changes a cluster-wide setting. The items of a list are separated by spaces.
+/// Changes a cluster-wide setting. If the setting is a list, `value` holds its items separated by spaces.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SetSetting {

@@ -16,7 +16,7 @@ use conclave_streams::tls::Tls;
 
 use running_node::RunningNode;
 
-/// The width of the column of values, in characters. A longer value pushes its source to the right.
+/// The width of the column of setting values, in characters. A longer value pushes the next column to the right.
 const VALUE_COLUMNS: usize = 30;
 
 /// What the checks have found, one line each.

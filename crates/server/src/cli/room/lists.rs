@@ -11,7 +11,7 @@ use crate::admin::{AdminRequest, AdminResponse};
 use crate::cli::args::{AsJson, WhichNode};
 use crate::cli::listing;
 
-/// `garden@conference.example.org: 3 occupants, 1 of them detached; persistent, members-only`
+/// Lists the rooms, as in `garden@conference.example.org: 3 occupants, 1 of them detached; persistent, members-only`.
 pub(super) fn rooms(node: &WhichNode, form: &AsJson) -> Result<String, CliError> {
     let rooms: Vec<RoomRow> = listing::all(node, |after| AdminRequest::RoomList(RoomList { after }))?;
     listing::print(&rooms, form, "there are no rooms", |line| format!("{}: {}", line.room, of_room(line)))

@@ -19,7 +19,8 @@ pub(crate) enum Taken {
 }
 
 impl SessionHandle {
-    /// Records the client's stanza if it is an IQ request to another session of this service.
+    /// If the client's stanza is an IQ request to another session of this service, records it, so that `takes` recognises the
+    /// reply.
     pub fn await_answer(&self, stanza: &Stanza) {
         if let Stanza::Iq(iq) = stanza
             && iq.is_request()
@@ -29,7 +30,8 @@ impl SessionHandle {
         }
     }
 
-    /// Records that the edge has answered a stanza of the client with a timeout error.
+    /// Records that the edge has answered the client's IQ with a timeout error. If the real reply still arrives, `takes` drops
+    /// it.
     pub(crate) fn give_up_answer(&self, stanza: &Stanza) {
         if let Stanza::Iq(iq) = stanza {
             self.awaited().give_up(iq);
