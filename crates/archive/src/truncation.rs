@@ -24,7 +24,8 @@ impl Archive {
         let view = shared.view();
         let (kept, removed) = view.segments.split_at(view.segments.partition_point(|segment| segment.first < index));
         let cut = kept.last().map(|last| find_cut(last, index)).transpose()?;
-        // Update the file `synced` first, so that recovery does not mistake the removed records for damage.
+        // The file `synced` says how much data must exist. Update it first: after a crash, recovery would otherwise report the
+        // removed records as damage.
         self.mark(cut.as_ref().map_or(Synced::default(), |cut| cut.synced.clone()))?;
         for segment in removed.iter().rev() {
             self.remove(segment.first)?;
@@ -46,15 +47,16 @@ impl Archive {
         self.expire(time_ms, u64::MAX)
     }
 
-    /// Like `forget_before`, but tolerates a wrong clock: a segment dated after `now_ms` does not keep later segments from
-    /// expiring.
+    /// Removes the oldest segments whose records are all older than `time_ms`, and returns how many it removed. A segment dated
+    /// after `now_ms` was written with a wrong clock, and does not keep later segments from expiring.
     pub fn expire(&mut self, time_ms: u64, now_ms: u64) -> io::Result<u64> {
         let mut count = 0;
         for (at, segment) in self.shared.view().segments.iter().enumerate() {
             match segment.summary() {
                 Some(summary) if summary.newest_ms < time_ms => count = at + 1,
                 Some(summary) if summary.newest_ms <= now_ms => break,
-                // A damaged or misdated segment is removed when a later one expires.
+                // This segment is damaged or dated in the future, so its age is unknown. It is removed when a later segment
+                // expires.
                 _ => {}
             }
         }
@@ -91,8 +93,8 @@ struct Cut {
     path: std::path::PathBuf,
     /// The content of the file `synced` after the truncation.
     synced: Synced,
-    /// Whether the offset to truncate at was found. If damage hides it, the segment stays unchanged until another replica's copy
-    /// replaces it.
+    /// Whether the offset to truncate at was found. If false, the segment is damaged, and stays unchanged until another replica's
+    /// copy replaces it.
     is_whole: bool,
 }
 

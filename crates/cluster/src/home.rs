@@ -94,7 +94,8 @@ pub enum HomeOutput {
     Bounce(Bounce),
     /// Deliver a room's letter to its receiver.
     Letter(Box<Letter>),
-    /// Report to meta that all rooms of this shard have forgotten a deleted account. The number identifies the deletion.
+    /// Report to meta that this shard has removed a deleted account from all its rooms. The `u64` is the number that meta gave
+    /// the deletion.
     Cleared(BareJid, u64),
     /// Run a query on the archive files, and pass the result to [`Home::was_read`].
     Read(Reading),
@@ -126,7 +127,7 @@ pub struct Home {
     pace: RoomPace,
     voice_pace: VoicePace,
     questions: RelayedIqs,
-    /// Maps session ids to nodes, for the parked sessions that share a nick with another session.
+    /// The parked sessions that share a nick with another session. Maps the id of each to the node that holds it.
     parked: BTreeMap<u64, u32>,
     shared_whispers: SharedWhispers,
     presences: Presences,
@@ -149,14 +150,14 @@ pub struct Home {
     living: Lives,
     /// The attachments whose sessions this home has proposed to detach, or to move to a new incarnation.
     ending: BTreeSet<Attachment>,
-    /// For each dead attachment, the last log index that its node acknowledged to this home. It is kept until the entry
-    /// that detaches the sessions is committed.
+    /// For each attachment whose incarnation has ended, the last log index that its node acknowledged. After detaching the node's
+    /// sessions, the home uses this index to decide which stanzas to bounce.
     last_heard: BTreeMap<Attachment, Option<u64>>,
     /// When this activation began to serve.
     served_since: Timestamp,
     /// The astray edges for which the removal of occupants is proposed but not yet committed.
     losing: BTreeSet<Incarnation>,
-    /// Nodes that were declared dead, but for which replicas still keep frames.
+    /// Nodes that were declared dead but may be alive. Replicas keep their frames during the grace period, in case they return.
     absent: Absent,
     /// The last entry that each node has acknowledged.
     acknowledged: BTreeMap<u32, u64>,
@@ -276,16 +277,16 @@ impl Home {
             return;
         }
         if self.ahead.has(session, number) {
-            // Answer the retry separately, because the sender may have moved to another node. The receiver's shard does not track
-            // that, so the entry's own answer would go to the sender's former node.
+            // The request's entry is in flight, and its answer will go to the node that first sent the request. The sender of a
+            // direct stanza may have changed nodes since, which the receiver's shard does not track. So answer this retry too.
             if matches!(request.ask, RequestKind::User(..)) && self.settings.feature_level >= journal::SINCE_LEVEL {
                 self.done(asking, out);
             }
             return;
         }
         if shard.repeats.find(session, number).is_some() && !planted::is(Bug::DuplicateCheckOff) {
-            // The request is already in the log. The edge will still get that entry's frame, because a subscription continues
-            // after the last frame received.
+            // This is a retry of a committed request, so only confirm it. The edge gets the resulting stanzas from the original
+            // frame, because a new subscription replays the frames that the edge missed.
             return self.done(asking, out);
         }
         if matches!(request.ask, RequestKind::Room(..) | RequestKind::LeaveRooms(_) | RequestKind::Resume(_)) {
@@ -400,8 +401,8 @@ impl Home {
         true
     }
 
-    /// Handles a new subscription of an edge. Fails the open IQs to that edge's sessions, because the IQs may have been lost with
-    /// the old stream.
+    /// Handles a new subscription of an edge. IQs that the home relayed to the edge's sessions may have been lost with the old
+    /// stream, so the senders of unanswered IQs get an error.
     pub fn note_subscription(&mut self, shard: &Shard, node: u32, out: &mut Vec<HomeOutput>) {
         self.answered.note_subscription(node);
         let node_of = |room: &BareJid, session: &Session| {

@@ -47,7 +47,7 @@ pub struct Replica {
 pub enum Subscription {
     /// This is not the home, or not yet.
     NotHome,
-    /// The local copy of meta does not list the edge's incarnation as live. It may do so in a moment.
+    /// This node's copy of meta does not list the edge's incarnation as live. The copy may lag, so a retry may succeed.
     Unknown,
     /// The edge has missed frames, and this home does not have them either. Other replicas may.
     Missing,
@@ -55,7 +55,7 @@ pub enum Subscription {
     Joined {
         /// The epoch in force; `None` if this replica is not the home.
         epoch: Option<u64>,
-        /// The log index after which the stream starts. The edge gets no frames up to this index.
+        /// The stream carries only the frames after this log index.
         from: u64,
         /// Whether the edge has permanently missed frames. If so, all that it knows of the shard's rooms is stale.
         reset: bool,
@@ -79,7 +79,8 @@ impl Replica {
         }
     }
 
-    /// Shares a ledger with the other replicas of the node. Until then, budgets count this shard alone.
+    /// Sets the ledger in which all replicas of this node count each account's rooms, seats and affiliations. Before this call,
+    /// the limits of an account are checked against this shard alone.
     pub fn count_in(&mut self, ledger: Arc<Ledger>) {
         self.shard.count_in(ledger);
     }
@@ -144,8 +145,8 @@ impl Replica {
         self.activate(me, now, false, out);
     }
 
-    /// The earliest timestamp that the next entry can have. In an idle home, it may be later than the timestamp of the newest
-    /// entry.
+    /// The earliest timestamp that the next entry can have. A home advances it at every tick, so it can be later than the newest
+    /// entry's timestamp.
     pub fn time(&self) -> Timestamp {
         self.home.as_ref().map_or(self.shard.time, Home::time)
     }
@@ -156,8 +157,8 @@ impl Replica {
         clocks::is_ahead(self.time(), now) && self.settings.feature_level >= clocks::REWINDS_SINCE_LEVEL
     }
 
-    /// Like [`Replica::begin`]. If `rewinds` is true, new entries are dated from `now`, even if earlier entries have later
-    /// timestamps.
+    /// Begins an activation as the home. If `rewinds` is true, the timestamps of new entries restart at `now`, even if the log
+    /// already has later ones.
     pub fn activate(&mut self, me: Incarnation, now: Timestamp, rewinds: bool, out: &mut Vec<HomeOutput>) {
         self.activations += 1;
         let age = now.0.saturating_sub(self.shard.time.0);
@@ -223,8 +224,8 @@ impl Replica {
         {
             return Subscription::Missing;
         }
-        // The frames that an astray edge is about to get may already remove its occupants. The home must not log that removal
-        // again.
+        // The home must remove the occupants of an astray edge only once. So check whether a frame that the edge is about to get
+        // already removes them.
         let hears = |frames: &Vec<Arc<Frame>>| frames.iter().any(|frame| frame.unseated == Some(edge));
         let is_lost = match &missed {
             Some((_, frames)) => subscribe.astray && !hears(frames),
@@ -248,8 +249,8 @@ impl Replica {
         if let (Some(home), Subscription::Joined { from, .. }) = (home, &subscription) {
             home.acknowledged(edge.node, *from);
             if at_home {
-                // Call `home.moved` only after `home.lost`, which removes the occupants who missed frames. Otherwise those
-                // occupants would be reattached first, and would get stanzas before the notice of their removal.
+                // Reattach the seats of the node's earlier incarnations to this edge. This must follow `home.lost`, which removes
+                // the occupants who missed frames. Otherwise they would get new stanzas before the notice of their removal.
                 former.for_each(|former| home.moved(shard, former, edge, out));
                 home.note_subscription(shard, edge.node, out);
             }
@@ -334,7 +335,7 @@ impl Replica {
         }
     }
 
-    /// Passes the revisions of a message, as found in the archive, to the home.
+    /// Passes the result of an archive lookup to the home. `revisions` describes a message and its corrections.
     pub fn looked_up(&mut self, asked: &LookingUp, revisions: Vec<Revision>, out: &mut Vec<HomeOutput>) {
         if let Some(home) = &mut self.home {
             home.looked_up(&self.shard, asked, revisions, out);

@@ -58,14 +58,14 @@ pub struct Shard {
     pub(crate) has_archives: bool,
     pub(crate) ring: Ring,
     pub(crate) dirty: Dirty,
-    /// This shard's share of the ledger of account budgets.
+    /// What this shard adds to the node's count of each account's rooms, seats and affiliations.
     pub(crate) holdings: Part,
 }
 
 /// The result of an entry.
 #[derive(Debug)]
 pub struct AppliedEntry {
-    /// Its frame, if it concerns any session.
+    /// The entry's frame; `None` if the entry concerns no session.
     pub frame: Option<Arc<Frame>>,
     /// The rooms that it changed.
     pub rooms: Vec<BareJid>,
@@ -165,7 +165,8 @@ impl Shard {
             ShardChange::Lost(attachment) => {
                 let change = Change::Lost { attachment: *attachment };
                 self.apply_all(*attachment, (index, entry.notes_use), &mut frame, &mut applied, |_| vec![change.clone()]);
-                // Notify the edge even if the shard has no seats for it, because the edge may still list seats that are gone.
+                // Send the frame even if no seat was removed. The edge has missed frames, so it may still list seats that are
+                // gone.
                 frame.unseated = Some(Incarnation::of(*attachment));
                 frame.concern(*attachment);
             }
@@ -188,15 +189,16 @@ impl Shard {
             ShardChange::User { origin, to, stanza } => {
                 for bound in to.iter().filter_map(|session| self.sessions.get(session)) {
                     frame.concern(bound.attachment);
-                    // A stanza for a detached session must wait in the ring, so it is addressed to no node. The session's former
-                    // node may have restarted, and would bounce it.
+                    // A stanza for a detached session waits in the ring until the session is resumed. Address it to no node: if
+                    // the session's former node has restarted, that node no longer knows the session and would bounce the stanza.
                     let node = if bound.is_detached() { Direct::NO_NODE } else { Incarnation::of(bound.attachment).node };
                     frame.direct.push(Direct::Stanza { session: bound.session.clone(), node, bytes: stanza.clone() });
                 }
                 self.answer(Some(origin), noted, &mut frame);
             }
         }
-        // Append the ends of archives last. The archive requires a message to be the first record of its entry.
+        // Add the `Archived::Ended` records last. If the entry also has a message, the archive requires that message to come
+        // first.
         applied.archived.extend(ended.into_iter().map(|archive| Archived::Ended { archive, index, time: self.time }));
         self.archived = applied.archived.iter().map(Archived::index).fold(self.archived, u64::max);
         self.ring.trim(entry.acknowledged, if entry.resumes { JOURNAL_LAG_MS } else { 0 });
@@ -235,7 +237,8 @@ impl Shard {
         let is_talk = matches!(entry.change, Change::Message(_) | Change::Private(_));
         let before = (!is_talk).then(|| room.clone());
         let effects = match &entry.change {
-            // The session's new edge knows nothing of the room, so send it the whole state of the seat.
+            // The session was resumed on another node. That node's edge does not know the seat yet, so send it the seat's whole
+            // state.
             Change::Reattach { session, .. } if self.repeats.holder(session.id).is_some() => {
                 room.apply(entry);
                 room.seated().seat_of(session)
@@ -293,7 +296,8 @@ impl Shard {
         }
     }
 
-    /// Rooms from before feature level 3 have no time of last use. They get the time of the first activation at that level.
+    /// Sets the time of last use to the shard's current time in all rooms that lack one. Rooms did not record it before feature
+    /// level 3.
     fn begin_to_note_use(&mut self) {
         let lacking: Vec<BareJid> =
             self.rooms.values().filter(|room| room.lacks_time_of_use()).map(|room| room.jid().clone()).collect();
@@ -305,8 +309,8 @@ impl Shard {
         }
     }
 
-    /// Starts an archive for each room from before feature level 4, from the room's recent history. Returns the messages to
-    /// archive in log order, as the archive requires.
+    /// Starts an archive for each room that was created before feature level 4. Returns the recent history of those rooms, to be
+    /// archived. The messages are in log order, as the archive requires.
     fn begin_to_archive(&mut self) -> Vec<ArchivedMessage> {
         let lacking: Vec<BareJid> =
             self.rooms.values().filter(|room| room.lacks_archive()).map(|room| room.jid().clone()).collect();

@@ -64,7 +64,7 @@ fn everywhere(port: u16) -> SocketAddr {
 pub struct Addresses {
     /// With STARTTLS.
     pub c2s: Vec<SocketAddr>,
-    /// With TLS from the first byte.
+    /// For clients that use direct TLS (XEP-0368).
     pub c2s_tls: Vec<SocketAddr>,
     /// For clients that use WebSocket. Nodes of earlier versions omit this field.
     #[serde(default)]
@@ -92,14 +92,15 @@ pub struct WebSocket {
 pub struct Member {
     pub cluster: String,
     pub node: u32,
-    /// The `host:port` at which the other nodes were told to reach this node.
+    /// The `host:port` that the other nodes use to reach this node.
     pub address: Option<String>,
 }
 
 /// How new nodes find the cluster, and prove that they belong to it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Entering {
-    /// Where the seeds accept joining nodes, `host:port`. Empty: this node accepts others, but does not join automatically.
+    /// The `host:port` addresses of the seeds, the nodes through which this node finds and joins a cluster. If empty, this node
+    /// does not join automatically, but other nodes can join through it.
     pub seeds: Vec<String>,
     /// A file with one cluster secret on each line. The node uses the first secret itself, and accepts any of them from other
     /// nodes.
@@ -162,7 +163,8 @@ pub enum LogFormat {
 }
 
 impl Settings {
-    /// Reads all three sources. `environment` is that of the process. Variables that do not begin with `CONCLAVE_` are ignored.
+    /// Reads the settings from the file, the process's environment and the flags. Variables that do not begin with `CONCLAVE_`
+    /// are ignored.
     pub fn load(
         file: Option<&Path>,
         environment: impl IntoIterator<Item = (OsString, OsString)>,

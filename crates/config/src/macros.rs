@@ -15,9 +15,10 @@ macro_rules! settings {
             $($(#[doc = $help])+ $vis $field: $type,)+
             pub limits: Limits,
             pub websocket: WebSocket,
-            /// The settings for forming a cluster automatically through seeds. `None` if nodes join by invitation.
+            /// The settings for forming a cluster automatically through seed nodes. `None` if nodes join only with a token of
+            /// `cluster invite`.
             pub entering: Option<Entering>,
-            /// `None`: the node listens on loopback only.
+            /// The TLS certificate for clients. Without one, the node listens on loopback only.
             pub certificate: Option<CertificateFiles>,
             /// The keys that were given; the others have their defaults.
             pub given: BTreeSet<&'static str>,
@@ -81,8 +82,8 @@ macro_rules! key {
     };
 }
 
-/// Declares `ServiceTerms` with the fields whose scope is `Service`. The macro recurses over all fields, and accumulates those in
-/// `[...]`.
+/// Declares `ServiceTerms`, the struct of the cluster-wide settings. The macro recurses over all settings, and collects the ones
+/// marked `Service` in its leading `[...]` argument.
 macro_rules! service_terms {
     ([$($kept:tt)*] Service $field:ident: $type:ty, $($rest:tt)*) => {
         service_terms!([$($kept)* $field: $type,] $($rest)*);
@@ -91,8 +92,8 @@ macro_rules! service_terms {
         service_terms!([$($kept)*] $($rest)*);
     };
     ([$($field:ident: $type:ty,)+]) => {
-        /// The cluster-wide settings, with the same meaning as in [`Settings`]. The domains are left out, because each node must
-        /// have the right domains in its own settings.
+        /// The cluster-wide settings; each field means the same as in [`Settings`]. The XMPP domains are not among them: each
+        /// node reads those from its own settings.
         #[derive(Clone, PartialEq, Eq, Debug)]
         pub struct ServiceTerms {
             $(pub $field: $type,)+

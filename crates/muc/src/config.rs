@@ -95,12 +95,12 @@ pub struct PresenceBroadcast {
     pub participant: bool,
     /// Visitors are shown.
     pub visitor: bool,
-    /// Affiliated users who are not in the room are shown as unavailable.
+    /// Whether the room sends an unavailable presence for each affiliated user who is not in the room.
     pub none: bool,
 }
 
 impl PresenceBroadcast {
-    /// Whether occupants with this role are shown.
+    /// Whether the room broadcasts the presence of occupants with this role.
     pub fn shows(&self, role: Role) -> bool {
         match role {
             Role::Moderator => self.moderator,
@@ -196,7 +196,7 @@ pub const FIELDS: &[ConfigField] = &[
 /// would invite conflicting values. `LOGGING` allows only one value.
 const NOT_SHOWN: &[ConfigField] = &[members_only::ALLOW_MEMBER_INVITES, configure::LOGGING];
 
-/// The fields that all nodes of the service can read.
+/// Those of `fields` that the cluster's feature level supports.
 fn known(fields: &'static [ConfigField], service: &Service) -> impl Iterator<Item = &'static ConfigField> {
     let level = service.feature_level;
     fields.iter().filter(move |field| field.since <= level)
@@ -296,7 +296,7 @@ pub(crate) fn number_of(field: &Field, max: u32) -> Result<u32, FormError> {
     if text.is_empty() || !text.bytes().all(|byte| byte.is_ascii_digit()) {
         return Err(FormError::new(&field.var, allowed));
     }
-    // A number that does not fit into 32 bits is above every limit.
+    // `text` has only digits, so parsing fails only on overflow. That gets the same error as any other number above `max`.
     text.parse().ok().filter(|number| *number <= max).ok_or_else(|| FormError::forbidden(&field.var, allowed))
 }
 

@@ -25,8 +25,10 @@ enum Answer {
     Rooms(RoomQuery),
 }
 
-/// Replies to a stanza that is addressed to the service, or returns the room query that the reply needs. If the client requests a
-/// unique room name, it gets `name`, which must be an unused, unguessable localpart.
+/// Replies to a stanza that is addressed to the MUC service. A request to list or search rooms instead yields a query for the
+/// caller to run.
+///
+/// `name` is the reply if the client asks for a unique room name. It must be an unused, unguessable localpart.
 pub fn reply(stanza: &Stanza, contacts: &Contacts, name: &str) -> ServiceReply {
     ServiceReply::Now(match stanza {
         Stanza::Iq(iq) if iq.is_request() => match answer(iq, contacts, name) {

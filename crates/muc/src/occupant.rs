@@ -21,7 +21,7 @@ pub struct Seat {
     pub presence: Fragment,
     /// `xml:lang` of that presence.
     pub lang: Option<CompactString>,
-    /// The lists for which the session requested versioning when it joined. Since feature level 4.
+    /// Whether the session requested affiliation or presence versioning when it joined. Since feature level 4.
     pub follows: Follows,
 }
 
@@ -32,7 +32,7 @@ pub struct Detached {
     pub session: Session,
     /// The node incarnation that held the session's connection.
     pub attachment: Attachment,
-    /// The index of the entry that detached it.
+    /// The index of the entry that detached the session.
     pub since: u64,
 }
 
@@ -74,8 +74,8 @@ impl Occupant {
         occupant
     }
 
-    /// A copy of this occupant in which `seat` takes over the seat of `replaced`. The seat keeps its position if the presence is
-    /// unchanged. Otherwise it moves to the end, like any seat whose presence changes.
+    /// A copy of this occupant in which `seat` replaces the seat of the session `replaced`. `seats` is ordered by the last
+    /// presence change, so the new seat goes last only if its presence differs from the old seat's.
     pub fn with_return(&self, replaced: &FullJid, seat: Seat) -> Occupant {
         let mut occupant = self.clone();
         occupant.seats.retain(|other| other.session.jid == *replaced || other.session.jid != seat.session.jid);

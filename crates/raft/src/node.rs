@@ -28,11 +28,12 @@ pub(crate) struct Inner {
     pub streams: Arc<Streams>,
     pub replicas: Replicas,
     pub turns: Turns,
-    /// Held while a backup fetches a state from a peer: a second transfer of the same group would delete the partial file.
+    /// Held while a backup fetches a group's snapshot from a peer. Two concurrent fetches for one group would delete each other's
+    /// partial files.
     pub backup: tokio::sync::Mutex<()>,
     /// The reason why the node must exit; `None` while it is healthy.
     pub failure: tokio::sync::watch::Sender<Option<String>>,
-    /// The start of the checkpoint interval, shared by all groups so that they write checkpoints together.
+    /// The instant from which all groups count their checkpoint intervals, so that they write checkpoints at the same time.
     pub began: Instant,
     pub stop: CancellationToken,
 }

@@ -106,7 +106,8 @@ pub enum GroupStartError {
     },
 }
 
-/// What the operator can do about corruption. `accept_loss` is the program's command for accepting the loss.
+/// What the operator can do about corrupt files. `alone` means that the node has no peers. `accept_loss` is the command that lets
+/// such a node continue without the corrupt data.
 pub(crate) fn advice(alone: bool, accept_loss: &str) -> String {
     let must_not = "A node must not run after losing data that it acknowledged.";
     if alone {

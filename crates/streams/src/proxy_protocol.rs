@@ -25,7 +25,7 @@ const REST_BYTES_MAX: usize = 8 * 1024;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum HeaderProgress {
-    /// At least this many bytes are missing, and all of them belong to the header.
+    /// The header is incomplete. The caller can read this many more bytes without reading past the header's end.
     Lacks(usize),
     /// The header is complete. Holds the client's address; `None` if the load balancer connected on its own behalf, or the client
     /// is unknown.

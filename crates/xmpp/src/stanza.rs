@@ -12,7 +12,8 @@ use crate::ns;
 use crate::stanza_error::StanzaError;
 pub use validation::StanzaFault;
 
-/// The maximum length of a stanza's id, which rooms broadcast and keep in their history. Clients use UUIDs and hashes (XEP-0359).
+/// The maximum length of a stanza's id. It is limited because rooms broadcast ids and keep them in their history. The UUIDs and
+/// hashes that clients use (XEP-0359) fit easily.
 pub const ID_BYTES_MAX: usize = 1024;
 
 /// The maximum length of `xml:lang`. RFC 5646 §4.4.1 requires support for at least 35 bytes.
@@ -26,7 +27,8 @@ pub const PARTING: Limit = Limit::xml_bytes("an unavailable presence", 4096);
 pub struct Head {
     /// The recipient; `None` means the sender's own account.
     pub to: Option<Jid>,
-    /// `to` as the client wrote it, if normalisation changed its resource. A room reports the changed nick (XEP-0045 §7.2.2).
+    /// `to` as the client wrote it, if normalisation changed its resource. A room needs this to tell a joining client that its
+    /// nick was modified (XEP-0045 §7.2.2).
     pub to_written: Option<CompactString>,
     /// The sender. On a client's stream, the server replaces it with the session's JID.
     pub from: Option<Jid>,
@@ -240,8 +242,10 @@ impl Stanza {
 }
 
 impl Presence {
-    /// The payloads, made independent of the `<presence/>` tag: each `<status/>` gets the `xml:lang` that it would inherit (RFC
-    /// 6120 §8.1.5). Returns no payloads if they exceed [`PARTING`], because every room would drop its copy anyway.
+    /// Copies the payloads of an unavailable presence, for the rooms that the session leaves. Each `<status/>` gets the
+    /// `xml:lang` that it inherits from the `<presence/>` (RFC 6120 §8.1.5).
+    ///
+    /// Returns an empty list if the payloads exceed the size limit [`PARTING`], because the rooms would drop them anyway.
     pub fn payloads_alone(&self) -> Vec<Element> {
         let alone = |payload: &Element| match &self.head.lang {
             Some(lang) if payload.is("status", ns::CLIENT) => payload.clone().in_language(lang),
@@ -274,7 +278,8 @@ impl Iq {
     }
 }
 
-/// Builds an error stanza. A join's error echoes an empty MUC `<x/>`, as in XEP-0045's examples, because clients look for it.
+/// Builds an error stanza. The error for a MUC join includes an empty `<x/>`, as in XEP-0045's examples, because clients look for
+/// that element.
 fn error_stanza(name: StanzaName, from: Option<&str>, id: Option<&str>, payloads: &[Element], error: &StanzaError) -> Encoded {
     let writer = StanzaWriter::new(name).attribute_some("from", from).attribute_some("id", id).attribute("type", "error");
     let joins = name == StanzaName::Presence && payloads.iter().any(|payload| payload.is("x", ns::MUC));

@@ -52,7 +52,8 @@ fn validate(set: &Iq) -> Result<Option<Fragment>, StanzaError> {
 fn show(stored: Option<&Fragment>, request: &AccountIq) -> Result<Encoded, StanzaError> {
     let get = &request.iq;
     match stored {
-        // Clients need only the name and the picture. Fields such as JABBERID and EMAIL would reveal the JID that the room hides.
+        // A request through a room gets only the name, the nickname and the picture. Other fields, such as JABBERID and EMAIL,
+        // would reveal the real JID that the room hides.
         Some(vcard) if request.is_through_room() => {
             let parts = stanza_text::element(vcard.as_str().as_bytes()).into_iter().flat_map(Element::into_children);
             Ok(get.result(Some(&empty().with_children(parts.filter(|part| matches!(part.name(), "FN" | "NICKNAME" | "PHOTO"))))))

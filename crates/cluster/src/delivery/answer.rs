@@ -18,17 +18,17 @@ pub struct Answer {
 /// The outcome of a request.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Verdict {
-    /// The request is committed, or the stanzas in the frame answer it.
+    /// The request is finished. Either its entry is committed, or the same frame carries the reply stanzas.
     Done,
-    /// The home has relayed an IQ to another session, which has not replied yet. The edge stops retrying the request. A second
-    /// verdict follows: `Reply`, or `Done` if there is no stanza for the requester.
+    /// The home has relayed an IQ to another session, and waits for the reply. The edge stops retrying the request. The home
+    /// later sends `Reply`, or `Done` if it has no stanza to return.
     Relayed,
     /// The reply to a relayed IQ.
     Reply(Encoded),
     /// The account has reached its session limit.
     TooManySessions,
-    /// The bind is refused, because the new session's id is too low. It must exceed this value, the id of the session that holds
-    /// the full JID.
+    /// The bind is refused, because a session with the given id holds the full JID. Only a session with a higher id can replace
+    /// it.
     Behind(u64),
     /// A newer session holds the full JID (RFC 6120 §7.7.2.2).
     Replaced,
@@ -48,8 +48,8 @@ pub enum Verdict {
     AccountReply(Encoded),
     /// The vCard of an account, if it has one.
     VCard(Option<Fragment>),
-    /// The request is for the vCard of an occupant, so the node must fetch it from this account. The node must not reveal the
-    /// account to the client.
+    /// The request is for the vCard of an occupant, and this is the occupant's account. The requester's node must fetch the vCard
+    /// from the account, without revealing this JID to the client.
     AskAccount(BareJid),
     /// The home has refused to change the account's data. The client may retry.
     Declined,
@@ -64,7 +64,7 @@ pub enum Verdict {
     },
     /// The session has moved to the node that asked to resume it, but some of its stanzas are permanently lost.
     Missed,
-    /// The request was ignored, because the session has moved to another node. It may have ended there.
+    /// The request was ignored, because another node has resumed the session. This applies even if the session has since ended.
     Moved,
 }
 
@@ -90,7 +90,7 @@ pub struct FoundRoom {
     pub jid: String,
     /// The account's affiliation in the room, if the search was for an account; otherwise empty.
     pub affiliation: String,
-    /// The nicks under which that account is in the room.
+    /// The account's nicks in the room, if the search was for an account.
     pub nicks: Vec<String>,
     /// When the room was last used; set only by a search for idle rooms.
     pub used: Option<Timestamp>,

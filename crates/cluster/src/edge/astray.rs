@@ -8,19 +8,20 @@ use conclave_xmpp::{BareJid, Encoded, Nick, Session};
 
 use crate::delivery::{EncodedFrame, RoomEvent};
 
-/// The state of an edge that is astray. It lasts until the frame arrives that removes the edge's occupants.
+/// The state of an edge that is astray. It lasts until the edge receives the frame that removes its occupants from their rooms.
 ///
-/// That frame notifies the sessions that still had a seat. The edge itself notifies the sessions that lost their seats in the
-/// missed frames.
+/// That frame tells each removed session. It omits the sessions that had already lost their seats in the missed frames, so the
+/// edge tells those itself.
 #[derive(Debug)]
 pub(super) struct Astray<H> {
-    /// The incarnation number with which the edge last subscribed. The edge is astray until the home has removed this
-    /// incarnation's occupants. The home removes those of earlier incarnations first.
+    /// The incarnation number with which the edge last subscribed. The home removes the edge's occupants one incarnation at a
+    /// time, and this incarnation comes last.
     life: u32,
-    /// The seats that the edge had before it missed frames, by room and session id. An entry is dropped once its session has been
-    /// told of the removal.
+    /// The seats that the edge had before it missed frames, by room and session id. A seat stays here until its session has been
+    /// told that it is no longer in the room.
     believed: BTreeMap<(BareJid, u64), Believed<H>>,
-    /// Lost seats that the edge has not yet reported to the node. Until then, they count against their sessions' limits.
+    /// The seats that the edge dropped when it went astray, and has yet to report through `Sessions::seated`. An unreported seat
+    /// still counts against its session's limit of rooms.
     vacated: Vec<(BareJid, H)>,
 }
 
@@ -41,7 +42,8 @@ impl<H: Clone> Astray<H> {
         self.life = life;
     }
 
-    /// Moves all seats out of `rooms` into this state, because the missed frames may have made them stale.
+    /// Empties `rooms`, because the missed frames may have made its seats stale. Remembers the seats, so that their sessions can
+    /// be notified later.
     pub fn take(&mut self, rooms: &mut BTreeMap<BareJid, Seats<H>>) {
         for (room, seats) in std::mem::take(rooms) {
             for (session, nick, handle) in seats.sitting() {
@@ -52,19 +54,19 @@ impl<H: Clone> Astray<H> {
         }
     }
 
-    /// Returns the lost seats that the edge has yet to report to the node, and clears that list.
+    /// Returns the seats that `take` has removed since the last call, each as its room and its session's handle.
     pub fn take_vacated(&mut self) -> Vec<(BareJid, H)> {
         std::mem::take(&mut self.vacated)
     }
 
-    /// Whether the session has yet to be told that it was removed from the room. Until then, it gets only replies to earlier
-    /// requests from that room.
+    /// Whether the session has yet to be told that it was removed from the room. While this is true, the only stanzas that it
+    /// gets from the room are replies to its earlier requests.
     pub fn believes(&self, room: &BareJid, session: &Session) -> bool {
         self.believed.contains_key(&(room.clone(), session.id))
     }
 
-    /// Handles a frame that removes the occupants of this node's incarnation number `life`. Sessions that get a stanza in the
-    /// frame count as notified. Returns `true` if the edge expects no further removal.
+    /// Handles a frame that removes the occupants of this node's incarnation number `life`, and records which sessions the frame
+    /// tells of their removal. Returns `true` if the edge expects no further such frame.
     pub fn hears(&mut self, frame: &EncodedFrame, life: u32) -> bool {
         for (room, parts) in &frame.sections {
             for part in parts {
@@ -76,7 +78,7 @@ impl<H: Clone> Astray<H> {
         life == self.life
     }
 
-    /// The sessions that no frame has notified, each with the presence that announces its removal.
+    /// The sessions that have not been told of their removal from a room, each with the presence that tells it.
     pub fn untold(self) -> impl Iterator<Item = (Session, H, Encoded)> {
         self.believed.into_iter().map(|((room, _), seat)| (seat.session, seat.handle, removed_untold(&room, &seat.nick)))
     }

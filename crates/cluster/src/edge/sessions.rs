@@ -37,7 +37,8 @@ pub trait Sessions {
     /// Notes that a relayed IQ is complete: the session will get no further reply to it.
     fn settled(&self, _session: &Self::Handle, _number: u64) {}
 
-    /// Notes that the edge has answered a stanza with an "outcome unknown" error. Another user may still reply to the stanza.
+    /// Notes that the edge has answered the session's `stanza` with an "outcome unknown" error. The stanza may have been
+    /// delivered anyway, so its recipient may still reply.
     fn gave_up(&self, _session: &Self::Handle, _stanza: &Stanza) {}
 
     /// Ends a session because a newer one holds its full JID.
@@ -48,11 +49,11 @@ pub trait Sessions {
         self.replaced(session);
     }
 
-    /// Releases a session that has moved to another node. `moves` counts the session's moves, including this one. It identifies a
-    /// stale call, in case the session has already moved back.
+    /// Ends the local copy of a session that another node has resumed. `moves` says how often the session has changed nodes. The
+    /// call is ignored unless `moves` exceeds the local count, because the session may have returned to this node.
     fn moved(&self, _session: &Self::Handle, _moves: u32) {}
 
-    /// Gives a session that has moved to this node the shard's stanzas since the session snapshot. They replace any stanzas that
-    /// this edge has already queued for the session.
+    /// Queues the stanzas that a session missed while it moved to this node: all that the shard sent it after the session
+    /// snapshot. They replace any stanzas that this edge has already queued for the session.
     fn caught_up(&self, _session: &Self::Handle, _stanzas: Vec<Outgoing>) {}
 }

@@ -39,7 +39,7 @@ impl Home {
             return self.tell(asking, Verdict::Declined, out);
         }
         let data = self.ahead.sessions(shard).data(account);
-        // Many clients send the same data after each login.
+        // Log nothing if the data is unchanged. Many clients send the same data after each login.
         if data.clone().apply(&change) == data {
             return self.done(asking, out);
         }
@@ -61,8 +61,8 @@ impl Home {
         self.speculative_room(shard, room).account_asked(iq, asker, context)
     }
 
-    /// Whether the feature level allows accounts to store data. This checks the level of vCards, the oldest such feature. The
-    /// router checks the levels of newer features.
+    /// Whether the feature level allows accounts to store any data. vCards were the first kind of account data, so their level is
+    /// the minimum. The router checks the higher levels that other kinds need.
     fn has_account_data(&self) -> bool {
         self.settings.feature_level >= vcard::FEATURE.since_level
     }

@@ -13,8 +13,7 @@ use crate::shard::Shard;
 /// The entries in flight, and the state that they will produce.
 #[derive(Debug, Default)]
 pub struct Ahead {
-    /// Copies of rooms with the entries in flight applied. The number counts the proposals up to the last one that changed the
-    /// room.
+    /// Copies of rooms with the entries in flight applied. Each has the sequence number of the last proposal that changed it.
     rooms: BTreeMap<BareJid, (Room, u64)>,
     sessions: Option<(BoundSessions, u64)>,
     in_flight: VecDeque<InFlight>,
@@ -93,10 +92,10 @@ impl Ahead {
     pub fn change_room(&mut self, shard: &Shard, jid: &BareJid, change: &Change, time: Timestamp) {
         let (room, last) = self.rooms.entry(jid.clone()).or_insert_with(|| (shard.at(jid), 0));
         *last = self.proposed;
-        // Refresh the account generations, because the speculative copy of a busy room can live for a long time.
+        // Accounts may have been deleted since this copy of the room was made, so give it the current account generations.
         room.learn(shard.sessions.generations());
-        // This index is a guess, because Raft may insert an entry of its own first. So log entries and queries must never use an
-        // index from the speculative copy of a room.
+        // The entry's log index is only a guess, because Raft may insert an entry of its own first. The copy of the room stores
+        // this guess, so proposals and queries must never take an index from the copy.
         let index = shard.applied + self.in_flight.len() as u64;
         let change = since_then(room, change);
         room.apply(&Entry { index, time, origin: None, notes_use: true, archives: shard.has_archives, change });
@@ -122,8 +121,8 @@ impl Ahead {
     }
 }
 
-/// Adapts an `Expire` to the speculative copy of a room. `since` must equal the index of the entry that detached the seat. The
-/// copy may hold only a guess of that index, so this sets `since` to the copy's value.
+/// Adapts a `Change::Expire` to the speculative copy of a room. The change takes effect only if its `since` equals the log index
+/// at which the seat was detached. The copy may have guessed that index wrongly, so this sets `since` to the guess.
 fn since_then(room: &Room, change: &Change) -> Change {
     match change {
         Change::Expire { session, .. } => {

@@ -1,5 +1,5 @@
-//! Bounces stanzas to sessions whose node has died. A returning client finds groupchat messages in the room's history. Stanzas to
-//! one user are in no history, so the home returns them to their senders.
+//! When a node dies, the home bounces the one-to-one stanzas that the node may not have delivered. Groupchat messages need no
+//! bounce, because a returning client finds them in the room's history.
 
 use conclave_muc::{Audience, Effect, Room, What, private_undelivered};
 use conclave_xmpp::{Attachment, Nick, Session};
@@ -10,19 +10,19 @@ use crate::edge::{Bounce, Undelivered};
 use crate::incarnation::Incarnation;
 use crate::shard::Shard;
 
-/// From this feature level on, an edge immediately acknowledges every stanza that is addressed to a single user. At lower levels
-/// it acknowledges only every 64 entries, which may take days.
+/// The feature level from which the home bounces the unacknowledged stanzas of a dead edge. From this level on, edges acknowledge
+/// each one-to-one stanza at once. Below it, they acknowledge only every 64 entries, which may take days.
 const SINCE_LEVEL: u32 = 2;
 
-/// A new home does not know what a dead edge acknowledged to the previous home. It treats frames as undelivered if they date from
-/// at most this many milliseconds before its activation. The value is twice the failover time.
+/// A new home does not know which frames a dead edge acknowledged to the previous home. It assumes that the edge missed those of
+/// the last `UNCERTAIN_MS` before the activation. The value is twice the failover time.
 pub(super) const UNCERTAIN_MS: u64 = 3_000;
 
 impl Home {
     /// Bounces the stanzas that a dead edge may not have delivered. `ended` is the index of the entry that ended its incarnation.
     /// The edge may have delivered some of them before it died, so the error says that the outcome is unknown.
     pub(super) fn give_back(&mut self, shard: &Shard, attachment: Attachment, ended: u64, out: &mut Vec<HomeOutput>) {
-        // After an orderly shutdown there is nothing to bounce: the node delivered everything first.
+        // A node that shut down in order is not in `last_heard`. It delivered all its stanzas, so nothing needs to bounce.
         let Some(had) = self.last_heard.remove(&attachment).filter(|_| self.settings.feature_level >= SINCE_LEVEL) else {
             return;
         };
@@ -31,7 +31,8 @@ impl Home {
             if frame.index >= Some(ended) || self.has_arrived(&frame, had) {
                 continue;
             }
-            // No bounce is needed if another session of the receiver gets the stanza, or if this session is resumed.
+            // Bounce a stanza only if all its receiving sessions have ended with the dead node. A session that is still bound, or
+            // that another node has resumed, can still get the stanza.
             let goes_on = |session: &Session| shard.sessions.get(session).is_some() || has_moved(shard, session, node);
             let to_others =
                 |direct: &Direct| matches!(direct, Direct::Stanza { node: to, session, .. } if *to != node || goes_on(session));

@@ -1,5 +1,5 @@
-//! Removes the sessions and data of a deleted account, and its affiliations, nicks and seats in this shard's rooms. The home
-//! then reports to meta. Once all homes have reported, a new account may take the name.
+//! Removes a deleted account from this shard: its sessions and data, and its affiliations, nicks and seats in rooms. The home
+//! then reports the removal to meta. Once all homes have reported, a new account may take the name.
 
 use std::collections::BTreeMap;
 
@@ -16,10 +16,11 @@ use crate::incarnation::Incarnation;
 use crate::meta::{DeletedAccount, GENERATIONS_SINCE_LEVEL};
 use crate::shard::Shard;
 
-/// The home repeats its report to meta after this many milliseconds, because a report may be lost.
+/// The interval at which the home repeats its report to meta that a deleted account is removed from the shard. A report can be
+/// lost.
 const TELL_AGAIN_MS: u64 = 2_000;
 
-/// The deleted accounts that some shard has yet to clear, according to meta.
+/// The deleted accounts whose data at least one shard has yet to remove, according to meta.
 #[derive(Debug, Default)]
 pub(super) struct DeletedAccounts(BTreeMap<BareJid, State>);
 
@@ -38,7 +39,7 @@ struct State {
 }
 
 impl Home {
-    /// Takes meta's current list of deleted accounts that some shard has yet to clear.
+    /// Stores meta's current list of the deleted accounts whose data at least one shard has yet to remove.
     pub fn note_deleted_accounts(&mut self, deleted: &[DeletedAccount]) {
         let known = std::mem::take(&mut self.deleted_accounts.0);
         let state = |one: &DeletedAccount| {
@@ -48,11 +49,10 @@ impl Home {
         self.deleted_accounts.0 = deleted.iter().map(state).collect();
     }
 
-    /// Refuses a request from a deleted account, and returns `true` if it was refused. Error stanzas pass, so that bounces still
-    /// reach their senders.
+    /// Refuses the request and returns `true` if its account has been deleted. A connection can send such requests until it
+    /// learns of the deletion. Error stanzas are not refused, so that bounces still reach their senders.
     ///
-    /// Such requests come from connections that have not yet learned of the deletion. Below feature level 6, a home with a stale
-    /// view of meta may also mistake a new account of the same name for the deleted one.
+    /// Below feature level 6, a home with a stale copy of meta may also refuse a new account that has the deleted account's name.
     pub(super) fn declines_deleted(
         &mut self,
         shard: &Shard,
@@ -84,7 +84,8 @@ impl Home {
         true
     }
 
-    /// Continues to clear all deleted accounts. `now` is the home's monotonic time in milliseconds.
+    /// Continues to remove deleted accounts from this shard, and reports each finished one to meta. `now` is the home's monotonic
+    /// time in milliseconds.
     pub(super) fn clear_deleted_accounts(&mut self, shard: &Shard, now: u64, out: &mut Vec<HomeOutput>) {
         if self.epoch.is_none() {
             return;
@@ -93,15 +94,15 @@ impl Home {
         let accounts: Vec<(BareJid, State)> =
             self.deleted_accounts.0.iter().filter(|(_, state)| due(state)).map(|(jid, state)| (jid.clone(), *state)).collect();
         for (account, state) in accounts {
-            // Clear a deleted account only once. Anything granted to the JID afterwards belongs to the next account with that
-            // name.
+            // Remove a deleted account's data only once. Whatever the JID gets afterwards, such as an affiliation, belongs to the
+            // next account with that name.
             let is_logged = self.ahead.sessions(shard).generations().get(&account).is_some_and(|next| *next >= state.number);
             let is_cleared = is_logged || state.told.is_some();
             if !is_cleared && !self.has_capacity() {
                 continue;
             }
             if !is_cleared {
-                // The report to meta waits until these entries are committed.
+                // Delete the account's stored data. The home reports the removal to meta only after these entries are committed.
                 for change in self.ahead.sessions(shard).data(&account).changes_to(&AccountData::default()) {
                     self.change_sessions(shard, None, SessionChange::Data(account.clone(), change), out);
                 }
@@ -114,7 +115,8 @@ impl Home {
                     self.end_generation(shard, &account, state.number, out);
                 }
                 self.deleted_accounts.0.insert(account.clone(), State { told: Some(now), ..state });
-                // The report waits for a barrier: a home that was deposed without noticing may not know all rooms.
+                // Tell meta that the account is removed, but only after a barrier. If another home has taken over unnoticed, the
+                // account may be in rooms that this home does not know.
                 let unlogged = Unlogged { cleared: Some((account, state.number)), ..Unlogged::default() };
                 self.barrier.push(unlogged, self.ahead.proposed());
                 self.begin_barrier(out);

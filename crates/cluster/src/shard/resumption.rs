@@ -48,7 +48,8 @@ impl Shard {
     /// with the time of its entry. Returns `None` if the ring does not reach back that far.
     pub fn said_to(&self, session: &Session, after: u64) -> Option<Vec<Outgoing>> {
         let frames = self.ring.after(after)?;
-        // Find each room's seats as of index `after`. The first frame that changes a room's seats has them in `section.before`.
+        // Find the seats that each room had at index `after`. A frame that changes a room's seats keeps the previous ones in
+        // `section.before`, so take the earliest such frame.
         let mut first: BTreeMap<&BareJid, &Seated> = BTreeMap::new();
         for section in frames.clone().flat_map(|frame| &frame.sections) {
             if let Some(before) = &section.before {

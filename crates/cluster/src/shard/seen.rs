@@ -24,7 +24,8 @@ impl Shard {
         self.room_lines_at(one, self.time)
     }
 
-    /// Like `room_lines`, at the time `now`. The time matters because a locked room unlocks after a timeout, without an entry.
+    /// One room, or all rooms, as administrators see them at the time `now`. The time matters because a locked room unlocks after
+    /// a timeout, and no log entry records that.
     pub fn room_lines_at(&self, one: Option<&BareJid>, now: Timestamp) -> Vec<RoomLine> {
         let line = |room| room_line(room, now.max(self.time));
         match one {

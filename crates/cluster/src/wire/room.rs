@@ -182,7 +182,7 @@ fn read_message(message: proto::Message, room: &BareJid) -> Said {
 pub(crate) fn encode_affiliate(jid: &BareJid, affiliate: &Affiliate) -> Vec<u8> {
     let affiliation = match affiliate.affiliation {
         Affiliation::Outcast => proto::Affiliation::Outcast,
-        // A JID without an affiliation has no record.
+        // This case does not occur: a JID without an affiliation is never stored.
         Affiliation::None => proto::Affiliation::Unspecified,
         Affiliation::Member => proto::Affiliation::Member,
         Affiliation::Admin => proto::Affiliation::Admin,

@@ -8,9 +8,9 @@ use crate::room::{Existing, Room};
 /// A user who wants to read the room's messages.
 #[derive(Clone, Copy)]
 pub(crate) enum Viewer {
-    /// An occupant or a service admin. Neither needs the password.
+    /// An occupant or a service admin. Both may read the messages even if the room has a password.
     Admitted,
-    /// Any other user, with its affiliation.
+    /// A user who is neither an occupant nor a service admin, with its affiliation in the room.
     Outside(Affiliation),
 }
 

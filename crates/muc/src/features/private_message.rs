@@ -75,9 +75,10 @@ pub(crate) fn decide(room: &Room, stanza: &MessageStanza, to: &Nick, request: &R
     })))
 }
 
-/// Relays an error reply to the occupant who sent the private message. The error is not logged.
+/// Relays an error reply to the occupant who sent a private message, without a log entry.
 ///
-/// The service also uses this path to report an undelivered invitation. That error is sent from the room's bare JID.
+/// This also relays the MUC service's error to an occupant whose invitation to the room was not delivered. The `from` of that
+/// error is the room's bare JID.
 pub(crate) fn relay_error(room: &Room, stanza: &MessageStanza, to: &Nick, request: &RoomRequest) -> Outcome {
     let from = match room.nick_of(&request.session) {
         Some(nick) => room.jid().with_nick(nick).to_string(),
@@ -112,7 +113,7 @@ fn error_from(from: &str, id: Option<&str>, error: &Element) -> Encoded {
         .finish()
 }
 
-/// Whether an occupant may send private messages. Moderators always may, unless nobody may.
+/// Whether the room's `allow_pm` setting lets this occupant send private messages.
 pub(crate) fn may_send(existing: &Existing, sender: &BareJid, role: Role) -> bool {
     match existing.config.allow_pm {
         AllowPm::Anyone => true,

@@ -20,11 +20,11 @@ use crate::status::StatusCode;
 pub use affiliations::{AffiliationVersions, Reaffiliated};
 pub use presences::{PresenceChange, PresenceVersions};
 
-/// The maximum number of changes that a room remembers per list. The changes are stored together in one record on disk. A client
-/// that has missed more changes gets the whole list.
+/// The maximum number of changes that a room remembers for an affiliation or presence list. It bounds the size of the record that
+/// stores them. A client that has missed more changes gets the whole list.
 const CHANGES_MAX: usize = 256;
 
-/// Identifies one state of a list. Clients see it as an opaque hexadecimal string.
+/// The version of a room's affiliation or presence list. Clients see it as an opaque hexadecimal string.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct ListVersion(pub u64);
 
@@ -45,7 +45,7 @@ impl fmt::Display for ListVersion {
     }
 }
 
-/// The lists whose versions a session has asked for.
+/// Whether a session has requested affiliation versioning, presence versioning, or both.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Follows {
     /// Whether the session uses affiliation versioning (XEP-0463).
@@ -54,7 +54,7 @@ pub struct Follows {
     pub presences: bool,
 }
 
-/// The list versions in a presence, whether a client or the room sent it.
+/// The versions of the affiliation and presence lists that a presence stanza carries, from a client or from the room.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct NamedVersions {
     /// The version of the affiliation lists (XEP-0463).
@@ -63,7 +63,7 @@ pub struct NamedVersions {
     pub presences: Option<ListVersion>,
 }
 
-/// The current list versions of a room, and the changes that led to them.
+/// The current versions of a room's affiliation and presence lists, and the recent changes to those lists.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Versions {
     /// The versions of the affiliation lists (XEP-0463).
@@ -72,8 +72,8 @@ pub struct Versions {
     pub presences: PresenceVersions,
 }
 
-/// Finds a versioning element in a presence. XEP-0463 puts it into the `<x/>` of `muc`, XEP-0436 into that of `muc#user`. The
-/// room accepts both in either place.
+/// Finds a child of a presence's `<x/>`, in the namespace `muc` or `muc#user`. Both are searched, because XEP-0463 uses the first
+/// and XEP-0436 the second.
 fn asked<'a>(stanza: &'a Presence, name: &str, namespace: &str) -> Option<&'a Element> {
     stanza.payloads.iter().filter(|x| x.is("x", ns::MUC) || x.is("x", ns::MUC_USER)).find_map(|x| x.child(name, namespace))
 }
@@ -150,7 +150,8 @@ struct Rewriting<'a> {
     entry: &'a Entry,
     join: Option<&'a Join>,
     versions: Versions,
-    /// Whether the newcomer has been sent only the changed presences. If so, the effects that send it the full list are dropped.
+    /// Whether the joining session has been sent the presence changes since its cached version. If so, it is not sent the full
+    /// presence list.
     has_list: bool,
     out: Vec<Effect>,
 }
@@ -176,7 +177,8 @@ impl Rewriting<'_> {
         }
     }
 
-    /// Sends the newcomer the changes since its cached versions, before any other presence.
+    /// Sends a joining session the affiliation and presence changes since the versions that it has cached. They precede all other
+    /// presences.
     fn welcome(&mut self) {
         let Some((join, occupant)) = self.join.and_then(|join| Some((join, self.after.occupants.get(&join.nick)?))) else {
             return;
@@ -203,15 +205,17 @@ impl Rewriting<'_> {
         self.out.push(Effect::Send { to: part(true), what: What::Versioned(Box::new(what), named) });
     }
 
-    /// Sends each session of an occupant the self-presence, with the versions that this session requested.
+    /// Sends the self-presence to each session of an occupant. Adds the versions of the affiliation and presence lists for the
+    /// sessions that requested them.
     fn send_own(&mut self, to: Audience, shown: Shown) {
         let occupant = shown.occupant.clone();
-        // A session that is removed with status 333 may have missed stanzas, so it gets no version.
+        // A session that is removed with status 333 may have missed stanzas. Send it no version, or it would take its cached
+        // affiliation and presence lists for complete.
         if shown.codes.contains(&StatusCode::Failure) || !occupant.seats.iter().any(|seat| seat.follows.any()) {
             return self.out.push(Effect::Send { to, what: What::Presence(Box::new(shown)) });
         }
-        // A new moderator receives the real JIDs of the others only after this presence. So this presence must still carry the
-        // list version for viewers who see no real JIDs.
+        // The presence list has two versions: one with real JIDs and one without. A newly promoted moderator receives the real
+        // JIDs only after this presence, so it still gets the version without them.
         let saw_jids = self.before.occupants.get(&occupant.nick).is_none_or(|former| self.before.shows_jids_to(former.role));
         let presences = presences::as_seen(self.versions.presences.current, saw_jids && self.after.shows_jids_to(occupant.role));
         let stays = self.after.occupants.get(&occupant.nick).filter(|_| shown.role != Role::None);

@@ -1,4 +1,4 @@
-//! Lists the bugs of all crates, and plants one.
+//! Lists the deliberate bugs of all crates, and switches one on ("plants" it), to prove that the tests find it.
 
 use conclave_cluster::planted as cluster;
 use conclave_muc::planted as muc;
@@ -14,7 +14,7 @@ pub const VARIABLE: &str = "CONCLAVE_PLANTED";
 #[error("{}: there is no bug of the name `{}`; there are: {}", VARIABLE, .0, names().join(", "))]
 pub struct NoSuchBug(String);
 
-/// The names of all bugs, sorted.
+/// The names of all deliberate bugs that tests can switch on, sorted.
 pub fn names() -> Vec<&'static str> {
     let (cluster, muc, segments) = (cluster::BUGS.iter(), muc::BUGS.iter(), segments::BUGS.iter());
     let names = cluster.map(|(name, _)| *name).chain(muc.map(|(name, _)| *name)).chain(segments.map(|(name, _)| *name));
@@ -26,15 +26,15 @@ pub fn names() -> Vec<&'static str> {
 
 /// Plants a bug in the whole process, replacing any bug planted before.
 pub fn plant(name: &str) -> Result<(), NoSuchBug> {
-    // Several crates may share one bug name.
+    // Pass the name to every crate, because one bug may have code in several crates.
     let known = [switch::plant(name), cluster::plant(name), muc::plant(name), raft::plant(name), segments::plant(name)];
     if known.contains(&true) { Ok(()) } else { Err(NoSuchBug(name.to_owned())) }
 }
 
 pub(crate) fn is(bug: Bug) -> bool {
     if cfg!(test) {
-        // Read the environment instead of the process-wide `switch`. This crate's tests share a process, and one test sets
-        // `switch` to each bug in turn.
+        // This crate's tests share a process, and one of them sets the global `switch` to each bug in turn. Read the environment
+        // instead, so that the other tests are not affected.
         return BUGS.iter().any(|(name, known)| *known == bug && std::env::var(VARIABLE).is_ok_and(|planted| planted == *name));
     }
     switch::is(bug)

@@ -56,8 +56,8 @@ async fn carry(hub: &Arc<Hub>, Posted { letter, id, _turn }: Posted) {
     }
 }
 
-/// Pushes a message directly to the queue of a local session, because the shard of the session's account may be unreachable.
-/// Returns false if the session is not on this node.
+/// Pushes a message directly to its recipient's queue, or returns false if that session is not on this node. This bypasses the
+/// shard of the recipient's account, which may be unreachable.
 fn tell_here(sessions: &SessionTable, room: &BareJid, message: &Message) -> bool {
     let Some(to) = message.head.to.as_ref().and_then(Jid::to_full) else { return false };
     let handle = sessions.of(&to.to_bare()).into_iter().rfind(|handle| handle.session.jid == to && !handle.is_ended());

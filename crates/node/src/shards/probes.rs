@@ -38,7 +38,8 @@ const ANSWER_MAX: Duration = Duration::from_secs(2);
 /// How long a node may rely on a peer's report. By then the next probe is answered or has timed out.
 pub const REPORT_AGE_MAX: Duration = INTERVAL.saturating_add(ANSWER_MAX);
 
-/// Round trips above this many milliseconds raise an alarm. Above 400, a lease expires before the peer can renew it.
+/// A round trip to a peer counts as slow above this many milliseconds, and repeated slow ones raise an alarm. Above 400 ms, a
+/// lease would expire before the peer could renew it.
 const ROUND_TRIP_MAX_MS: i64 = 350;
 
 /// This many slow probes in a row indicate a slow link rather than a busy moment.
@@ -60,7 +61,7 @@ struct Probing {
 struct Report {
     offset: i64,
     disk_full: bool,
-    /// How many answers in a row were slow.
+    /// How many of the latest probes of this peer in a row took longer than `ROUND_TRIP_MAX_MS`.
     slow: u32,
 }
 
@@ -92,8 +93,8 @@ impl Probes {
             let mut asked: FuturesUnordered<_> = peers.iter().map(|node| probe(&cluster, *node)).collect();
             while let Some((node, report)) = asked.next().await {
                 record(&mut reports, node, report);
-                // Decides as soon as a majority confirms this node's clock, so that a frozen peer does not delay the node's
-                // start.
+                // Evaluate the replies as soon as a majority agrees with this node's clock. The node's start waits for the first
+                // evaluation, and a frozen peer must not delay it.
                 if self.0.time.is_confirmed(&offsets(&reports), peers.len() + 1) {
                     self.judge(&reports, peers.len() + 1);
                 }

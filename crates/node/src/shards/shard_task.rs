@@ -53,16 +53,17 @@ pub enum ToShard {
         reading: Reading,
         stanzas: Result<Vec<Encoded>, StanzaError>,
     },
-    /// The result of looking up a message's revisions in the archive.
+    /// The result of looking up a message and its corrections in the archive.
     LookedUp {
         asked: LookingUp,
         revisions: Vec<Revision>,
     },
-    /// The operator asks to rewind the shard's time, if that time is in the future.
+    /// The operator asks to date new entries by the current time again, if the shard's timestamps have run into the future.
     RewindTime,
 }
 
-/// Reports that a shard has removed the data of a deleted account: the account, the number of its deletion, and the shard.
+/// Reports that a shard has removed the data of a deleted account. Holds the account, the number that meta gave the deletion, and
+/// the shard.
 pub type Cleared = (BareJid, u64, u16);
 
 #[derive(Clone)]
@@ -86,7 +87,7 @@ pub struct ShardContext {
 
 /// Starts the task of a replica. The task ends when the group is stopped on this node.
 pub fn start(shared: ShardContext, shard: u16, group: Group, applied: Applied) {
-    // The channel needs no bound, because each session may leave only a limited number of requests unanswered.
+    // The channel needs no bound, because each session can have only a limited number of requests pending.
     let (inbox, receiver) = mpsc::unbounded_channel();
     shared.replicas.put(shard, inbox);
     let terms = shared.terms.borrow().clone();
@@ -134,7 +135,7 @@ struct ShardTask {
     driver: ReplicaDriver<Leadership>,
     rooms_max: usize,
     proposals: Proposals,
-    /// The driver's leadership at the last check. The task compares with it to report each new activation in the node's log.
+    /// The last seen value of `driver.leadership()`. When it changes, the task can log that this node is becoming the home.
     leadership: Option<Leadership>,
     streams: EdgeStreams,
     barrier: Option<BarrierRound>,
@@ -339,7 +340,8 @@ impl ShardTask {
                 ReplicaDriverOutput::Bounce(bounce) => self.bounced.push_back(bounce),
                 ReplicaDriverOutput::Letter(letter) => letters::post(&self.shared.letters, *letter),
                 ReplicaDriverOutput::Cleared(account, number) => {
-                    // A full queue loses nothing, because the driver reports the account again later.
+                    // This tells meta that the shard has removed a deleted account. If the queue is full, the driver repeats the
+                    // report later.
                     let _ = self.shared.cleared.try_send((account, number, self.shard));
                 }
                 ReplicaDriverOutput::Read(reading) => self.read(reading),
@@ -375,7 +377,7 @@ impl ShardTask {
         });
     }
 
-    /// Moves waiting bounces into the bounce queue until that is full. The next tick retries the rest.
+    /// Passes undelivered stanzas to the task that bounces them, until that task's queue is full. The next tick retries the rest.
     fn give_back(&mut self) {
         while let Some(bounce) = self.bounced.pop_front() {
             if let Err(TrySendError::Full(bounce)) = self.shared.bounces.try_send(bounce) {

@@ -1,7 +1,7 @@
 //! The room archives on this node's disk (`DIR/archive`), with a directory for each shard that has a replica here.
 //!
-//! One thread writes all archives, in log order. It syncs an archive before a checkpoint lets the log drop the same entries, so
-//! an archive never lacks a message that users saw. Queries run on other threads.
+//! One thread writes all archives, in log order. Queries run on other threads. The Raft log keeps each entry until the archive
+//! has synced it, so a crash cannot lose a message that users saw.
 
 mod accepted_loss;
 mod cleanup;
@@ -55,7 +55,7 @@ const READING_MAX: usize = 8;
 /// other job wakes the thread at once.
 const GATHERING: Duration = Duration::from_millis(20);
 
-/// The writer thread deletes old data in short steps. While jobs are waiting, it runs them for this long between two steps.
+/// The writer thread deletes old data in short steps. Between two steps, it runs waiting jobs for up to this long.
 const BETWEEN_SLICES: Duration = Duration::from_millis(20);
 
 #[derive(Clone)]
@@ -76,8 +76,8 @@ pub struct Archives {
 enum Job {
     /// Appends the records of committed entries. The writer batches these jobs.
     Keep { shard: u16, records: Vec<Record>, names: Vec<Named> },
-    /// Any other work. When it runs, all earlier jobs have appended their records and erased the single messages that they
-    /// delete.
+    /// Any other work. Before it runs, the records of all earlier jobs are appended, and the messages that they retract are
+    /// erased.
     Run(Box<dyn FnOnce(&mut Files) + Send>),
 }
 
@@ -103,7 +103,8 @@ impl Archives {
     /// The directory or the thread cannot be created.
     pub fn start(dir: PathBuf) -> std::io::Result<Archives> {
         std::fs::create_dir_all(&dir)?;
-        // The channel needs no bound: the shards' logs are on the same disk, so they cannot outrun the writer.
+        // The channel needs no bound. Each message is first written to the Raft log on the same disk, so messages cannot arrive
+        // faster than the writer stores them.
         let (jobs, received) = channel();
         let mut files = Files::new(dir.clone());
         let disk_bytes = files.freeing.total.clone();
@@ -132,7 +133,8 @@ impl Archives {
         self.give(Job::Keep { shard, records: records_of(archived), names: names::of_changes(archived) });
     }
 
-    /// Records the room names of a replica's initial state, for `conclave disk`. `state` was read from `pairs`.
+    /// Records which room each archive belongs to, for `conclave disk`. `state` is the replica's initial state, and `pairs` are
+    /// the stored records from which it was loaded.
     pub fn name_rooms(&self, shard: u16, state: &Shard, pairs: &[Pair]) {
         self.give(Job::Keep { shard, records: Vec::new(), names: names::of_state(state, pairs) });
     }
@@ -177,8 +179,8 @@ impl Archives {
             .await
     }
 
-    /// Finds the revisions of a message. If the archive is damaged, returns an empty list, so that a retraction still erases the
-    /// message itself.
+    /// Finds a message and its corrections, for a retraction. If the archive is damaged, returns an empty list instead of an
+    /// error. The retraction then erases only the message itself.
     pub async fn look_up(&self, shard: u16, lookup: Lookup) -> Vec<Revision> {
         let read = move |reader| look_up(&lookup, &Room { reader, room: &lookup.room, archive: lookup.archive });
         self.read(shard, &self.looking_up, read).await.unwrap_or_default()
@@ -242,8 +244,8 @@ fn write(files: &mut Files, jobs: &Receiver<Job>) {
     let (mut has_kept, mut freed_at) = (false, Instant::now());
     loop {
         let next = jobs.try_recv();
-        // While messages keep arriving, erasures are collected into a batch. The batch runs when the writer is idle, and before
-        // any other job can see the archive.
+        // Retracted messages are erased in batches. Erase the pending batch when the writer is idle, and before any job other
+        // than an append, which could otherwise read those messages.
         if !matches!(next, Ok(Job::Keep { .. })) {
             files.finish_wiping();
         }

@@ -51,8 +51,8 @@ impl Alarm {
 pub struct Alarms(Arc<Mutex<BTreeMap<Alarm, String>>>);
 
 impl Alarms {
-    /// Raises an alarm with a text that says what is wrong and what to do, or clears it with `None`. The status puts "node N: "
-    /// before the text. Only raising and clearing are logged, so a caller may repeat this at every check.
+    /// Raises an alarm, or clears it if `text` is `None`. The text says what is wrong and what to do; `cluster status` prefixes
+    /// it with "node N: ". Raising an alarm that is already raised logs nothing, so a caller may do so at every check.
     pub fn set(&self, alarm: Alarm, text: Option<String>) {
         let before = match text.clone() {
             Some(text) => self.0.locked().insert(alarm, text),

@@ -8,11 +8,12 @@ use openraft::async_runtime::watch::WatchReceiver as _;
 use super::trial::{Trial, follow};
 use crate::{Group, GroupId, Leader, NodeId, Timing, planted};
 
-/// How long the test expects no metrics update. A running openraft timer would cause about eight in this time. It is shorter than
-/// the interval between the liveness checks of openraft's core task.
+/// A group counts as idle after this long without a metrics update. A running openraft timer would cause about eight updates in
+/// this time. The value must be below the interval between the liveness checks of openraft's core task.
 const QUIET: Duration = Duration::from_millis(750);
 
-/// A limit on metrics updates. Starting a group causes fewer, but a running openraft timer would exceed it within twenty seconds.
+/// The test fails if a group updates its metrics this many times without becoming idle. Starting a group causes fewer updates. A
+/// running openraft timer reaches the limit within twenty seconds.
 const NEWS_MAX: usize = 200;
 
 async fn rests(group: &Group) {
@@ -35,7 +36,7 @@ async fn a_group_rests_alone_and_goes_on_with_a_second_member() {
     tokio::spawn(follow(applied));
     trial.limited("a learner is added", alone.add_learner(NodeId(2))).await.unwrap();
     trial.limited("it votes", alone.promote(NodeId(2))).await.unwrap();
-    // Nothing is written from here on, so only a reply to a pulse can keep `silent_for` this low.
+    // The leader sends no entries from here on. So if it has heard from node 2 within `QUIET`, node 2 must have answered a pulse.
     let written = Instant::now();
     let answers = || {
         let silent = alone.status().silent_for.get(&NodeId(2)).copied();
@@ -71,7 +72,7 @@ async fn a_lease_passes_no_barrier_and_ends_in_time() {
     for node in (1..=3).filter(|node| *node != leader) {
         trial.nodes[&node].stop(group.id()).await;
     }
-    // The sleep lasts as long as the followers' leases.
+    // Sleep until the leases of the stopped followers have expired.
     let (passed, ()) = tokio::join!(group.read_barrier(), tokio::time::sleep(Timing::default().election_max));
     assert!(passed.is_err());
     assert_eq!(group.leader().now(), Leader::Nobody);

@@ -1,7 +1,7 @@
 //! Leases replace a group's heartbeats. A follower answers a pulse with a lease: it will vote for no other node for the longest
 //! election timeout. While pulses arrive, openraft's timer is off on the leader and on its followers.
 //!
-//! No commit and no barrier depends on a lease. Only elections and the leader watch do.
+//! No commit and no barrier depends on a lease. Leases only delay elections, and tell a node that it still leads.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -17,12 +17,12 @@ pub(crate) struct Leases {
     timing: Timing,
     heard: Option<Heard>,
     got: BTreeMap<NodeId, Got>,
-    /// The leader's vote and the send time of the latest pulse that a majority has answered with leases.
+    /// The latest pulse that a majority has answered with leases: the leader's `Vote` in that pulse, and when it was sent.
     supported: Option<(Vote, Instant)>,
-    /// When the leader last skipped a heartbeat and made up the follower's reply. openraft takes such a reply for a real
-    /// acknowledgement.
+    /// When the leader last skipped a heartbeat, and gave openraft a fake reply in the follower's place. openraft cannot tell
+    /// such a reply from a real acknowledgement.
     excused: Option<Instant>,
-    /// A barrier is in progress, so heartbeats must really reach the followers.
+    /// Whether a barrier is in progress. If so, the leader must send heartbeats even to followers whose leases it holds.
     pub is_proving: bool,
     /// When the unanswered liveness check of openraft's core began; `None` if no check is pending.
     pub core_asked: Option<Instant>,
@@ -37,8 +37,8 @@ struct Heard {
     /// The last entry that openraft knows to be committed.
     committed: Option<LogId>,
     granted_at: Option<Instant>,
-    /// Whether the follower may grant a lease. Cleared when it becomes free to vote, and set when openraft accepts another append
-    /// from the leader.
+    /// Whether the follower may grant a lease. False from when the follower becomes free to vote for another node, until openraft
+    /// accepts the leader's next append.
     may_grant_lease: bool,
     is_missed: bool,
 }
@@ -71,8 +71,10 @@ impl Leases {
         }
     }
 
-    /// Grants a lease in reply to a pulse, and returns whether openraft has yet to learn of `committed`. Returns `None` if it
-    /// refuses the lease, for example because the leader was silent for so long that this replica may have voted.
+    /// Grants a lease in reply to a pulse. `Some(true)` means that the pulse's commit position, `committed`, is new to openraft.
+    ///
+    /// `None` means that the lease is refused, for example because the leader was silent for so long that this replica may have
+    /// voted for another node.
     pub fn grant(&mut self, vote: Vote, committed: Option<LogId>, now: Instant) -> Option<bool> {
         let lease = self.timing.lease();
         let heard = self.heard.as_mut().filter(|heard| heard.vote == vote && heard.may_grant_lease && now < heard.at + lease)?;
@@ -100,7 +102,8 @@ impl Leases {
         self.heard.as_ref().is_some_and(|heard| heard.vote == vote)
     }
 
-    /// Once the leader has been silent for a whole lease, returns its vote and when it was last heard. Reports each silence once.
+    /// If the leader has been silent for the longest election timeout, returns its `Vote` and when it was last heard. Further
+    /// calls during the same silence return `None`.
     pub fn begins_to_miss(&mut self, now: Instant) -> Option<(Vote, Instant)> {
         let silence = trusted(self.timing.election_max);
         let heard = self.heard.as_mut().filter(|heard| !heard.is_missed && now >= heard.at + silence)?;
@@ -113,7 +116,7 @@ impl Leases {
         self.heard.as_ref().is_some_and(|heard| heard.at == since)
     }
 
-    /// Forgets the leader if it has stayed silent since `since`, so that openraft's timer takes over.
+    /// Stops monitoring the leader by pulses if it has been silent since `since`. openraft's election timer then runs again.
     pub fn give_up(&mut self, since: Instant) {
         self.heard.take_if(|heard| heard.at == since);
     }
@@ -151,8 +154,8 @@ impl Leases {
         self.supported_at(vote).is_some_and(|at| now < at + trusted(self.timing.lease()))
     }
 
-    /// Whether the leader may skip a heartbeat to follower `to` and make up the reply, because it holds that follower's lease. If
-    /// so, records the time.
+    /// Whether the leader may skip a heartbeat to the follower `to`, and give openraft a fake reply instead. That requires valid
+    /// leases from `to` and from a majority. Records the time of each skipped heartbeat.
     pub fn excuse(&mut self, to: NodeId, vote: Vote, now: Instant) -> bool {
         let is_excused = !self.is_proving && self.holds(to, vote, now) && self.is_supported(vote, now);
         if let Some(got) = self.got.get_mut(&to).filter(|_| is_excused) {
@@ -161,13 +164,14 @@ impl Leases {
         is_excused
     }
 
-    /// When a majority last confirmed the leader. `acknowledged` is that time according to openraft. It is ignored if it may stem
-    /// from a heartbeat that the leader answered itself instead of sending it.
+    /// When a majority last confirmed the leader, by leases or by replies to openraft. `acknowledged` is the time of those
+    /// replies. It counts only if it is later than the last skipped heartbeat, for which openraft got a fake reply.
     pub fn confirmed(&self, vote: Vote, acknowledged: Option<Instant>) -> Option<Instant> {
         acknowledged.filter(|at| Some(*at) > self.excused).max(self.supported_at(vote))
     }
 
-    /// Like `confirmed`, but for a single follower.
+    /// When `follower` last confirmed the leader, by a lease or by a real reply to openraft. `acknowledged` is the time of the
+    /// last reply that openraft saw.
     pub fn confirmed_by(&self, follower: NodeId, acknowledged: Option<Instant>) -> Option<Instant> {
         let Some(got) = self.got.get(&follower) else { return acknowledged };
         acknowledged.filter(|at| Some(*at) > got.excused).max(Some(got.asked))

@@ -1,5 +1,5 @@
-//! Tests of a leader that was elected in the middle of its own removal. Ordinary calls cannot reproduce that reliably, so the
-//! tests make openraft append the joint configuration alone.
+//! Tests of a leader that was elected while it was being removed from the group. The public API cannot reproduce that reliably,
+//! so the tests make openraft append the joint configuration without the final one.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -54,7 +54,7 @@ async fn a_leader_hands_over_before_the_change_is_ended_that_takes_it_out() {
     };
     let next = tokio::select! {
         next = trial.leads(&both[1]) => next,
-        // After transferring its leadership, the old leader may never learn the outcome of this write.
+        // Do not wait for the write to finish: the old leader transfers its leadership, and may never learn the outcome.
         never = written => never,
     };
     assert_ne!(trial.written_by(next), Some(leader));
@@ -62,7 +62,8 @@ async fn a_leader_hands_over_before_the_change_is_ended_that_takes_it_out() {
     trial.end().await;
 }
 
-/// During joint consensus, a caller sees more voters than the final configuration has.
+/// A membership change is refused during joint consensus. Its caller saw the old and new voters as one set, so the change could
+/// leave the group without a majority.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_change_that_was_half_done_is_ended_before_another_is_asked_for() {
     let trial = Trial::start().await;
@@ -70,7 +71,8 @@ async fn a_change_that_was_half_done_is_ended_before_another_is_asked_for() {
     let (all, left) = (BTreeSet::from([1, 2, 3]), BTreeSet::from([leader, leader % 3 + 1]));
     let group = &trial.groups[&leader];
     let alone = trial.limited("nobody changes anything", group.0.membership.lock()).await;
-    // This call gets the lock first, before the task that completes unfinished changes.
+    // This call is the first to wait for the membership lock. So it runs before the background task that would complete the
+    // half-done membership change.
     let asked = group.remove(NodeId(leader % 3 + 1));
     let left_half_done = async {
         trial.write(leader, vec![all, left.clone()]).await;
@@ -88,7 +90,7 @@ async fn a_leader_that_is_no_member_any_more_changes_nothing() {
     let leader = trial.leader_to_go().await;
     let both = before_and_after(leader);
     let group = &trial.groups[&leader];
-    // Without this lock, the leader would transfer its leadership first.
+    // Hold the membership lock. Otherwise the leader would transfer its leadership before the second write removes it.
     let alone = trial.limited("nobody changes anything", group.0.membership.lock()).await;
     trial.write(leader, both.to_vec()).await;
     trial.write(leader, both[1..].to_vec()).await;

@@ -11,7 +11,7 @@ use super::replica::Replica;
 use super::types::{LeaderId, LogId, Vote};
 use crate::{GroupRefusal, NodeId};
 
-/// After this time, the transfer tries the next target. A healthy target takes over in 8 to 64 ms.
+/// How long a leadership transfer waits for a voter to take over before it tries another. A healthy voter takes 8 to 64 ms.
 const TARGET_MAX: Duration = Duration::from_millis(500);
 
 /// Runs [`Group::transfer`](crate::Group::transfer) in its own task, so that it completes even if the caller stops waiting.
@@ -44,20 +44,21 @@ async fn hand_over(replica: Arc<Replica>, to: Option<NodeId>, barred: Vec<NodeId
     Err(GroupRefusal::Membership("no other node took over as leader: they are unreachable or too far behind".to_owned()))
 }
 
-/// Ends a failed transfer. Without this, openraft would refuse writes and send no heartbeats indefinitely.
+/// Makes this leader step down after a failed leadership transfer. Otherwise openraft would refuse writes and send no heartbeats
+/// indefinitely. Does nothing if `vote` is no longer this node's vote.
 ///
-/// This fakes a vote request from another voter. openraft steps down, and an election follows. The fake candidate cannot be this
-/// node, because openraft would keep leading under a mismatched vote.
+/// It passes openraft a fake vote request from another voter, and an election follows. A request from this node itself would not
+/// work: openraft would keep leading under a mismatched vote.
 ///
-/// The vote that this node grants must not elect a voter that never campaigned. So the request uses the term right after `vote`:
-/// in that term, the other voter can only have campaigned for itself. If `vote` is outdated, this does nothing.
+/// Granting the fake request must not elect a voter that never campaigned. So the request uses the term right after `vote`: in
+/// that term, the other voter can only have campaigned for itself.
 async fn resign(replica: &Replica, vote: Vote) {
     if replica.vote() != vote {
         return;
     }
     let Some(other) = targets(replica, None).first().map(|node| node.0) else { return };
-    // openraft rejects a candidate with a shorter log, so the fake candidate claims the highest index. Real candidates are still
-    // checked.
+    // The fake vote request claims the highest possible log index, because openraft rejects a candidate whose log is shorter than
+    // its own. The real election that follows compares the real logs.
     let last = LogId::new(LeaderId { term: vote.leader_id.term, node_id: replica.node.0 }, u64::MAX);
     let mut request = VoteRequest::new(Vote::new(vote.leader_id.term + 1, other), Some(last));
     request.leadership_transfer = true;

@@ -22,7 +22,7 @@ struct Turn {
 
 /// A guard that gives exclusive control of a group until it is dropped.
 pub(crate) struct Mine {
-    /// Cancelled when a stop is requested, so that a waiting start gives up.
+    /// Cancelled when another task wants to stop the group. A task that is still starting the group then gives up.
     pub interrupted: CancellationToken,
     _lock: OwnedMutexGuard<()>,
 }

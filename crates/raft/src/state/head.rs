@@ -106,7 +106,8 @@ pub(super) fn encode_saves(saves: u64) -> Vec<u8> {
     seal(SAVES_KEY, &saves.to_be_bytes())
 }
 
-/// The reverse of [`encode_saves`]. A new database has no counter, which reads as 0.
+/// Decodes the number of writes to the database, as [`encode_saves`] stored it. Returns 0 for a new database, where `sealed` is
+/// `None`.
 pub(super) fn parse_saves(path: &Path, sealed: Option<&[u8]>) -> Result<u64, StateError> {
     let Some(sealed) = sealed else { return Ok(0) };
     let bytes = unseal(SAVES_KEY, sealed).ok().and_then(|bytes| bytes.try_into().ok());

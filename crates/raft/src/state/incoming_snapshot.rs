@@ -14,7 +14,8 @@ use crate::directory::check_room;
 /// The maximum bytes of a snapshot. Both sides hold the state in memory, so real states are far smaller.
 pub(crate) const SNAPSHOT_BYTES_MAX: u64 = 4 * 1024 * 1024 * 1024;
 
-/// A transfer in progress. If it is dropped, it can be resumed under the same name, even after a restart.
+/// A snapshot that is being received. If this value is dropped, a later transfer of the same snapshot continues where it stopped,
+/// even after a restart.
 #[derive(Debug)]
 pub(crate) struct Incoming {
     directory: PathBuf,

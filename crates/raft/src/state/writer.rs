@@ -94,8 +94,8 @@ impl Writer {
         Ok(generation)
     }
 
-    /// Makes `head` the group's header. If the group had an older copy of its state, marks that copy for deletion and returns its
-    /// number.
+    /// Makes the copy of the group's state that `head` describes the current one. Marks the previous copy for deletion, if there
+    /// is one, and returns that copy's number.
     pub(super) fn switch(&mut self, group: u32, head: Head) -> Result<Option<u32>, StateError> {
         let mut batch = Batch::default();
         batch.remove(head::sweep_key(group, head.generation));
@@ -140,7 +140,8 @@ impl Writer {
         self.saves.write(self.count)
     }
 
-    /// Adds one change to the batch, and updates the header's count and hash. Returns whether the key existed before.
+    /// Adds the write or deletion of one key to the batch, and updates the record count and state hash in `head`. Returns whether
+    /// the key existed before.
     fn change(
         &self,
         batch: &mut Batch,

@@ -27,7 +27,7 @@ pub(super) enum End {
     Closed,
 }
 
-/// Wraps the TCP stream below TLS, so that only TCP events decide how the connection ended.
+/// A TCP stream that reports how its connection ended. It sits below TLS, so TLS errors do not affect the report.
 pub(super) struct Socket {
     tcp: TcpStream,
     cut: Pin<Box<WaitForCancellationFutureOwned>>,
@@ -114,7 +114,7 @@ impl AsyncWrite for Socket {
 
 impl Drop for Socket {
     fn drop(&mut self) {
-        // The owner dropped the socket without a socket error, for example after a ping timeout.
+        // If no end has been reported yet, this node is closing the connection itself, for example after a ping timeout.
         self.ended(End::Closed);
     }
 }

@@ -23,8 +23,8 @@ pub trait Membership: Send + Sync {
     async fn drain(&self, node: u32) -> Result<(), String>;
     /// Removes a node permanently. Its number is never used again.
     async fn remove(&self, node: u32) -> Result<(), String>;
-    /// Raises the cluster's feature level to the highest that all nodes support. Fails if some nodes support a higher level than
-    /// the current one, but others do not.
+    /// Raises the cluster's feature level to the highest that all nodes support. Fails if only some of the nodes support a level
+    /// above the current one.
     async fn upgrade(&self) -> Result<Upgraded, String>;
 }
 
@@ -32,7 +32,7 @@ pub trait Membership: Send + Sync {
 #[derive(Clone, Copy, Serialize, Deserialize, PartialEq, Eq, Debug)]
 pub struct Upgraded {
     pub from: u32,
-    /// Equal to `from` if no node supports a higher feature level.
+    /// The feature level after the upgrade. It equals `from` if no node supports a higher level.
     pub to: u32,
 }
 
@@ -228,12 +228,13 @@ pub struct Behind {
 }
 
 impl GroupLine {
-    /// Whether the group's leader responded to the status request. What other nodes report about a leader may be stale.
+    /// Whether the group has a leader that itself responded to the status request. Another node's word is not enough, because it
+    /// may be stale.
     pub fn is_led(&self) -> bool {
         self.leader.is_some() && self.applied.is_some()
     }
 
-    /// `behind` has nodes with their lag in entries.
+    /// A group's status for tests. `behind` pairs each lagging node with the number of entries that it lacks.
     #[cfg(test)]
     pub(crate) fn for_tests(shard: Option<u16>, leader: Option<u32>, voters: &[u32], behind: &[(u32, u64)]) -> GroupLine {
         let behind = behind.iter().map(|&(node, entries)| Behind { node, entries }).collect();

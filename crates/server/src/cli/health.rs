@@ -18,7 +18,8 @@ use crate::cli::args::WhichNode;
 /// The timeout for asking the node for its addresses. If it expires, the command takes the address from the settings.
 const ASK_MAX: Duration = Duration::from_secs(1);
 
-/// The timeout for `/healthz`. Together with [`ASK_MAX`] it stays below the five seconds that supervisors often allow.
+/// The timeout for `/healthz`. The sum of this and [`ASK_MAX`] is below the five seconds that supervisors often allow a health
+/// check.
 const ANSWER_MAX: Duration = Duration::from_secs(3);
 
 /// The size limit of the response, whose body is a line or two.
@@ -71,7 +72,7 @@ fn where_it_says(node: &WhichNode) -> Result<Vec<SocketAddr>, CliError> {
     }
 }
 
-/// The address that `conclave serve` would take from the same file and environment.
+/// The node's monitoring address according to the settings file and the environment, read as `conclave serve` reads them.
 fn where_its_settings_say(node: &WhichNode) -> Option<SocketAddr> {
     let config = node.config.clone().or_else(|| env::var_os(variable_of("config")).map(Into::into));
     let settings = Settings::load(config.as_deref(), env::vars_os(), &SettingFlags::default()).ok()?;

@@ -1,8 +1,8 @@
-//! How nodes with empty directories form one cluster, and how later nodes join it. The rules are in
+//! How nodes with empty data directories form one cluster, and how later nodes join it. The rules are in
 //! `conclave_cluster::meta::Forming`.
 //!
-//! Each node with a `cluster_secret_file` listens on a separate join port ([`door`]). The peer port cannot serve for this: it
-//! requires certificates, and a node must answer before it has one.
+//! Each node with a `cluster_secret_file` listens on a separate join port ([`door`]). The peer port cannot be used, because it
+//! requires a certificate, which a node gets only once it is in a cluster.
 
 mod discovery;
 mod door;
@@ -50,5 +50,6 @@ fn from_wire(new: wire::Newcomer) -> Newcomer {
     Newcomer { id, peer, seeds, domain, service_domain }
 }
 
-/// The nodes that joining nodes want to replace. Maps a node's number and incarnation to when it was first seen down.
+/// When each node was first seen down, by node number and incarnation. A joining node with the same address may replace a node
+/// that has been down long enough.
 type Absences = BTreeMap<(u32, u32), tokio::time::Instant>;

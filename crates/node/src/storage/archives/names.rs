@@ -1,5 +1,5 @@
-//! Maps archive numbers to room JIDs, in a text file beside the segments. Only `conclave disk` needs it: the records do not name
-//! their rooms, and a running node keeps its state database locked.
+//! Maps archive numbers to room JIDs, in a text file beside the segments. `conclave disk` has no other source for the JIDs:
+//! archive records do not contain them, and a running node locks its state store.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -21,7 +21,7 @@ pub(crate) struct RoomNames {
 }
 
 impl RoomNames {
-    /// Reads the file in the directory of a shard's archive. Skips lines without a valid JID.
+    /// Reads the file `rooms` in `dir`, the directory of a shard's archive. Skips lines without a valid JID.
     pub fn read(dir: &Path) -> RoomNames {
         let path = dir.join("rooms");
         let line = |line: &str| {
@@ -41,8 +41,8 @@ impl RoomNames {
         }
     }
 
-    /// Writes the file if the names have changed. A failed or unsynced write is harmless, because the next start records all
-    /// rooms again.
+    /// Writes the room JIDs to disk if they have changed. A failed or unsynced write is harmless, because the node records all
+    /// rooms again when it next starts.
     pub(super) fn save(&mut self) {
         if !std::mem::take(&mut self.is_changed) {
             return;
@@ -64,7 +64,8 @@ pub(super) fn of_changes(archived: &[Archived]) -> Vec<Named> {
     archived.iter().filter_map(named).collect()
 }
 
-/// The rooms in `state`, which was read from `pairs`. `proto/room.proto` describes the keys.
+/// The archive number and JID of each room in `state`. `pairs` are the stored records of `state`; their keys contain the room
+/// JIDs (see `proto/room.proto`).
 pub(super) fn of_state(state: &Shard, pairs: &[Pair]) -> Vec<Named> {
     let named = |(key, _): &Pair| {
         let jid = std::str::from_utf8(key.strip_prefix(b"room/")?.strip_suffix(b"\0head")?).ok()?;

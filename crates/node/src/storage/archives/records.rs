@@ -5,12 +5,12 @@ use conclave_cluster::wire::archive::{decode, encode};
 use conclave_muc::archive::{Archived, ArchivedMessage, Tombstone};
 use conclave_xmpp::BareJid;
 
-/// A record with an `owner` of at least this value is a `Wipe`: it orders other records erased. A message's `owner` identifies
-/// its room by a log index, which never gets this high.
+/// A record whose `owner` is at least this value is a `Wipe`, an instruction to erase other records. Message records stay below
+/// it, because their `owner` is a log index that identifies the room.
 pub(super) const WIPES: u64 = 1 << 63;
 
-/// The `Record::owner` value for the tombstones of the message at log index `index`. Each message has its own value, so that a
-/// lookup by owner finds its tombstone.
+/// The `Record::owner` of the tombstone that replaces the retracted message at log index `index`. The value is unique to that
+/// message, so a lookup by owner finds the tombstone.
 pub(super) fn tombstones_of(index: u64) -> u64 {
     WIPES | index
 }
@@ -18,8 +18,8 @@ pub(super) fn tombstones_of(index: u64) -> u64 {
 /// The `Record::owner` value of the records that mark the end of a room.
 const ENDINGS: u64 = u64::MAX;
 
-/// Converts changes, given in log order, to records. `part` numbers the records of one log entry. A message always comes first,
-/// so its `part` is 0.
+/// Converts changes, given in log order, to records. `Record::part` numbers the records of one log entry from 0. If the entry has
+/// a message, that is always part 0.
 pub(crate) fn records_of(archived: &[Archived]) -> Vec<Record> {
     let entries = archived.chunk_by(|one, next| one.index() == next.index());
     entries.flat_map(|entry| entry.iter().zip(0..)).map(|(change, part)| Record { part, ..record_of(change) }).collect()
@@ -63,15 +63,15 @@ pub(super) fn stanza_id(record: &Record) -> String {
 
 /// An instruction to erase the bodies of other records. It is stored as a record itself.
 pub(crate) enum Wipe {
-    /// A message was retracted. `archive` and `index` identify that message, and the `message` field holds its tombstone.
+    /// A message was retracted. The value has that message's archive and log index, and the tombstone that replaces its content.
     Message(ArchivedMessage),
     /// A room has ended with the entry `index`.
     Room { archive: u64, index: u64 },
 }
 
 impl Wipe {
-    /// Decodes the `Wipe` in a record. Returns `None` if the record is a message, or a tombstone that was erased when its room
-    /// ended.
+    /// Decodes the `Wipe` in a record. Returns `None` for a message record. Also returns `None` for a retraction record whose own
+    /// body was erased when its room ended.
     pub fn of(record: &Record) -> Option<Wipe> {
         match record.owner {
             ENDINGS => Some(Wipe::Room { archive: record.id_hash, index: record.index }),

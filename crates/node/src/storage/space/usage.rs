@@ -19,7 +19,7 @@ pub struct DiskUsage {
     pub size_bytes: u64,
     /// The free bytes available to the node.
     pub free_bytes: u64,
-    /// With fewer free bytes, the alarm is raised.
+    /// The node raises the alarm `disk_full` when fewer bytes than this are free.
     pub reserve_bytes: u64,
     pub log_bytes: u64,
     /// The state database, and snapshots in transfer.

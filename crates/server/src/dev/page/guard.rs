@@ -15,7 +15,7 @@ pub(super) struct Guard {
 }
 
 impl Guard {
-    /// Creates a new secret for the listener on this port.
+    /// Creates a guard with a new random secret, for the web page that is served on `port`.
     pub(super) fn new(port: u16) -> Guard {
         Guard { port, secret: BASE64_URL_SAFE_NO_PAD.encode(&seed::fresh()[..SECRET_BYTES]) }
     }

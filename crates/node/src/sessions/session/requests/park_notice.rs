@@ -17,15 +17,16 @@ use crate::sessions::hub::{HomeDecision, Hub};
 use crate::sessions::session::ack_counter::Turn;
 use crate::sessions::session::handle::SessionHandle;
 
-/// How often a parked session checks for new homes that it must notify. It checks only if it shares a nick with another session.
-/// A failover takes about this long.
+/// How often a parked session that shares a nick checks whether its rooms have new homes. Each new home must be told that the
+/// session is parked. A failover takes about this long.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
-/// The notified homes consider the session parked until this guard is dropped.
+/// Tells the homes of a session's rooms that the session is parked. Dropping it tells them that the session is no longer parked.
 pub struct ParkingNotices {
     hub: Arc<Hub>,
     handle: Arc<SessionHandle>,
-    /// Maps each shard that may need a notice to one of the session's rooms in that shard. The notice is addressed to that room.
+    /// The shards whose homes may need to know that the session is parked. Each has one of the session's rooms, because the
+    /// notice must be addressed to a room.
     rooms: BTreeMap<u16, BareJid>,
 }
 
@@ -64,7 +65,8 @@ impl ParkingNotices {
 
 impl Drop for ParkingNotices {
     fn drop(&mut self) {
-        // A session that has ended or moved needs no notice, because the homes learn that from its leave or resume requests.
+        // Tell the homes that the session is no longer parked. If it has ended or moved to another node, its leave or resume
+        // requests tell them instead.
         if !self.handle.is_ended() {
             self.rooms.iter().for_each(|(shard, room)| drop(self.tell(*shard, room, false)));
         }
