@@ -54,7 +54,7 @@ pub enum AccountRefusal {
     Exists(BareJid),
     /// The account does not exist.
     Absent(BareJid),
-    /// The account was deleted, and some rooms still hold its affiliations.
+    /// An account of this name was deleted, and some rooms still hold its affiliations. The name cannot be reused yet.
     BeingDeleted(BareJid),
 }
 
@@ -71,7 +71,8 @@ impl Accounts {
         };
         match (request, self.accounts.get(jid)) {
             (AccountRequest::Add(_, credentials), None) => put(credentials, next),
-            // Even the random salt is equal, so this is a retry: the account was added, but the reply was lost.
+            // The credentials equal the stored ones, including the random salt. So this is a retry of the request that added the
+            // account.
             (AccountRequest::Add(_, credentials), Some(account)) if *account.credentials == *credentials => {
                 put(credentials, account.generation)
             }
@@ -103,8 +104,8 @@ impl Accounts {
         self.accounts.get(account)
     }
 
-    /// Gives every account this `generation`, which must be higher than any account's current one. No session may exist during
-    /// the call.
+    /// Gives every account this `generation`, which must be higher than any account's current one. Call this only while no
+    /// session exists, because a session would keep its old generation.
     pub fn raise_generations(&mut self, generation: u64) {
         self.accounts =
             self.accounts.iter().map(|(jid, account)| (jid.clone(), Account { generation, ..account.clone() })).collect();

@@ -65,12 +65,12 @@ pub struct Remains {
     files: BTreeSet<(u64, PathBuf)>,
     /// Records that were read but not yet returned. An unread file may still hold earlier ones.
     read: BTreeMap<Position, Record>,
-    /// Files with damaged records. Another directory may have intact copies of those records.
+    /// Files with damaged records. Another node's archive directory may have intact copies of those records.
     pub damaged: Vec<PathBuf>,
-    /// The log index up to which all directories may lack records, because their replicas started from a snapshot. `None` if at
-    /// least one directory has no gap.
+    /// A replica that started from a snapshot may lack the archive records before that snapshot. If every archive directory has
+    /// such a gap, this is the log index at which the shortest gap ends.
     pub missing: Option<u64>,
-    /// The log index of the newest record that any of the directories ever synced, even if it has expired since.
+    /// The log index of the newest record that was ever synced to any of the archive directories. That record may have expired.
     pub newest: u64,
 }
 
@@ -91,10 +91,10 @@ impl Remains {
         Ok(Self { files, missing, newest, ..Self::default() })
     }
 
-    /// Adds a record, which may also come from outside the directories.
+    /// Adds a record for the iterator to return. The record need not come from one of the archive directories.
     pub fn add(&mut self, record: Record) {
         let known = self.read.entry((record.index, record.part)).or_insert_with(|| record.clone());
-        // The wiped copy wins, because a wipe on one node was meant for all nodes.
+        // An empty body means that the record was wiped. Prefer that copy, because the other nodes should have wiped theirs too.
         if record.body.is_empty() {
             *known = record;
         }
@@ -106,7 +106,8 @@ impl Iterator for Remains {
 
     fn next(&mut self) -> Option<io::Result<Record>> {
         loop {
-            // Unread segments start at `unread` or later, so any record before that index is safe to return.
+            // `unread` is the lowest log index in the files not yet read. Records below it can be returned without breaking the
+            // log order.
             let unread = self.files.first().map(|(first, _)| *first);
             if let Some(next) = self.read.first_entry().filter(|next| unread.is_none_or(|unread| next.key().0 < unread)) {
                 return Some(Ok(next.remove()));

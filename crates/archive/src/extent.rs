@@ -6,7 +6,7 @@ use crate::damage::Damage;
 use crate::reader::ArchiveReader;
 use crate::shared::SegmentsSnapshot;
 
-/// The range of an owner's records that is within the limits on age and count.
+/// The range of a room's or account's records that is within the limits on age and count.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RecordExtent {
     /// The position of the newest record outside the limits; `None` if all records are within them.
@@ -16,8 +16,8 @@ pub struct RecordExtent {
 }
 
 impl ArchiveReader {
-    /// The newest `max` records of an owner that are dated `start_ms` or later. The search assumes ascending timestamps, but
-    /// tolerates segments that a wrong clock dated after `now_ms`.
+    /// Finds the newest `max` records of the room or account `owner` that are dated `start_ms` or later. The search assumes
+    /// ascending timestamps, but tolerates segments that a wrong clock dated after `now_ms`.
     pub fn extent(&self, owner: u64, (start_ms, now_ms): (u64, u64), max: u64) -> Result<RecordExtent, Damage> {
         let is_whole = self.missing().is_none();
         let extent = self.read(|view| extent(view, owner, (start_ms, now_ms), max))?;

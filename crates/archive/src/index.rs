@@ -42,7 +42,7 @@ pub trait OwnerEntries {
     fn length(&self) -> u32;
     fn entry(&mut self, at: u32) -> io::Result<IndexEntry>;
 
-    /// The number of leading entries for which `holds` is true, found by binary search.
+    /// Counts the entries before the first one for which `holds` is false, by binary search.
     fn count_while(&mut self, holds: &dyn Fn(&IndexEntry) -> bool) -> io::Result<u32> {
         let (mut low, mut high) = (0, self.length());
         while low < high {

@@ -75,7 +75,8 @@ impl Archive {
         Ok(firsts)
     }
 
-    /// Loads the last segment as open, even if it was closed before. It will close at the same record as on all other replicas.
+    /// Opens the last segment for appending, even if it was already closed. The writer still closes it after the same record as
+    /// the other replicas do.
     ///
     /// If a crash left the segment without a record, removes the segment and returns `None`.
     fn load_last(&self, first: u64) -> io::Result<Option<(Tail, Position)>> {
@@ -87,8 +88,8 @@ impl Archive {
         let damage = read.err().map(Damage::lasting).transpose()?;
         let index = if bytes < synced_bytes {
             let damage = damage.unwrap_or_else(|| Damage::new(&path, bytes, "the file is truncated before its last record"));
-            // Keep appending at the synced length, so that offsets stay equal on all replicas. Another replica will supply an
-            // intact copy.
+            // Synced records were lost. Append after the place where they ended, so that offsets stay equal on all replicas.
+            // Another replica will supply an intact copy of the segment.
             (bytes, last) = (synced_bytes, synced_last);
             if !path.exists() {
                 File::create(&path)?;
@@ -113,7 +114,7 @@ impl Archive {
     fn synced_of(&self, first: u64) -> (u64, Position) {
         let (open, bytes) = self.synced.open;
         let marked = self.synced.last.filter(|_| open == first).map_or((0, (0, 0)), |last| (bytes, last));
-        // A segment is synced before its index is written.
+        // The index file is written only after the segment is synced, so every byte that the index covers was synced.
         let index = Stored::open(&names::path(&self.dir, first, names::INDEX));
         index.map_or((0, (0, 0)), |index| (index.summary.bytes, index.summary.last)).max(marked)
     }
@@ -135,7 +136,8 @@ impl Archive {
             Ok(length) => Ok(length),
             Err(error) => Err(Damage::lasting(error)?),
         };
-        // Verify the index's table of owners now. `SegmentsSnapshot` reads the whole table anyway, to count records.
+        // Calling `owners()` verifies the index's table of rooms and accounts. That costs little, because `SegmentsSnapshot`
+        // reads the same table anyway to count records.
         if let Ok(stored) = Stored::open(&index_path).and_then(|stored| stored.owners().map(|_| stored)) {
             let bytes = stored.summary.bytes;
             let damage = match &length {

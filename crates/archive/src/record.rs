@@ -6,13 +6,14 @@
 //! The header's checksum is seeded with the segment and the offset, so a header is valid only where it was written. The checksum
 //! excludes the `wiped` field, so it stays valid and equal on all replicas after a wipe.
 //!
-//! The format of `conclave-segments` is unsuitable here: one checksum covers both header and body, and binds them to one node.
+//! The archive cannot use the disk frames of `conclave-segments`. Their checksum covers the body, which a wipe overwrites, and
+//! differs from node to node.
 
 use crate::{Position, Record};
 
 pub const HEAD_BYTES: usize = 56;
 
-/// Four times the size of the largest log entry.
+/// The maximum size of a record's body: four times the size of the largest log entry.
 pub const BODY_BYTES_MAX: usize = 4 << 20;
 
 /// The value of a header's `wiped` field while the body is intact.
@@ -24,7 +25,7 @@ pub const WIPED: [u8; 4] = *b"gone";
 /// The offset of the `wiped` field in the header.
 pub const WIPED_AT: u64 = 4;
 
-/// The offset from which a header is equal on all replicas, whether or not the body is wiped.
+/// The bytes of a record's header from this offset on are equal on all replicas. Wiping the body does not change them.
 const LASTING_AT: usize = 8;
 
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -24,7 +24,7 @@ pub struct SharedArchive {
 #[derive(Debug, Clone, Default)]
 pub struct SegmentsSnapshot {
     pub segments: Vec<Arc<ArchiveSegment>>,
-    /// How many records each owner has in closed segments.
+    /// How many records each room or account has in closed segments.
     pub closed: Arc<HashMap<u64, u64>>,
     /// Whether the counts in `closed` lack the records of a damaged segment.
     pub is_uncounted: bool,
@@ -39,7 +39,7 @@ impl SegmentsSnapshot {
         view
     }
 
-    /// Adds the records of this segment to the counts, if it is closed.
+    /// Adds a closed segment's records to `self.closed`, the record counts per room or account. Ignores an open segment.
     fn count_closed(&mut self, segment: &ArchiveSegment) {
         if segment.is_open() {
             return;
@@ -64,7 +64,7 @@ impl SegmentsSnapshot {
         }
     }
 
-    /// How many records this owner has. Records in a damaged segment may not be counted.
+    /// How many records the room or account `owner` has. The count may lack the records of a damaged segment.
     pub fn count(&self, owner: u64) -> u64 {
         let open = self.segments.last().filter(|last| last.is_open());
         // The index of the open segment is in memory, so this cannot fail.

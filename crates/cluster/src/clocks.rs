@@ -8,15 +8,15 @@ use conclave_xmpp::Timestamp;
 /// Milliseconds by which two clocks may differ and still agree. Clocks that are synchronised at all are much closer.
 pub const TOLERANCE_MS: i64 = 30_000;
 
-/// The largest step of its wall clock that a node trusts without confirmation, in milliseconds. It allows for a corrected time
-/// zone, or a machine that was suspended for a night.
+/// The largest jump of the wall clock, in milliseconds, that a node trusts without confirmation by a peer or the operator. It
+/// allows for a corrected time zone, or a machine that was suspended for a night.
 const STEP_MAX_MS: i64 = 86_400_000;
 
 /// The longest downtime after which a node still trusts its wall clock without confirmation, in milliseconds. A longer gap is
 /// just as likely to come from a wrong clock.
 const DOWNTIME_MAX_MS: i64 = 7 * 86_400_000;
 
-/// The feature level from which a shard's time can be set back.
+/// The feature level from which the wall-clock time that dates a shard's entries can be set back.
 pub const REWINDS_SINCE_LEVEL: u32 = 7;
 
 /// Whether a shard's time is ahead of `now` by more than the tolerated clock skew can explain.
@@ -71,8 +71,8 @@ impl Clocks {
         let own = self.opinion();
         let all = || [own].into_iter().chain(others.iter().copied());
         let has_majority = |time: &i64| 2 * all().filter(|other| agree(*time, *other)).count() > members;
-        // If no majority of the clocks agrees, keep the previous choice. At startup there is no previous choice, so take the
-        // earliest time, which expires nothing too soon.
+        // Use a time on which a majority of the nodes agrees, or else keep the time in use. At startup no time is in use yet:
+        // take the earliest one, so that nothing expires too soon.
         self.used = all().find(has_majority).or(self.used).or_else(|| all().min());
     }
 

@@ -36,7 +36,7 @@ switch::bugs! {
         FrameDropped = "frame-dropped",
         /// A ring keeps only four frames, and does not report that older frames are missing.
         RingTooShort = "ring-too-short",
-        /// An edge is told that it has missed frames for good, though other replicas have them.
+        /// An edge is told that the frames it missed are lost, although other replicas still have them.
         GapPullOff = "gap-pull-off",
         /// A replica assumes that a subscribing edge has all frames.
         MissedFramesSkipped = "missed-frames-skipped",
@@ -57,7 +57,8 @@ switch::bugs! {
         SnapshotWithoutOccupancy = "snapshot-without-occupancy",
         /// A snapshot does not say which requests are in the log.
         SnapshotWithoutRepeats = "snapshot-without-repeats",
-        /// A busy shard forgets a request before its client may repeat it at another node.
+        /// A busy shard forgets a logged request's number too early, while the client can still resume at another node and retry
+        /// it.
         RepeatsForgotten = "repeats-forgotten",
         /// The home accepts requests from a node that no longer holds their session.
         FormerNodeHeard = "former-node-heard",
@@ -74,18 +75,19 @@ switch::bugs! {
 #[cfg(debug_assertions)]
 const FRAME_LOST_EVERY: usize = 97;
 
-/// Frames since the bug was planted.
+/// The number of frames that edges have received since `Bug::FrameDropped` was planted.
 #[cfg(debug_assertions)]
 static FRAMES: AtomicUsize = AtomicUsize::new(0);
 
-/// Removes this crate's planted bug, and plants the named one in the whole process. Returns false if the crate has no such bug.
+/// Plants the named bug for the whole process, in place of any earlier bug of this crate. Returns false if the crate has no such
+/// bug.
 #[cfg(debug_assertions)]
 pub fn plant(name: &str) -> bool {
     FRAMES.store(0, Ordering::SeqCst);
     switch::plant(name)
 }
 
-/// Whether the edge must lose this frame.
+/// Whether the planted `Bug::FrameDropped` makes the edge drop the current frame.
 #[cfg(debug_assertions)]
 pub(crate) fn loses_frame() -> bool {
     is(Bug::FrameDropped) && FRAMES.fetch_add(1, Ordering::Relaxed) % FRAME_LOST_EVERY == FRAME_LOST_EVERY - 1
@@ -96,7 +98,7 @@ pub(crate) const fn loses_frame() -> bool {
     is(Bug::FrameDropped)
 }
 
-/// Applies the newest proposals as if they were committed.
+/// If `Bug::AcknowledgeBeforeCommit` is planted, applies the proposals in flight as if they were committed.
 #[cfg(debug_assertions)]
 pub(crate) fn acknowledge_before_commit(replica: &mut Replica, out: &mut Vec<HomeOutput>) {
     if !is(Bug::AcknowledgeBeforeCommit) || replica.serves().is_none() {
@@ -109,7 +111,7 @@ pub(crate) fn acknowledge_before_commit(replica: &mut Replica, out: &mut Vec<Hom
     let mut proposed: Vec<Vec<u8>> = proposed.take(replica.in_flight()).collect();
     while let Some(entry) = proposed.pop() {
         let index = replica.shard().applied() + 1;
-        // This cannot fail: the home encoded the entry a moment ago.
+        // Decoding the entry cannot fail: the home encoded it a moment ago.
         let _ = replica.committed(index, &entry, 0, out);
     }
 }

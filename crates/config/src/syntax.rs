@@ -83,7 +83,8 @@ pub(super) fn log_filter(text: &str) -> Parsed<String> {
     check_directives(text).map(|()| text.to_owned())
 }
 
-/// Does not check the defaults against the service's limits. Those limits may change, so they are applied when a room is created.
+/// Parses the default options of new rooms. The service's configured limits may change, so they are applied when a room is
+/// created, not here.
 pub(super) fn room_defaults(list: &[String]) -> Parsed<RoomDefaults> {
     RoomDefaults::parse(list, &Service::default()).map_err(|why| why.to_string())
 }

@@ -15,7 +15,8 @@ pub(super) struct Given {
 /// A value as its source wrote it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Value {
-    /// From the environment or a flag. The key decides whether it is a string, a number, or a comma-separated list.
+    /// Untyped text from an environment variable or a flag. Depending on the setting, it is parsed as a string, a number, or a
+    /// comma-separated list.
     Words(String),
     /// A TOML string.
     Text(String),
@@ -52,7 +53,7 @@ impl Value {
         }
     }
 
-    /// The strings, if the value is a list of strings. `Words` are separated by commas; blank `Words` are an empty list.
+    /// The value as a list of strings, if it is one. `Value::Words` is split at commas, and gives an empty list if it is blank.
     pub(super) fn list(&self) -> Option<Vec<String>> {
         match self {
             Value::Words(words) if words.trim().is_empty() => Some(Vec::new()),

@@ -73,8 +73,8 @@ pub enum ServiceRequest {
         /// An idempotency key: the room does not broadcast a second message with the same id.
         id: Option<String>,
     },
-    /// Build an invitation. If the room is members-only and the invitee lacks membership, the room grants membership and replies
-    /// with an empty result. Repeating the request then returns the invitation.
+    /// Build an invitation to the room. If the room is members-only and the invitee is not a member, this takes two requests: the
+    /// first grants membership and gets an empty result, and the second gets the invitation.
     Invite {
         /// The account.
         jid: BareJid,
@@ -196,7 +196,7 @@ pub struct ListedModeration {
     pub id: String,
     /// When it was decided.
     pub time: Timestamp,
-    /// The account that decided it, or the domain of the service.
+    /// The account that took the moderation action, or the service's domain if the service did.
     pub by: String,
     /// The affected user, with the role or affiliation that it was given.
     pub given: Listed,

@@ -18,15 +18,15 @@ switch::bugs! {
         AcknowledgedUnkept = "acknowledged-unkept",
         /// A stanza is written to the client before the standby has it.
         WrittenUnkept = "written-unkept",
-        /// A shard is told to forget requests that the client may send again.
+        /// A shard is told to forget the numbers of requests that the client may still retry, so it cannot detect those retries.
         FloorAhead = "floor-ahead",
         /// When a session moves to this node, the edges learn of the session only after its seats have moved.
         DeafAfterMove = "deaf-after-move",
-        /// A session that moves here gets new stanzas before those that it has missed.
+        /// A session that moves to this node gets new stanzas before the older ones that it has missed.
         NewBeforeOld = "new-before-old",
         /// The journal lacks the presences that are held back for an inactive client.
         HeldUnkept = "held-unkept",
-        /// The journal of a target node lacks the migrated sessions that are parked there.
+        /// A target node does not mirror to its standby the parked sessions that a stopping node has migrated to it.
         TargetWithoutStandby = "heir-unkept",
         /// A checkpoint does not wait until the archive is on disk.
         CheckpointAhead = "checkpoint-ahead",

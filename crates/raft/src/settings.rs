@@ -25,8 +25,8 @@ pub struct RaftSettings {
 pub struct Timing {
     /// A leader sends no heartbeat to a replica that has answered within this time.
     pub heartbeat: Duration,
-    /// The shortest election timeout; it should be three heartbeats. After the leader falls silent, a follower waits for
-    /// `election_max` and then for an election timeout before it starts an election.
+    /// The shortest election timeout; it should be three heartbeat intervals. A follower starts an election when its leader has
+    /// been silent for `election_max` plus one election timeout.
     pub election_min: Duration,
     /// Whether followers start an election at once when the leader's connection breaks and a reconnect is refused. The refusal
     /// counts as proof that the leader's process is gone.
@@ -39,8 +39,8 @@ pub struct Timing {
 }
 
 impl Timing {
-    /// How long after a majority's confirmation no other leader can be elected. It is 10% less than `election_max`, to allow for
-    /// clock drift.
+    /// Once a majority has confirmed a leader, no other leader can be elected for this long. The value is 10% less than
+    /// `election_max`, to allow for clock drift.
     pub(crate) fn lease(self) -> Duration {
         self.election_max * 9 / 10
     }
@@ -68,8 +68,9 @@ pub struct Sizes {
     /// A group writes a checkpoint after this many entries. After a crash, the group replays at most twice this number of
     /// entries.
     pub checkpoint_entries: u64,
-    /// The time between checkpoints while a group has fewer than `checkpoint_entries` new entries. After a crash, a group replays
-    /// at most one interval's entries. All groups of a node write at the same moment, to share a sync.
+    /// The time between checkpoints, unless a group reaches `checkpoint_entries` new entries sooner. After a crash, a group
+    /// replays at most one interval's entries. All groups of a node write these checkpoints at the same moment, to share one disk
+    /// sync.
     pub checkpoint_interval: Duration,
     /// The number of entries kept before a checkpoint, for lagging followers. A follower that lags further gets a snapshot.
     pub keep_entries: u64,

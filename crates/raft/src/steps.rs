@@ -26,7 +26,7 @@ pub enum Step {
         /// The complete state.
         pairs: Vec<Pair>,
     },
-    /// Apply this entry. Its index is one more than that of the previous entry or state.
+    /// Apply this entry. Its index is one more than that of the previous `Entry` or `State` step.
     Entry {
         /// The log index.
         index: u64,
@@ -40,7 +40,7 @@ pub enum Step {
     Freeze(AnswerSender<Frozen>),
 }
 
-/// Sends the answer to a step. Dropping it without an answer stops the group on this node.
+/// Sends the application's answer to a `Step` back to the Raft group. Dropping this sender unused stops the group on this node.
 pub struct AnswerSender<T>(oneshot::Sender<T>);
 
 impl<T> AnswerSender<T> {
@@ -62,7 +62,7 @@ impl<T> std::fmt::Debug for AnswerSender<T> {
     }
 }
 
-/// The stream of a group's steps on this node. Dropping it ends the group on this node.
+/// The stream of `Step`s from a Raft group to the application. Dropping it ends the group on this node.
 #[derive(Debug)]
 pub struct Applied(mpsc::Receiver<Step>);
 

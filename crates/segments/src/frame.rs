@@ -3,9 +3,9 @@
 //! ```text
 //! length u32 | checksum u32 | number u64 | kind u32 | zero u32 | body | zeros up to 8 bytes
 //! ```
-//! The length is that of the body. The checksum covers the storage id, the number of the segment, and the frame without the
-//! checksum itself. So a frame is valid only in its own segment, and a client that does not know the storage id cannot send bytes
-//! that look like a frame.
+//! The length is that of the body. The checksum covers the data directory's id, the segment's number, and the rest of the disk
+//! frame. So a disk frame is valid only in its own segment. Clients do not know the directory's id, so they cannot forge a disk
+//! frame inside a message that gets logged.
 
 use std::ops::{Range, RangeInclusive};
 

@@ -5,7 +5,8 @@ use std::fmt;
 use crate::element::Element;
 use crate::ns;
 
-/// The most fields in a submitted form. Our longest form has about thirty, and clients add fields of other servers.
+/// The most fields in a submitted form. Our longest form has about thirty, but clients also submit fields that only other servers
+/// define.
 const FIELDS_MAX: usize = 200;
 
 /// `type` of a form (XEP-0004 §3.1).

@@ -47,8 +47,8 @@ pub use inline::Installation;
 pub use management::{Managing, count_too_high};
 use nonces::Nonces;
 
-/// The most bytes that are buffered while the stream waits for the caller to answer an `Action`. A caller that stops reading
-/// meanwhile stays far below this. If the caller reads on, the limit keeps an unauthenticated client from exhausting memory.
+/// The most input bytes that the stream buffers while it waits for the answer to an `Action`. This keeps an unauthenticated
+/// client from exhausting memory. It matters only if the caller keeps reading the socket during the wait.
 pub const WAITING_BYTES_MAX: usize = 64 * 1024;
 
 /// The login attempts allowed on one stream. RFC 6120 §6.4.5 allows 2 to 5, and clients may try each of our five mechanisms.
@@ -200,7 +200,7 @@ impl Stream {
         }
         let unread = self.frames.as_ref().map_or(self.parser.unread(), |frames| frames.unread());
         match self.stage {
-            // RFC 6120 §4.4: nothing may follow a closing tag, so ignore it.
+            // RFC 6120 §4.4: nothing may follow a closing tag, so ignore these bytes.
             Stage::Closing | Stage::Closed => return,
             // The client sent plaintext between `<proceed/>` and the end of the TLS handshake.
             Stage::Waiting(Question::Tls) => return self.end(out),
@@ -323,7 +323,8 @@ impl Stream {
     }
 
     fn limits_feature(&self) -> Element {
-        // The server does not ping before login: a fixed deadline applies, whatever the client sends.
+        // Announce the idle time only after login. Before login, the server does not ping idle clients; it enforces a fixed login
+        // deadline.
         features::limits(self.parser.next_bytes_max(), self.idle_seconds.filter(|_| self.is_authenticated()))
     }
 

@@ -1,4 +1,5 @@
-//! Nodes that were declared dead but may be alive. Replicas keep the frames for such a node during the grace period.
+//! Nodes that were declared dead but may be alive. During the grace period, the rings keep the frames that such a node has
+//! missed.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +22,7 @@ impl Absent {
         self.until.retain(|_, until| until.is_none_or(|until| until > now));
     }
 
-    /// The nodes that the home still waits for.
+    /// The nodes that were declared dead, and whose grace period has not ended.
     pub fn nodes(&self) -> impl Iterator<Item = u32> {
         self.until.keys().copied()
     }

@@ -13,11 +13,11 @@ use crate::home::barrier::Unlogged;
 use crate::incarnation::Incarnation;
 use crate::shard::Shard;
 
-/// The timeout of a lookup, in milliseconds. After it, the retraction uses only the room's history. The edge's timeout is longer,
-/// so the sender gets no error.
+/// How long a retraction waits for its message to be looked up in the archive, in milliseconds. After that, the room searches
+/// only its history. This is shorter than the edge's request timeout, so the sender gets no error.
 const LOOKUP_MS_MAX: u64 = 3_000;
 
-/// A lookup that the home's node must run on the archive files.
+/// A search for a message that is being retracted, and for its corrections. The home's node runs it on the archive files.
 #[derive(Clone, PartialEq, Debug)]
 pub struct LookingUp {
     /// What to look up.
@@ -26,7 +26,7 @@ pub struct LookingUp {
     number: u64,
 }
 
-/// The queued requests, by session id. The first in each queue waits for the lookup.
+/// Queues of requests, by session id. Each queue begins with a retraction that waits for an archive lookup.
 #[derive(Debug, Default)]
 pub(super) struct Lookups(BTreeMap<u64, Vec<Held>>);
 
@@ -35,7 +35,7 @@ struct Held {
     from: Incarnation,
     request: Request,
     context: Context,
-    /// The monotonic time of the first tick that saw the request; the timeout counts from there.
+    /// When a tick first saw this request queued, in monotonic milliseconds. The timeout of the archive lookup counts from then.
     since: Option<u64>,
 }
 
@@ -46,7 +46,8 @@ impl Lookups {
 }
 
 impl Home {
-    /// Queues the lookup behind all earlier proposals, so that it also finds a correction that is still in flight.
+    /// Schedules the archive lookup for a retraction. The lookup runs after all earlier proposals have committed, because one of
+    /// them may be a correction of the retracted message.
     pub(super) fn look_up(&mut self, lookup: Box<Lookup>, Asking { request, at }: Asking<'_>, context: &Context) {
         let (session, number) = (request.session.id, request.number);
         self.lookups.0.insert(
@@ -57,8 +58,8 @@ impl Home {
         self.barrier.push(unlogged, self.ahead.proposed());
     }
 
-    /// Queues a request if its session is waiting for an archive lookup. Returns `true` if the request was queued. An `EdgeEnds`
-    /// request waits behind the queued requests of all sessions of its edge.
+    /// Queues a request if its session is waiting for an archive lookup, and returns whether it did. `EdgeEnds` concerns all
+    /// sessions of an edge, so it is queued if any of them is waiting.
     pub(super) fn holds_back(&mut self, from: Incarnation, request: &Request, context: &Context) -> bool {
         let mut all = self.lookups.0.iter_mut();
         let follows = |(session, held): &(&u64, &mut Vec<Held>)| match request.ask {
@@ -74,14 +75,16 @@ impl Home {
         true
     }
 
-    /// Times out slow lookups. The queued retractions then skip the archive. `now` is the home's monotonic time in milliseconds.
+    /// Times out slow archive lookups. The retractions that waited for them are decided without the archive. `now` is the home's
+    /// monotonic time in milliseconds.
     pub(super) fn give_up_lookups(&mut self, shard: &Shard, now: u64, out: &mut Vec<HomeOutput>) {
         let is_late = |(session, held): (&u64, &mut Vec<Held>)| {
             (now >= *held.first_mut()?.since.get_or_insert(now) + LOOKUP_MS_MAX).then_some(*session)
         };
         for session in self.lookups.0.iter_mut().filter_map(is_late).collect::<Vec<u64>>() {
             for Held { from, request, context, .. } in self.lookups.0.remove(&session).unwrap_or_default() {
-                // Queue `EdgeEnds` again if another session of that edge is still waiting for an archive lookup.
+                // `EdgeEnds` concerns all sessions of an edge. Queue it again if one of them is still waiting for an archive
+                // lookup.
                 if request.ask != RequestKind::EdgeEnds || !self.holds_back(from, &request, &context) {
                     self.judge(shard, from, (&request, Some(Vec::new())), &context, out);
                 }
@@ -89,7 +92,8 @@ impl Home {
         }
     }
 
-    /// Continues with the result of a lookup. `revisions` is empty if the archive could not be read.
+    /// Decides the retraction that waited for the archive lookup `asked`. `revisions` is the lookup's result; it is empty if the
+    /// archive could not be read.
     pub fn looked_up(&mut self, shard: &Shard, asked: &LookingUp, revisions: Vec<Revision>, out: &mut Vec<HomeOutput>) {
         let first = self.lookups.0.get(&asked.session).and_then(|held| held.first());
         if first.is_some_and(|first| first.request.number == asked.number) {
@@ -107,8 +111,8 @@ impl Home {
 }
 
 impl LookingUp {
-    /// Takes the archive id from the committed room. The entry that created the archive may have been in flight when the room
-    /// requested the lookup.
+    /// Updates the lookup's archive id from the room's committed state. The id may have been unknown when the lookup was
+    /// requested, if the entry that creates the archive was still in flight.
     pub(super) fn of_committed(mut self, shard: &Shard) -> LookingUp {
         self.lookup.archive = shard.room(&self.lookup.room).and_then(|room| room.archive()).unwrap_or(self.lookup.archive);
         self

@@ -34,7 +34,8 @@ impl Home {
         out: &mut Vec<HomeOutput>,
     ) {
         let Asking { request, at } = asking;
-        // Entry times never decrease, even if the wall clock does. The rate limit uses the wall clock itself.
+        // Entry times must never decrease, even if the wall clock is set back. The room's rate limit still uses the unadjusted
+        // `context.now`.
         self.time = self.time.max(context.now);
         let at_entry = Context { now: self.time, clock: self.clock, ..context.clone() };
         let judged = self.speculative_room(shard, room);
@@ -139,8 +140,9 @@ impl Home {
 
     /// Removes a session from all rooms of the shard.
     ///
-    /// That may take many entries, so the entries carry no request number and the log cannot detect a retry. Instead, the home
-    /// ignores this request if it has logged a later request of the session. A retry therefore never undoes a later join.
+    /// This logs one entry per room. None of them carries the request's number, so the home cannot recognise a retry. A late
+    /// retry must not undo a newer join, so the home ignores this request if it has already logged a later request of the
+    /// session.
     pub(super) fn leave_all(
         &mut self,
         shard: &Shard,

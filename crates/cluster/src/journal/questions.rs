@@ -1,15 +1,16 @@
-//! A session's open IQs to other occupants. Replies are not logged, so they can be lost with the session's node. The next holder
-//! sends the client an error instead, and drops a reply that arrives later.
+//! Tracks a session's open IQs: those that it sent to other occupants and that have no reply yet. Replies are not logged, so a
+//! crash of the holder can lose them. The next holder therefore answers each open IQ with an error, and drops the real reply if
+//! it still arrives.
 
 use std::collections::BTreeMap;
 
 use conclave_xmpp::{Encoded, Stanza, StanzaError};
 
-/// Changes of open IQs, by request number. `Some` is a new IQ, with the error that the client gets if the session moves to
-/// another node. `None` means that the IQ is now answered.
+/// Changes to a session's set of unanswered IQs, by request number. `Some` adds an IQ, and holds the error that the client gets
+/// if the session moves to another node. `None` removes an IQ that was answered.
 pub type News = BTreeMap<u64, Option<Encoded>>;
 
-/// The open IQs of one session.
+/// The IQs that one session has sent to other occupants, and that have no reply yet.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Questions {
     open: BTreeMap<u64, Encoded>,
@@ -51,8 +52,8 @@ impl Questions {
         if is_whole { self.open.iter().map(|(number, error)| (*number, Some(error.clone()))).collect() } else { untold }
     }
 
-    /// Applies changes from another node. They are also queued for this node's own standby, which needs them if the session moves
-    /// here.
+    /// Applies another node's changes to the set of unanswered IQs. Also queues the changes: if this node becomes the session's
+    /// holder, it must send them to its own standby.
     pub fn apply(&mut self, news: News) {
         for (number, error) in news {
             match error {

@@ -6,13 +6,13 @@ use std::time::Duration;
 use super::decide::Decided;
 use super::{Meta, MetaChange, MetaDone, MetaRefusal, NodeEntry, NodeState};
 
-/// The maximum number of open invitations. Each costs a certificate, and an entry in every replica of meta.
+/// The maximum number of nodes that are invited to the cluster and have not joined. Each costs a certificate, and an entry in
+/// every replica of meta.
 pub(super) const INVITED_MAX: usize = 64;
 
 impl Meta {
-    /// The nodes that were invited and have not joined. Their invitations are eventually
-    /// [withdrawn](super::MetaRequest::Withdraw). The cluster's initial nodes are not included, because their invitations never
-    /// expire.
+    /// The nodes that are invited to the cluster and have not joined. Their invitations are eventually
+    /// [withdrawn](super::MetaRequest::Withdraw). Omits the cluster's initial nodes, whose invitations never expire.
     pub fn open_invitations(&self) -> BTreeSet<u32> {
         let open = |entry: &NodeEntry| entry.state == NodeState::Invited && entry.runs_out;
         self.nodes.iter().filter(|(_, entry)| open(entry)).map(|(node, _)| *node).collect()
@@ -29,14 +29,14 @@ impl Meta {
         Ok((vec![invited], MetaDone::Invited(node)))
     }
 
-    /// Withdraws an invitation, unless the node has joined meanwhile.
+    /// Withdraws a node's invitation to the cluster, unless the node has joined meanwhile.
     pub(super) fn withdraw(&self, node: u32) -> Vec<MetaChange> {
         self.open_invitations().take(&node).map(MetaChange::Forget).into_iter().collect()
     }
 }
 
-/// When the meta leader first saw each open invitation. A new leader restarts the timers. Times are the leader's monotonic time,
-/// because the wall clocks of two nodes may be hours apart.
+/// For each node that is invited to the cluster and has not joined: when the meta leader first saw the invitation. A new leader
+/// starts afresh. Times are the leader's monotonic time, because the wall clocks of two nodes may be hours apart.
 #[derive(Debug, Default)]
 pub struct OpenInvitations {
     term: Option<u64>,
@@ -44,7 +44,8 @@ pub struct OpenInvitations {
 }
 
 impl OpenInvitations {
-    /// The invitations among `open` that the leader of this term has seen open for at least `max`.
+    /// Returns the nodes whose invitation to the cluster has expired: they have been in `open` for at least `max`. A new Raft
+    /// `term` restarts all timers.
     pub fn look(&mut self, term: u64, now: Duration, open: &BTreeSet<u32>, max: Duration) -> Vec<u32> {
         if self.term != Some(term) {
             *self = OpenInvitations { term: Some(term), since: BTreeMap::new() };

@@ -3,11 +3,11 @@
 /// Meta's record of one node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct NodeEntry {
-    /// Where other nodes reach it, `host:port`.
+    /// The `host:port` at which peers reach the node.
     pub peer: String,
     /// Its membership state.
     pub state: NodeState,
-    /// The number of its newest incarnation; 0 if it has never registered.
+    /// The number of the node's newest incarnation; 0 if the node has never registered with meta.
     pub incarnation: u32,
     /// Whether the node's newest incarnation is live, as far as meta knows.
     pub lives: bool,
@@ -16,15 +16,15 @@ pub struct NodeEntry {
     pub drained: bool,
     /// Whether the node is handing over its work, and accepts no new work.
     pub draining: bool,
-    /// The version of its program; empty if it has never registered.
+    /// The version of the node's program; empty if the node has never registered with meta.
     pub version: String,
     /// Where clients reach it.
     pub clients: Vec<String>,
-    /// Where monitoring reaches it over HTTP.
+    /// The address of the node's HTTP listener for monitoring.
     pub http: Option<String>,
-    /// Whether its invitation can expire. False for the cluster's initial nodes.
+    /// Whether the node's invitation to the cluster can expire. False for the cluster's initial nodes.
     pub runs_out: bool,
-    /// The highest feature level that it supports; 0 if it reported none, or has never registered.
+    /// The highest feature level that the node supports; 0 if it reported none, or has never registered with meta.
     pub feature_level: u32,
     /// The old node that this node replaces. When this node was invited, the old one was down and had the same address.
     pub succeeds: Option<u32>,
@@ -33,17 +33,17 @@ pub struct NodeEntry {
 /// The membership state of a node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum NodeState {
-    /// It has an id and a certificate, but has never registered.
+    /// The node has an id and a certificate, but has never registered with meta.
     #[default]
     Invited,
-    /// It belongs to the cluster, whether it runs or not.
+    /// The node belongs to the cluster, whether it runs or not.
     Member,
-    /// It is removed once its replicas are elsewhere.
+    /// The node will be removed from the cluster once its replicas have moved to other nodes.
     Leaving,
 }
 
 impl NodeEntry {
-    /// The entry of an invited node whose invitation never expires.
+    /// The entry of a node that is invited to the cluster. This invitation never expires.
     pub fn invited(peer: String) -> NodeEntry {
         NodeEntry { peer, ..NodeEntry::default() }
     }
@@ -53,7 +53,7 @@ impl NodeEntry {
         self.state == NodeState::Member && self.incarnation != 0
     }
 
-    /// Whether its process runs, as far as meta knows.
+    /// Whether the node's process runs, as far as meta knows.
     pub fn runs(&self) -> bool {
         self.lives || self.drained
     }

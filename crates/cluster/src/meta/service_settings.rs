@@ -28,7 +28,7 @@ impl Meta {
         }
     }
 
-    /// Adopts a node's value for each setting that the service has no value for yet.
+    /// Fills in the service settings that meta has no value for yet. The values come from `said`, which a node has reported.
     pub(super) fn learn_service(&self, said: &ServiceSettings) -> Option<MetaChange> {
         let unknown = said.iter().filter(|(key, _)| !self.service.contains_key(*key));
         let new: ServiceSettings = unknown.map(|(key, value)| (key.clone(), value.clone())).collect();

@@ -6,14 +6,14 @@ use super::{Meta, NodeEntry, NodeState};
 const SINCE_LEVEL: u32 = 3;
 
 impl Meta {
-    /// The next node to remove because it was replaced: it is down, and the node invited to replace it runs at its address. Two
-    /// nodes that merely swapped addresses do not replace each other.
+    /// Finds a node that has been replaced and should be removed: it is down, and its successor runs at its address. The
+    /// successor must name it in `succeeds`, so two nodes that merely swapped addresses do not count.
     pub fn succeeded(&self) -> Option<u32> {
         let successors = self.nodes.values().filter(|entry| entry.lives && entry.state == NodeState::Member);
         successors.filter_map(|entry| entry.succeeds.filter(|node| self.is_absent_at(*node, &entry.peer))).min()
     }
 
-    /// The newest member that is down and had the address `peer`. Always `None` while the feature level is below `SINCE_LEVEL`.
+    /// The newest node of the cluster that is down and had the address `peer`. Always `None` below feature level `SINCE_LEVEL`.
     pub(super) fn absent_at(&self, peer: &str) -> Option<u32> {
         let mut nodes = self.nodes.keys().rev().filter(|_| self.feature_level() >= SINCE_LEVEL);
         nodes.find(|node| self.is_absent_at(**node, peer)).copied()

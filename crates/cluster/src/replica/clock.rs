@@ -6,8 +6,8 @@
 
 use conclave_muc::ClockTime;
 
-/// For this many milliseconds after startup, a replica may still be replaying old entries. After that, it assumes that each entry
-/// it applies was just written.
+/// For this many milliseconds after startup, a replica may still be replaying old entries, whose shard clock values are stale.
+/// After that, it treats the value in each applied entry as current.
 const CATCHING_UP_MS: u64 = 60_000;
 
 /// The clock of a shard, as one replica knows it.
@@ -29,22 +29,23 @@ impl Clock {
         self.time
     }
 
-    /// Sets the shard clock to the value in the newest entry, while another replica is the home. This may set the clock back,
-    /// because the local value may count from a different starting point.
+    /// A replica that is not the home calls this to adopt the shard clock value of the newest entry. This may set the local clock
+    /// back, because it may have started from a different value than the home's.
     pub fn follow(&mut self, entry: ClockTime, now: u64) {
         self.at(now);
         self.time = entry;
         self.is_set |= self.looked.is_some_and(|(first, last)| last - first > CATCHING_UP_MS);
     }
 
-    /// Advances the shard clock to the value in an entry, but never sets it back. The home uses this, because it may also apply
-    /// entries of an earlier home.
+    /// The home calls this with the shard clock value of each entry that it applies. The clock only moves forward: an entry of an
+    /// earlier home may be ahead of it.
     pub fn pass(&mut self, entry: ClockTime, now: u64) {
         self.time = self.at(now).max(entry);
     }
 
-    /// The clock with which a new home starts. `newest` is the clock of the newest entry, and `age` is its age in wall-clock
-    /// milliseconds. `age` is used only if the replica has just started, and so could not measure the age itself.
+    /// Returns the shard clock value with which a new home starts. `newest` is the value in the newest entry, and `age` is that
+    /// entry's age in wall-clock milliseconds. Only a replica that has just started uses `age`; others have measured the age with
+    /// their monotonic clock.
     pub fn begin(&mut self, newest: ClockTime, age: u64) -> ClockTime {
         let least = if self.is_set { newest } else { newest.plus(age) };
         (self.time, self.is_set) = (self.time.max(least), true);

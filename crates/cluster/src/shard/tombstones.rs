@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use conclave_muc::Room;
 use conclave_xmpp::{BareJid, Timestamp};
 
-/// The maximum number of tombstones in a shard. With 16 shards, users can destroy a thousand persistent rooms a day before a
-/// tombstone is evicted early. Each takes up to 4 KiB of memory, the maximum length of a reason.
+/// The maximum number of room tombstones in a shard. A tombstone lasts a month, so 16 shards allow for a thousand destroyed
+/// persistent rooms a day. Each holds a reason of up to 4 KiB in memory.
 const TOMBSTONES_MAX: usize = 2000;
 
 /// Destroyed rooms that have a tombstone.

@@ -1,4 +1,5 @@
-//! The encoding of a shard's header and remembered requests (`proto/shard.proto`). The generated types never leave this file.
+//! Encodes a shard's header, and the request numbers by which the shard detects retries (`proto/shard.proto`). The generated
+//! types never leave this file.
 
 use conclave_muc::ClockTime;
 use conclave_xmpp::Timestamp;
@@ -41,14 +42,14 @@ pub fn decode_head(bytes: &[u8]) -> Result<ShardHeader, Undecodable> {
     Ok(ShardHeader { epoch, number, time: Timestamp(time_ms), clock: ClockTime(clock_ms), archived, has_archives })
 }
 
-/// Encodes the remembered requests of a session.
+/// Encodes the numbers of a session's logged requests, which the shard keeps to detect retries.
 pub fn encode_repeats(logged: &Logged) -> Vec<u8> {
     let (numbers, indexes) = logged.numbers.iter().copied().unzip();
     let Holder { node, moves } = logged.holder.unwrap_or_default();
     proto::Repeats { newest: logged.newest, numbers, indexes, time_ms: logged.time.0, node, moves }.encode_to_vec()
 }
 
-/// Reads the remembered requests of a session.
+/// Decodes the numbers of a session's logged requests, which the shard keeps to detect retries.
 pub fn decode_repeats(bytes: &[u8]) -> Result<Logged, Undecodable> {
     let repeats = proto::Repeats::decode(bytes).map_err(Undecodable::garbled)?;
     if repeats.numbers.len() != repeats.indexes.len() {

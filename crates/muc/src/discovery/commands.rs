@@ -82,8 +82,8 @@ pub fn plan(stanza: &Stanza, caller: &CommandCaller, fresh_id: &str) -> Option<R
     Some(plan.map_err(|refusal| refusal.to_error(caller.domain)))
 }
 
-/// Checks a room's reply, and turns a refusal into the command's error. `done` is the number of rooms that have already
-/// succeeded.
+/// Checks a room's reply, and turns a refusal into the error of the ad-hoc command. `done` is the number of rooms in which the
+/// command has already succeeded.
 pub fn check_answer(room: &BareJid, answer: &[u8], done: usize) -> Result<(), StanzaError> {
     let answer = Stanza::from_text(answer).ok();
     if matches!(answer, Some(Stanza::Iq(Iq { kind: IqKind::Result, .. }))) {

@@ -236,7 +236,8 @@ impl Room {
             return Vec::new();
         }
         let mut places = existing.history.iter().filter_map(|message| Some((place_of(&message.stanza_id)?, message)));
-        // The first message's log index becomes the archive id. It is unique, because each log entry concerns only one room.
+        // The first message's log index becomes the archive id. No other room can get that id, because a message's entry concerns
+        // only one room.
         let Some((archive, first)) = places.next() else { return Vec::new() };
         let kept = |(index, message)| ArchivedMessage { archive, index, message: std::sync::Arc::clone(message), sender: None };
         let kept = std::iter::once((archive, first)).chain(places).map(kept).collect();

@@ -33,7 +33,7 @@ const TEXT_BYTES_MAX: usize = 8 * 1024;
 pub struct VCard {
     /// The element `vCard`.
     pub content: Fragment,
-    /// The SHA-1 of each picture in it, in hexadecimal digits.
+    /// The SHA-1 of each picture in the vCard, in hexadecimal digits.
     pub hashes: Vec<String>,
 }
 
@@ -94,7 +94,8 @@ impl From<PhotoError> for Refusal {
     }
 }
 
-/// XEP-0486 §3.2: the owner gets the result, then everybody gets status 104. A presence with the new hash follows.
+/// Stores the vCard. The owner gets the IQ result, then all occupants get status 104 (XEP-0486 §3.2). If the avatar has changed,
+/// the room also broadcasts a presence with the new hash.
 pub(crate) fn apply(room: &mut Room, vcard: &Option<Arc<VCard>>, entry: &Entry) -> Vec<Effect> {
     let (jid, result) = (room.jid().clone(), room.result(entry));
     let Some(existing) = room.existing.as_deref_mut() else { return Vec::new() };
@@ -130,8 +131,8 @@ pub(crate) fn info(existing: &Existing) -> Option<Field> {
 
 /// XEP-0153 §4.1: adds an empty `vcard-temp:x:update` element to a presence that lacks one.
 ///
-/// Below feature level 4 nothing is added. A home running an older version does not add the element, so it would mistake a rejoin
-/// for a change of presence.
+/// Adds nothing below feature level 4, where the next home may run a version that never adds the element. On a rejoin, that home
+/// would see the element only in the stored presence, and conclude that the presence has changed.
 pub(crate) fn with_update(content: Fragment, stanza: &Presence, context: &Context) -> Fragment {
     if context.service.feature_level < SINCE || stanza.payloads.iter().any(|payload| payload.is("x", ns::VCARD_UPDATE)) {
         return content;

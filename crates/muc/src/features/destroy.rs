@@ -13,7 +13,7 @@ use crate::refusal::Refusal;
 use crate::request::Context;
 use crate::room::{Existing, Outcome, Room};
 
-/// The reason and the alternate room's password are limited because every occupant gets them.
+/// The length limit for the reason and the alternate room's password in a `<destroy/>`. Both are copied to every occupant.
 const TEXT: Limit = Limit::chars("a reason or a password", 1000);
 
 /// Decides a request to destroy the room. The caller must have checked that the sender is an owner.

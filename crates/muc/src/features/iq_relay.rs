@@ -18,8 +18,8 @@ const MARK_DIGITS: usize = 16;
 pub(crate) fn decide(room: &Room, iq: &Iq, nick: &Nick, request: &RoomRequest, context: &Context) -> Result<Outcome, Refusal> {
     let is_ping = iq.payload().is_some_and(|payload| payload.is("ping", ns::PING));
     if is_ping && room.occupant_of(&request.session).is_none() {
-        // XEP-0410 §3.2: this error means that the client is not in the room. `item-not-found` would mean that it is in the room
-        // under another nick.
+        // XEP-0410 §3.2: answer the self-ping with the error that means "not in the room". From `item-not-found`, the client
+        // would conclude that it is in the room under another nick.
         return Err(Refusal::not_an_occupant());
     }
     room.check_visible_to(&request.session, context)?;
@@ -33,8 +33,8 @@ pub(crate) fn decide(room: &Room, iq: &Iq, nick: &Nick, request: &RoomRequest, c
     }
     let target = existing.occupants.get(nick).ok_or_else(|| Refusal::item_not_found("no occupant has that nickname"))?;
     if iq.payload().is_some_and(|payload| matches!(payload.namespace(), ns::VCARD | ns::PUBSUB)) {
-        // These requests are for the occupant's account, not its client, and accounts have no PubSub nodes. Permitted vCard
-        // requests never get here: the home sends them to the account (see `Room::account_asked`).
+        // vCard and PubSub requests address the occupant's account, not its client. Accounts do not support PubSub. A vCard
+        // request gets here only if it is not permitted; the home handles the others (see `Room::account_asked`).
         return Err(Refusal::new(Condition::ServiceUnavailable, "this account does not support the request"));
     }
     // Skip detached sessions: they cannot answer until they reconnect, which may never happen.
@@ -56,10 +56,10 @@ fn question(room: &Room, (existing, sender): (&Existing, &Occupant), iq: &Iq, as
 }
 
 impl Room {
-    /// If the recipient of `chosen` is parked (XEP-0198), readdresses the IQ to a connected session of the same nick. `None`
-    /// means that the recipient stays the same; an IQ for a parked session then waits.
+    /// If the session `chosen.asked` is parked (XEP-0198), readdresses the IQ to a connected session of the same nick. Returns
+    /// `None` if it is not parked, or if no such session exists; the IQ then keeps its recipient.
     ///
-    /// The caller supplies `is_parked`, because parking is not logged.
+    /// The caller supplies `is_parked`, because the room's state does not record parking.
     pub fn redirected(&self, iq: &Iq, chosen: &RelayedIq, is_parked: impl Fn(&Session) -> bool) -> Option<RelayedIq> {
         let (_, target) = self.occupant_of(&chosen.asked).filter(|_| is_parked(&chosen.asked))?;
         let seat = target.seats.iter().rfind(|seat| seat.detached.is_none() && !is_parked(&seat.session))?;
@@ -72,8 +72,9 @@ impl Room {
         self.occupant_of(session).is_some_and(|(_, occupant)| occupant.seats.len() > 1)
     }
 
-    /// The account of the occupant to whom `asker` sends an IQ get. The account answers vCard requests, even while its client is
-    /// disconnected. `None` if the request is not allowed; [`Room::decide`] then returns the refusal.
+    /// Returns the account of the occupant that this IQ get addresses. The server answers vCard requests from that account's
+    /// data, even while the occupant is disconnected. `None` if the request is not allowed; [`Room::decide`] then returns the
+    /// refusal.
     pub fn account_asked(&self, iq: &Iq, asker: &Session, context: &Context) -> Option<BareJid> {
         let nick = addressed_nick(iq.head.to.as_ref()).ok()?.filter(|_| iq.kind == IqKind::Get)?;
         self.check_visible_to(asker, context).ok()?;

@@ -17,8 +17,8 @@ use crate::request::{Context, RoomRequest};
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
 
-/// The size limit for a client-assigned message id. The search for a retracted message's corrections holds thousands of these ids
-/// in memory.
+/// The size limit for a client-assigned message id. It bounds memory: the archive search for a retracted message's corrections
+/// holds thousands of ids at once.
 pub(crate) const ID: Limit = Limit::bytes("a message id", ID_BYTES_MAX);
 
 pub(crate) fn decide(room: &Room, stanza: &MessageStanza, request: &RoomRequest, context: &Context) -> Result<Outcome, Refusal> {
@@ -82,8 +82,8 @@ pub(crate) fn said(existing: &Existing, occupant: &Occupant, stanza: &MessageSta
     }
 }
 
-/// Whether a message is only a chat marker, a receipt or a reaction. Every reader sends those, so they would push the
-/// conversation out of the history.
+/// Whether a message is only a chat marker, a receipt or a reaction. The history omits such messages, because they are so
+/// frequent that they would push out the conversation.
 fn is_signal(stanza: &MessageStanza) -> bool {
     let is_signal = |payload: &Element| {
         matches!(payload.namespace(), ns::CHAT_MARKERS | ns::RECEIPTS | ns::REACTIONS) && payload.attribute("id").is_some()

@@ -7,7 +7,7 @@ use crate::refusal::Refusal;
 use crate::request::Service;
 use crate::room::Existing;
 
-/// A password is limited because every join carries it.
+/// The maximum length of a room's password, which every join presence carries.
 pub(crate) const SECRET_CHARS_MAX: usize = 256;
 const PROTECTED_VAR: &str = "muc#roomconfig_passwordprotectedroom";
 const SECRET_VAR: &str = "muc#roomconfig_roomsecret";
@@ -16,7 +16,7 @@ pub(crate) const PROTECTED: ConfigField = ConfigField {
     var: PROTECTED_VAR,
     since: 1,
     show: |config| show_boolean(PROTECTED_VAR, "A password is required to join", config.secret.is_some()),
-    // This field has a meaning only together with the password: see `settle`.
+    // Only validate the value here. `settle` applies it, together with the form's password field.
     set: |_, field, _| field.boolean().map(|_| ()),
 };
 
@@ -30,8 +30,8 @@ pub(crate) const SECRET: ConfigField = ConfigField {
     },
 };
 
-/// Reconciles `PROTECTED` and `SECRET` in a submitted form. If protection is off and the password is unchanged, the password is
-/// removed. If protection is on, a password is required.
+/// Reconciles the "password protected" checkbox of a submitted form with the password. If the box is off and the password is
+/// unchanged, the password is removed. If the box is on, a password is required.
 pub(crate) fn settle(old: &RoomConfig, new: &mut RoomConfig, form: &DataForm) -> Result<(), FormError> {
     match form.get(PROTECTED_VAR)?.map(Field::boolean).transpose()? {
         Some(false) if new.secret == old.secret => new.secret = None,

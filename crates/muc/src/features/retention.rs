@@ -1,5 +1,6 @@
-//! Archive retention. Messages beyond a limit are hidden immediately, but stay on disk until their segment is older than the
-//! service's retention period. Until then, raising the limit makes them visible again.
+//! Archive retention: limits on the age and number of a room's messages. Queries stop returning a message as soon as it exceeds a
+//! limit. The message stays on disk until its segment is older than the service's retention period, so raising the limit before
+//! then makes it visible again.
 
 use conclave_xmpp::{Field, FieldKind, Timestamp};
 
@@ -57,20 +58,20 @@ fn days_before(now: Timestamp, days: u32) -> Option<Timestamp> {
     (days > 0).then(|| now.minus(u64::from(days) * DAY_MS))
 }
 
-/// The limits that the owners have chosen.
+/// The archive retention limits in the room's own configuration.
 fn of_room(config: &RoomConfig, now: Timestamp) -> Retention {
     let messages_max = (config.archive_messages > 0).then_some(u64::from(config.archive_messages));
     Retention { since: days_before(now, config.archive_days), messages_max }
 }
 
-/// The effective limits: the stricter of the room's and the service's.
+/// The effective archive retention limits: the stricter of the room's and the service's.
 pub(crate) fn in_force(config: &RoomConfig, context: &Context) -> Retention {
     let own = of_room(config, context.now);
     Retention { since: own.since.max(context.service.archives_since(context.now)), ..own }
 }
 
 impl Service {
-    /// The time before which archives keep no messages; `None` if they keep them for ever.
+    /// The cutoff for archives: older messages have expired. `None` if messages never expire.
     pub fn archives_since(&self, now: Timestamp) -> Option<Timestamp> {
         days_before(now, self.archive_days)
     }

@@ -1,11 +1,11 @@
 //! Timed bans and mutes.
 //!
-//! XEP-0045 has neither, so a muc#admin item gives its expiry in our own element:
-//! `<ends xmlns='urn:conclave:moderation:1' after='7200'/>`. `after` is in seconds; alternatively, `at` is a timestamp
-//! (XEP-0082). Lists include the element, too. An item without it never expires.
+//! XEP-0045 has neither, so a muc#admin item gives its expiry in our own element: `<ends xmlns='urn:conclave:moderation:1'
+//! after='7200'/>`. `after` is in seconds; alternatively, `at` is a timestamp (XEP-0082). The room includes the element when it
+//! lists bans or roles. An item without the element never expires.
 //!
-//! An expired ban leaves the affiliation `none`: a former member regains neither its membership nor its reserved nick. A muted
-//! moderator returns as a participant.
+//! When a ban expires, the affiliation becomes `none`: a former member regains neither its membership nor its reserved nick. When
+//! a mute expires, a former moderator becomes a participant.
 
 use conclave_xmpp::{BareJid, Element, Nick, Timestamp, ns};
 
@@ -36,12 +36,12 @@ pub struct Muted {
     pub had_voice: bool,
 }
 
-/// Whether an admin item has an expiry.
+/// Whether an `<item/>` of a muc#admin request has an expiry.
 pub(crate) fn has_end(item: &Element) -> bool {
     item.child("ends", ns::MODERATION).is_some()
 }
 
-/// Parses and validates the expiry of an admin item.
+/// Parses and validates the expiry in an `<item/>` of a muc#admin request.
 pub(crate) fn end_of(item: &Element, context: &Context) -> Result<Option<Expiry>, Refusal> {
     let Some(ends) = item.child("ends", ns::MODERATION) else { return Ok(None) };
     context.check_level(4)?;
@@ -58,7 +58,8 @@ pub(crate) fn end_of(item: &Element, context: &Context) -> Result<Option<Expiry>
     Ok(Some(Expiry { clock: context.clock.plus(milliseconds), shown: context.now.plus(milliseconds) }))
 }
 
-/// Adds the expiry to an item that has passed its checks. `existing` is the room after the request's earlier items.
+/// Sets the expiry of a ban or a mute. `item` is an already validated item of a muc#admin request. `existing` is the room with
+/// the request's earlier items applied.
 pub(crate) fn limit(existing: &Existing, item: &mut Item, end: Expiry) -> Result<(), Refusal> {
     match item {
         Item::Affiliation { affiliation: Affiliation::Outcast, until, .. } => *until = Some(end),
@@ -105,8 +106,9 @@ pub(crate) fn element(end: Timestamp) -> Element {
     Element::new("ends", ns::MODERATION).with("at", &end.to_string())
 }
 
-/// Starts or lifts an account's timed mute after a moderator has set a role. A change of role lifts the mute, unless it is a
-/// kick. Setting the current role again keeps the mute, because any moderator may do that.
+/// Updates an account's timed mute when a moderator sets the role of `nick`. With `mute`, a timed mute starts. Without it, any
+/// change of role other than a kick lifts the mute. Setting the same role again must not lift it, because every moderator is
+/// allowed to make that request.
 pub(crate) fn note_role(existing: &mut Existing, nick: &Nick, role: Role, mute: Option<&Mute>) {
     let Some(occupant) = existing.occupants.get(nick).cloned() else { return };
     if let Some(mute) = mute {
@@ -128,7 +130,7 @@ impl Room {
     pub fn ended(&self, now: ClockTime) -> Option<Change> {
         let existing = self.existing.as_deref()?;
         if let Some((_, jid)) = existing.index.ban_ends.first().filter(|(end, _)| *end <= now) {
-            // The list of role changes is empty, because a banned user is not in the room.
+            // Lifting a ban changes no roles (hence `Vec::new()`), because a banned user is not in the room.
             return Some(affiliation_change::revocation(jid, "the time of the ban is over", Vec::new()));
         }
         let (jid, _) = existing.muted.iter().find(|(_, muted)| muted.until.clock <= now)?;

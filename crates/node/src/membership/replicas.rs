@@ -1,5 +1,6 @@
 //! Starts and deletes this node's replicas of shards, following the placements in meta. A replica is deleted only after the
-//! group's leader confirms that it is no longer a member: a voter that lost its data could vote twice.
+//! group's leader confirms that this node has left the group. Otherwise the node could forget its vote, and vote twice in one
+//! term.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -90,7 +91,7 @@ async fn leave(inner: &Inner, group: GroupId) {
         return;
     }
     inner.raft.stop(group).await;
-    // Ask again now that the replica is stopped, because the leader may have added it back in the meantime.
+    // Ask the leader again: it may have added this node back to the group while the replica was stopping.
     if let_go(inner, group).await {
         inner.raft.forget(group).await;
         info!(name: "replica_removed", %group, "the replica of this group moved to another node; deleted its local data");

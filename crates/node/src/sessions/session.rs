@@ -37,8 +37,8 @@ use requests::Requests;
 /// timeout.
 const LEAVE_MAX: Duration = Duration::from_secs(5);
 
-/// When a client enables resumption, it waits at most this long for the standby and the account's home to record the session.
-/// After a timeout, that continues in the background.
+/// When a client enables resumption, the reply waits at most this long for the standby and the account's home to record the
+/// session. After the timeout, the recording continues in the background.
 const KEEPING_MAX: Duration = Duration::from_secs(1);
 
 /// Owns a client's session. Dropping it ends the session, even during a panic.
@@ -143,8 +143,8 @@ impl OpenSession {
         !self.handle().is_ended() && !self.is_stopped()
     }
 
-    /// Whether the node is stopping and has stopped serving this session. A resumable session stops at once; the others continue
-    /// until the migration has finished.
+    /// Whether the node is shutting down and no longer serves this session. For a resumable session, that holds as soon as the
+    /// shutdown begins. Other sessions are served until the resumable ones have migrated to the target node.
     pub fn is_stopped(&self) -> bool {
         self.shutdown.is_cancelled() && (self.handle().moves().is_some() || self.requests.hub().journal.is_closed())
     }
@@ -152,13 +152,15 @@ impl OpenSession {
 
 impl Drop for OpenSession {
     fn drop(&mut self) {
-        // Ending the session may have to wait for an unreachable home. Prevent the node from rebinding the session meanwhile.
+        // Mark the session as unbound at once, because the home may be slow to unbind it. Otherwise the node could bind the
+        // session again in the meantime.
         self.handle().standing().bound = false;
         if self.handle().why_ended() == Some(EndCause::Moved) {
             return departure::let_go(self.requests.hub(), self.handle());
         }
         self.handle().stop_mirroring();
-        // A stopping node leaves its sessions in their rooms. They can return through another node within the grace period.
+        // When the node stops, its sessions keep their seats. The clients can return through another node within the grace
+        // period.
         if self.is_stopped() {
             return self.requests.hub().sessions.forget(self.handle());
         }

@@ -1,5 +1,5 @@
 //! Watches the free space on the data directory's disk. When it falls below a reserve, the node raises an alarm, and homes refuse
-//! requests that add data. The reserve is then left for the other requests, and for the commands that free space.
+//! requests that add data. The reserve lets all other requests continue, including the commands that free space.
 
 mod ballast;
 mod reserve;
@@ -24,11 +24,12 @@ use crate::telemetry::metrics::Metrics;
 use crate::{ticks, vital};
 use conclave_config::{ServiceTerms, Settings};
 
-/// How often the node checks the disk. It equals the pulse interval, so it adds no wakeups. If space runs low between checks, the
-/// Raft log throttles its own writes.
+/// How often the node checks the free disk space. The node wakes at this interval for pulses anyway. If space runs low between
+/// checks, the Raft log throttles its own writes.
 const LOOK: Duration = Duration::from_millis(200);
 
-/// The pause after a compaction that has not made the log small enough. A follower may still need the entries.
+/// The pause before the Raft log is compacted again, if it is still too large. That can happen while a follower needs old
+/// entries.
 const COMPACT_AGAIN: Duration = Duration::from_secs(1);
 
 /// The reserve in bytes for a disk of this size. `setting` is `disk_reserve_bytes`.

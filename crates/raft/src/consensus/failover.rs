@@ -1,8 +1,8 @@
 //! Elections when a leader is proven dead, or has fallen silent.
 //!
-//! A follower neither votes nor campaigns while its leader may be alive, which delays an election by a second or more. A refused
-//! reconnect proves that the leader's process is gone. One survivor then campaigns at once, and every voter that has its own
-//! proof may vote for it.
+//! A follower neither votes nor campaigns while its leader may be alive, which delays an election by a second or more. But if the
+//! leader's address refuses a reconnect, that proves that its process is gone. One of the remaining voters (the *survivors*) then
+//! campaigns at once. Another voter may vote for it if that voter's own reconnect was refused too.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,17 +15,17 @@ use super::types::{LogId, Vote};
 use super::{codec, pulse};
 use crate::NodeId;
 
-/// The time that the chosen candidate has to win before the survivors choose again.
+/// How long the chosen candidate has to win the election. After that, the remaining voters choose a candidate again.
 const ROUND: Duration = Duration::from_millis(150);
 
-/// After this many rounds, failover falls back to election timeouts.
+/// How many times the voters choose a candidate. If none wins, they fall back to Raft's election timeouts.
 const ROUNDS: usize = 5;
 
-/// The timeout for asking a survivor for its last log id.
+/// The timeout for asking another voter for its last log id.
 const ANSWER_MAX: Duration = Duration::from_millis(50);
 
-/// How long a voter waits for its own proof of the leader's death before it answers a candidate. This applies if the voter's
-/// connection to the leader has just broken.
+/// How long a voter delays its answer to a candidate if its connection to the leader has just broken. In that time, a refused
+/// reconnect may prove that the leader is dead.
 pub(crate) const OWN_PROOF_MAX: Duration = Duration::from_millis(50);
 
 /// Starts a failover if `dead` was the leader of this group.
@@ -35,7 +35,7 @@ pub(crate) async fn on_death(replica: Arc<Replica>, dead: NodeId) {
     }
     for round in 0..ROUNDS {
         let first = first_in_line(&replica, dead, round).await;
-        // A new leader may have been elected, or the dead node may have restarted.
+        // Stop the failover if a new leader has been elected, or if the dead node has restarted.
         let led = replica.heard_leader().is_some_and(|leader| leader != dead);
         if led || !replica.transport.is_dead(dead) || replica.stop.is_cancelled() {
             return;
@@ -69,11 +69,11 @@ pub(super) async fn on_silence(replica: Arc<Replica>, vote: Vote, since: Instant
     pulse::set_clock(&replica);
 }
 
-/// Chooses a single candidate among the surviving voters, because two would split the vote. It is the voter with the longest log,
-/// since no other could win. The group id breaks ties, so that one node does not get all groups of the dead node.
+/// Chooses a single candidate among the surviving voters, because two would split the vote. The candidate is the voter with the
+/// longest log, since no other could win. The group id breaks ties, so that one node does not get all groups of the dead node.
 ///
-/// If a voter does not answer in time, the candidacy rotates with `round` instead. Otherwise two voters could each choose
-/// themselves, and split the vote repeatedly.
+/// If a voter does not report its last log id in time, the voters take turns by `round` instead. With incomplete reports, two
+/// voters could each choose themselves in every round.
 async fn first_in_line(replica: &Replica, gone: NodeId, round: usize) -> NodeId {
     let survivors: Vec<NodeId> =
         replica.voters().into_iter().filter(|voter| *voter != gone && !replica.transport.is_dead(*voter)).collect();
@@ -100,7 +100,8 @@ async fn ask(replica: &Replica, survivor: NodeId) -> Option<Option<LogId>> {
     answers.then(|| reply.last.as_ref().map(codec::read_log_id))
 }
 
-/// Whether this node has its own proof that the group's leader is dead. Waits briefly for a check that may be in progress.
+/// Whether the group's leader has refused a connection from this node, which proves that the leader is dead. Waits briefly for a
+/// reconnect that is in progress.
 pub(crate) async fn leader_is_dead(replica: &Replica, candidate: NodeId) -> bool {
     let heard = replica.heard_leader();
     if !replica.timing.elect_on_death {
@@ -109,7 +110,8 @@ pub(crate) async fn leader_is_dead(replica: &Replica, candidate: NodeId) -> bool
     if heard.is_some_and(|leader| leader == candidate || leader == replica.node) {
         return false;
     }
-    // After a restart, the leader may be unknown. It could be any other voter, so all of them must be dead.
+    // After a restart, this node may not know the leader. Then require proof of death for every voter except this node and the
+    // candidate.
     let others = || replica.voters().into_iter().filter(|voter| *voter != candidate && *voter != replica.node);
     let suspects: Vec<NodeId> = heard.map_or_else(|| others().collect(), |leader| vec![leader]);
     let proofs = suspects.iter().map(|suspect| replica.transport.dies(*suspect, OWN_PROOF_MAX));

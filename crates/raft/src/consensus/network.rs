@@ -30,10 +30,10 @@ use crate::wire::raft_client::RaftClient;
 /// The size of a snapshot chunk, well below the gRPC message limit.
 pub(crate) const CHUNK_BYTES: usize = 1024 * 1024;
 
-/// The timeout after which entries and snapshot chunks are sent again. It is twice the time that the messages in flight take at 1
-/// Mbit/s.
+/// The timeout after which entries and snapshot chunks are sent again. A link of 1 Mbit/s can carry all messages in flight in
+/// half this time.
 ///
-/// It expires only if a group hangs on a live peer, because a silent peer loses its connection within seconds.
+/// It matters only if the peer is alive but its Raft group hangs. A silent peer is disconnected within seconds.
 pub(crate) const DELIVERY_MAX: Duration = Duration::from_secs(60);
 
 /// The group id of meta. Every node reads meta from its local replica, so the leader announces meta's commits at once.
@@ -225,7 +225,8 @@ impl RaftNetworkV2<Types> for Link {
         S: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin + 'static,
     {
         let (leases, target, may_wait) = (self.network.leases.clone(), self.target, self.network.group != READ_EVERYWHERE);
-        // The last entry sent. The follower has it, because the stream ends at the first failed request.
+        // The id of the last entry sent on this stream. Later requests can assume that the follower has this entry, because any
+        // failure ends the stream.
         let mut sent = None;
         let needed = input.filter(move |request| {
             let only_commits = request.entries.is_empty() && sent.is_some() && request.prev_log_id == sent;

@@ -56,7 +56,8 @@ impl Outgoing {
         tokio::spawn(async move {
             let Some(frozen) = frozen.await else { return };
             let written = tokio::task::spawn_blocking(move || {
-                // A failure, such as a full disk, is not fatal: only the peer needs the file, and the peer has to retry.
+                // Only log a failure, such as a full disk. This node does not need the file, and the transfer to the peer is
+                // retried.
                 let failed = |error| tracing::error!(dir = %dir.display(), %error, "could not write a snapshot of group {group}");
                 SnapshotFile::write(&dir, group, index, note, frozen).map_err(failed).ok()
             });

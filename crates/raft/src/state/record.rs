@@ -1,19 +1,20 @@
-//! Stores a key-value pair in sled as a sequence of chunks, each small enough to stay inside sled's pages.
+//! Stores a key-value pair in sled as a sequence of small chunks. Sled's pages must stay below 128 KiB, because sled moves a
+//! larger page to a file that it never syncs.
 //!
-//! A chunk's key consists of `r`, the group, `Head::generation`, the first 20 bytes of the SHA-256 of the pair's key, and the
-//! chunk's number. Hashing keeps sled's keys short. That matters because an inner page holds up to 256 keys, and sled moves any
-//! page larger than 128 KiB to a file that it never syncs.
+//! A chunk's key consists of the byte `r`, the group, `Head::generation`, the first 20 bytes of the SHA-256 of the pair's key,
+//! and the chunk's number. Hashing keeps these keys short, because an inner page of sled holds up to 256 of them.
 //!
-//! The chunks hold the pair's key and then its value. The first chunk starts with the pair's digest. So the writer can subtract a
-//! pair from the state hash without reading the other chunks, and without keeping 32 bytes per pair in memory.
+//! The chunks hold the pair's key and then its value. The first chunk starts with the pair's digest, which the writer subtracts
+//! from the state hash when it replaces or deletes the pair. So the writer need not read the other chunks, or keep digests in
+//! memory.
 
 use bytes::{Bytes, BytesMut};
 use sha2::{Digest, Sha256};
 
 use super::{KEY_BYTES_MAX, Pair, StateHash, VALUE_BYTES_MAX};
 
-/// The maximum bytes of a chunk, including its checksum. A sled page holds at most 17 chunks, so a page stays far below 128 KiB.
-/// Sled would not sync a larger page.
+/// The maximum bytes of a chunk, including its checksum. Sled does not sync pages larger than 128 KiB. A page holds at most 17
+/// chunks, and so stays far below that size.
 pub(super) const CHUNK_BYTES_MAX: usize = 4096;
 
 const ID_BYTES: usize = 20;
@@ -33,7 +34,7 @@ pub(super) fn group_prefix(group: u32) -> [u8; 5] {
     [TAG, a, b, c, d]
 }
 
-/// The key prefix of all chunks of one pair.
+/// The prefix that the sled keys of all chunks of one key-value pair share.
 #[derive(Clone, Copy)]
 pub(super) struct PairLocation {
     prefix: [u8; PREFIX_BYTES],
@@ -79,7 +80,7 @@ impl PairLocation {
     }
 }
 
-/// Encodes a pair as its chunks, in order, each with its database key.
+/// Splits a key-value pair into chunks. Returns them in order, each with its sled key.
 pub(super) fn encode(place: PairLocation, digest: StateHash, key: &[u8], value: &[u8]) -> Vec<([u8; CHUNK_KEY_BYTES], Vec<u8>)> {
     let body = [key, value].concat();
     let (first, rest) = body.split_at(body.len().min(FIRST_BODY_MAX));
@@ -100,7 +101,7 @@ pub(super) struct First {
 }
 
 impl First {
-    /// Verifies a first chunk, and returns its header and the bytes after the header.
+    /// Verifies the first chunk of a key-value pair. Returns the chunk's header and the bytes after the header.
     pub(super) fn parse<'a>(chunk_key: &[u8], chunk: &'a [u8]) -> Result<(First, &'a [u8]), String> {
         let bytes = unseal(chunk_key, chunk)?;
         let (head, body) = bytes.split_at_checked(FIRST_HEAD_BYTES - CRC_BYTES).ok_or("a record is truncated")?;
@@ -127,7 +128,7 @@ impl First {
     }
 }
 
-/// Reassembles and verifies pairs from chunks that arrive in key order.
+/// Reassembles and verifies key-value pairs from their chunks, which arrive in the order of their sled keys.
 #[derive(Default)]
 pub(super) struct Assembly {
     begun: Option<Begun>,
@@ -142,7 +143,7 @@ struct Begun {
 }
 
 impl Assembly {
-    /// Adds the next chunk. Returns the pair and its digest if the chunk completes one.
+    /// Adds the next chunk. If it is the last chunk of a key-value pair, returns that pair and its digest.
     pub(super) fn take(&mut self, chunk_key: &[u8], chunk: &[u8]) -> Result<Option<(Pair, StateHash)>, String> {
         let (place, number) = PairLocation::parse(chunk_key)?;
         let mut begun = match self.begun.take() {

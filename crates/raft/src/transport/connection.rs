@@ -61,12 +61,13 @@ async fn speak(local: &Local, stream: TlsStream<Socket>) -> Result<SendRequest<B
     builder.timer(TokioTimer::new());
     builder.initial_stream_window_size(limits.call_window_bytes);
     builder.initial_connection_window_size(limits.connection_window_bytes);
-    // A larger buffer would hide the progress of a long message from its sender.
+    // Keep the send buffer small. The sender of a long message sees progress only when the buffer takes another chunk, and times
+    // out without progress.
     builder.max_send_buf_size(limits.unsent_bytes_max as usize);
     builder.keep_alive_interval(limits.ping_interval).keep_alive_timeout(limits.ping_max).keep_alive_while_idle(true);
-    // The peer may still answer a cancelled call. The HTTP/2 client treats a reply on a stream that it has forgotten as a
-    // protocol error, and disconnects after many such errors. So the client must remember one reset stream for each possible
-    // call.
+    // Cancelling a call resets its HTTP/2 stream, but the peer may still reply. If the client has forgotten the stream by then,
+    // the reply is a protocol error, and many such errors close the connection. So remember as many reset streams as there can be
+    // calls.
     builder.max_concurrent_reset_streams(limits.calls_max);
     let made = builder.handshake(TokioIo::new(stream)).await;
     let (sender, connection) = made.map_err(|error| Failure::Other(format!("the HTTP/2 handshake failed: {error}")))?;

@@ -31,7 +31,7 @@ pub(super) struct Local {
     pub deaths: broadcast::Sender<Death>,
     /// The reason that a peer gave when it rejected this node permanently.
     pub unfit: watch::Sender<Option<String>>,
-    /// The last node that was rejected as unknown despite a valid certificate. It may be a new member.
+    /// The last node that was rejected as unknown despite a valid certificate. It may have just joined the cluster.
     pub strangers: watch::Sender<Option<NodeId>>,
     /// Ends every connection.
     pub stop: CancellationToken,

@@ -13,7 +13,7 @@ use super::events::{self, NodeEvent};
 use super::node_states::{self, Gathered};
 use crate::run::health::PAUSE_MAX;
 
-/// The interval for polling the leaders.
+/// How often the cluster status is polled while a Raft group has no confirmed leader.
 const LOOK_AGAIN: Duration = Duration::from_millis(100);
 
 /// The number of recent failovers in the status. `conclave cluster events` lists the others.
@@ -54,7 +54,8 @@ pub(super) async fn ask(node: &Node, request: MetaRequest) -> Result<(), String>
     node.cluster.ask(request).await.map(|_| ()).map_err(|error| error.to_string())
 }
 
-/// The cluster status, after a brief wait for elections in progress. Waiting longer is useless: a slow election has no quorum.
+/// The cluster status, after a brief wait for elections in progress. If an election takes longer, its group lacks a quorum, and
+/// more waiting would not help.
 async fn cluster_status(node: &Node) -> ClusterStatus {
     let until = Instant::now() + PAUSE_MAX;
     loop {
@@ -101,13 +102,15 @@ pub(super) async fn cluster_status_now(node: &Node) -> ClusterStatus {
     ClusterStatus::new(meta.cluster().to_owned(), me, meta.feature_level(), nodes, groups)
 }
 
-/// `answer` is `None` if the node did not respond, and `Some(None)` if it responded without statistics.
+/// Builds a node's row in the cluster status. `answer` is `None` if the node did not respond, and `Some(None)` if it responded
+/// without statistics.
 fn node_line(node: u32, entry: &NodeEntry, answer: Option<Option<NodeFigures>>) -> NodeLine {
     let stands = match entry.state {
         NodeState::Invited => NodeStands::Invited,
         _ if !entry.runs() => NodeStands::Down,
         NodeState::Leaving => NodeStands::Leaving,
-        // Check this before `drained`: a drained node can crash too, and meta cannot record the crash without a quorum.
+        // `Silent` takes precedence over `Drained`. If a drained node crashes while meta has no quorum, `entry.drained` stays
+        // true.
         _ if answer.is_none() => NodeStands::Silent,
         _ if entry.drained => NodeStands::Drained,
         _ if entry.draining => NodeStands::Draining,

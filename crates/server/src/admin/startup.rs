@@ -23,7 +23,7 @@ use crate::run::health::Health;
 pub struct Starting {
     /// What the node is waiting for, as a phrase that begins with "for".
     pub waits: String,
-    /// Null: the node has not joined a cluster yet.
+    /// `None` (null in JSON) if the node has not joined a cluster yet.
     pub identity: Option<IdentitySummary>,
     /// The addresses of the node's monitoring listener.
     pub http: Vec<SocketAddr>,
@@ -46,8 +46,10 @@ pub struct Early {
     pub ended: CancellationToken,
 }
 
-/// Creates the admin socket, unless another process listens on it; the data directory is not locked yet. Returns `None` on any
-/// error. The node tries again after registering with meta, and reports errors then.
+/// Creates the admin socket, unless another process listens on it. That is possible because this node has not locked the data
+/// directory yet.
+///
+/// Returns `None` on any error. The node tries again after registering with meta, and reports errors then.
 pub async fn bind(path: &Path) -> Option<(UnixListener, SocketFile)> {
     let cause = UnixStream::connect(path).await.err()?;
     let is_free = matches!(cause.kind(), io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused);

@@ -1,4 +1,5 @@
-//! The trial page: one HTML file, and the routes behind its buttons. It listens on loopback only.
+//! The web page of `conclave dev`: one HTML file, and the routes behind its buttons. It listens on loopback only. The URL that
+//! `conclave dev` prints contains a secret, which authorises requests.
 //!
 //! | route | needs the secret | response |
 //! |---|---|---|
@@ -33,7 +34,7 @@ use home::Home;
 
 /// The running listener. Dropping this stops it.
 pub(super) struct Page {
-    /// The address to open, including the secret.
+    /// The page's URL for the browser. It includes the secret that authorises the page's requests.
     pub url: String,
     _shutdown: DropGuard,
 }

@@ -107,7 +107,7 @@ fn lacking(status: &ClusterStatus, nodes: usize) -> Option<String> {
     })
 }
 
-/// The first page of the account list, which is enough to compare nodes.
+/// The first page of a node's account list. The caller compares it between nodes, to see whether the accounts have replicated.
 fn accounts(dir: &Path) -> Result<Vec<String>, DevError> {
     match ask(dir, &AdminRequest::UserList(UserList { after: None }))? {
         AdminResponse::Accounts { accounts, .. } => Ok(accounts),

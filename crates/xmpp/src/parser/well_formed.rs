@@ -124,7 +124,8 @@ fn characters(text: &str, content: bool) -> Result<(), Fault> {
                 return Err(Fault::malformed(at, "]]> is not allowed in text"));
             }
             Some(b']') => 1,
-            // 0xEF starts U+FFFE and U+FFFF, which XML forbids.
+            // In UTF-8, the forbidden characters U+FFFE and U+FFFF begin with 0xEF. Accept all other characters that begin with
+            // it.
             Some(0xEF) if !matches!(bytes[at..], [_, 0xBF, 0xBE | 0xBF, ..]) => 1,
             Some(_) => return Err(Fault::malformed(at, NOT_ALLOWED)),
         }
@@ -153,7 +154,7 @@ fn code_point(number: &str) -> Option<char> {
         Some(digits) => (digits, 16),
         None => (number, 10),
     };
-    // The standard library's parser would accept a sign.
+    // Check the digits first, because `from_str_radix` would accept a leading `+`.
     let plain = digits.bytes().all(|byte| char::from(byte).is_digit(radix));
     u32::from_str_radix(digits, radix).ok().filter(|_| plain).and_then(char::from_u32)
 }

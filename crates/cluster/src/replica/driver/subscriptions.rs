@@ -23,7 +23,8 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         let at_home = !subscribe.away_from_home;
         match self.replica.subscribe(edge, subscribe, &mut self.decided) {
             Subscription::NotHome => self.refuse(stream_id, ToEdge::NotHome { home: self.known_home() }),
-            // The local copy of meta will soon list the edge as live, so the edge should retry here.
+            // The local copy of meta does not list the edge's incarnation as live yet. Name this node as the home, so that the
+            // edge retries here.
             Subscription::Unknown => self.refuse(stream_id, ToEdge::NotHome { home: Some(self.me.node) }),
             Subscription::Missing => self.refuse(stream_id, ToEdge::Missing),
             Subscription::Joined { epoch, from, reset, frames } => {
@@ -46,7 +47,8 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         self.out.extend([ReplicaDriverOutput::Say { stream_id, said }, ReplicaDriverOutput::Close(stream_id)]);
     }
 
-    /// Answers the waiting subscriptions, once it is clear whether this replica serves as the home.
+    /// Answers the subscriptions that arrived while this replica was about to become the home. Does nothing while that is still
+    /// so.
     pub(super) fn let_in_the_early(&mut self) {
         if !self.is_about_to_serve() {
             for (edge, subscribe, stream_id) in std::mem::take(&mut self.early) {
@@ -101,8 +103,8 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
 }
 
 impl Subscriber {
-    /// Returns the index of the edge's previous frame, or `None` if the edge should not get this frame. An edge never gets a
-    /// frame twice, and gets unlogged frames only from the home.
+    /// Records that the edge gets `frame`, and returns the index of the edge's previous frame. Returns `None` if `frame` must not
+    /// be sent: the edge already has it, or it is unlogged and the edge does not use this replica as the home.
     fn takes(&mut self, frame: &Frame) -> Option<u64> {
         let previous = self.last;
         match frame.index {

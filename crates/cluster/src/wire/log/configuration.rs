@@ -6,9 +6,9 @@ use conclave_xmpp::BareJid;
 
 use super::{Decoded, lacks, proto};
 
-/// Encodes a room's configuration, in the same way at every feature level. Until the cluster reaches the level that introduced a
-/// field, every room has that field's default, which must encode to no bytes. The test `levels` detects a field that is written
-/// too early.
+/// Encodes a room's configuration without checking the feature level. A field of a later level must not be written, so its
+/// default must encode to no bytes. That suffices, because rooms keep the default until the cluster reaches the field's level.
+/// The test `levels` checks this.
 pub(crate) fn encode_config(config: &RoomConfig) -> proto::RoomConfig {
     let allow_pm = match config.allow_pm {
         AllowPm::Anyone => proto::AllowPm::Anyone,

@@ -1,6 +1,6 @@
-//! XEP-0463, affiliation versioning. A version is the XOR of the keyed hashes of all list items that a client may read. A change
-//! that is hidden from a client therefore leaves that client's version unchanged. The room finds earlier versions by undoing
-//! changes.
+//! XEP-0463, versions of a room's affiliation lists. Each list item has a keyed hash. A client's version is the XOR of the hashes
+//! of the items that it may read, so changes to other items do not affect it. To recognise an older version, the room undoes
+//! recent changes one by one until the versions match.
 
 use std::collections::BTreeMap;
 
@@ -25,7 +25,7 @@ const LISTS: [Affiliation; 4] = [Affiliation::Outcast, Affiliation::Member, Affi
 pub struct AffiliationVersions {
     /// The digests of the lists of outcasts, members, admins and owners.
     pub digests: [u64; 4],
-    /// The last changes, the oldest first.
+    /// The most recent affiliation changes, oldest first.
     pub changes: QueueSync<Reaffiliated>,
 }
 
@@ -34,7 +34,7 @@ pub struct AffiliationVersions {
 pub struct Reaffiliated {
     /// The account or the domain.
     pub jid: BareJid,
-    /// The affiliation that it had before.
+    /// The JID's affiliation before this change.
     pub former: Affiliation,
 }
 
@@ -75,7 +75,7 @@ impl AffiliationVersions {
         }
     }
 
-    /// The current version for an occupant; `None` if it may read no list.
+    /// The current version of the affiliation lists that `occupant` may read; `None` if it may read none of them.
     pub(super) fn seen_by(&self, existing: &Existing, occupant: &Occupant) -> Option<ListVersion> {
         Readable::to(existing, occupant).map(|readable| self.current(readable))
     }
@@ -84,7 +84,7 @@ impl AffiliationVersions {
         ListVersion(self.digests.iter().zip(readable.0).filter(|(_, is_read)| *is_read).fold(0, |all, (digest, _)| all ^ digest))
     }
 
-    /// §5.2.1: the messages that update a newcomer from the version `known` to the current one.
+    /// §5.2.1: the messages that bring a joining client's cached affiliation lists from the version `known` to the current one.
     pub(super) fn since(
         &self,
         room: &BareJid,
@@ -124,14 +124,14 @@ impl Readable {
         lists.contains(&true).then_some(Readable(lists))
     }
 
-    /// The affiliation as the client sees it: `None` if the client may not read that affiliation's list.
+    /// Returns `affiliation` if the client may read the list of that affiliation, and otherwise `Affiliation::None`.
     fn shows(self, affiliation: Affiliation) -> Affiliation {
         if LISTS.into_iter().zip(self.0).any(|list| list == (affiliation, true)) { affiliation } else { Affiliation::None }
     }
 }
 
-/// §5.2.2: notifies the sessions that use affiliation versioning when an entry changes the lists, or who may read them. The
-/// broadcasts of XEP-0045 are no substitute, because their audience depends on the right to see real JIDs.
+/// §5.2.2: notifies the sessions that use affiliation versioning when the affiliation lists change, or their right to read them.
+/// The broadcasts of XEP-0045 are not enough: they follow the right to see real JIDs, not the right to read the lists.
 pub(super) fn news(room: &BareJid, before: &Existing, after: &Existing, newcomer: Option<&Session>) -> Vec<Effect> {
     let Some((old, new)) = before.versions.as_deref().zip(after.versions.as_deref()) else { return Vec::new() };
     let mut outdated = Outdated::new();
@@ -173,13 +173,13 @@ fn step(existing: &Existing, version: ListVersion, jid: &BareJid, from: Affiliat
     ListVersion(version.0 ^ hash(&existing.occupant_key, jid, from) ^ hash(&existing.occupant_key, jid, to))
 }
 
-/// A full response, built as the difference between empty lists and the current ones.
+/// The messages that carry the readable affiliation lists in full. They are built as changes to empty lists.
 fn whole(room: &BareJid, existing: &Existing, readable: Readable) -> Vec<Encoded> {
     messages(room, existing, readable, None, &existing.affiliates.keys().map(|jid| (jid, Affiliation::None)).collect())
 }
 
-/// Splits the changes into messages. Each message's `since` is the `until` of the previous one. Only a full response may have no
-/// items.
+/// Splits affiliation changes into messages. Each message begins at the version (`since`) at which the previous one ended
+/// (`until`). Without changes there is no message, except that a full response (`since` is `None`) always has one.
 fn messages(
     room: &BareJid,
     existing: &Existing,

@@ -1,4 +1,5 @@
-//! Admission to a session's queue (I24). The fuller the queue is, the fewer kinds of stanzas it accepts:
+//! Admission to a session's queue (invariant I24 in `docs/guarantees.md`). The fuller the queue is, the fewer kinds of stanzas it
+//! accepts:
 //!
 //! | Share of the limits | Accepted up to that share |
 //! |---|---|
@@ -17,11 +18,12 @@ use crate::planted::{self, Bug};
 /// The queue space reserved for an archive page. It covers 250 messages with 256 KiB in total, the IQ result, and a margin.
 const PAGE: Amount = Amount { stanzas: 251, bytes: 448 * 1024 };
 
-/// How long an archive query may reserve queue space. A slower query is waiting for a home. Without this limit, it would delay
-/// the client's other stanzas until the edge times out.
+/// How long an archive query may reserve queue space for its page. A query takes longer only if its shard has no home. Its
+/// reservation would then delay the client's other stanzas until the edge times out.
 const RESERVED_MAX: Duration = Duration::from_millis(1500);
 
-/// A reply of at most this many bytes is never refused. An error would repeat the request's id, and so could be just as long.
+/// The queue always accepts a reply of at most this many bytes. Sending an error instead might save no space, because the error
+/// repeats the request's id, which can be long.
 const SHORT_BYTES_MAX: usize = 4096;
 
 impl Outbound {
@@ -36,8 +38,8 @@ impl Outbound {
         self.queue().unread().plus(Amount { stanzas: 1, bytes }).is_within(self.share(3, 4))
     }
 
-    /// Whether the queue accepts a reply to a request of its client. A long reply must fit within three quarters of the limits,
-    /// unless the queue is at most half full.
+    /// Whether the queue accepts a reply to a request of its client. It accepts any short reply. It accepts a long one if the
+    /// queue is at most half full now, or at most three quarters full with the reply.
     pub(crate) fn takes_reply(&self, reply: Amount) -> bool {
         let unread = self.queue().unread();
         reply.bytes <= SHORT_BYTES_MAX || unread.plus(reply).is_within(self.share(3, 4)) || unread.is_within(self.share(1, 2))
@@ -54,7 +56,8 @@ impl Outbound {
         let queue = self.queue();
         let reserved = queue.reserved.iter().filter(|since| since.elapsed() < RESERVED_MAX).count();
         let pages = (0..=reserved).fold(Amount::default(), |pages, _| pages.plus(PAGE));
-        // The limits may be too small for even one page. So a single query may always run if the queue is at most a quarter full.
+        // The queue's limits may be too small for even one archive page. So a query may also run if no other query has reserved
+        // space and the queue is at most a quarter full.
         let fits = |used: Amount, max| used.plus(pages).is_within(max) || (reserved == 0 && used.is_within(self.share(1, 4)));
         let (unread, unacknowledged) = (queue.unread(), queue.backlog.unacknowledged());
         let has_capacity = fits(unread, self.share(1, 2)) && (!keeps_all || fits(unread.plus(unacknowledged), self.share(3, 4)));
@@ -64,11 +67,12 @@ impl Outbound {
     /// Waits until an archive query may have released its reserved queue space. Cancel-safe.
     pub async fn reservation_ends(&self) {
         let ends = self.queue().reserved.iter().map(|since| *since + RESERVED_MAX).find(|ends| *ends > Instant::now());
-        // `ends` is `None` if the last reservation has just expired. Then return after a pause, so that the caller checks again.
+        // `ends` is when the next reservation of queue space expires. If all have expired, still time out, so that the caller
+        // checks the queue again.
         let _ = tokio::time::timeout_at(ends.unwrap_or_else(|| Instant::now() + RESERVED_MAX), self.released.notified()).await;
     }
 
-    /// Reserves space for a page. The returned time identifies the reservation.
+    /// Reserves queue space for one page of archive results. The returned time identifies the reservation.
     pub(crate) fn reserve(&self) -> Instant {
         let now = Instant::now();
         self.queue().reserved.push(now);

@@ -15,8 +15,8 @@ use super::{Outbound, WriteBatch};
 /// battery, and costs the node as much as several deliveries.
 const ASK_AT: usize = 256;
 
-/// The server also requests an acknowledgement whenever it has written `1 / ASK_AT_ONE_IN` of the queue's capacity. Archive
-/// queries need this, because each waits until earlier pages are acknowledged.
+/// The server requests an acknowledgement whenever it has written `1 / ASK_AT_ONE_IN` of the queue's capacity. Unacknowledged
+/// stanzas take up queue space, and the client's next archive query may be waiting for that space.
 const ASK_AT_ONE_IN: usize = 16;
 
 /// Under light traffic, the server requests an acknowledgement at this interval, so that few stanzas stay unacknowledged. The
@@ -57,7 +57,8 @@ impl Outflow {
         queue.given.is_none() && (!self.framed.is_empty() || queue.is_ready())
     }
 
-    /// Waits until there is something to write. Returns false if another node has fetched the session snapshot. Cancel-safe.
+    /// Waits until there is something to write, and returns true. Returns false if the session is moving to another node, which
+    /// has fetched the session snapshot. Cancel-safe.
     pub async fn ready(&self, outbound: &Outbound) -> bool {
         while !self.is_ready(outbound) {
             if outbound.given().is_some() {

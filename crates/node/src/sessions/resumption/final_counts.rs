@@ -1,5 +1,5 @@
-//! How many stanzas of each ended session this node has handled (XEP-0198 §5). With that count, a client that resumes too late
-//! sends no duplicates.
+//! Remembers how many stanzas this node handled for each session that has ended. A client whose resumption comes too late gets
+//! that count (XEP-0198 §5), and so knows which stanzas not to send again.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Mutex;
@@ -9,7 +9,7 @@ use tokio::time::Instant;
 
 use crate::locks::Locked;
 
-/// How long a count is remembered. At most `REMEMBERED_MAX` counts are kept.
+/// How long the node keeps an ended session's count of handled stanzas. It keeps at most `REMEMBERED_MAX` such counts.
 const REMEMBERED_FOR: Duration = Duration::from_secs(3600);
 const REMEMBERED_MAX: usize = 100_000;
 

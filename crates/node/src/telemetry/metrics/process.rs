@@ -16,8 +16,8 @@ use rustix::process::{Resource, getrlimit};
 /// `/proc` reports CPU time in hundredths of a second, whatever the kernel's tick rate.
 const TICKS_A_SECOND: f64 = 100.0;
 
-/// The boot time, in seconds since the Unix epoch. systemd's `ProcSubset=pid` hides `/proc/stat` and `/proc/uptime`. So this
-/// spawns a thread and reads its start time, which the kernel counts from boot.
+/// The boot time, in seconds since the Unix epoch. It is the current time minus the start time of a new thread, which the kernel
+/// counts from boot. `/proc/stat` and `/proc/uptime` would be simpler, but systemd's `ProcSubset=pid` hides them.
 static BOOTED: LazyLock<Option<f64>> = LazyLock::new(|| {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).ok()?;
     let stat = thread::Builder::new().spawn(|| fs::read_to_string("/proc/thread-self/stat")).ok()?.join().ok()?.ok()?;
@@ -43,7 +43,7 @@ impl Stat {
     /// parentheses.
     fn parse(text: &str) -> Option<Stat> {
         let fields: Vec<&str> = text.rsplit_once(") ")?.1.split_whitespace().collect();
-        // The first field after the name is number 3 in the manual.
+        // `number` is a field's number in proc_pid_stat(5). `fields` begins with field 3, which follows the program's name.
         let field = |number: usize| fields.get(number - 3)?.parse::<u64>().ok();
         Some(Stat {
             cpu_seconds: (field(14)? + field(15)?) as f64 / TICKS_A_SECOND,

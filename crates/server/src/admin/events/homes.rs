@@ -17,15 +17,16 @@ use crate::admin::node_states;
 /// Homes that move within this time are reported as one event. It is long enough for all shards of a failed node to fail over.
 const TOGETHER: Duration = Duration::from_millis(1500);
 
-/// The timeout for asking the former home whether it is alive. It can be short: a frozen home has already been silent for an
-/// election timeout.
+/// The timeout for asking the former home's node whether it is alive. A short one suffices: if that node hangs, it has already
+/// been silent for a whole election timeout.
 const ANSWER_MAX: Duration = Duration::from_millis(500);
 
-/// A node counts as cleanly shut down if meta marks it down within this time of losing its homes. Meta takes at least a second to
-/// mark a crashed node down.
+/// Tells a clean shutdown from a crash. After a clean shutdown, meta marks the node as down within this time of the node losing
+/// its homes. After a crash, meta takes at least a second.
 const GOODBYE_MAX: Duration = Duration::from_millis(900);
 
-/// The shortest outage that gets an event if the home stays on its node. In a shorter one, the edge only had to subscribe again.
+/// If a shard recovers with its home on the same node, only an outage of at least this length is reported as an event. A shorter
+/// one means only that the edge had to subscribe again.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 
 /// The maximum number of shard ranges in an event's text. Above it, the text has only the number of shards.
@@ -68,7 +69,7 @@ pub(super) async fn follow(node: &Node, ended: &Ended) {
     }
 }
 
-/// Finds out what happened to the old home.
+/// Finds out why a shard lost its former home, for example through a handover or a crash.
 async fn why(node: &Node, ended: &Ended, moved: &Move) -> Why {
     let raft = node.cluster.raft();
     if node_states::answers(raft, moved.from, ANSWER_MAX).await {
@@ -104,7 +105,7 @@ fn tell(node: &Node, at: Instant, from: u32, why: Why, moves: &[Move]) {
     note(node, at, News { event, about: from, life: None, text });
 }
 
-/// `shard 3 moved to node 2; node 1 crashed; unavailable for 1.3 s`.
+/// The text of an event, such as `shard 3 moved to node 2; node 1 crashed; unavailable for 1.3 s`.
 fn text(me: u32, from: u32, why: Why, moves: &[Move]) -> String {
     let mut shards: Vec<Option<u16>> = moves.iter().map(|one| Some(one.shard)).collect();
     shards.sort_unstable();
@@ -118,7 +119,7 @@ fn text(me: u32, from: u32, why: Why, moves: &[Move]) -> String {
     let (reason, pause) = match why {
         Why::HandedOver => (format!("node {from} handed over; "), seconds(pause)),
         Why::Died => (format!("node {from} crashed; "), seconds(pause)),
-        // Add the election timeout: the old leader had been silent that long before the measured pause began.
+        // `pause` omits the time for which the old leader was silent before the election began, so add `silence()`.
         Why::Silent => (format!("node {from} stopped responding; "), format!("at least {}", seconds(pause + silence()))),
         Why::Back => (String::new(), seconds(pause)),
     };

@@ -32,12 +32,12 @@ pub struct Wrong {
 const RETRY_SECONDS: u32 = 2;
 
 impl Wrong {
-    /// A field of the body, at this JSON pointer.
+    /// An error in the field of the request body that has the JSON pointer `at`.
     pub fn body(at: &str, detail: &str) -> Wrong {
         Wrong { pointer: Some(format!("#{at}")), parameter: None, detail: detail.to_owned() }
     }
 
-    /// A parameter of the path or the query.
+    /// An error in a parameter of the URL's path or query.
     pub fn parameter(name: &str, detail: &str) -> Wrong {
         Wrong { pointer: None, parameter: Some(name.to_owned()), detail: detail.to_owned() }
     }

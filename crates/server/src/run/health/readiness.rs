@@ -23,7 +23,7 @@ const LAG_MAX: u64 = 100;
 /// replicas lag. Without the timeout, a group that has no quorum would block readiness.
 const LEADERS_MAX: Duration = Duration::from_secs(10);
 
-/// The pause before the leaders are asked again.
+/// The pause before this node asks the groups' leaders again how far its replicas lag.
 const LOOK_AGAIN: Duration = Duration::from_millis(200);
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -104,7 +104,8 @@ impl Health {
         }
     }
 
-    /// A node that waits for others counts as alive, because after a restart it would only wait again.
+    /// The liveness check. A node that is still waiting for its peers passes it, because after a restart it would only wait
+    /// again.
     fn is_alive(&self) -> Result<String, String> {
         let failure = self.node.get().and_then(Weak::upgrade).and_then(|node| node.cluster.failure());
         failure.map_or_else(|| Ok("ok".to_owned()), Err)
