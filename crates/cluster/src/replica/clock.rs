@@ -37,8 +37,8 @@ impl Clock {
         self.is_set |= self.looked.is_some_and(|(first, last)| last - first > CATCHING_UP_MS);
     }
 
-    /// The home calls this with the shard clock value of each entry that it applies. The clock only moves forward: an entry of an
-    /// earlier home may be ahead of it.
+    /// Advances the shard clock to `entry`, but never sets it back. The home calls this for each entry that it applies, because
+    /// an entry of an earlier home may be ahead of its clock. Other replicas call it for entries that they skip.
     pub fn pass(&mut self, entry: ClockTime, now: u64) {
         self.time = self.at(now).max(entry);
     }

@@ -24,8 +24,8 @@ const ROUNDS: usize = 5;
 /// The timeout for asking another voter for its last log id.
 const ANSWER_MAX: Duration = Duration::from_millis(50);
 
-/// How long a voter delays its answer to a candidate if its connection to the leader has just broken. In that time, a refused
-/// reconnect may prove that the leader is dead.
+/// How long a voter delays its answer to a candidate while its connection to the leader is still up or has just broken. In that
+/// time, a refused reconnect may prove that the leader is dead.
 pub(crate) const OWN_PROOF_MAX: Duration = Duration::from_millis(50);
 
 /// Starts a failover if `dead` was the leader of this group.
