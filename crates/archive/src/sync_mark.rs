@@ -27,7 +27,8 @@ pub struct Synced {
     pub last: Option<Position>,
     /// The log index at which the open segment starts, and how many of the segment's bytes are on disk.
     pub open: (u64, u64),
-    /// The day to which the open segment's records belong. Recovery uses this value if the segment is unreadable.
+    /// The date of the records in the open segment; each day starts a new segment. Recovery uses this value if it can read no
+    /// record of the open segment.
     pub day: u64,
     /// The segments that must exist, each given by the log index of its first record.
     pub segments: Vec<u64>,
@@ -59,8 +60,8 @@ impl Synced {
         })
     }
 
-    /// Writes the file `synced`, and syncs it and the directory. File systems persist directory changes in order, so the listed
-    /// segments reach the disk first.
+    /// Replaces the file `synced` durably. The files in `segments` were created earlier, and file systems persist directory
+    /// changes in order. So a power loss cannot leave `synced` listing a segment whose creation was lost.
     pub fn write(&self, dir: &Path) -> io::Result<()> {
         let (index, part) = self.last.unwrap_or(NOTHING);
         let mut bytes = vec![0; 4];

@@ -11,7 +11,7 @@ use crate::index::stored::Stored;
 use crate::names;
 use crate::segment::ArchiveSegment;
 
-/// The number and size of one owner's records.
+/// The number and size of the records that belong to one room or account.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct OwnerUsage {
     pub records: u64,
@@ -37,7 +37,8 @@ impl ArchiveSegment {
     }
 }
 
-/// The usage of each owner in an archive's directory. Skips unreadable records. Changes no file, so the writer may run meanwhile.
+/// The disk usage of each room or account in the archive at `dir`. Skips unreadable records. Changes no file, so the archive may
+/// be written meanwhile.
 pub fn usage_by_owner(dir: &Path) -> io::Result<BTreeMap<u64, OwnerUsage>> {
     let mut owners: BTreeMap<u64, OwnerUsage> = BTreeMap::new();
     for first in names::list(dir, names::SEGMENT)? {
@@ -53,7 +54,8 @@ pub fn usage_by_owner(dir: &Path) -> io::Result<BTreeMap<u64, OwnerUsage>> {
     Ok(owners)
 }
 
-/// The offset and the owner of each record of a segment, and the end of the last one.
+/// Lists the records of the segment that starts at log index `first`: the offset of each, and the room or account that owns it.
+/// Also returns the offset at which the last record ends.
 fn offsets(dir: &Path, first: u64) -> (Vec<(u32, u64)>, u64) {
     let stored = Stored::open(&names::path(dir, first, names::INDEX));
     stored.and_then(|stored| Ok((stored.offsets()?, stored.summary.bytes))).unwrap_or_else(|_| {

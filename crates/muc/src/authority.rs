@@ -31,8 +31,8 @@ impl Room {
 }
 
 impl Context {
-    /// The context for a request from the service itself. The service has owner rights in every room, even if the settings deny
-    /// them to its admins.
+    /// The context for a request that the service itself sends on behalf of an operator. In this context, the sender has owner
+    /// rights in every room, even if `admins_own_rooms` is off.
     pub(crate) fn of_the_service(&self, request: &RoomRequest) -> Context {
         let mut service = Service::clone(&self.service);
         if !service.admins_own_rooms {

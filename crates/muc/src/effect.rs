@@ -30,7 +30,7 @@ pub enum Effect {
 /// A change to which sessions are in the room, or to whether they see real JIDs.
 #[derive(Clone, PartialEq, Debug)]
 pub enum SeatChange {
-    /// A session takes a seat under a nick. This also reports a change of nick, or a move to another node.
+    /// A session takes a seat under a nick. Also emitted when a seated session changes its nick or moves to another node.
     Taken {
         /// The session.
         session: Session,
@@ -70,7 +70,7 @@ pub enum Audience {
     Part {
         /// The whole audience.
         of: Box<Audience>,
-        /// `true` selects the sessions that use versioning, `false` the others.
+        /// `true` selects the sessions that use presence versioning (XEP-0436), `false` the others.
         versioned: bool,
     },
 }
@@ -139,7 +139,7 @@ pub enum What {
         jid: BareJid,
         /// Its new affiliation.
         affiliation: Affiliation,
-        /// Status 301 or 321, if one applies.
+        /// Status 301 (banned) or 321 (removed by an affiliation change), if one applies.
         status: Option<StatusCode>,
         /// The reason, if one was given.
         reason: Option<String>,

@@ -57,7 +57,7 @@ pub enum Outcome {
     },
     /// Send letters to accounts. If `first` is set, log it, and send the letters once it is committed.
     Letters {
-        /// A change that the letters depend on, such as the membership that an invitation grants.
+        /// A change to commit before the letters are sent. For example, an invitation may make the invitee a member of the room.
         first: Option<Change>,
         /// The letters to send.
         letters: Vec<Letter>,
@@ -68,17 +68,17 @@ pub enum Outcome {
     Answered {
         /// The session that answers.
         asked: Session,
-        /// The id of the IQ, as the answering session saw it.
+        /// The IQ's `id` as the answering session received it: the original id, with a prefix that the room added.
         id: String,
         /// The session that asked.
         asker: Session,
-        /// The answer, as the asker gets it.
+        /// The reply, encoded for `asker`.
         answer: Encoded,
     },
     /// Run the query with [`crate::archive::answer`], and send the resulting stanzas to the session.
     Archive(Box<Query>),
-    /// Look up the corrections of a message with [`crate::archive::look_up`], then decide the request again with the result in
-    /// `revisions`. The session's later requests must wait until then.
+    /// The request retracts a message. Find that message's corrections with [`crate::archive::look_up`], put them into the
+    /// request's `revisions`, and call `decide` again. The session's later requests must wait until then.
     LookUp(Box<Lookup>),
     /// Do nothing.
     Nothing,
@@ -101,7 +101,7 @@ impl Room {
         }
     }
 
-    /// Like [`Room::learn`], but takes and returns the room by value.
+    /// Returns the room with updated account generations. This is the by-value form of [`Room::learn`].
     #[must_use]
     pub fn knowing(mut self, generations: &Generations) -> Room {
         self.learn(generations);
@@ -201,7 +201,8 @@ impl Room {
 
     /// Applies a change. This is deterministic and checks no rules. Send the effects in the order in which they are returned.
     pub fn apply(&mut self, entry: &Entry) -> Vec<Effect> {
-        // Most entries are messages. They change neither affiliations nor presences, so they skip versioning.
+        // Keep the old state, to version the changes of presences and affiliations. Skip that for messages, which are most
+        // entries and change neither.
         let is_talk = matches!(entry.change, Change::Message(_) | Change::Private(_));
         let before = self.existing.as_ref().filter(|existing| !is_talk && existing.versions.is_some()).cloned();
         self.existing.iter_mut().for_each(|existing| existing.index.changed = Default::default());
@@ -334,10 +335,10 @@ impl Room {
         self.occupant_of(session).map(|(_, occupant)| &occupant.nick)
     }
 
-    /// Whether the request is stale: a session with the same full JID and a higher id has a seat in the room.
+    /// Whether a newer session with the same full JID has a seat in the room, which makes the request stale.
     ///
-    /// A detached seat with another attachment does not count. Session ids derive from each node's clock, so a newer session on
-    /// another node may have a lower id.
+    /// A higher session id normally means a newer session. But ids derive from each node's clock, so ids from different nodes can
+    /// be out of order. Therefore a seat is ignored if it is detached and its attachment differs from the request's.
     fn is_superseded(&self, request: &RoomRequest) -> bool {
         let session = &request.session;
         let existing = self.existing.as_deref();

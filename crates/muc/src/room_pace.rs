@@ -15,7 +15,8 @@ use crate::letter::LETTERS_MAX;
 use crate::request::Service;
 use crate::room::{Existing, Outcome, Room};
 
-/// The unit of cost, in bytes of XML: the size of one short message, including the ids and requests that clients add.
+/// The bytes of XML that count as one unit against a rate limit. One short message fits, including the metadata that clients add,
+/// such as ids and receipt requests.
 const SHORT_BYTES_MAX: usize = 1024;
 
 /// The maximum cost of one message, in units of `SHORT_BYTES_MAX`. All occupants share the room's rate limit, so one long message
@@ -37,15 +38,16 @@ enum Budget {
     Signals,
     /// Changes of presence and of nick.
     Presences,
-    /// Archive lookups before a retraction. They are charged even if the room then refuses the retraction.
+    /// Archive lookups for a message that a user wants to retract. A lookup counts even if the room then refuses the retraction.
     Lookups,
     Declines,
-    /// Invitations. Even affiliated users are rate-limited, because any user can own a room and all rooms share the node's queue
-    /// of letters. Affiliated users have a separate budget, which other users cannot exhaust.
+    /// Invitations to the room. Affiliated users have a separate budget, which other users cannot exhaust. They are not exempt:
+    /// any user could create a room and, as its owner, flood the queue of letters that all rooms on the node share.
     Invitations {
         of_affiliates: bool,
     },
-    /// Mentions, in rooms that forward them to absent members. Affiliates have a separate budget, as for invitations.
+    /// Mentions, in rooms that forward them to absent members. Affiliated senders have a separate budget, which other users
+    /// cannot exhaust.
     Mentions {
         of_affiliates: bool,
     },
@@ -76,7 +78,8 @@ impl Budget {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Cost {
     budget: Budget,
-    /// The number of letters, or the stanza's size in units of `SHORT_BYTES_MAX`.
+    /// The amount to charge. For invitations and mentions, this is their number. For messages and presences, it is their size in
+    /// units of `SHORT_BYTES_MAX`.
     units: u64,
 }
 
@@ -95,8 +98,8 @@ impl Cost {
 impl Room {
     /// The two rate-limit costs of a stanza: one for the stanza itself, and one for the letters that it causes.
     ///
-    /// Members, admins and owners are exempt from the first cost, because their sessions' rate limits suffice. A user who is a
-    /// member only through its domain is not exempt.
+    /// Members, admins and owners are exempt from the first cost, because the per-session rate limit is enough for them. A
+    /// membership that was granted to the sender's whole domain does not exempt the sender.
     pub fn costs(&self, outcome: &Outcome, stanza: &Stanza, sender: &BareJid, service: &Service) -> [Option<Cost>; 2] {
         let Some(existing) = self.existing.as_deref() else { return [None, None] };
         let needed = if existing.affiliates.contains_key(sender) { Affiliation::Member } else { Affiliation::Admin };
@@ -109,7 +112,8 @@ impl Room {
 fn own_cost(room: &Room, outcome: &Outcome, stanza: &Stanza) -> Option<Cost> {
     let seat = match outcome {
         Outcome::Log(Change::Presence(seat) | Change::Rename(Rename { seat, .. })) => Some(seat),
-        // Joins and reconnects are free. But a repeated join by an occupant changes its presence, so it is charged.
+        // Joins and reconnects are not rate-limited. But a join from a session that is already in the room counts as a presence
+        // update.
         Outcome::Log(Change::Join(join)) if join.replaces.is_none() && room.nick_of(&join.seat.session).is_some() => {
             Some(&join.seat)
         }
@@ -123,8 +127,8 @@ fn own_cost(room: &Room, outcome: &Outcome, stanza: &Stanza) -> Option<Cost> {
         Outcome::Log(Change::Message(said) | Change::Subject { said, .. }) => Some(Cost::of(message, &said.content)),
         Outcome::LookUp(_) => Some(Cost { budget: Budget::Lookups, units: 1 }),
         Outcome::Log(Change::Private(private)) => Some(Cost::of(message, &private.content)),
-        // A decline is charged even if it is not delivered. Otherwise the rate limit would reveal to outsiders who is in the
-        // room.
+        // A message that declines an invitation is charged even if the room does not deliver it. Otherwise an outsider could tell
+        // from the rate limit whether the addressee is in the room.
         Outcome::Send(_) | Outcome::Nothing => {
             non_groupchat::said(message, "decline").next().map(|_| Cost { budget: Budget::Declines, units: 1 })
         }
@@ -173,7 +177,7 @@ struct Levels {
     sweep_at: usize,
 }
 
-/// Empty buckets are not removed while there are fewer buckets than this.
+/// The minimum number of buckets at which `sweep` removes the empty ones.
 const SWEEP_MIN: usize = 64;
 
 const SECOND: u64 = 1_000_000;
@@ -184,7 +188,8 @@ impl Levels {
         let Some(unit) = SECOND.checked_div(per_second) else { return Ok(()) };
         let now = now.0.saturating_mul(1000);
         self.sweep(now);
-        // The stored time can exceed the upper bound of this clamp only if the clock was set back.
+        // `level` is the time at which the room's bucket will be empty. The upper bound keeps a clock that was set back from
+        // blocking the room for long.
         let level = self.levels.get(room).copied().unwrap_or(0).clamp(now, now + SECOND + cost.budget.units_max() * unit);
         let ahead = level - now;
         let refused = ahead > SECOND;

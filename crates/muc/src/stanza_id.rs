@@ -1,12 +1,12 @@
 //! Stanza ids (XEP-0359 §3): the room gives each message a unique, unguessable id.
 //!
-//! | feature level | hexadecimal digits |
+//! | feature level | parts of the id (length in hexadecimal digits) |
 //! |---|---|
-//! | 1 | 16: the log index. It locates the message without a lookup table, and makes a room's ids sortable |
-//! | 2, 3 | the index, and 8 of a keyed hash of index and time |
-//! | 4 | the index, 4 of that hash, 6 of a keyed hash of the sender, and a seal: 6 of a keyed hash of the rest |
+//! | 1 | The log index (16). It locates the message without a lookup table, and makes a room's ids sortable |
+//! | 2, 3 | The index (16), and a keyed hash of index and time (8) |
+//! | 4 | The index (16), and three keyed hashes: of index and time (4), of the sender (6), of all digits before (6, the *seal*) |
 //!
-//! With the last format, the room can verify its own ids and their senders, however old, without reading the archive.
+//! From an id of level 4 alone, the room can verify that it issued the id and who sent the message. It need not read the archive.
 
 use compact_str::CompactString;
 use conclave_xmpp::keyed_hash;
@@ -25,13 +25,14 @@ pub fn place_of(id: &str) -> Option<u64> {
     u64::from_str_radix(digits, 16).ok()
 }
 
-/// Whether an id has one of the formats from before feature level 4.
+/// Whether `id` looks like a stanza id from before feature level 4: 16 or 24 hexadecimal digits.
 pub(crate) fn is_unsealed(id: &str) -> bool {
     matches!(id.len(), 16 | 24) && id.bytes().all(|digit| digit.is_ascii_hexdigit())
 }
 
 impl Existing {
-    /// The stanza id for the message in `entry`. `sender` is an occupant id, or `None` for the room itself.
+    /// The stanza id for the message in `entry`. If `is_keyed` is false, the id is only the log index, without keyed hashes.
+    /// `sender` is an occupant id, or `None` for the room itself.
     pub(crate) fn stanza_id(&self, entry: &Entry, is_keyed: bool, sender: Option<&str>) -> CompactString {
         let place = format!("{:016x}", entry.index);
         if !is_keyed {

@@ -8,7 +8,8 @@ use conclave_cluster::clocks;
 use conclave_xmpp::Timestamp;
 use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
 
-/// The value of `CHOSEN_OFFSET` until a node chooses a time. `wall_clock` then uses the system clock unchanged.
+/// The value of `CHOSEN_OFFSET` until this node has derived a time from its peers' clocks. Until then, `wall_clock` returns the
+/// system time.
 const NOT_CHOSEN: i64 = i64::MIN;
 
 static CHOSEN_OFFSET: AtomicI64 = AtomicI64::new(NOT_CHOSEN);
@@ -21,7 +22,7 @@ pub fn every(period: Duration) -> Interval {
     ticks
 }
 
-/// The next aligned tick of this period.
+/// The next instant that is a multiple of `period` on this process's clock.
 pub fn next(period: Duration) -> Instant {
     let period = u64::try_from(period.as_millis()).unwrap_or(u64::MAX).max(1);
     at((now() + 1).next_multiple_of(period))
@@ -45,7 +46,7 @@ pub fn wall_clock() -> Timestamp {
     Timestamp(u64::try_from(if clocks::agree(system, chosen) { system } else { chosen }).unwrap_or(0))
 }
 
-/// The system's wall clock minus the monotonic clock, in milliseconds: an offset as [`clocks`] uses it.
+/// The system's wall clock minus the monotonic clock, in milliseconds. [`clocks`] represents each wall clock by such an offset.
 pub(crate) fn system_offset() -> i64 {
     system_ms() - monotonic_ms()
 }
@@ -56,7 +57,8 @@ pub(crate) fn choose_offset(offset: i64) {
     CHOSEN_OFFSET.store(offset, Ordering::Relaxed);
 }
 
-/// The monotonic clock to which offsets are added. Unlike [`now`], it is not paused in tests.
+/// Monotonic milliseconds. Adding an offset such as `system_offset` gives a wall-clock time. Unlike [`now`], this clock keeps
+/// running when a test pauses tokio's time.
 pub(crate) fn monotonic_ms() -> i64 {
     static BEGAN: OnceLock<std::time::Instant> = OnceLock::new();
     i64::try_from(BEGAN.get_or_init(std::time::Instant::now).elapsed().as_millis()).unwrap_or(i64::MAX)

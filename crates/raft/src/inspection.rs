@@ -36,7 +36,7 @@ pub struct InspectedEntry {
 }
 
 /// Reads the directory of a stopped node. Makes the same repairs as a start, such as dropping a torn last write, but does not
-/// increment the incarnation.
+/// increment the directory's count of starts.
 ///
 /// # Errors
 /// Fails like [`crate::RaftNode::open`] if the directory is in use, is corrupt, or is not a data directory.

@@ -14,8 +14,8 @@ use crate::{GroupId, NodeId, wire};
 /// The pause after every peer has failed to supply the state.
 const ROUND: Duration = Duration::from_millis(500);
 
-/// The fetch gives up after asking all peers this many times in a row and finding none that runs the group. This gives the peers
-/// half a minute to start.
+/// A replica stops trying to fetch its lost state after this many consecutive rounds in which no peer runs the group. Each round
+/// asks all peers. This gives the peers half a minute to start.
 const STRANGE_ROUNDS_MAX: u32 = 60;
 
 /// The error with which a peer answers if it does not run the group.

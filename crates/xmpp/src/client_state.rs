@@ -21,8 +21,8 @@ pub struct HeldBack {
 }
 
 impl HeldBack {
-    /// Holds a presence back, or drops a chat state. Returns false if the client must get the stanza now, after the presences
-    /// from [`HeldBack::release`].
+    /// Returns true if an inactive client does not need `stanza` now: a presence is then held back, and a chat state is dropped.
+    /// On false, the caller must send the presences from [`HeldBack::release`], and then `stanza`.
     pub fn takes(&mut self, stanza: &Encoded, time: Timestamp) -> bool {
         match stanza.name {
             StanzaName::Presence => self.takes_presence(stanza, time),
@@ -33,7 +33,8 @@ impl HeldBack {
 
     fn takes_presence(&mut self, presence: &Encoded, time: Timestamp) -> bool {
         let text = str::from_utf8(&presence.rest).unwrap_or_default();
-        // Errors and status codes report events, such as a kick or the client's own join. No later presence repeats them.
+        // Never hold back a presence with an error or a status code. It reports a one-time event, such as a kick or the client's
+        // own join, which would be lost if a newer presence replaced it.
         let is_event = text.contains(" type='error'") || text.contains("<status code=");
         let Some(from) = from_occupant(text).filter(|_| !is_event) else { return false };
         if let Some(at) = self.presences.iter().position(|(held, _)| held.rest.starts_with(from.as_bytes())) {
@@ -58,7 +59,8 @@ impl HeldBack {
     }
 }
 
-/// Adds `stanza` to `presences`, replacing the same occupant's older presence as [`HeldBack`] does. Ignores chat states.
+/// If `stanza` is an occupant's presence, appends it to `presences` and removes that occupant's older presence. Ignores other
+/// stanzas.
 pub(crate) fn keep_newest(presences: &mut Vec<Held>, (stanza, time): Held) {
     let text = str::from_utf8(&stanza.rest).unwrap_or_default();
     let Some(from) = from_occupant(text).filter(|_| stanza.name == StanzaName::Presence) else { return };
@@ -66,14 +68,15 @@ pub(crate) fn keep_newest(presences: &mut Vec<Held>, (stanza, time): Held) {
     presences.push((stanza, time));
 }
 
-/// The start of `rest`, up to the end of the `from` attribute. Rooms write that attribute first. `None` if `from` has no nick.
+/// The prefix of `rest` (an `Encoded::rest`) that identifies the sending occupant: everything up to the end of the `from`
+/// attribute. Rooms write `from` directly after `to`. `None` if `from` is elsewhere or has no nick.
 fn from_occupant(rest: &str) -> Option<&str> {
     let (from, after) = rest.strip_prefix("' from='")?.split_once('\'')?;
     from.contains('/').then(|| &rest[..rest.len() - after.len()])
 }
 
-/// Converts a serialized presence to an `Encoded`, which can be held back and never bounces. `None` unless the stanza is an
-/// available or unavailable presence.
+/// Converts a serialized available or unavailable presence to an `Encoded`; `None` for any other stanza. In that form, the
+/// presence can be held back for an inactive client, and is not bounced if it stays undelivered.
 pub(crate) fn as_availability(whole: &[u8]) -> Option<Encoded> {
     let name = StanzaName::Presence;
     let after_head = str::from_utf8(whole.strip_prefix(name.head())?).ok()?;

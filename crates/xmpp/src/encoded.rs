@@ -64,7 +64,7 @@ pub enum StanzaName {
 }
 
 impl StanzaName {
-    /// The name of a stanza that [`Encoded::for_receiver`] has written.
+    /// Whether `whole` is a message, a presence or an IQ. `whole` is a stanza as [`Encoded::for_receiver`] writes it.
     pub fn of(whole: &[u8]) -> Option<StanzaName> {
         [StanzaName::Message, StanzaName::Presence, StanzaName::Iq].into_iter().find(|name| whole.starts_with(name.head()))
     }

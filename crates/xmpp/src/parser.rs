@@ -87,7 +87,7 @@ enum Phase {
     Failed(Box<StreamError>),
 }
 
-/// The part of the stream that ends with a token.
+/// What the token that was just read completes, such as the stream header or a stanza.
 enum Found {
     /// Nothing ends here: the current stanza or header needs more tokens.
     Piece,
@@ -339,6 +339,7 @@ pub struct ParserLimits {
 /// The most namespace declarations that a client may have in scope at once. Real stanzas need fewer than ten.
 pub const NAMESPACES_MAX: usize = 128;
 
-/// The namespaces of all elements and attributes in a stanza may total this factor times `stanza_bytes_max`. Without a limit,
-/// each use of a one-byte prefix could make the server store and write thousands of bytes. Real stanzas stay below a factor of 1.
+/// Limits the total length of the namespace URIs in a stanza, as a multiple of `stanza_bytes_max`. A URI counts once for each
+/// element or attribute that uses it. Without the limit, each use of a one-byte prefix could expand to thousands of bytes. Real
+/// stanzas stay below a factor of 1.
 const NAMESPACE_BYTES_FACTOR: usize = 4;

@@ -128,7 +128,7 @@ impl Exchange {
         step
     }
 
-    /// Handles the result of [`SaslStep::LookUp`]; `None` if the account does not exist.
+    /// Continues the exchange after [`SaslStep::LookUp`]. `found` is `None` if the account does not exist.
     pub fn credentials(&mut self, found: Option<&Credentials>, decoy: &Decoy) -> Result<SaslStep, Failure> {
         match &mut self.mechanism {
             Running::Plain(plain) => plain.credentials(found, decoy),

@@ -1,4 +1,5 @@
 //! The index file of a closed segment. It is derived from the segment, so a corrupt index is rebuilt.
+//! An *owner* is the room or account that a record belongs to.
 //!
 //! ```text
 //! magic 8 | version u32 | checksum u32 | summary | hash of the record headers 32
@@ -46,7 +47,7 @@ impl Stored {
         Ok(stored)
     }
 
-    /// Whether the index file matches `live` byte for byte.
+    /// Whether the index file holds exactly the bytes that the in-memory index `live` encodes to.
     pub fn is_of(&self, live: &Live) -> bool {
         let (_, expected) = Self::of(&self.path, live);
         File::open(&self.path).and_then(|file| file.read(0, expected.len() + 1)).is_ok_and(|found| found == expected)
@@ -114,20 +115,20 @@ impl Stored {
         (HEADER_BYTES + self.owners as usize * OWNER_BYTES + at as usize * ENTRY_BYTES) as u64
     }
 
-    /// All owners, and how many records each has.
+    /// Each owner (a room or an account) that has records in the segment, with the number of its records.
     pub fn owners(&self) -> io::Result<Vec<(u64, u32)>> {
         let mut rows = Rows::open(self)?;
         (0..self.owners).map(|at| rows.owner(at).map(|owner| (owner.owner, owner.count))).collect()
     }
 
-    /// The offset and the owner of each record.
+    /// For each record: its offset in the segment, and its owner (a room or an account).
     pub fn offsets(&self) -> io::Result<Vec<(u32, u64)>> {
         let mut all = StoredRun { rows: Rows::open(self)?, first: 0, count: self.summary.records };
         let owners = self.owners()?.into_iter().flat_map(|(owner, count)| std::iter::repeat_n(owner, count as usize));
         (0..).zip(owners).map(|(at, owner)| Ok((all.entry(at)?.offset, owner))).collect()
     }
 
-    /// The entries of this owner, if it has any.
+    /// The index entries for the records of `owner`, a room or an account; `None` if it has no records in the segment.
     pub fn run(&self, owner: u64) -> io::Result<Option<StoredRun<'_>>> {
         let mut rows = Rows::open(self)?;
         let (mut low, mut high) = (0, self.owners);

@@ -23,12 +23,12 @@ pub struct Frame {
     pub direct: Vec<Direct>,
     /// The answers to requests.
     pub answers: Vec<Answer>,
-    /// The incarnation whose seats this entry removes, because its edge has permanently missed frames. That edge starts over
+    /// Set if this entry removes all seats of an incarnation, because that node's edge is astray. The edge then starts over
     /// without seats.
     pub unseated: Option<Incarnation>,
     /// The attachments of the sessions that receive a private message.
     pub whispered: Vec<Attachment>,
-    /// The nodes that the frame concerns, ascending.
+    /// The nodes whose edges need this frame, ascending.
     pub nodes: Vec<u32>,
 }
 
@@ -51,7 +51,7 @@ pub struct Section {
 pub struct Routed {
     /// The effect.
     pub effect: Effect,
-    /// The views that its receivers have.
+    /// The views of the stanza that its receivers need.
     pub views: ViewSet,
     /// The receiver's node, if the stanza is for one session only.
     pub only: Option<u32>,
@@ -83,9 +83,9 @@ pub enum Direct {
 }
 
 impl Direct {
-    /// The value of `node` in a stanza for a detached session. Real node ids start at 1.
+    /// Stands in for the node id in a stanza for a detached session. Real node ids start at 1.
     ///
-    /// If the session's node was wrongly declared dead, that node still has the session and delivers the stanza.
+    /// Such a stanza may still be delivered: a node that was wrongly declared dead still has the session.
     pub const NO_NODE: u32 = 0;
 
     /// Whether `all` holds copies of one stanza for several sessions of an account.
@@ -170,7 +170,7 @@ impl Frame {
         self.answer(origin.session.id, origin.number, Verdict::Done, origin.attachment);
     }
 
-    /// Notes that the frame concerns the node of an attachment.
+    /// Records that the edge on the attachment's node needs this frame.
     pub fn concern(&mut self, attachment: Attachment) {
         let node = Incarnation::of(attachment).node;
         if let Err(at) = self.nodes.binary_search(&node) {
@@ -178,7 +178,7 @@ impl Frame {
         }
     }
 
-    /// Whether the frame concerns a node.
+    /// Whether the edge on `node` needs this frame.
     pub fn concerns(&self, node: u32) -> bool {
         self.nodes.binary_search(&node).is_ok()
     }
@@ -198,7 +198,7 @@ impl Frame {
     fn apply(&mut self, change: &SeatChange, seats: &mut Seats<Attachment>) {
         match change {
             SeatChange::Taken { session, attachment, .. } => {
-                // If the session has moved, its former edge needs the frame to drop the seat.
+                // If the session has moved to another node, the edge on its former node needs the frame too, to drop the seat.
                 if let Some(former) = seats.get(session) {
                     self.concern(*former);
                 }

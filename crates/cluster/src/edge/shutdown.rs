@@ -1,5 +1,5 @@
-//! Tells a stopping node's occupants that the service is shutting down. This is needed if no other node is running, or if the
-//! homes did not detach the seats in time.
+//! Lets the edge of a stopping node tell its own occupants that the service is shutting down. This is the fallback if no other
+//! node is running, or if the homes did not detach the occupants' seats in time.
 
 use conclave_muc::removed_by_shutdown;
 

@@ -1,4 +1,4 @@
-//! The requests that a home refuses while a replica's disk is full. Users must still be able to join, read, moderate and delete.
+//! While a replica's disk is full, the home refuses requests that add user data. Users can still join, read, moderate and delete.
 
 use conclave_muc::change::TokenChange;
 use conclave_muc::{Change, Outcome};
@@ -30,7 +30,8 @@ pub(super) fn adds_data(outcome: &Outcome, sender: &Session) -> bool {
     adds && sender.jid.to_bare().local().is_some()
 }
 
-/// Whether a stanza between users is a message that can be refused with an error: neither an error itself nor a bare chat state.
+/// Whether the home may refuse this stanza between users while a disk is full. True for all messages, except errors and those
+/// that hold only a chat state.
 pub(super) fn is_message(stanza: &Stanza) -> bool {
     matches!(stanza, Stanza::Message(message) if message.kind != MessageKind::Error && !message.is_only_chat_state())
 }

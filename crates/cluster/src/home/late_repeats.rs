@@ -1,4 +1,5 @@
-//! Late retries: the answer to a request was lost, and a later request of the same session is already in the log.
+//! Handles late retries. An edge retries a request whose answer was lost. The retry is late if a newer request of the same
+//! session is already in the log.
 
 use conclave_muc::Change;
 use conclave_xmpp::{BareJid, Stanza, StanzaError};
@@ -9,14 +10,15 @@ use crate::delivery::request::Request;
 use crate::shard::Shard;
 
 impl Home {
-    /// Whether a later request of the session is in the log or in flight. If so, the home has already decided this request
-    /// without logging it, and the answer was lost. Executing it now would reorder the two.
+    /// Whether a newer request of the same session is in the log or in flight. If so, `request` is a retry: the home has decided
+    /// it before without a log entry, and the answer was lost. Executing it now would reorder the session's requests.
     pub(super) fn is_overtaken(&self, shard: &Shard, request: &Request) -> bool {
         let (session, number) = (request.session.id, request.number);
         shard.repeats.has_later(session, number) || self.ahead.has_later(session, number)
     }
 
-    /// Refuses a late retry with an error. A presence update gets no error, because a later one may have superseded it.
+    /// Answers a retry that a newer request of its session has overtaken, without executing it. The client gets an error, except
+    /// for a presence update, which a newer presence may have superseded.
     pub(super) fn decline(
         &mut self,
         room: &BareJid,

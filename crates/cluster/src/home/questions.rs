@@ -1,12 +1,13 @@
-//! Relayed IQs between occupants that wait for a reply. They are not logged, so a failover loses them. While the home serves,
-//! every IQ gets a reply: from its addressee, or an error if the addressee leaves or has too many open IQs.
+//! Tracks the open IQs: those that the home has relayed between occupants, and that have no reply yet. They are not logged, so a
+//! failover loses them. Otherwise the sender gets the addressee's reply, or an error if the addressee leaves or has too many open
+//! IQs.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use conclave_muc::RelayedIq;
 use conclave_xmpp::{Attachment, BareJid, Encoded, FullJid, Session};
 
-/// The maximum number of open IQs to one session in one room. Beyond it, the oldest fails with an error.
+/// The maximum number of unanswered IQs to one session in one room. If another arrives, the sender of the oldest gets an error.
 const OPEN_MAX: usize = 64;
 
 /// The open IQs, by room and addressee. Rooms and addressees without open IQs have no entry.
@@ -31,9 +32,9 @@ pub struct Settled {
     pub asker: Session,
     /// The attachment of that session.
     pub at: Attachment,
-    /// The number of that session's request.
+    /// The number of the request in which `asker` sent the IQ.
     pub number: u64,
-    /// The reply to send to that session, if any.
+    /// The reply to send to `asker`, if any.
     pub reply: Option<Encoded>,
 }
 
@@ -42,12 +43,12 @@ impl RelayedIqs {
     /// the addressee's oldest IQ, if it was evicted to stay within `OPEN_MAX`.
     pub fn ask(&mut self, room: &BareJid, iq: RelayedIq, number: u64, at: Attachment) -> (bool, Option<Settled>) {
         let of_room = self.open.entry(room.clone()).or_default();
-        // Search all sessions of the addressee's account for a duplicate. The room may route a retry to another session, and the
-        // same IQ `set` must not run twice.
+        // Check whether this is a retry of an open IQ, because an IQ `set` must not run twice. Search all sessions of the
+        // addressee's account: the room may have routed the first attempt to a different one.
         let of_account = of_room.iter_mut().filter(|(asked, _)| asked.local() == iq.asked.jid.local());
         let mut asked = of_account.flat_map(|(_, open)| open);
         if let Some(same) = asked.find(|question| question.number == number && question.iq.asker.id == iq.asker.id) {
-            // The client may have resumed its session at another node.
+            // Update where the reply goes, because the sender may have resumed its session on another node.
             same.at = at;
             return (false, None);
         }
@@ -67,8 +68,8 @@ impl RelayedIqs {
         Some(Settled { asker: iq.asker, at, number, reply: None })
     }
 
-    /// Fails the IQs to all sessions that match `is_there`. Their edge has a new stream, so the IQs may have been lost with the
-    /// old one.
+    /// Fails the open IQs whose addressee matches `is_there`. Call this when IQs may have been lost on the way to those sessions,
+    /// for example because their edge has opened a new stream.
     pub fn reconnected(&mut self, is_there: impl Fn(&BareJid, &Session) -> bool) -> Vec<Settled> {
         let rooms: Vec<BareJid> = self.open.keys().cloned().collect();
         rooms.iter().flat_map(|room| self.settle(room, |asked| is_there(room, asked))).collect()

@@ -1,13 +1,14 @@
-//! Requests that the home has answered without a log entry. The home remembers them per edge, until that edge opens a new stream.
+//! Remembers which requests the home has answered without a log entry, so that it does not decide them twice.
 //!
-//! An edge that subscribes again retries its unanswered requests. The answer to one of them may already be in flight on the new
-//! stream. If the home decided that retry, it could commit a request that the client has seen refused. Answers sent on an earlier
-//! stream may be lost, so the home does decide those requests again.
+//! An edge that subscribes again retries its unanswered requests. The home may just have refused one of them on the new stream.
+//! If the home decided the retry too, it could commit a request for which the client gets an error.
+//!
+//! When an edge opens a new stream, the home forgets that edge's requests, because answers on the old stream may be lost.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-/// The maximum number of remembered answers for each edge: a few seconds' worth in a busy shard. That is enough, because an edge
-/// retries only right after it subscribes.
+/// How many answered requests the home remembers per edge, to detect retries. That covers a few seconds in a busy shard, which is
+/// enough: an edge retries only right after it subscribes.
 const ANSWERS_MAX: usize = 4096;
 
 /// The answered requests of each edge, by node id.
@@ -40,14 +41,16 @@ impl UnloggedAnswers {
         self.0.get(&node).is_some_and(|edge| edge.known.contains(&(session, number)))
     }
 
-    /// Forgets the answers for a session that moves back to `node`, because that node no longer has them.
+    /// Forgets which requests of `session` were answered at `node`. Call this when the session is resumed on `node`: the client
+    /// then resends its unanswered stanzas, and the home must decide them again.
     pub fn forget(&mut self, node: u32, session: u64) {
         if let Some(edge) = self.0.get_mut(&node) {
             edge.known.retain(|(asker, _)| *asker != session);
         }
     }
 
-    /// Forgets the answers to a node that has opened a new stream. They may have been lost with the old one.
+    /// Forgets which requests of `node` were answered, because its edge has opened a new stream. The answers may have been lost
+    /// with the old stream.
     pub fn note_subscription(&mut self, node: u32) {
         self.0.remove(&node);
     }

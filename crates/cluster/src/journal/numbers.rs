@@ -12,24 +12,25 @@ use sha2::{Digest, Sha256};
 
 const STANZAS: u64 = 1 << 62;
 
-/// The first number for the requests that end a session.
+/// The requests that end a session are numbered from this value upwards.
 pub const ENDING: u64 = 1 << 63;
 
-/// The first number for a node's own requests after `moves` moves of the session. No two holders use the same range.
+/// The first number for the requests that the holder itself makes for a session. `moves` is how often the session has moved
+/// between nodes, so each successive holder gets its own range of numbers.
 pub fn of_node(moves: u32) -> u64 {
     (u64::from(moves) << 32) % STANZAS + 1
 }
 
-/// The lowest possible number of a stanza that follows `before` earlier stanzas.
+/// The lowest request number that a client's stanza can get, if the client has sent `before` stanzas before it.
 pub fn floor(before: u64) -> u64 {
     STANZAS + (before << 16)
 }
 
-/// The request number of a stanza that follows `before` earlier stanzas. The number is even. If the stanza causes a second
-/// request to the same shard, that request takes the odd number after it.
+/// The request number of a client's stanza. `before` is how many stanzas the client has sent before it. The number is even. If
+/// the stanza causes a second request to the same shard, that request takes the next odd number.
 ///
-/// Some clients send new stanzas instead of resending the unacknowledged ones. The number includes a hash of `to` and `id`, so
-/// that a new stanza is not mistaken for a duplicate.
+/// After a resumption, some clients send new stanzas instead of resending the unacknowledged ones, so two different stanzas can
+/// have the same `before`. To tell them apart, the number includes a hash of the attributes `to` and `id`.
 pub fn of_stanza(before: u64, stanza: &Stanza) -> u64 {
     let head = stanza.head();
     let named = [head.to.as_ref().map(|to| to.as_str()), head.id.as_deref()];
@@ -37,8 +38,8 @@ pub fn of_stanza(before: u64, stanza: &Stanza) -> u64 {
     floor(before) + u64::from(u16::from_be_bytes([hash[0], hash[1] & !1]))
 }
 
-/// The session id under which a letter is sent. `place` is the letter's index among the letters that request `number` caused.
-/// Every node computes the same id, so the receiver's shard recognises a duplicate.
+/// Derives a session id for the request that delivers a letter. Request `number` of `session` caused a list of letters, and
+/// `place` is this letter's index in the list. Every node derives the same id, so the receiver's shard recognises a duplicate.
 pub fn of_letter(session: u64, number: u64, place: usize) -> u64 {
     let hash = Sha256::digest([session, number, place as u64].map(u64::to_be_bytes).as_flattened());
     hash.iter().take(8).fold(0, |id, byte| id << 8 | u64::from(*byte))

@@ -48,8 +48,8 @@ impl Meta {
         self.placements == other.placements && leaders(self) == leaders(other)
     }
 
-    /// The nodes that could lead each shard now: its voters that are also in the target placement. Before the group is created,
-    /// all nodes of the target count as voters.
+    /// The nodes that could lead each shard now. Such a node votes in the shard's group, and is meant to keep its replica (it is
+    /// in `placement.target`). If the group does not exist yet, the node need not be a voter.
     fn able(&self) -> Candidates {
         let may_lead = |node: &u32| self.nodes.get(node).is_some_and(NodeEntry::may_lead);
         let of = self.placements.iter().map(|(shard, placement)| {
@@ -111,8 +111,8 @@ impl<'a> Homes<'a> {
         }
     }
 
-    /// Finds a chain of reassignments, each a shard and its new node. In total, one node loses a shard, and a node that has at
-    /// least two shards fewer gains one.
+    /// Finds reassignments that even out the homes, as pairs of a shard and its new node. They form a chain: A passes a shard to
+    /// B, B passes another to C, and so on. The last node must lead at least two shards fewer than the first.
     fn chain(&self) -> Option<Vec<(u16, u32)>> {
         let least = self.led.values().map(BTreeSet::len).min()?;
         let counts = self.led.iter().map(|(node, led)| (led.len(), *node));
@@ -121,7 +121,8 @@ impl<'a> Homes<'a> {
         fullest.into_iter().find_map(|(led, node)| self.chain_from(node, led))
     }
 
-    /// The shortest chain of reassignments that takes a shard away from node `start`.
+    /// Searches breadth-first for the shortest chain of shard reassignments from node `start`, which leads `most` shards, to a
+    /// node that leads at least two fewer.
     fn chain_from(&self, start: u32, most: usize) -> Option<Vec<(u16, u32)>> {
         // For each node that the search has reached: the shard that would move there, and the node that it would come from.
         let mut reached: BTreeMap<u32, (u16, u32)> = BTreeMap::new();
@@ -131,7 +132,8 @@ impl<'a> Homes<'a> {
                 return Some(moves_to(node, &reached));
             }
             for shard in self.led.get(&node).into_iter().flatten() {
-                // Stop once all other nodes are reached. Usually the first few shards reach them all.
+                // Skip the remaining shards once the search has reached every node other than `start`. That usually takes only a
+                // few shards.
                 if reached.len() + 1 == self.led.len() {
                     break;
                 }

@@ -34,7 +34,8 @@ impl Meta {
             MetaRequest::AddApiToken { name, token } => return self.add_api_token(name, token),
             MetaRequest::DeleteApiToken { name } => return self.delete_api_token(name),
             MetaRequest::BackedUp { seconds } => {
-                // Nodes of earlier feature levels cannot read this record.
+                // Record the backup's time only from this feature level on, because older nodes cannot decode
+                // `MetaChange::BackedUp`.
                 let knows = self.feature_level() >= api_tokens::SINCE_LEVEL && *seconds != self.last_backup;
                 return Ok((knows.then_some(MetaChange::BackedUp(*seconds)).into_iter().collect(), MetaDone::Done));
             }
@@ -66,7 +67,8 @@ impl Meta {
         let mut changes = vec![
             MetaChange::Begin { cluster, shards, wait_for, authority: authority.clone() },
             MetaChange::Account(AccountChange::Begin(secret.clone())),
-            // The cluster starts at the founder's feature level. A node with an older version is refused when it registers.
+            // The cluster starts at the founding node's feature level. A node that does not support that level is refused when it
+            // registers.
             MetaChange::FeatureLevel(FEATURE_LEVEL),
         ];
         changes.extend(self.learn_service(service));
@@ -105,7 +107,8 @@ impl Meta {
     fn end(&self, incarnation: Incarnation, why: EndReason) -> Vec<MetaChange> {
         let drained = why == EndReason::Drained;
         match self.nodes.get(&incarnation.node) {
-            // A node that reports itself as drained is running, even if it was declared dead before.
+            // Update `drained` even if the incarnation has already ended: a node that was wrongly declared dead can still report
+            // that it has drained.
             Some(entry) if entry.incarnation == incarnation.number && (entry.lives || entry.drained != drained) => {
                 vec![MetaChange::Node(incarnation.node, NodeEntry { lives: false, drained, ..entry.clone() })]
             }
@@ -131,7 +134,8 @@ impl Meta {
             return Ok(Vec::new());
         }
         self.check_not_last(node)?;
-        // A node that was chosen to create a shard's Raft group may already have done so. No other node can take over that task.
+        // Refuse to remove a node that is assigned to create a shard's Raft group. It may have created the group already, so
+        // assigning another node could give the shard two groups.
         if self.placements.values().any(|placement| placement.maker == Some(node)) {
             return Err(MetaRefusal::Making(node));
         }
@@ -140,8 +144,8 @@ impl Meta {
         Ok(leaving)
     }
 
-    /// Records the voters of a shard. An empty list is ignored: it would leave the shard with neither voters nor a node to create
-    /// its group.
+    /// Records the voters of a shard's group, and clears `maker`, the node assigned to create the group. An empty list is
+    /// ignored, because the shard would then have neither voters nor a `maker`.
     fn made(&self, shard: u16, voters: &[u32]) -> Vec<MetaChange> {
         let voters: Vec<u32> = voters.iter().copied().collect::<BTreeSet<u32>>().into_iter().collect();
         let Some(placement) = self.placements.get(&shard).filter(|placement| !voters.is_empty() && placement.voters != voters)
@@ -207,7 +211,8 @@ fn check_beginning(cluster: &str, nodes: &[NewNode]) -> Result<(), MetaRefusal> 
     Err(MetaRefusal::BadBeginning(what))
 }
 
-/// Whether a text is a DNS label (RFC 1123 section 2.1). The names of nodes in certificates end with the cluster's name.
+/// Whether `text` is a DNS label (RFC 1123 section 2.1). A cluster's name must be one, because it is part of the DNS names in the
+/// nodes' certificates.
 fn is_label(text: &str) -> bool {
     let fits = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
     (1..=63).contains(&text.len()) && text.bytes().all(fits) && !text.starts_with('-') && !text.ends_with('-')

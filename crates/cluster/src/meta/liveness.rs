@@ -25,8 +25,8 @@ pub struct Liveness {
 pub struct LivenessLimits {
     /// The timeout for a node that sends no heartbeat.
     pub silent: Duration,
-    /// The timeout for a node whose process is proven dead. It gives the process time to restart; a restart ends the old
-    /// incarnation without this detector.
+    /// The timeout for a node whose process is proven dead. It gives the process time to restart, in which case the node's new
+    /// incarnation replaces the old one anyway.
     pub dead: Duration,
 }
 
@@ -67,7 +67,7 @@ impl Liveness {
     ) -> Vec<(Incarnation, DeathCause)> {
         let slept = self.looked.is_none_or(|looked| now.saturating_sub(looked) > LOOK_MAX);
         // Restart all timers if the leader is new or was paused. Also restart them if the timeout has changed, because the nodes
-        // need time to learn the new one.
+        // need time to adjust their heartbeat interval.
         if self.term != Some(term) || slept || self.limits.silent != limits.silent {
             self.nodes.clear();
         }

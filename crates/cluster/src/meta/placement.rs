@@ -12,7 +12,7 @@ use super::{Meta, MetaChange, Placement};
 pub const REPLICAS: usize = 3;
 
 impl Meta {
-    /// The changes that bring all placements up to date with the current members.
+    /// The changes that spread the replicas of all shards over the cluster's current nodes.
     pub(super) fn place_all(&self) -> Vec<MetaChange> {
         let nodes: Vec<u32> = self.nodes.iter().filter(|(_, entry)| entry.holds_replicas()).map(|(node, _)| *node).collect();
         let begun = !self.placements.is_empty();
@@ -23,8 +23,8 @@ impl Meta {
             targets(self.shards, &nodes, |shard| self.placements.get(&shard).map(|placement| placement.target.as_slice()));
         let changed = targets.into_iter().filter_map(|(shard, target)| {
             let former = self.placements.get(&shard).cloned().unwrap_or_default();
-            // The node `maker` may be creating the shard's Raft group right now. If meta gave that task to another node
-            // meanwhile, two groups could exist for one shard.
+            // Keep the placement while the node `maker` may be creating the shard's Raft group. A new placement could name
+            // another `maker`, which would create a second group for the shard.
             let is_being_made = former.maker.is_some_and(|maker| nodes.contains(&maker));
             if former.target == target || is_being_made {
                 return None;
@@ -48,7 +48,7 @@ impl Meta {
         (chosen != self.meta_voters).then_some(MetaChange::MetaVoters(chosen))
     }
 
-    /// Chooses the voters. Current voters that remain members come first, then live nodes, then the lowest ids.
+    /// Chooses meta's voters among the nodes that stay in the cluster. Prefers current voters, then live nodes, then low ids.
     fn best_meta_voters(&self) -> Vec<u32> {
         let members = self.nodes.iter().filter(|(_, entry)| entry.holds_replicas());
         let mut members: Vec<_> = members.map(|(node, entry)| (self.meta_voters.contains(node), entry.lives, *node)).collect();

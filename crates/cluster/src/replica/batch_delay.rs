@@ -1,8 +1,10 @@
-//! Batches the entries of a busy shard. A Raft round, and a write to each occupant, cost nearly the same for one entry as for
-//! fifty. So a home waits briefly until it has as many entries as it last had in flight. A quiet shard never waits.
+//! Batches the entries of a busy shard, because replicating and delivering fifty entries together costs little more than one.
+//!
+//! The home delays a batch briefly, until the batch reaches its expected size. That size is the peak number of entries in flight
+//! during the previous batch, so a quiet shard never waits.
 
-/// The expected batch size divided by this number is the home's wait in milliseconds. So batches keep growing only in a shard
-/// with more than 2000 entries a second, until the wait reaches `WAIT_MS_MAX`.
+/// The home waits one millisecond for every `ENTRIES_PER_MS` entries that it expects in a batch, up to `WAIT_MS_MAX`. So a batch
+/// fills in time only if the shard gets at least 2000 entries a second.
 const ENTRIES_PER_MS: usize = 2;
 
 /// The longest wait, in milliseconds. It is too short to notice in a conversation.

@@ -36,7 +36,8 @@ pub fn changes(before: Option<&Room>, after: Option<&Room>) -> Vec<(Vec<u8>, Opt
     changes_among(before, after, None)
 }
 
-/// Like `changes`. If `affiliates` is given, the affiliations of all other JIDs are assumed to be unchanged.
+/// The records that differ between two versions of a room; `None` marks a deleted record. If `affiliates` is given, only the
+/// affiliations of those JIDs are compared.
 pub(crate) fn changes_among(
     before: Option<&Room>,
     after: Option<&Room>,
@@ -145,8 +146,8 @@ impl Difference {
         }
     }
 
-    /// Compares the histories of two versions of a room. `differing` needs them sorted by stanza id. They are, because a stanza
-    /// id starts with the fixed-width log index.
+    /// Compares the message histories of two versions of a room. Each history is already sorted by stanza id, as `differing`
+    /// requires, because a stanza id starts with the fixed-width log index.
     fn of_histories(&mut self, before: Option<&RoomState>, after: Option<&RoomState>) {
         let all = [before, after].map(|state| state.into_iter().flat_map(|state| state.history.iter()));
         let [before, after] = all.map(|history| history.map(|message| (&message.stanza_id, message)));
@@ -181,8 +182,8 @@ impl Difference {
         }
     }
 
-    /// Compares the moderations of two versions of a room. `differing` needs them sorted by id. They are, because the ids sort in
-    /// the same order as the moderations' sequence numbers.
+    /// Compares the moderation logs of two versions of a room. Each log is already sorted by id, as `differing` requires, because
+    /// an id is a fixed-width sequence number.
     fn of_moderations(&mut self, before: Option<&RoomState>, after: Option<&RoomState>) {
         let all = [before, after].map(|state| state.into_iter().flat_map(|state| state.moderated.iter()));
         let [before, after] = all.map(|all| all.map(|moderated| (moderated.id(), moderated)));
@@ -239,7 +240,8 @@ fn is_of_occupant(key: &[u8]) -> bool {
 
 /// Splits a key, without its prefix, into the room's name and the name of the record within that room.
 fn split(rest: &[u8]) -> Option<(&[u8], &[u8])> {
-    // Skip the first byte: a zero there starts a hashed room name, and is not the separator.
+    // A zero byte ends the room's name. Search from the second byte, because a long name is stored as a zero byte followed by a
+    // hash.
     let end = rest.iter().skip(1).position(|byte| *byte == 0)? + 1;
     Some((&rest[..end], &rest[end + 1..]))
 }

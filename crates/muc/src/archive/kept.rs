@@ -8,15 +8,15 @@ use crate::affiliation::Affiliation;
 use crate::effect::GroupchatMessage;
 use crate::role::Role;
 
-/// One change to an archive. Every change is stored as a record, so a replica that fetches a missing part of the archive also
-/// learns what to wipe.
+/// One change to an archive. Retractions and the end of a room are stored as records, just like messages. So a replica that
+/// fetches missing records from a peer also learns which messages to wipe.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Archived {
     /// A message is added.
     Kept(ArchivedMessage),
     /// A message is wiped.
     Retracted(Tombstone),
-    /// A room has ended, and all its messages are wiped.
+    /// The room has ceased to exist, and all its archived messages are wiped.
     Ended {
         /// The id of the archive.
         archive: u64,
@@ -64,7 +64,7 @@ pub struct Tombstone {
     pub index: u64,
     /// The log index of the retracted message.
     pub of: u64,
-    /// The replacement. It has the stanza id of the retracted message, and the time of the retraction.
+    /// The placeholder that replaces the retracted message. It has that message's stanza id, and the time of the retraction.
     pub message: Arc<GroupchatMessage>,
 }
 
@@ -100,7 +100,8 @@ impl Archived {
 }
 
 impl ArchivedMessage {
-    /// Returns a copy of this record with `tombstone` as its message. The copy has the same log index and time, and no sender.
+    /// Returns this record as it is after a retraction: the placeholder `tombstone` replaces the message, and the sender is
+    /// removed. The log index and the time stay the same.
     #[must_use]
     pub fn replaced_by(&self, tombstone: &GroupchatMessage) -> ArchivedMessage {
         ArchivedMessage {

@@ -11,13 +11,15 @@ use crate::refusal::Refusal;
 use crate::request::RoomIq;
 use crate::room::{Outcome, Room};
 
-/// How many announcement ids a room remembers to detect retries. Programs retry within seconds or minutes.
+/// How many ids of recent announcements a room keeps, so that it does not broadcast a retried announcement twice. Senders retry
+/// within seconds or minutes.
 const REMEMBERED_MAX: usize = 64;
 
 /// The limit for an announcement's id. Even at four bytes per character, the id fits the byte limit of a stanza's `id` attribute.
 pub const ID: Limit = Limit::chars("a message id", 255);
 
-/// An announcement with a remembered id is a retry: it succeeds without being broadcast again.
+/// Decides a request to broadcast an announcement. If a recent announcement in this room had the same id, the request is a retry:
+/// it succeeds, but nothing is broadcast.
 pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     by_service::check_level(iq.context)?;
     let id = iq.payload.attribute("id").filter(|id| !id.is_empty());

@@ -14,8 +14,8 @@ use crate::request::RoomIq;
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
 
-/// The maximum number of records in the moderation log, enough for all items of one request. The records stay in memory while the
-/// room exists.
+/// The maximum number of records in a room's moderation log, which stays in memory while the room exists. All role and
+/// affiliation changes of a single request fit.
 const KEPT_MAX: usize = 200;
 
 /// One moderation action.
@@ -84,13 +84,13 @@ impl Moderated {
     }
 }
 
-/// Applies the changes, and adds them to the moderation log if `is_noted` is true. It is false in entries from before feature
-/// level 4.
+/// Applies changes of roles and affiliations. Also adds them to the moderation log if `moderation.is_noted` is set. Entries from
+/// before feature level 4 never set that flag.
 pub(crate) fn apply(room: &mut Room, moderation: &Moderation, entry: &Entry) -> Vec<Effect> {
     let address = room.jid().clone();
     let actor = moderation.actor.as_ref().filter(|_| moderation.is_noted);
     let (Some(actor), Some(existing)) = (actor, room.existing.as_deref_mut()) else { return admin::apply(room, moderation) };
-    // The moderation log never drops its newest record, so numbers are never reused.
+    // Continue numbering from the newest record. The moderation log never drops that record, so no number is reused.
     let mut last = existing.moderated.iter().last().map_or(0, |last| last.number);
     let mut effects = Vec::new();
     for item in &moderation.items {
@@ -102,7 +102,8 @@ pub(crate) fn apply(room: &mut Room, moderation: &Moderation, entry: &Entry) -> 
             last = news.number;
             existing.moderated.enqueue_mut(Arc::new(news));
         }
-        // Apply this item before checking whether the next one changes anything: the next may repeat or undo this one.
+        // Apply each item at once, so that `news` compares the next item with the updated room. The next item may repeat or undo
+        // this one.
         effects.extend(admin::apply_item(&address, existing, item, Some(actor)));
     }
     while existing.moderated.len() > KEPT_MAX {

@@ -15,7 +15,7 @@ use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
 use crate::status::StatusCode;
 
-/// The maximum length of a room's name, which must fit into lists.
+/// The maximum length of a room's name. It is short because the name appears in room listings.
 const NAME_CHARS_MAX: usize = 100;
 const DESCRIPTION_CHARS_MAX: usize = 2000;
 /// RFC 5646 §4.4.1 requires support for language tags of at least 35 characters.
@@ -125,7 +125,7 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     if iq.stanza.kind == IqKind::Get {
         let mut form = existing.config.form(&context.service);
         if !room.is_asked_by_its_service(request) {
-            // Operators have separate commands for affiliations, so only clients get these fields.
+            // Only clients get the form fields that list affiliated users. Operators manage affiliations with separate commands.
             form.fields.extend(rank_lists::fields(existing, context));
         }
         return Ok(iq.result(Some(&Element::new("query", ns::MUC_OWNER).with_child(form.to_element()))));
@@ -168,8 +168,8 @@ fn check_kind(old: &RoomConfig, new: &RoomConfig, owner: &BareJid, service: &Ser
     Ok(())
 }
 
-/// Gives visitors voice when the room stops being moderated. Moderators would not expect to have to grant voice in an unmoderated
-/// room.
+/// The role changes that give visitors voice when the room becomes unmoderated, since nobody expects to grant voice in such a
+/// room. Muted visitors stay visitors.
 fn voices(existing: &Existing, config: &RoomConfig) -> impl Iterator<Item = (Nick, Role)> {
     let opens = existing.config.moderated && !config.moderated;
     let silent = existing.occupants.values().filter(move |occupant| opens && occupant.role == Role::Visitor);
@@ -183,8 +183,8 @@ fn cancelled(iq: &RoomIq) -> Outcome {
     let RoomIq { existing, request, context, .. } = *iq;
     let is_its_own = existing.affiliation(&request.session.jid.to_bare()) == Affiliation::Owner;
     if is_its_own && existing.is_locked(context) {
-        // The room may have inherited a destroyed room's archive. Leave a room tombstone in that case, so that the next room with
-        // this JID can inherit the archive too.
+        // This new room may have inherited the archive of a destroyed room with the same JID. If so, leave a room tombstone,
+        // which passes the archive on to the next room with this JID.
         let keeps_archive = existing.config.keeps_archive && existing.archive.is_some();
         let tombstone_until = room_tombstone::until(existing, context).filter(|_| keeps_archive);
         Outcome::Log(Change::Destroy(Destruction { tombstone_until, ..Destruction::default() }))
@@ -222,8 +222,10 @@ pub(crate) fn apply(room: &mut Room, configuration: &Configuration, entry: &Entr
     effects
 }
 
-/// §10.2.1: the status codes that announce a change of configuration. 104 covers changes that have no code of their own. When 104
-/// is sent, 102 and 103 are omitted: other servers do the same, and test scripts expect it.
+/// §10.2.1: the status codes that announce a change of configuration. 104 covers changes that have no code of their own.
+///
+/// 102 and 103 (unavailable members are now shown, or hidden) are never sent together with 104. Other servers do the same, and
+/// test scripts expect it.
 fn codes(old: &RoomConfig, new: &RoomConfig) -> Vec<StatusCode> {
     let switched = |(was_on, is_on): (bool, bool), on, off| (was_on != is_on).then_some(if is_on { on } else { off });
     let anonymity = switched((old.non_anonymous, new.non_anonymous), StatusCode::NonAnonymous, StatusCode::SemiAnonymous);

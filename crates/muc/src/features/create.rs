@@ -41,9 +41,11 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, seat: Seat, asked: Nick, co
     Ok(Join { seat, nick, role: Role::Moderator, renamed, replaces: None, history, known, creation })
 }
 
-/// The initial configuration. A room that inherits a destroyed room's archive must keep that archive private, and must not wipe
-/// it when the creator leaves. Such a room ignores the service's defaults, which could hide archived messages or reveal their
-/// senders' real JIDs.
+/// The initial configuration of a new room: normally the service's defaults.
+///
+/// A room that inherits a destroyed room's archive ignores those defaults, which could hide archived messages or reveal their
+/// senders' real JIDs. It is members-only, to keep the archive private. It is also persistent, so that the archive is not wiped
+/// when the creator leaves.
 fn first_config(room: &Room, creator: &BareJid, context: &Context) -> RoomConfig {
     let service = &context.service;
     match room.kept_archive(context.now) {
@@ -124,10 +126,10 @@ pub(crate) fn open(creation: &Creation, seat: &Seat, entry: &Entry) -> Existing 
     existing
 }
 
-/// Clears `locked` in a public room once the lock has expired. The room directory has no clock, so it omits the room until
-/// `locked` is cleared.
+/// Clears `locked` in a public room whose creation lock has expired, so that the room directory lists the room. The directory has
+/// no clock and cannot see the expiry itself.
 ///
-/// This does not affect entries from before feature level 6, when a locked room could not be public.
+/// Replaying entries from before feature level 6 gives the same result as ever, because a locked room could not be public then.
 pub(crate) fn list_if_open(existing: &mut Existing, now: Timestamp) {
     if existing.config.public && !existing.is_locked_at(now) {
         existing.locked = None;

@@ -34,8 +34,8 @@ pub(crate) fn info(iq: &RoomIq) -> Result<Outcome, Refusal> {
         Some(OWN_NICK) => own_nick(iq.existing, iq.request),
         Some(node) => {
             let of_command = commands::info(node, &iq.asker());
-            // §18.1.1: this error also answers a query for the room's allowable traffic. There, `service-unavailable` means that
-            // all traffic is allowed, so the condition must not change.
+            // Keep the condition `service-unavailable`. A query for the room's allowable traffic (§18.1.1) also ends here, and
+            // this condition tells the client that all extensions are allowed.
             of_command.ok_or_else(|| Refusal::service_unavailable("the room has no such node"))??
         }
     };
@@ -51,8 +51,8 @@ pub(crate) fn check_occupant(iq: &Iq, is_occupant: bool) -> Result<(), Refusal> 
     Ok(())
 }
 
-/// §6.5: answers disco#items with the occupants whose presence the room broadcasts. The list is empty unless an owner has enabled
-/// it. A query for the XEP-0050 disco node gets the ad-hoc commands instead.
+/// §6.5: answers disco#items. If the room has `shows_occupants` set, the reply lists the occupants whose presence the room
+/// broadcasts; otherwise it is empty. A query for the XEP-0050 disco node gets the ad-hoc commands instead.
 pub(crate) fn items(iq: &RoomIq) -> Result<Outcome, Refusal> {
     check_get(iq.stanza)?;
     let items = match iq.payload.attribute("node") {

@@ -75,7 +75,7 @@ pub enum JoinError {
 pub enum InviteError {
     #[error("\"{0}\" is not a valid node address: expected HOST:PORT, such as \"10.0.0.2:7400\"")]
     Address(String),
-    /// The cluster refused the invitation, or did not confirm it.
+    /// Meta refused the request to add the new node, or did not confirm it in time.
     #[error(transparent)]
     Meta(#[from] MetaError),
     #[error(transparent)]

@@ -91,7 +91,7 @@ async fn improve(inner: &Inner, group: &Group, shard: Option<u16>, leaving: &mut
         }
         match take(group, step).await {
             Ok(()) => info!(group = %group.id(), ?step, "changed the group's membership"),
-            // The new leader continues the change.
+            // This node no longer leads the group. The new leader continues the membership change.
             Err(NotCommitted::Refused(GroupRefusal::NotLeader { .. })) => return Members::Voters,
             Err(error) => {
                 warn!(group = %group.id(), ?step, %error, "could not change the group's membership; retrying");
@@ -110,7 +110,8 @@ async fn take(group: &Group, step: MembershipStep) -> Result<(), NotCommitted> {
     }
 }
 
-/// Whether the `RemovalGuard` allows this membership change. An unreachable voter may always be removed.
+/// Whether `step` may be taken now. If it removes a reachable voter, the `RemovalGuard` decides, because that voter may have the
+/// only complete archive. All other steps are allowed.
 async fn guard_allows(inner: &Inner, view: &GroupView, shard: u16, step: MembershipStep) -> bool {
     let (old, new) = match step {
         MembershipStep::Replace { old, new } => (old, Some(new)),

@@ -11,8 +11,8 @@ use tracing::warn;
 use super::{Inner, identity, raft_id};
 use crate::ticks;
 
-/// How long a removed node stays connected, so that it learns of its removal. Later connections are refused with a message about
-/// the removal.
+/// How long a node that was removed from the cluster stays connected, so that it learns of its removal. If it reconnects later,
+/// it is refused with an error that says it was removed.
 const FAREWELL: Duration = Duration::from_secs(3);
 
 /// If all peers refuse this node for this long, the node fails.
@@ -75,8 +75,8 @@ async fn remember(inner: &Inner, before: &BTreeMap<u32, String>, now: &BTreeMap<
     }
 }
 
-/// Fails this node when all peers keep refusing its connections. In that case, this node has another node's certificate, or wrong
-/// addresses for its peers.
+/// Stops this node with an error if all peers keep refusing its connections. That happens if this node uses another node's
+/// certificate, or has wrong addresses for its peers.
 pub(super) async fn watch_refusals(inner: Arc<Inner>) {
     let mut since: Option<Instant> = None;
     loop {

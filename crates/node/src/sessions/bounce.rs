@@ -30,7 +30,8 @@ pub(crate) async fn give_back(hub: &Hub, session: &Session, unread: Vec<Outgoing
 
 /// Builds bounce errors for the unread private messages from occupants. Each error is paired with the room that must relay it.
 ///
-/// Only the newest `UNANSWERED_MAX` messages bounce, because these requests bypass the session's limit on unanswered requests.
+/// Each error becomes a request that bypasses the session's limit on unanswered requests. To bound their number, only the newest
+/// `UNANSWERED_MAX` messages bounce.
 pub(crate) fn whispers(session: &Session, rooms: &BareJid, unread: Vec<Outgoing>) -> Vec<(BareJid, Stanza)> {
     let error = |outgoing| {
         let Outgoing::Stanza(stanza @ Encoded { name: StanzaName::Message, .. }) = outgoing else { return None };
@@ -66,8 +67,8 @@ pub(crate) async fn bounce(hub: Weak<Hub>, mut bounces: mpsc::Receiver<Bounce>) 
             Some(WayBack { from: session.jid, at: sender.to_bare(), ask: RequestKind::User(Jid::from(sender), error) })
         });
         let Some(WayBack { from, at, ask }) = back else { continue };
-        // Send the request under the node's own session id, with a fresh number. Only a client's connection may number the
-        // requests of that client's session.
+        // Send the bounce under the node's own pseudo-session. It cannot use the client's session, because only the client's
+        // connection may assign request numbers for that session.
         let number = hub.sessions.next_id();
 
         let request = Request { session: Session { jid: from, id: hub.own.id }, generation: 0, number, floor: number, ask };

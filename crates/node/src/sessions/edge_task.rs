@@ -33,7 +33,8 @@ use crate::{ticks, vital};
 #[derive(Debug)]
 pub struct PendingRequest {
     pub request: Request,
-    /// The request's permits, which are released when it is answered.
+    /// The semaphore permits that count this request against the limits on unanswered requests. They are released when the
+    /// request is answered.
     pub turn: Turn,
     /// Receives the answer, which is `None` if the outcome is unknown.
     pub done: Option<oneshot::Sender<Option<Verdict>>>,
@@ -59,8 +60,8 @@ pub struct EdgeContext {
     pub me: watch::Receiver<Incarnation>,
     pub meta: watch::Receiver<Arc<Meta>>,
     pub homes: Arc<Homes>,
-    /// The shards whose frames this node has missed and cannot recover. The node must rebind the sessions of all accounts in
-    /// these shards.
+    /// The shards from which this node has permanently missed frames. A missed frame may have said that a session was replaced,
+    /// so the node must bind the sessions of these shards' accounts again.
     pub missed: watch::Sender<BTreeSet<u16>>,
     /// The queue of the bounce task, for stanzas that a session could not accept.
     pub bounces: mpsc::Sender<Bounce>,
@@ -128,8 +129,8 @@ impl EdgeTask {
             let next = self.driver.deadline();
             if next != deadline {
                 deadline = next;
-                // Leave the timer unchanged if there is no deadline; it is not polled then. A reset would wake a thread for each
-                // answered message.
+                // Without a deadline, the timer is not polled, so leave it as it is. The deadline may vanish after every answered
+                // request, and resetting the timer each time would wake a thread.
                 if let Some(at) = deadline {
                     alarm.as_mut().reset(ticks::at(at));
                 }
@@ -241,7 +242,7 @@ enum Stream {
     Open(HomeStream),
 }
 
-/// The driver's open streams: to the home, or to another replica while there is no home.
+/// The edge's streams, each with its id. A stream leads to the home, or to another replica while there is no home.
 #[derive(Default)]
 struct Streams(Vec<(u64, Stream)>);
 
@@ -250,8 +251,8 @@ impl Streams {
         self.0.push((link, Stream::Opening(opening)));
     }
 
-    /// Sends `word` on the stream `link`, unless the stream is still opening. Nothing is lost, because the driver sends only
-    /// after it has heard from the replica.
+    /// Sends the message `word` on the stream with the id `link`. A stream that is still opening would drop the message, but the
+    /// edge sends only on streams on which it has already received something.
     fn say(&self, link: u64, word: ToHome) {
         if let Some((_, Stream::Open(subscribing))) = self.0.iter().find(|(open, _)| *open == link) {
             subscribing.say(word);
@@ -262,7 +263,8 @@ impl Streams {
         self.0.retain(|(open, _)| *open != link);
     }
 
-    /// The next message on any stream; `None` when that stream has ended. Cancel-safe.
+    /// Waits for a message on any stream. Returns the stream's id with the message, or with `None` if the stream has ended.
+    /// Cancel-safe.
     async fn next(&mut self) -> (u64, Option<ToEdge>) {
         let (link, said) = poll_fn(|context| {
             let mut streams = self.0.iter_mut();

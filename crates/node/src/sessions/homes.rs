@@ -19,7 +19,7 @@ pub struct Homes {
 #[derive(Clone, Copy, Debug)]
 enum HomeStatus {
     At(u32),
-    /// The edge is not subscribed to a home. Holds `None` if it has never had one.
+    /// The edge is not subscribed to a home. Holds the home that it lost, or `None` if it has never had one.
     Nowhere(Option<Lost>),
 }
 

@@ -95,8 +95,8 @@ impl Replica {
         self.voted_before.is_some_and(|started| started.elapsed() < self.timing.election_max)
     }
 
-    /// Whether this node once deleted a replica whose log went beyond `last`, a candidate's last entry. The deleted replica would
-    /// have refused to vote for the candidate, so this replica must refuse too.
+    /// Whether this node once had, and deleted, a replica of this group with a newer log than a candidate's. `last` is the
+    /// candidate's last entry. The deleted replica would have refused its vote, so this replica must refuse too.
     pub fn forgot_more_than(&self, last: Option<LogId>) -> bool {
         self.forgotten_last > last
     }
@@ -125,7 +125,8 @@ impl Replica {
         let applied = self.progress.applied();
         while self.progress.saved() < applied {
             self.raft.trigger().snapshot().await.ok()?;
-            // A checkpoint that was already in progress may end below `applied`. The loop then triggers another.
+            // A checkpoint that was already in progress may not include all entries up to `applied`. Then this wait times out,
+            // and the loop triggers another checkpoint.
             let saved = self.progress.saved_at_least(applied);
             let _ = tokio::time::timeout(Duration::from_millis(200), saved).await;
             if self.failure().is_some() {

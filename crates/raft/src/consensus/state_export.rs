@@ -14,7 +14,8 @@ use crate::wire;
 /// A backup that requests no chunk for this long counts as abandoned.
 const REST_MAX: Duration = Duration::from_secs(60);
 
-/// The snapshots that backups are fetching, by name. Several nodes can make backups at once, and each keeps its own snapshot.
+/// The snapshots that are being downloaded for backups, by snapshot name. Several nodes can make backups at once, so there can be
+/// several.
 #[derive(Clone, Default)]
 pub(crate) struct ForBackups(Arc<Mutex<BTreeMap<String, (SnapshotFile, Instant)>>>);
 

@@ -20,12 +20,12 @@ use crate::node::held;
 /// The size of a chunk, equal to that of an HTTP/2 frame. Sending one takes 130 ms at 1 Mbit/s.
 const CHUNK_BYTES: usize = 16 * 1024;
 
-/// The maximum extra time allowed for buffered chunks to arrive. HTTP/2 and the kernel buffer about 300 kB, which takes 2.5 s to
-/// send at 1 Mbit/s.
+/// The most by which a call's timeout is extended for data that is still in send buffers. HTTP/2 and the kernel buffer about 300
+/// kB, which takes 2.5 s to send at 1 Mbit/s.
 const DRAIN_MAX: Duration = Duration::from_secs(5);
 
-/// The time at which a call on a tracked channel last sent or received a chunk. Dropping this cancels the messages that such
-/// calls are still sending.
+/// When a gRPC call on a `TrackedChannel` last sent or received data. Dropping this value cancels the messages that the channel
+/// is still sending.
 #[derive(Debug)]
 pub struct Progress(Arc<Mutex<Instant>>);
 
@@ -36,7 +36,7 @@ impl Default for Progress {
 }
 
 impl Progress {
-    /// Wraps a channel so that the chunks of its calls update this progress.
+    /// Wraps `channel`, so that its calls record the time in this `Progress` whenever they send or receive data.
     pub fn track(&self, channel: Channel) -> TrackedChannel {
         TrackedChannel { channel, passed: Arc::downgrade(&self.0) }
     }
@@ -86,7 +86,7 @@ impl tower::Service<Request<Body>> for TrackedChannel {
     }
 }
 
-/// A body in chunks. HTTP/2 takes the next one when it has room for it.
+/// An HTTP body that is split into small chunks. HTTP/2 polls for the next chunk when it has buffer space.
 struct Chunks {
     body: Body,
     /// The part of the body's current HTTP frame that has not been passed on yet.

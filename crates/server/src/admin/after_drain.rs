@@ -5,19 +5,22 @@ use super::cluster::{ClusterStatus, GroupLine, NodeStands, named};
 /// Whether a drained node can be stopped.
 #[derive(PartialEq, Eq, Debug)]
 pub enum AfterDrain {
-    /// The other nodes can do without it.
+    /// The other nodes can do without the drained node.
     Safe,
-    /// No other node takes clients, so stopping this one harms no client.
+    /// No other node serves clients, so stopping the drained node cannot interrupt any client.
     NobodyServes,
-    /// Stopping it would do harm now, but may be safe later.
+    /// Stopping the node would do harm now, but may be safe later. Holds the reasons.
     Wait(Vec<String>),
     /// Stopping the node would do harm. Either waiting cannot help, or the operator did not ask to wait.
     Harm(Vec<String>),
 }
 
 impl ClusterStatus {
-    /// Decides whether the drained `node` can be stopped. With `when_safe`, drained nodes stop in the order of their numbers.
-    /// That order keeps two drained nodes from waiting forever for each other to serve again.
+    /// Decides whether the drained `node` can be stopped. `when_safe` means that the operator wants to wait until stopping is
+    /// safe.
+    ///
+    /// Two drained nodes could then wait for each other forever. To prevent that, drained nodes with a higher number count as
+    /// serving, so the lowest stops first.
     pub fn after_drain(&self, node: u32, when_safe: bool) -> AfterDrain {
         if !self.nodes.iter().any(|line| line.node != node && line.stands == NodeStands::Serving) {
             return AfterDrain::NobodyServes;
@@ -35,7 +38,8 @@ impl ClusterStatus {
         }
     }
 
-    /// Names the groups that serve clients now, but would lose their quorum while `node` restarts. Drained nodes count as voters.
+    /// Names the groups that serve clients now, but would lose their quorum while `node` restarts; `None` if there are none.
+    /// Other drained nodes still count towards a quorum.
     pub(super) fn paused_by_restart(&self, node: u32) -> Option<String> {
         self.nodes.iter().find(|line| line.stands == NodeStands::Serving)?;
         let stays = |voter: &&u32| **voter != node && self.nodes.iter().any(|line| line.node == **voter && !line.is_away());

@@ -50,13 +50,14 @@ pub async fn gather(node: &Node, most: usize) -> Vec<NodeEvent> {
     all
 }
 
-/// The last `most` failover events, oldest first.
+/// The newest failover events, oldest first. `most` limits their number.
 pub fn failovers(events: &[NodeEvent], most: usize) -> Vec<NodeEvent> {
     let all: Vec<&NodeEvent> = events.iter().filter(|event| event.event == FAILOVER).collect();
     all.into_iter().rev().take(most).rev().cloned().collect()
 }
 
-/// Sorts events by time and drops duplicates: every node observes each join and stop, and the earliest record is kept.
+/// Sorts events by time and drops duplicates. When a node joins or stops, every node reports that event; only the earliest report
+/// is kept.
 fn merged(mut events: Vec<NodeEvent>) -> Vec<NodeEvent> {
     events.sort_by_key(|event| event.time_ms);
     let mut lives: BTreeSet<(String, u32, u32)> = BTreeSet::new();

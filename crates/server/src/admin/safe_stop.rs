@@ -16,7 +16,8 @@ use super::{AdminError, AdminResponse};
 /// A replica that lags by at most this many entries counts as up to date, because it catches up almost at once.
 const LAG_MAX: u64 = 100;
 
-/// The first feature level whose nodes know `DrainWhenSafe`. The request writes no new record format.
+/// The first feature level whose nodes understand `MetaRequest::DrainWhenSafe`. The request adds no stored format, so it can be
+/// used once all nodes support this level, even before the cluster's level is raised.
 const SINCE_LEVEL: u32 = 3;
 
 #[derive(Serialize, Deserialize)]
@@ -46,7 +47,8 @@ impl Linger {
     }
 }
 
-/// Drains a node if the others can do without it. A command that waits repeats the request every second.
+/// The request to drain a node, provided that the other nodes can do without it. If they cannot yet, the response says why, and
+/// the CLI sends the request again every second.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DrainWhenSafe {
@@ -76,11 +78,13 @@ impl DrainWhenSafe {
                 let waits = if reasons.is_empty() { vec![refusal.to_string()] } else { reasons };
                 AdminResponse::Drains { waits, is_done }
             }
-            // Without a quorum this node serves nothing, so stopping it is safe. The others may be shutting down as well.
+            // The node to drain is this one, and meta has no reachable leader. Without a quorum this node serves nothing, so
+            // report it as drained. The whole cluster may be shutting down.
             Err(MetaError::Late { .. }) if is_us && !status.is_meta_led() => {
                 AdminResponse::Drains { waits: Vec::new(), is_done: true }
             }
-            // A retry is safe. A command that gave up here would let the node be stopped at the worst moment.
+            // Meta did not confirm in time. Tell the CLI to retry, which is safe. An error would end the command, and its caller
+            // (such as Kubernetes) might then stop the node while the cluster is unstable.
             Err(error @ MetaError::Late { .. }) => AdminResponse::Drains { waits: vec![error.to_string()], is_done },
             Err(error) => AdminError::unavailable(error.to_string()).into(),
         }
@@ -93,8 +97,8 @@ impl ClusterStatus {
         self.reasons_to_stay(node, |left, voters| left * 2 > voters)
     }
 
-    /// The reasons to delay draining a node. A group of two voters always loses its quorum when one stops, so there the drain
-    /// waits only until the other voter has caught up.
+    /// The reasons to delay draining `node`; empty if waiting would not help. A group of two voters loses its quorum whenever one
+    /// stops. Such a group delays the drain only until its other voter has caught up.
     pub(super) fn worth_waiting_for(&self, node: u32) -> Vec<String> {
         self.reasons_to_stay(node, |left, voters| left * 2 > voters || voters <= 2 && left + 1 == voters)
     }
@@ -134,7 +138,8 @@ impl ClusterStatus {
         reasons
     }
 
-    /// Whether the cluster is available and has no faults. Having only two nodes is ignored here, because waiting cannot fix it.
+    /// Whether the cluster is available and has no faults. The status reports a cluster size of two as a fault; that fault is
+    /// ignored here, because waiting cannot fix it.
     pub fn is_settled(&self) -> bool {
         let members = || self.nodes.iter().filter(|line| !matches!(line.stands, NodeStands::Invited | NodeStands::Leaving));
         let two_serve = members().count() == 2 && members().all(|line| line.stands == NodeStands::Serving);

@@ -19,7 +19,8 @@ pub(super) const FAREWELL_MAX: Duration = Duration::from_millis(500);
 /// If a client sends more, its connection may be reset.
 const UNDER_WAY_MAX: u64 = 256 * 1024;
 
-/// How long a slow reader gets to receive the rest of a stanza, so that the stream error can follow.
+/// When a stream ends with an error, how long a slow client gets to read the rest of a half-written stanza. The error can only
+/// follow a complete stanza.
 pub(super) const SLOW_FAREWELL_MAX: Duration = Duration::from_secs(5);
 
 impl Connection {
@@ -47,8 +48,8 @@ impl Connection {
     /// unread bytes resets the connection, and the client could lose our last bytes.
     async fn close(&mut self) -> io::Result<()> {
         self.io.shutdown().await?;
-        // A stopping node does not wait, and reads only the bytes that have arrived. It must exit quickly, so that the other
-        // nodes know of the stop before its clients reconnect to them.
+        // A stopping node does not wait for the client to close, and reads only the bytes that have arrived. The node must exit
+        // quickly, so that its peers know that it has stopped by the time its clients reconnect.
         let patience = if self.terms.shutdown.is_cancelled() { Duration::ZERO } else { FAREWELL_MAX };
         let (mut under_way, mut nowhere) = ((&mut self.io).take(UNDER_WAY_MAX), sink());
         timeout(patience, copy(&mut under_way, &mut nowhere)).await.map_or(Ok(()), |taken| taken.map(drop))
@@ -65,15 +66,17 @@ impl Connection {
         self.write_what_waits().await
     }
 
-    /// Ends the stream with `error`. The session first leaves its rooms, unless it has moved or the node is stopping. A stopping
-    /// node's seats are kept for the grace period.
+    /// Ends the stream with `error`. The session first leaves its rooms, unless it has moved to another node or this node is
+    /// stopping. The rooms keep the seats of a stopping node's sessions for the grace period.
     pub(super) async fn end(&mut self, error: StreamError) -> io::Result<Done> {
         self.actions.clear();
         let has_moved = self.session.as_ref().is_some_and(|session| session.handle().why_ended() == Some(EndCause::Moved));
         match (has_moved, self.session.as_ref().is_some_and(OpenSession::is_stopped), &mut self.session) {
-            // The session has migrated. No closing tag is sent, because a client that reads one does not resume.
+            // This stopping node has migrated the session to another node. Send no `</stream:stream>`, because the client would
+            // then not try to resume.
             (true, true, _) => return Ok(Done::Closed),
-            // No final acknowledgement is sent, because the session's new node reports the count of handled stanzas.
+            // The session has moved to another node. Send no final XEP-0198 acknowledgement, because that node tells the client
+            // how many stanzas were handled.
             (true, false, _) => self.managed = None,
             (false, false, Some(session)) => session.requests.end_in_rooms(false).await,
             (false, ..) => {}
@@ -85,8 +88,8 @@ impl Connection {
         said.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))?.map(|_| Done::Closed)
     }
 
-    /// Writes the stanzas that are ready. If the session has ended, it stops after the first batch that cannot be written at
-    /// once.
+    /// Writes the session's queued stanzas to the client, batch by batch. If the session has ended, the first batch that blocks
+    /// on the socket is the last one written.
     pub(super) async fn write_what_waits(&mut self) -> io::Result<()> {
         while self.session.as_ref().is_some_and(|session| session.outflow.is_ready(session.handle().outbound())) {
             if self.write_outgoing().await?.is_some() {

@@ -11,8 +11,8 @@ use tokio_rustls::rustls::{CertificateError, Error, RootCertStore};
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// How long before a certificate expires the log starts to warn. Automatic renewals happen earlier, and a manual one needs some
-/// working days.
+/// How long before a certificate expires the node starts to log warnings. An automatic renewal should have happened by then, and
+/// an operator still has time to renew by hand.
 const WARN_BEFORE: Duration = DAY.saturating_mul(14);
 
 /// How often the expiry warning is repeated.

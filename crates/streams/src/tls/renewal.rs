@@ -26,7 +26,7 @@ pub struct Renewal {
     taken: PemContents,
     current: watch::Sender<Tls>,
     warnings: Warnings,
-    /// Why the node refused the files at the last reload, if it did. It is stored so that the same cause is logged only once.
+    /// Why the last reload rejected the certificate or key file, if it did. Kept so that the same cause is logged only once.
     refused: Option<String>,
     look_again: LookAgain,
     asked: mpsc::Receiver<oneshot::Sender<Result<String, String>>>,
@@ -110,8 +110,8 @@ impl Renewal {
         }
     }
 
-    /// Loads the certificate in the files; `None` if they are unchanged. A refused certificate is checked again each time,
-    /// because it may have become valid.
+    /// Reads the certificate and key files; `None` if they hold the certificate that is in use. A certificate that was rejected
+    /// earlier is checked again, because its validity period may have begun since.
     fn renewed(&self, now: SystemTime) -> Result<Option<(PemContents, Tls)>, String> {
         let contents = PemContents::read(&self.files).map_err(|cause| cause.to_string())?;
         if contents == self.taken {

@@ -10,18 +10,18 @@ pub struct ChannelBinding {
 }
 
 impl ChannelBinding {
-    /// The registered name and the data of each type, the strongest first.
+    /// The name and the data of each available channel binding type, the strongest first.
     pub(crate) fn types(&self) -> impl Iterator<Item = (&'static str, &[u8])> {
         let all = [("tls-exporter", &self.exporter), ("tls-server-end-point", &self.server_end_point)];
         all.into_iter().filter_map(|(name, data)| Some((name, data.as_deref()?)))
     }
 
-    /// Whether any type is available. The -PLUS mechanisms are offered only then.
+    /// Whether any channel binding type is available. The -PLUS mechanisms are offered only then.
     pub(crate) fn is_offered(&self) -> bool {
         self.types().next().is_some()
     }
 
-    /// The data of the type that a client names.
+    /// The channel binding data for the type `name`, which the client has chosen.
     pub(crate) fn data(&self, name: &str) -> Option<&[u8]> {
         self.types().find(|(offered, _)| *offered == name).map(|(_, data)| data)
     }

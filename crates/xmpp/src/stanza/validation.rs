@@ -16,8 +16,8 @@ use crate::stanza_error::{Condition, StanzaError};
 /// have up to 1,023 bytes each (RFC 7622 §3.1).
 const TO: Limit = Limit::bytes("to", 3071);
 
-/// When the server serializes a stanza, the result may be at most this factor times the stanza size limit. Logs and queues store
-/// that form, and escapes and expanded namespaces could make it over twenty times as long as the input.
+/// Limits the size of a client's stanza as the server serializes it, as a multiple of the stanza size limit. Logs and queues
+/// store that form. Without this limit, escapes and expanded namespaces could make it over twenty times as long as the input.
 const GROWTH_MAX: usize = 2;
 
 /// A top-level element that is not a valid stanza.
@@ -42,8 +42,9 @@ impl Stanza {
         }
     }
 
-    /// Like `from_element`, but also enforces the size limits for clients. Those do not apply between nodes, because older
-    /// versions forward longer stanzas.
+    /// Validates a client's element and converts it to a stanza. Unlike `from_element`, this also limits the length of `to` and
+    /// the serialized size. Stanzas from other nodes are not limited in this way, because nodes of older versions forward longer
+    /// ones.
     pub(crate) fn from_client(element: Element, stanza_bytes_max: usize) -> Result<Stanza, StanzaFault> {
         let written = Limit::xml_bytes("a stanza with its escapes and namespaces", stanza_bytes_max.saturating_mul(GROWTH_MAX));
         let error = match (TO.check(element.attribute("to").unwrap_or_default()), written.check_len(element.to_string().len())) {
@@ -159,7 +160,8 @@ fn faulty_reply(name: StanzaName, element: &Element, error: StanzaError) -> Opti
         return None;
     }
     let children: Vec<Element> = element.children().cloned().collect();
-    // If `to` is too long, reply from its bare JID, so that the client knows which room refused.
+    // The error reply comes from the stanza's `to`. If `to` is too long, drop its resource, so that the client still sees which
+    // room the error is about.
     let to = element
         .attribute("to")
         .into_iter()

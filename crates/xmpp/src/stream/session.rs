@@ -17,7 +17,8 @@ impl Stream {
         if element.namespace() != ns::CLIENT {
             return Err(unknown(&element));
         }
-        // RFC 6120 §8.1.2.1: the server sets `from`. A wrong one is ignored, because some clients send their occupant JID.
+        // RFC 6120 §8.1.2.1: the server sets `from`. A wrong `from` is overwritten instead of refused, because some clients put
+        // their occupant JID there.
         element.remove("from");
         match Stanza::from_client(element, self.settings.authenticated.stanza_bytes_max) {
             Ok(Stanza::Iq(iq)) if asks_to_bind(&iq, &session.to_bare()) => out.extend(self.refuse(second_bind(iq), session)),

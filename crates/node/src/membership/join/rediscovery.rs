@@ -1,9 +1,9 @@
-//! How members find each other when all their addresses have changed. Meta can record a new address only with a majority, which
-//! needs connections first. So a node that cannot reach a peer sends its address to the seeds, and gets the addresses that the
-//! other nodes have sent.
+//! How the nodes of a cluster find each other when all their addresses have changed. Meta cannot record the new addresses until a
+//! majority is connected again. So a node that cannot reach a peer sends its own address to the configured seed nodes. They reply
+//! with the addresses that other nodes have sent.
 //!
-//! Both sides prove that they know the cluster secret. An address is still only a hint: the transport checks the peer's
-//! certificate.
+//! The node and the seed both prove that they know the cluster secret. An address is still only a hint: the transport checks the
+//! peer's certificate.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -22,7 +22,7 @@ use crate::ticks;
 
 const ASK_EVERY: Duration = Duration::from_secs(1);
 
-/// The longest address that is passed on: a DNS name and a port.
+/// The maximum length of an address that a peer reports: a DNS name, a colon and a port.
 const ADDRESS_BYTES_MAX: usize = 253 + 6;
 
 /// The address that each peer last announced to this node.
@@ -46,7 +46,7 @@ impl Announced {
     }
 }
 
-/// Looks up addresses for the disconnected peers, and passes them to the transport as hints.
+/// Periodically asks the seed nodes for the addresses of disconnected peers, and gives those addresses to the transport to try.
 pub(super) async fn locate(inner: Arc<Inner>, announced: Arc<Announced>) {
     let mut ticks = ticks::every(ASK_EVERY);
     loop {
@@ -66,7 +66,7 @@ pub(super) async fn locate(inner: Arc<Inner>, announced: Arc<Announced>) {
 
 async fn ask_seeds(inner: &Inner) -> BTreeSet<(u32, String)> {
     let Some(entering) = &inner.settings.entering else { return BTreeSet::new() };
-    // `Door` already logs an unreadable secret file.
+    // Do not log an unreadable secret file here: the listener for joining nodes (`Door`) already does.
     let Ok(secrets) = &Secrets::read(&entering.secret_file) else { return BTreeSet::new() };
     let asked = entering.seeds.iter().map(|seed| async move {
         let caller = Some(wire::NodeAt { node: inner.node, peer: inner.advertised.clone() });

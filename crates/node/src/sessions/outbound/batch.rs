@@ -9,8 +9,9 @@ use conclave_xmpp::backlog::{Amount, Outgoing};
 use conclave_xmpp::web_socket::{Framing, message_head};
 use tokio::io::{AsyncWrite, AsyncWriteExt};
 
-/// Up to this many bytes at the start of a write are copied into one slice, because copying a stanza is faster than passing its
-/// three small slices to the kernel. The rest stays shared, so that a slow reader holds little memory of its own.
+/// Up to this many bytes at the start of a vectored write are copied into one buffer. A stanza consists of three small slices,
+/// and copying them is faster than passing each to the kernel. Later stanzas are not copied: they share memory with other
+/// receivers, so a slow client costs little.
 const COPIED_BYTES_MAX: usize = 16 * 1024;
 
 /// The most slices in one write. Linux allows 1024.

@@ -25,10 +25,10 @@ use crate::sessions::session::arrival::NotResumed;
 /// Timeout for each chunk of a node's answer. The snapshot of a session with a long queue has some megabytes.
 const ANSWER_MAX: Duration = Duration::from_secs(2);
 
-/// Timeout for asking the other nodes for an ended session's count of handled stanzas. It allows a few round trips between
-/// distant nodes.
+/// How long this node waits for another node to report the XEP-0198 count of handled stanzas of an ended session. It allows a few
+/// round trips between distant nodes.
 ///
-/// It expires only if no node reports the count, and one node is unresponsive but not yet declared dead.
+/// The wait lasts this long only if no node reports the count and an unresponsive node has not been declared dead yet.
 const COUNT_MAX: Duration = Duration::from_millis(500);
 
 /// Access to the other nodes of the cluster, and to the standby service of this node.
@@ -91,8 +91,8 @@ impl Peers {
         let living: Vec<u32> = self.meta.borrow().incarnations().nodes().collect();
         let standbys = join_all(living.iter().filter(|node| **node != holder).map(|node| self.ask(*node, &wanted)));
         let mut of_holder = std::pin::pin!(self.ask(holder, &wanted));
-        // Ask the holder first, because only its snapshot has the answers that were in flight. Ask the standbys soon afterwards,
-        // so that a frozen holder does not block the resumption.
+        // Prefer the holder: it waits for the answers to the session's pending requests, so its snapshot is more complete than a
+        // standby's. Ask the standbys after a short delay, so that a frozen holder does not block the resumption.
         let early = tokio::select! {
             given = &mut of_holder => Some(given),
             () = sleep(2 * SETTLING_MAX) => None,
@@ -115,7 +115,8 @@ impl Peers {
         }
     }
 
-    /// Asks the other nodes how many stanzas of an ended session they handled; `None` if no node reports a count in time.
+    /// Asks the other nodes for an ended session's XEP-0198 count: how many of the client's stanzas the server has handled.
+    /// `None` if no node reports the count in time.
     pub async fn handled(&self, session: u64) -> Option<u64> {
         let me = self.me.borrow().node;
         let others: Vec<u32> = self.meta.borrow().incarnations().nodes().filter(|node| *node != me).collect();
@@ -144,8 +145,8 @@ impl Peers {
     }
 }
 
-/// Picks the snapshot from the newest journal batch. Fails unless all nodes have answered, because a former standby may still
-/// offer an outdated snapshot.
+/// Picks the session snapshot with the highest journal batch number. Fails if a node was unreachable: that node may have the
+/// newest snapshot, while a former standby offers an outdated one.
 fn newest(answers: Vec<Result<Given, Unreachable>>) -> Result<Option<SessionSnapshot>, Unreachable> {
     let snapshots = answers.into_iter().collect::<Result<Vec<_>, _>>()?.into_iter().filter_map(|given| match given {
         Given::SessionSnapshot(number, snapshot) => Some((number, snapshot)),

@@ -42,8 +42,8 @@ impl ShardTask {
                 if planted::is(Bug::CheckpointAhead) {
                     return answer.give(changes);
                 }
-                // A checkpoint lets Raft truncate the log, so the archive must be synced first. Only the log can restore unsynced
-                // messages.
+                // Sync the archive before the checkpoint is written. The checkpoint lets Raft purge the log, and after a crash
+                // only the log can restore unsynced archive records.
                 self.shared.archives.synced(self.shard, || answer.give(changes));
             }
             Step::Freeze(answer) => {

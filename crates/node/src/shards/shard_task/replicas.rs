@@ -44,7 +44,7 @@ impl Replicas {
         self.inboxes.write().unwrap_or_else(PoisonError::into_inner).insert(shard, inbox);
     }
 
-    /// Stores the figures of a replica, or removes them if `None`. Returns the previous figures.
+    /// Stores the statistics of a shard's replica, or removes them if `figures` is `None`. Returns the previous statistics.
     pub(super) fn note(&self, shard: u16, figures: Option<ReplicaFigures>) -> Option<ReplicaFigures> {
         let mut all = self.figures.locked();
         match figures {

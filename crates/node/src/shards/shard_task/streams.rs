@@ -1,4 +1,4 @@
-//! The streams to the edges, as the replica holds them.
+//! The replica's ends of its streams to the edges.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -32,8 +32,10 @@ const LOOK: Duration = Duration::from_secs(1);
 /// The maximum backoff between fetch attempts. The node keeps retrying, because a peer may have repaired its own copy.
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 
-/// A damaged segment raises the alarm when the backoff reaches this value, after three failed fetches. Missing segments raise the
-/// alarm only at [`PAUSE_MAX`]: every new replica lacks segments, and its peers may still be fetching too.
+/// The retry backoff at which a damaged segment raises the alarm. It is reached after three failed fetches.
+///
+/// Missing segments raise the alarm later, at [`PAUSE_MAX`], because they are normal: every new replica lacks segments, and its
+/// peers may still be fetching them too.
 const PAUSE_OF_ALARM: Duration = Duration::from_secs(8);
 
 pub(super) const PIECE_BYTES: usize = 1024 * 1024;
@@ -106,7 +108,8 @@ impl Archives {
 
     async fn fetch_from_any(&self, cluster: &Cluster, shard: u16, lack: &Lack) -> bool {
         let voters = cluster.meta().borrow().placement(shard).map(|placement| placement.voters.clone()).unwrap_or_default();
-        // The segments that are now intact here, collected over all peers. Each peer may supply different ones.
+        // The names of the segments that need no more fetching. The set grows from peer to peer, because each peer may supply
+        // different segments.
         let mut whole = BTreeSet::new();
         for node in voters.into_iter().filter(|node| *node != cluster.me().borrow().node) {
             let Some(channel) = cluster.raft().channel(NodeId(node.into())) else { continue };
@@ -133,10 +136,12 @@ impl Archives {
         let here: BTreeMap<String, u64> = found.reader.segments().into_iter().map(|info| (info.name, info.bytes)).collect();
         let is_here = |segment: &wire::Segment| here.get(&segment.name).is_some_and(|bytes| *bytes >= segment.bytes);
         let wanted = |segment: &&wire::Segment| is_wanted(lack, &segment.name, segment.first) && !is_here(segment);
-        // Check each segment just before fetching it: installing one may evict older ones.
+        // Skip segments whose records the local archive has expired or evicted. Check this just before each fetch, because
+        // installing one segment may evict older records.
         let is_deleted = |segment: &wire::Segment| segment.last <= found.reader.forgotten();
         for segment in has.segments.iter().rev().filter(wanted).filter(|segment| !is_deleted(segment)) {
-            // The temporary file is on the archives' file system, but outside any shard's directory.
+            // Download into a temporary file. It is on the archives' file system so that it can be moved into the shard's
+            // directory.
             let file = self.dir.join(format!("{shard}.fetched"));
             let keep_free = self.disk_reserve.load(Ordering::Relaxed) / 2;
             receive(&mut peer, shard, segment, &file, keep_free).await.map_err(|unreceived| unreceived.why)?;
@@ -171,8 +176,8 @@ fn is_wanted(lack: &Lack, name: &String, first: u64) -> bool {
     lack.upto.is_some_and(|upto| first <= upto) || lack.damaged.contains(name)
 }
 
-/// Checks that the peer's archive covers the records that are missing here. The peer must have no gap itself, because an archive
-/// with a gap may split its records into segments differently.
+/// Checks that the peer's archive extends to the last record that is missing on this node. Also rejects a peer that lacks records
+/// itself, because its segment boundaries may differ from those of a complete archive.
 fn check_reach(has: &wire::ListReply, lack: &Lack) -> Result<(), String> {
     if has.missing.is_some() {
         return Err("the peer's archive is incomplete too".to_owned());

@@ -23,7 +23,7 @@ pub fn name_node(node: u32, cluster: &str) {
     let _ = NAMED.set(Named { node, cluster: cluster.to_owned() });
 }
 
-/// Wraps the event format `F`, and appends fields to each line that it writes.
+/// Wraps the log format `F`. Appends the event name, the node, the cluster and the count of suppressed repeats to each line.
 pub(super) struct Lines<F> {
     format: F,
     is_json: bool,
@@ -58,7 +58,7 @@ where
     }
 }
 
-/// Appends the fields to a text line, so that the message comes first.
+/// Appends the count of suppressed repeats, the event name, the node and the cluster to a plain-text log line, after the message.
 fn add_to_text(line: &mut String, name: Option<&str>, named: Option<&Named>, left_out: u64) -> fmt::Result {
     line.truncate(line.trim_end().len());
     if left_out > 0 {
@@ -73,7 +73,8 @@ fn add_to_text(line: &mut String, name: Option<&str>, named: Option<&Named>, lef
     writeln!(line)
 }
 
-/// Appends the fields to a JSON object. The existing members stay unchanged, so that older log parsers keep working.
+/// Adds the event name, the node, the cluster and the count of suppressed repeats to a JSON log line. The existing keys stay
+/// unchanged, so that older log parsers keep working.
 fn add_to_object(line: &mut String, name: Option<&str>, named: Option<&Named>, left_out: u64) -> fmt::Result {
     let Some(object) = line.trim_end().strip_suffix('}') else { return Ok(()) };
     line.truncate(object.len());

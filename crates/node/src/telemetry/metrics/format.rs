@@ -1,5 +1,5 @@
-//! The two text formats of metrics: the Prometheus text format 0.0.4, which every reader understands, and OpenMetrics 1.0.0 for
-//! readers that ask for it.
+//! The two text formats of metrics: the Prometheus text format 0.0.4, which every scraper understands, and OpenMetrics 1.0.0 for
+//! scrapers that ask for it.
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Format {

@@ -35,8 +35,8 @@ impl ClusterStatus {
         self.by_text(|_, figures| figures.alarms.values().cloned().collect())
     }
 
-    /// The entries of `reasons` that are not alarms. Commands wait for these faults to clear, but not for alarms, because
-    /// clearing an alarm may need a restart.
+    /// The entries of `reasons` that are not alarms. CLI commands that wait for a healthy cluster wait only for these to clear,
+    /// because an alarm may last until its node is restarted.
     pub fn faults(&self) -> Vec<String> {
         let alarms = self.alarms();
         self.reasons.iter().filter(|reason| !alarms.contains(reason)).cloned().collect()

@@ -10,14 +10,16 @@ use crate::admin::operations::cluster::RemoveNode;
 use crate::admin::{AdminRequest, identity};
 use crate::cli::args::WhichNode;
 
-/// Removes a node. If `wait` has a timeout, waits until the node is gone and the cluster is healthy. If the local node is the one
-/// removed, it exits, and the command reads the confirmation from its data directory.
+/// Removes a node from the cluster. With `wait`, waits up to that many seconds until the node is gone and the cluster is healthy.
+///
+/// A removed node exits. So if the command removes the node that it talks to, it reads the confirmation from that node's data
+/// directory.
 pub(super) fn remove(number: u32, wait: Option<u64>, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let dir = which.directory()?;
     let has_left = || identity::removed(&dir) == Some(number);
     let said = format!("node {number} is being removed; delete its directory when `conclave cluster status` no longer lists it");
     match (decide(which, &AdminRequest::Remove(RemoveNode { node: number }), &said, out), wait) {
-        // A node without replicas may exit before it has answered.
+        // The removal succeeded, but the node exited before it answered. That can happen if it had no replicas to hand over.
         (Err(_), _) if has_left() => {}
         (Err(error), _) => return Err(error),
         (Ok(()), None) => return Ok(()),

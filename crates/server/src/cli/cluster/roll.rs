@@ -62,8 +62,8 @@ pub(super) fn roll(asked: &ClusterRoll, which: &WhichNode, out: &mut impl Write)
     }
 }
 
-/// All members of the cluster, in restart order. Nodes that an earlier attempt left drained or stopped come first, because they
-/// block other drains. Meta's leader comes last, so that its leadership moves only once.
+/// All nodes of the cluster, in restart order. Nodes that an interrupted `cluster roll` left drained or stopped come first,
+/// because no other node can drain until they serve again. Meta's leader comes last, so that meta changes its leader only once.
 fn in_turn(status: &ClusterStatus) -> Vec<NodeLine> {
     let leader = status.groups.iter().find(|group| group.shard.is_none()).and_then(|group| group.leader);
     let belongs = |node: &&NodeLine| !matches!(node.stands, NodeStands::Invited | NodeStands::Leaving);
@@ -75,7 +75,7 @@ fn in_turn(status: &ClusterStatus) -> Vec<NodeLine> {
 fn restart(node: &NodeLine, asked: &ClusterRoll, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let number = node.node;
     let command = filled_in(&asked.run, node)?;
-    // Wait only for the other nodes, because an earlier attempt may have left this node drained or stopped.
+    // Require only the other nodes to be up. An interrupted `cluster roll` may have left the node to restart drained or stopped.
     let others_serve = |status: &ClusterStatus| {
         let down = status.nodes.iter().find(|line| line.node != number && line.stands == NodeStands::Down);
         down.map_or(Ok(()), |line| Err(format!("node {} is down", line.node)))
@@ -84,7 +84,8 @@ fn restart(node: &NodeLine, asked: &ClusterRoll, which: &WhichNode, out: &mut im
         until(asked.timeout, which, out, others_serve)?;
         drain_when_safe(number, Some(asked.timeout), which, out)?;
         await_drained(number, which)?;
-        // Continue even if stopping can never be safe, as in a cluster of two nodes.
+        // Wait as long as waiting can make the stop safe. Then restart the node regardless: in a cluster of two nodes, for
+        // example, stopping one is never safe.
         after_drain(number, true, asked.timeout, which, out)?;
     }
     say(out, &format!("node {number} is drained; running: {command}"))?;

@@ -1,5 +1,5 @@
-//! Gets a session for a resuming client, or for a migration from a stopping node. The session comes from its current owner on
-//! this node, or from another node.
+//! Takes over a resumable session, either because its client resumes it here, or because a stopping node migrates it here. The
+//! session may be on this node already, or on another node.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,14 +17,15 @@ use crate::sessions::resumption::standby::Migration;
 use crate::sessions::session::arrival::{Arrived, Claim, NotResumed, arrive, locate};
 use crate::sessions::session::handle::{EndCause, SessionHandle};
 
-/// How long a resuming client waits for its session. Meta declares an unresponsive node dead in half of this time.
+/// How long a resuming client waits for its session. This is twice the time that meta needs to declare an unresponsive holder
+/// dead.
 const CLAIM_MAX: Duration = Duration::from_secs(10);
 
 const AGAIN_AFTER: Duration = Duration::from_millis(50);
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Unclaimed {
-    /// The session does not exist any more. Holds the count of its handled stanzas, if that is known.
+    /// The session has ended. Holds the number of the client's stanzas that the server handled (XEP-0198), if known.
     Gone(Option<u64>),
     /// The session may still exist, but cannot be resumed here now. The server must not answer `<failed/>`, because the client
     /// would then discard its state.
@@ -33,7 +34,8 @@ pub enum Unclaimed {
     TooHigh(u64),
 }
 
-/// Guards a session while it is handed to a connection. If that connection is gone, dropping the guard parks the session.
+/// Holds a session on its way to the connection that resumes it. If that connection closes first, dropping this value parks the
+/// session.
 struct Claimed(Option<Box<Parked>>);
 
 impl Drop for Claimed {
@@ -43,12 +45,12 @@ impl Drop for Claimed {
 }
 
 impl Parking {
-    /// Claims the session that `token` names, for a client that has received `has` stanzas. If this future is dropped or times
-    /// out, a session that still arrives is parked on this node.
+    /// Takes over the session with the resumption token `token`. `has` is the number of stanzas that the client has received. The
+    /// takeover continues even if this future is dropped or times out; the session is then parked on this node.
     pub async fn claim(self: &Arc<Self>, account: &BareJid, token: &str, has: u32) -> Result<Box<Parked>, Unclaimed> {
         let session = management::session_of(&self.secret, account, token).ok_or(Unclaimed::Gone(None))?;
-        // If the client has already acknowledged more than `has`, this attempt is stale. It must not take the session from the
-        // newer connection.
+        // If the client has acknowledged more than `has` stanzas, it did so on a newer connection. This resumption attempt is
+        // then stale, and must not take the session from that connection.
         let is_overtaken = |handle: &Arc<SessionHandle>| {
             handle.session.id == session && handle.outbound().with(|backlog| backlog.is_acknowledged_beyond(has))
         };
@@ -118,8 +120,10 @@ impl Parking {
         }
     }
 
-    /// Moves a session to this node. Returns `None` if the local copy in `here` is still current. The account's home is always
-    /// asked, because the session may have moved to another node without this one knowing.
+    /// Fetches a session from the node that holds it. `here` is this node's copy of the session, if any. Returns `None` if that
+    /// copy is current, so that nothing needs fetching.
+    ///
+    /// Always asks the account's home for the holder, because another node may have taken the session over unnoticed.
     async fn fetch(
         &self,
         account: &BareJid,
@@ -152,7 +156,8 @@ impl Parking {
 }
 
 impl Parked {
-    /// Replaces the previous owner's `ClaimTicket` with that of the session's new owner.
+    /// Stores `place` in the session: the resuming connection's position in the queue of connections that want this session. The
+    /// previous connection's position is dropped.
     fn at(mut self: Box<Self>, place: ClaimTicket) -> Box<Parked> {
         self.ticket.place = place;
         self

@@ -17,7 +17,8 @@ use crate::sessions::hub::{HomeDecision, Hub};
 use crate::sessions::session::handle::SessionHandle;
 
 impl Requests {
-    /// Sends an IQ to the account's home. A `set` waits for the home, so that the client's next stanza sees the change.
+    /// Sends an IQ to the account's home. For a `set`, this waits for the home's answer, so that the change takes effect before
+    /// the client's next stanza. A `get` runs in the background.
     pub async fn ask_account(&self, request: AccountIq) {
         if request.iq.kind == IqKind::Set {
             let result = self.set(&request).await;
@@ -30,12 +31,13 @@ impl Requests {
         });
     }
 
-    /// Asks a room for the account of an occupant, and then sends the `get` to that account's home.
+    /// Handles an IQ `get` that an occupant's account must answer. Asks the room which account that is, and then queries that
+    /// account's home.
     pub(super) async fn ask_account_through(&self, room: BareJid, iq: Iq) {
         let (turn, hub, handle) = (self.turn().await, self.hub.clone(), self.handle.clone());
         let judged = hub.ask(&handle, hub.shard_of(&room), RequestKind::Room(room, Stanza::Iq(iq.clone())), Default::default());
         tokio::spawn(async move {
-            // On any other verdict, the room or the edge has already sent the client an answer.
+            // Only `AskAccount` needs more work. In all other cases, the room or the edge has already answered the client.
             if let Ok(Some(Verdict::AskAccount(account))) = judged.await {
                 let request = AccountIq { account, sender: handle.session.jid.clone(), iq };
                 let decision = get(&hub, &request);
@@ -62,12 +64,14 @@ impl Requests {
     }
 }
 
-/// Whether the homes decide IQs to accounts. Below feature level 8, they only store and return vCards, and this node decides.
+/// Whether an IQ to an account is decided by the account's home. Below feature level 8, this node decides the IQ itself, and the
+/// home only stores and returns vCards.
 fn homes_decide(hub: &Hub) -> bool {
     hub.service().feature_level >= AccountIq::SINCE_LEVEL
 }
 
-/// This node filters the vCard of an occupant itself. At the home, parsing a large vCard for each request would delay the shard.
+/// Sends an IQ `get` to the account's home. If the IQ was addressed to a room occupant, this only fetches the stored vCard, and
+/// this node filters it. Parsing a large vCard at the home for each request would delay the shard.
 fn get(hub: &Hub, request: &AccountIq) -> HomeDecision {
     let account = &request.account;
     let kind = if homes_decide(hub) && !request.is_through_room() {
@@ -84,7 +88,8 @@ async fn answer_get(handle: &Arc<SessionHandle>, request: AccountIq, decision: H
         Ok(Some(Verdict::VCard(vcard))) => Some(AccountData::default().apply(&DataChange::VCard(vcard)).decide(&request)),
         _ => None,
     };
-    // Many replies with avatars at once could overflow the queue of a slow client, which would end its session.
+    // Send an error instead of a reply that does not fit into the client's queue. Many vCards with avatars could overflow the
+    // queue of a slow client, which would end its session.
     let fits = |reply: &Encoded| handle.outbound().takes_reply(Amount { stanzas: 1, bytes: reply.rest.len() });
     let result = match outcome {
         Some(Ok(AccountOutcome::Reply(reply))) => Some(reply).filter(fits).ok_or_else(crowded),
