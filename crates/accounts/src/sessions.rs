@@ -37,11 +37,11 @@ pub struct BoundSessions {
 /// A session that holds a resource.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct BoundSession {
-    /// Its full JID and its id.
+    /// The session's full JID and id.
     pub session: Session,
     /// The node incarnation that has the session's connection.
     pub attachment: Attachment,
-    /// The priority of its presence (RFC 6121 §4.7.2.3); `None` if it has sent no presence, or is unavailable.
+    /// The priority of the session's presence (RFC 6121 §4.7.2.3); `None` if the session has sent no presence, or is unavailable.
     pub priority: Option<i8>,
     /// `Some` if the client can resume the session at any node. Since feature level 5.
     pub resumption: Option<Resumption>,
@@ -68,14 +68,15 @@ pub enum SessionRequest {
         /// The node incarnation that has the session's connection.
         attachment: Attachment,
     },
-    /// Binds the session again after its node was wrongly declared dead. This fails if another session has taken the full JID
-    /// meanwhile. However, an older session of the same node is replaced, because it merely rebound first.
+    /// Binds the session again after its node was wrongly declared dead. Fails if another session has taken the full JID
+    /// meanwhile, unless that is an older session of the same node. A node's sessions rebind in any order, and the newer one must
+    /// win.
     Rebind {
         /// The session.
         session: Session,
         /// The node incarnation that has the session's connection.
         attachment: Attachment,
-        /// The priority of its presence; `None` if it is unavailable.
+        /// The priority of the session's presence; `None` if the session is unavailable.
         priority: Option<i8>,
     },
     /// The session has ended.
@@ -83,15 +84,15 @@ pub enum SessionRequest {
         /// The session.
         session: Session,
     },
-    /// The session is available with a priority, or unavailable.
+    /// Sets whether the session is available, and with which presence priority.
     Presence {
         /// The session.
         session: Session,
         /// `None` if the session is unavailable.
         priority: Option<i8>,
     },
-    /// Makes the session resumable at any node. The request is sent again with a higher `shards` before the session uses another
-    /// shard. Since feature level 5.
+    /// Makes the session resumable at any node. `shards` counts the shards that the session uses, so its node repeats this
+    /// request before the session uses one more. Since feature level 5.
     Resumable {
         /// The session.
         session: Session,
@@ -111,7 +112,7 @@ pub enum SessionChange {
         session: Session,
         /// The node incarnation that has the session's connection.
         attachment: Attachment,
-        /// The priority of its presence; `None` if it is unavailable. A new session has sent no presence yet.
+        /// The priority of the session's presence; `None` if the session is unavailable, as every new session is.
         priority: Option<i8>,
         /// The session that loses the full JID.
         replaces: Option<Replaced>,
@@ -121,7 +122,7 @@ pub enum SessionChange {
         /// The session.
         session: Session,
     },
-    /// The session is available with a priority, or unavailable.
+    /// The session's availability or presence priority changes.
     Priority {
         /// The session.
         session: Session,
@@ -165,8 +166,8 @@ pub enum SessionChange {
 pub enum SessionRefusal {
     /// The account has reached its session limit.
     TooMany,
-    /// The session that has the full JID has this id, which is higher than the requester's. The requester must retry with a
-    /// higher id, because rooms treat the higher id as the newer session.
+    /// A session with a higher id has the full JID; the value is that id. The requester must retry with an even higher id,
+    /// because rooms take the session with the higher id for the newer one.
     Behind(u64),
     /// A newer session holds the full JID.
     Replaced,
@@ -226,7 +227,7 @@ impl BoundSessions {
         Ok(Some(SessionChange::Bound { session, attachment, priority: None, replaces }))
     }
 
-    /// Does not check the account's session limit, because the session passed that check when it first bound.
+    /// Decides a `Rebind` request. Skips the account's session limit, because the session passed that check when it first bound.
     fn rebind(
         &self,
         session: &Session,
@@ -296,8 +297,8 @@ impl BoundSessions {
         Vec::new()
     }
 
-    /// Returns the session that had the full JID until now. Ignores the change's `replaces` field, so that the session that is
-    /// actually replaced always gets notified.
+    /// Binds `session`, and returns the session that loses the full JID, if any. Looks that session up in the current state
+    /// instead of trusting `replaces` in the logged change, so that the right session is always notified.
     fn apply_bound(&mut self, session: &Session, attachment: Attachment, priority: Option<i8>) -> Vec<Replaced> {
         let held = self.take(&session.jid);
         self.put(BoundSession { session: session.clone(), attachment, priority, resumption: None });
@@ -320,7 +321,8 @@ impl BoundSessions {
         if self.data.ptr_eq(&target.data) {
             return Vec::new();
         }
-        // Compare pointers: comparing the contents would read every avatar in the shard whenever one vCard changes.
+        // Find the changed accounts by comparing pointers. Account data includes vCards, so comparing contents would read every
+        // avatar in the shard.
         let put = target.data.iter().filter(|(account, new)| !self.data.get(*account).is_some_and(|old| std::ptr::eq(old, *new)));
         let gone = self.data.iter().filter(|(account, _)| !target.data.contains_key(*account));
         let changes = |account| self.data(account).changes_to(&target.data(account));

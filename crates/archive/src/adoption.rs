@@ -1,8 +1,10 @@
-//! Adopts segments that were fetched from another replica.
+//! Adoption: adds a segment that was fetched from another replica to the local archive.
 //!
-//! An adopted segment may partly overlap local ones, because a new replica starts in the middle of a segment. The local records
-//! after the adopted segment are then appended again, so that all later segment boundaries match those of the other replicas. If
-//! the node crashes at any step, the next start completes the adoption.
+//! A new replica starts archiving in the middle of the other replicas' segment, so its segment boundaries differ from theirs. A
+//! fetched segment may therefore end inside a local one. The later local records are then rewritten into new segments, whose
+//! boundaries match those of the other replicas.
+//!
+//! If the node crashes at any step, the next start completes the adoption.
 
 use std::io;
 use std::path::Path;
@@ -21,11 +23,12 @@ use crate::sync_mark::Synced;
 use crate::{Position, names};
 
 impl Archive {
-    /// Verifies a segment from another replica, and moves `file` into the archive, which must be on the same file system. The
-    /// segment replaces the local copies of its records, even damaged ones. Adopt the newest segment first.
+    /// Verifies `file`, a segment from another replica, and moves it into the archive. Both must be on the same file system. The
+    /// segment replaces the local copies of its records, even damaged ones. If there are several segments, adopt the newest
+    /// first.
     ///
-    /// The adopted segment may end inside a local one. If the local records that follow are damaged, they count as
-    /// [`missing`](Self::missing).
+    /// If the segment ends inside a local one, the later local records are rewritten. Damaged ones cannot be rewritten, and then
+    /// count as [`missing`](Self::missing).
     pub fn adopt_segment(&mut self, name: &str, file: &Path) -> Result<(), Damage> {
         let first = names::segment_first(name).ok_or_else(|| Damage::new(file, 0, format!("invalid segment name {name:?}")))?;
         let shared = Arc::clone(&self.shared);
@@ -45,7 +48,7 @@ impl Archive {
         self.place(&summary).inspect_err(|_| self.is_unfinished = true)
     }
 
-    /// Completes an adoption that a crash interrupted.
+    /// Finishes adding a segment from another replica, if a crash interrupted that.
     pub(crate) fn finish_adopting(&mut self) -> io::Result<()> {
         for first in names::list(&self.dir, names::GOT)? {
             let got = names::path(&self.dir, first, names::GOT);
@@ -85,7 +88,8 @@ impl Archive {
         self.sync()
     }
 
-    /// Appends the records of the `.old` segments, which the adoption moved aside. Stops at the position `before`, if given.
+    /// Appends the records of the `.old` files: local segments that were renamed to make way for a segment from another replica.
+    /// Stops at the position `before`, if given.
     fn append_old(&mut self, before: Option<Position>) -> io::Result<()> {
         let (old, mut is_damaged) = (names::list(&self.dir, names::OLD)?, false);
         for first in old.iter().copied().filter(|first| before.is_none_or(|before| *first < before.0)) {
@@ -121,7 +125,8 @@ impl Archive {
         Ok(())
     }
 
-    /// Scans an `.old` segment, which the adoption moved aside. The scan may skip records that the open segment already has.
+    /// Scans an `.old` file: a local segment that was renamed to make way for a fetched one. The scan may skip records that the
+    /// open segment already has.
     fn scan_rest(&self, path: &Path, first: u64) -> io::Result<Scan> {
         match self.tail.as_ref().filter(|tail| tail.segment.first == first) {
             Some(tail) => scan_after(path, first, tail.bytes),
@@ -129,8 +134,8 @@ impl Archive {
         }
     }
 
-    /// The highest log index that adopting `new` would lose, if any. An adoption may have to copy local segments, and cannot copy
-    /// damaged records.
+    /// Adding the fetched segment `new` may require rewriting local segments, which loses their damaged records. Returns the
+    /// highest log index that could be lost in this way, if any.
     fn lost_on_the_way(&self, new: &SegmentSummary) -> io::Result<Option<u64>> {
         let view = self.shared.view();
         let touched = self.touched(&view.segments, new);
@@ -161,7 +166,8 @@ impl Archive {
         let is_open = self.tail.as_ref().is_some_and(|tail| tail.segment.first == segment.first);
         let is_same = segment.first == new.first.0;
         let is_lost = matches!(segment.index, Index::Lost { .. });
-        // All replicas close a segment at the same record, so `new` replaces a closed one with the same start.
+        // A segment with a lost index has no known end. If it is closed and starts where `new` starts, `new` covers it anyway,
+        // because all replicas close a segment at the same record.
         is_same && is_lost && !is_open || segment.begin() >= new.first && self.end(segment) <= new.last
     }
 
@@ -174,9 +180,9 @@ impl Archive {
     }
 }
 
-/// Scans a segment. If it is damaged, the scan starts at the offset `bytes`.
+/// Scans a segment from its start or, if the segment is damaged, from the offset `bytes`.
 ///
-/// The caller has the skipped bytes in another segment with the same first record. Such segments differ only in length.
+/// Skipping loses nothing: the caller has another copy of this segment that is `bytes` long, and copies differ only in length.
 fn scan_after(path: &Path, first: u64, bytes: u64) -> io::Result<Scan> {
     match Live::scan(path, first) {
         (_, Ok(())) => Scan::new(path, first),

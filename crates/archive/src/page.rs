@@ -25,8 +25,8 @@ struct Hit {
 pub fn page(shared: &SharedArchive, view: &SegmentsSnapshot, query: &RecordQuery) -> io::Result<RecordPage> {
     let missing = shared.missing().filter(|missing| query.after.is_none_or(|after| after < (missing.upto, u32::MAX)));
     let Some(missing) = missing else { return page_of_whole(view, query) };
-    // The query's range includes missing records. The query succeeds only if it pages backwards and fills its page before it
-    // reaches them.
+    // This replica may lack records up to `missing.upto`, and the query's range includes them. The query succeeds only if it
+    // pages backwards and newer records fill the whole page.
     let after = RecordQuery { after: Some((missing.upto, u32::MAX)), ..query.clone() };
     let page = if query.backwards { page_of_whole(view, &after)? } else { RecordPage::default() };
     if page.records.len() < query.max || !query.backwards {
@@ -48,7 +48,7 @@ fn find(view: &SegmentsSnapshot, query: &RecordQuery) -> io::Result<(Vec<Hit>, b
     // Look for one extra record, to learn whether this is the last page.
     let wanted = query.max.saturating_add(1);
     let mut hits = Vec::new();
-    // How many of the owner's records are in closed segments that the loop has not searched yet.
+    // How many records of `query.owner` remain in the closed segments that the loop has yet to search.
     let mut left = view.closed.get(&query.owner).copied().unwrap_or(0);
     for step in 0..view.segments.len() {
         let at = if query.backwards { view.segments.len() - 1 - step } else { step };
@@ -73,7 +73,7 @@ fn find(view: &SegmentsSnapshot, query: &RecordQuery) -> io::Result<(Vec<Hit>, b
     Ok((hits, complete))
 }
 
-/// Each record has its own checksums, so it is readable even if other parts of its segment are damaged.
+/// Reads the records at `hits`. Damage elsewhere in a segment does not matter, because each record has its own checksums.
 fn read(view: &SegmentsSnapshot, owner: u64, hits: &[Hit]) -> io::Result<Vec<Record>> {
     let mut records = Vec::with_capacity(hits.len());
     for same_segment in hits.chunk_by(|one, next| one.segment == next.segment) {
@@ -86,7 +86,8 @@ fn read(view: &SegmentsSnapshot, owner: u64, hits: &[Hit]) -> io::Result<Vec<Rec
     Ok(records)
 }
 
-/// Reads one record. Fails if records at or after `position` may be missing, because a missing record may have wiped this one.
+/// Reads one record. Fails if this replica may lack records at or after `position`: one of them could be a retraction that
+/// requires this record to be erased.
 pub fn get(shared: &SharedArchive, view: &SegmentsSnapshot, owner: u64, position: Position) -> io::Result<Option<Record>> {
     match shared.missing().filter(|missing| position.0 <= missing.upto) {
         Some(missing) => Err(missing.damage.clone().into()),

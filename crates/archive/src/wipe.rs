@@ -18,21 +18,21 @@ use crate::{ArchiveReader, Position, Record, RecordQuery, page};
 /// How many records one call of `wipe_slice` handles. A call takes a few milliseconds.
 const SLICE_RECORDS: usize = 2048;
 
-/// A wipe writes `Filler`s only if they free at least this many bytes, and at least 1/64 of the segment. They are costly, because
-/// the whole segment must be reindexed.
+/// A wipe can free space by replacing adjacent records with one placeholder record (`Filler`). That requires reindexing the whole
+/// segment, so it must free at least this many bytes, and at least 1/64 of the segment.
 const GAIN_BYTES_MIN: u64 = 64 * 1024;
 
-/// The progress of wiping all records of one owner.
+/// The progress of wiping all records of one owner, that is, one room or account.
 #[derive(Debug)]
 pub struct OwnerWipe {
     owner: u64,
-    /// The remaining segments, by their first log index. Each gets two passes: the first replaces adjacent records with
-    /// `Filler`s, and the second wipes the other records.
+    /// The segments still to be wiped, by their first log index. Each gets two passes. The first replaces each run of the owner's
+    /// adjacent records with one placeholder (`Filler`). The second zeroes the bodies of the owner's remaining records.
     segments: VecDeque<u64>,
     /// The last record that the current pass has handled; `None` at the start of a pass.
     after: Option<Position>,
-    /// The runs of adjacent records found in the first pass over a segment, and the `Archive::layout` for which their offsets are
-    /// valid. `None` in the second pass.
+    /// The runs of adjacent records to wipe that the first pass over a segment has found; `None` in the second pass. The number
+    /// is `Archive::layout` at the start of the pass. If that changes, the runs' offsets are stale and the pass restarts.
     runs: Option<(Runs, u64)>,
     wiped: u64,
 }
@@ -45,8 +45,8 @@ impl Archive {
         Ok(self.wipe_all(&[(owner, index, part)])? == 1)
     }
 
-    /// Like `wipe`, for many records given as `(owner, index, part)`. The records of one segment share their syncs. Returns how
-    /// many of the records exist.
+    /// Like `wipe`, for many records given as `(owner, index, part)`. It syncs per segment, not per record. Returns how many of
+    /// the records exist.
     pub fn wipe_all(&mut self, records: &[(u64, u64, u32)]) -> io::Result<usize> {
         let mut found: BTreeMap<u64, (Arc<ArchiveSegment>, Vec<IndexEntry>)> = BTreeMap::new();
         for (owner, index, part) in records {
@@ -58,10 +58,10 @@ impl Archive {
         Ok(found.values().map(|(_, entries)| entries.len()).sum())
     }
 
-    /// Wipes all records of an owner, and frees their space. `within` must cover their log indexes. Returns how many of the
-    /// owner's record headers remain.
+    /// Wipes all records of `owner` (a room or account), and frees their space. `within` must cover their log indexes. Returns
+    /// how many of the records remain as a header with a zeroed body.
     ///
-    /// Skips damaged records, so repeat the call as described at [`wipe`](Self::wipe).
+    /// Damaged records are skipped. Repeat the call after a restart, and after adopting another replica's copy of a segment.
     pub fn wipe_owner(&mut self, owner: u64, within: RangeInclusive<u64>) -> io::Result<u64> {
         let mut wipe = self.begin_wipe(owner, within);
         while !self.wipe_slice(&mut wipe)? {}
@@ -107,7 +107,8 @@ impl Archive {
         Ok(wipe.segments.is_empty())
     }
 
-    /// The records of these owners in the segments that overlap `within`, one segment per item. Skips gaps and damage.
+    /// The records whose `owner` is in `owners`, from the segments that overlap the log indexes `within`. Each item has the
+    /// records of one segment. Missing and damaged records are skipped.
     pub fn records_of_owners(
         &self,
         owners: RangeInclusive<u64>,
@@ -167,7 +168,8 @@ impl Archive {
     }
 }
 
-/// The entries that match a query in the segment `first`. Empty if that segment was removed, or if its index is lost.
+/// The index entries that match `query` in the segment that starts at log index `first`. Empty if that segment was removed, or if
+/// its index entries are lost.
 fn entries(reader: &ArchiveReader, first: u64, query: &RecordQuery) -> io::Result<Vec<IndexEntry>> {
     let selected = reader.read_if_whole(|view| view.by_first(first).map(|segment| segment.select(query, query.max)).transpose());
     Ok(selected?.unwrap_or_default().entries)

@@ -59,7 +59,7 @@ impl Ledger {
         self.sums().elsewhere.change(account, |_| Holdings { rooms, ..Holdings::default() });
     }
 
-    /// How many requests were refused since the last call.
+    /// How many requests were refused for exceeding an account's budget since the last call.
     pub fn take_refused(&self) -> u64 {
         std::mem::take(&mut self.sums().refused)
     }
@@ -84,7 +84,7 @@ impl Part {
         &self.ledger
     }
 
-    /// Records that the budget which one seat or room costs `account` has changed from `before` to `after`.
+    /// Updates the budget usage of `account`. `before` and `after` are the old and new usage of one of its seats or rooms.
     pub fn note(&mut self, account: &BareJid, before: Holdings, after: Holdings) {
         if before != after {
             let change = |held| held + after - before;
@@ -93,7 +93,8 @@ impl Part {
         }
     }
 
-    /// Reserves `more` for an account, if its budgets allow that. The reservation is a new `Part` of this part's ledger.
+    /// Reserves the additional usage `more` for an account, or fails if that would exceed `budgets`. The reservation lasts until
+    /// the returned `Part` is dropped.
     pub fn reserve(&self, account: &BareJid, more: Holdings, budgets: Budgets) -> Result<Part, StanzaError> {
         if more.rooms > 0 && budgets.rooms_max > 0 {
             self.ledger.watcher.get().inspect(|watcher| watcher(account));

@@ -3,10 +3,11 @@
 /// Why a file cannot be decoded. The messages have no subject, because the caller names the file before them.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum EncodingError {
-    /// The first line that is not UTF-8. The 8-bit encodings cannot be distinguished, so the decoder tries none.
+    /// The number of the first line that is not UTF-8. There is no fallback to 8-bit encodings, because they cannot be told
+    /// apart.
     #[error("is not UTF-8 in line {0}, but perhaps Windows-1252 or Latin-1; save it as UTF-8")]
     NotUtf8(usize),
-    /// The first line with a null byte.
+    /// The number of the first line with a null byte.
     #[error("has null bytes in line {0}, perhaps from text in UTF-16 or UTF-32; save it as UTF-8")]
     Null(usize),
     #[error("begins as UTF-16, but is truncated or mixes encodings; save it as UTF-8")]

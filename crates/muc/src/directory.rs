@@ -10,7 +10,7 @@ use crate::listing::{Listing, RoomOrder, RoomPage, RoomQuery};
 /// The public rooms of one shard.
 #[derive(Debug, Default)]
 pub struct Directory {
-    /// Both lists are sorted vectors, because a reply must state the page's position in the whole list.
+    /// The rooms in two sort orders. A reply must state its page's index in the whole list, which a sorted vector gives cheaply.
     by_address: Vec<Arc<Listing>>,
     by_occupants: Vec<Arc<Listing>>,
 }

@@ -1,4 +1,4 @@
-//! Roles (§5.1): what an occupant may do now.
+//! Roles (XEP-0045 §5.1): an occupant's privileges during its stay in a room.
 
 /// The roles, from the fewest privileges to the most.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Hash)]

@@ -11,7 +11,7 @@ use crate::room::Room;
 pub struct Summary {
     /// Whether the room stays when everybody has left.
     pub persistent: bool,
-    /// The other properties that apply, such as "locked" or "moderated".
+    /// The room's properties besides persistence, such as "locked" or "moderated".
     pub traits: Vec<String>,
 }
 
@@ -20,12 +20,13 @@ pub struct Summary {
 pub struct AccountInRoom {
     /// Its affiliation.
     pub affiliation: Affiliation,
-    /// The nicks under which it is in the room.
+    /// The nicks under which the account is in the room.
     pub nicks: Vec<Nick>,
 }
 
 impl Room {
-    /// The account's affiliation and nicks; `None` if it is not an occupant and has no affiliation of its own.
+    /// The account's affiliation and nicks; `None` if the account is neither an occupant nor affiliated. An affiliation of its
+    /// whole domain is not enough.
     pub fn account_in_room(&self, account: &BareJid) -> Option<AccountInRoom> {
         let existing = self.existing.as_deref()?;
         let present = existing.occupants.values().filter(|occupant| occupant.jid == *account);

@@ -12,8 +12,8 @@ use tracing::info;
 /// the queue full retries only after a second. The kernel caps this at `net.core.somaxconn`.
 const BACKLOG: u32 = 65_535;
 
-/// Listens on `address`. The default addresses are `[::]`, which includes IPv4. Where IPv6 is disabled, a default address falls
-/// back to `0.0.0.0`; a configured address does not.
+/// Listens on `address`. `is_default` means that the operator has not configured it. The default `[::]` includes IPv4, and falls
+/// back to `0.0.0.0` where IPv6 is disabled. A configured address has no fallback.
 pub async fn listen(address: SocketAddr, is_default: bool) -> io::Result<TcpListener> {
     let listening = bind(address);
     let cause = match listening {
@@ -25,7 +25,7 @@ pub async fn listen(address: SocketAddr, is_default: bool) -> io::Result<TcpList
     }
     let everywhere = SocketAddr::new(Ipv4Addr::UNSPECIFIED.into(), address.port());
     info!("this machine has no IPv6 ({cause}); listening on {everywhere}");
-    // Report the IPv6 error, which is the more informative one.
+    // If IPv4 fails too, report the IPv6 error, which is more informative.
     bind(everywhere).map_err(|_| cause)
 }
 

@@ -1,4 +1,5 @@
-//! Stores records about the peers in this node's log. They reveal a peer that restarts with lost data.
+//! Stores a record about each peer in this node's log, including how far the peer has synced its own log. With that record, this
+//! node detects a peer that has lost data across a restart.
 
 use std::pin::Pin;
 

@@ -110,7 +110,7 @@ struct Connection {
     /// The login deadline. The server ends the stream if the client has not bound a resource by then.
     deadline: Instant,
     silence: Silence,
-    /// The reason that the metrics record when the session ends. It is not used if the server ends the session or the node stops.
+    /// Why the session ended, for the metrics. Ignored if the server itself ends the session, or if the node stops.
     farewell: SessionEnd,
 }
 
@@ -122,7 +122,7 @@ enum Done {
     StartTls,
 }
 
-/// Why the remaining actions of the stream machine are not carried out.
+/// Why the connection stops executing the queued actions of the XMPP stream's state machine.
 enum Stop {
     Done(Done),
     End(StreamError),
@@ -130,8 +130,8 @@ enum Stop {
 
 enum Woken {
     Read(usize),
-    /// Actions may be ready without a new read: they were held back earlier, or WebSocket frames arrived with the upgrade
-    /// request.
+    /// The connection may have work without reading more: a held-back stanza can proceed, or WebSocket frames arrived together
+    /// with the upgrade request.
     Ready,
     /// An archive query has waited too long for the client's `<a/>`, which would free queue space for the results.
     Unacknowledged,
@@ -156,8 +156,8 @@ impl Connection {
                 Woken::Unacknowledged => self.managed.iter_mut().for_each(|managed| managed.ahead.lose_patience()),
                 Woken::Silence(Measure::GiveUp) => {
                     self.farewell = SessionEnd::Lost;
-                    // If the session can be parked, the connection is dropped without a stream error. A client that reads the
-                    // stream's closing tag would not resume.
+                    // If the session can be parked, just drop the connection. A stream error would close the stream, and a client
+                    // does not resume a closed stream.
                     return if self.park() { Ok(Done::Closed) } else { self.end(ping_unanswered()).await };
                 }
                 Woken::Claimed => {
@@ -191,8 +191,8 @@ impl Connection {
                         self.terms.hub.metrics.turned_away.count(TurnedAway::TooSlow);
                     }
                     if self.terms.shutdown.is_cancelled() {
-                        // The node is stopping, but the client still reads. It gets the answers to its last requests before the
-                        // stream error.
+                        // The node is stopping. Write the queued stanzas before the stream error, so that the client gets the
+                        // answers to its last requests.
                         self.write_what_waits().await?;
                     }
                     return self.end(error).await;
@@ -201,7 +201,8 @@ impl Connection {
             match self.carry_out().await? {
                 ControlFlow::Break(Stop::Done(done)) => return Ok(done),
                 ControlFlow::Break(Stop::End(error)) => return self.end(error).await,
-                // Restarts the silence timer only now, because the server did not read from the client while it waited for homes.
+                // Restart the client's idle timer only after `carry_out`. That call may wait for homes without reading, and such
+                // a wait must not count as the client's silence.
                 ControlFlow::Continue(()) => self.silence = Silence::since(Instant::now()),
             }
         }
@@ -210,8 +211,8 @@ impl Connection {
     /// Waits for the next event. The connection does not read from a client that is over its rate limit.
     async fn woken(&mut self) -> io::Result<Woken> {
         let is_held = !self.actions.is_empty();
-        // This call must precede `self.is_held()`. Otherwise the rate limit's pause could end between the two calls, and no timer
-        // would wake the connection for the waiting stanza.
+        // Get the end of the rate limit's pause before calling `self.is_held()`. In the other order, the pause could end between
+        // the two calls: the stanza would stay held back, with no timer to wake the connection.
         let paced_until = self.paced_until();
         if is_held && !self.is_held() {
             return Ok(Woken::Ready);
@@ -343,8 +344,8 @@ impl Connection {
         let handle = session.handle().clone();
         let OpenSession { requests, outflow, .. } = session;
         let (asks_for_page, rooms_max) = (backpressure::asks_for_page(&stanza), self.terms.rooms_max);
-        // An archive query reserves queue space for its results until the query is handled. An `AckCounter` tracks that, so the
-        // query needs one even without stream management.
+        // An archive query reserves queue space for its results. The space is freed when an `AckCounter` counts the query as
+        // handled, so the query needs a counter even without stream management.
         let acks = self.managed.as_ref().map(|managed| managed.acks.clone());
         let acks = acks.or_else(|| asks_for_page.then(Arc::<AckCounter>::default));
         let unhandled = OnceLock::new();
@@ -373,8 +374,8 @@ impl Connection {
                     };
                     match written {
                         Ok(None) => {}
-                        // The write has failed, but routing must finish: the stanza is already counted, so a resuming client will
-                        // not resend it.
+                        // The write has failed, but routing must finish. Stream management has already counted the client's
+                        // stanza, so the client will not resend it after resuming.
                         Err(error) if unhandled.get().is_some() => return routed.map(|()| Err(error)).await,
                         ended => break ended,
                     }
@@ -404,8 +405,8 @@ impl Connection {
         }
     }
 
-    /// Sends a keepalive that the client's TCP must acknowledge: a space, or a ping frame over WebSocket. The space is skipped if
-    /// the socket is full, because other bytes are then in flight.
+    /// Sends a keepalive that the client's TCP must acknowledge: a space character, or a WebSocket ping. Skips the space if the
+    /// send buffer is full, because the buffered bytes serve the same purpose.
     fn write_blank(&mut self) -> io::Result<()> {
         self.silence.blank = Some(Instant::now());
         if let (Framing::Web, Some(session)) = (self.stream.framing(), &mut self.session) {

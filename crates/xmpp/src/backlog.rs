@@ -4,7 +4,7 @@
 //!  push ─► held back (XEP-0352) ─► waiting ─► released ─► written ─► acknowledged (XEP-0198)
 //! ```
 //!
-//! A stanza gets its XEP-0198 number only after the held-back stage. That stage drops stanzas, which would shift later numbers.
+//! A stanza gets its XEP-0198 number only after the held-back stage, because that stage may still drop it.
 //!
 //! Each stanza is stored with the time at which it was sent. If it is written after a resumption, a `<delay/>` with that time
 //! (XEP-0203) is added on the fly. The stored bytes stay unchanged, so all receivers can share them.
@@ -81,15 +81,16 @@ impl Amount {
 /// Data for the standby: either a full copy of a backlog, or the changes since the previous `Excerpt`.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Excerpt {
-    /// How many stanzas have been discarded from the front.
+    /// How many of the oldest stanzas the backlog has discarded.
     pub before: u64,
-    /// How many stanzas have been numbered in total.
+    /// The XEP-0198 sequence number of the newest stanza.
     pub end: u64,
-    /// The newest numbered stanzas; the last one has the number `end`.
+    /// The newest stanzas, in order. The last one has the sequence number `end`.
     pub stanzas: VecDeque<Outgoing>,
     /// When each of `stanzas` was sent; zero if unknown.
     pub times: VecDeque<Timestamp>,
-    /// If true, `held` replaces the presences of earlier excerpts, which are no longer held back. If false, `held` updates them.
+    /// Whether the presences held back in earlier excerpts have been released. If true, `held` is the complete new list. If
+    /// false, `held` has only updates to the earlier list.
     pub is_held_over: bool,
     /// Presences that are held back while the client is inactive.
     pub held: Vec<Held>,
@@ -128,7 +129,7 @@ impl Excerpt {
 #[derive(Debug)]
 pub struct Backlog {
     stanzas: VecDeque<(Outgoing, Timestamp)>,
-    /// The capacity of `stanzas` when its memory was last freed.
+    /// The capacity that `stanzas` had before it last shrank. It is reserved again when the queue refills.
     last_capacity: u16,
     before: u64,
     written: u64,
@@ -136,9 +137,10 @@ pub struct Backlog {
     acknowledged: u64,
     /// Stanzas after this number must not be written yet.
     released: u64,
-    /// Stanzas after this number must not be written until the client has sent data to this node. See [`Backlog::of`].
+    /// For a session from another node: the number of the last stanza that may be written before the client has sent data to this
+    /// node. `u64::MAX` means no limit. [`Backlog::of`] gives the reason.
     proven: u64,
-    /// Length of the session's escaped JID.
+    /// The length of the session's XML-escaped JID, which is inserted into shared stanzas as `to`.
     to_len: usize,
     waiting_bytes: usize,
     written_bytes: usize,
@@ -155,7 +157,7 @@ pub struct Backlog {
 /// Which stanzas need a `<delay/>` after the last resumption.
 #[derive(Debug)]
 struct Resumed {
-    /// The number of the last stanza that was queued at the resumption.
+    /// The number of the newest stanza in the queue at the time of the resumption. Later stanzas need no `<delay/>`.
     end: u64,
     /// The server's domain, which is the `from` of the `<delay/>`.
     domain: String,
@@ -192,9 +194,9 @@ impl Backlog {
 
     /// Rebuilds a backlog from another node's excerpt. The client may already have received any stanza in `excerpt.stanzas`.
     ///
-    /// Newer stanzas are not written until [`Backlog::prove`]. The client may have abandoned this resumption, and received
-    /// different stanzas with the same numbers from the other node. While this node has not used those numbers, it rejects a
-    /// client's `h` that includes them.
+    /// Newer stanzas wait until the client sends data to this node ([`Backlog::prove`]), because the client may have gone back to
+    /// the other node. If both nodes wrote, different stanzas would get the same numbers. This node could then accept an `h` that
+    /// counts the other node's stanzas.
     pub fn of(excerpt: Excerpt, to_len: usize) -> Backlog {
         let written_bytes = excerpt.stanzas.iter().map(|stanza| stanza.len_with(to_len)).sum();
         let (before, written) = (excerpt.before, excerpt.before + excerpt.stanzas.len() as u64);
@@ -269,18 +271,21 @@ impl Backlog {
         self.released = self.released.max(end);
     }
 
-    /// Records that the client really uses its connection to this node, so that newer stanzas may be written.
+    /// Call when the client sends data after resuming a session from another node. That proves that the client uses this
+    /// connection, so the stanzas queued since the session snapshot may now be written.
     pub fn prove(&mut self) {
         self.proven = u64::MAX;
     }
 
-    /// False if the backlog came from another node and `prove` has not been called since.
+    /// False if the session came from another node, and its client has sent no data to this node since resuming.
     pub fn is_proven(&self) -> bool {
         self.proven == u64::MAX
     }
 
-    /// If the client's count `h` is too high, returns how many stanzas were written. Always `None` before `prove`, because the
-    /// former node may have written the extra stanzas.
+    /// If the client's count `h` exceeds the number of written stanzas, returns that number.
+    ///
+    /// Returns `None` if the session came from another node and its client has sent no data here yet: that node may have written
+    /// the extra stanzas.
     pub fn falls_short_of(&self, h: u32) -> Option<u64> {
         match counted(h, self.before, self.written) {
             Err(Miscount::High(sent)) if self.is_proven() => Some(sent),
@@ -421,5 +426,5 @@ impl Backlog {
 /// The capacity that an empty backlog keeps, so that a single message needs no allocation.
 const IDLE_STANZAS_MAX: usize = 4;
 
-/// The largest capacity that is reserved in one step.
+/// The most capacity that a shrunken queue reserves at once when it refills.
 const RESERVED_STANZAS_MAX: usize = 64;

@@ -5,8 +5,8 @@ use std::ops::Range;
 
 use crate::{Condition, Element, ErrorKind, Limit, StanzaError, ns};
 
-/// Limits the key in `<after/>` or `<before/>`, because a request for the room list sends that key to every shard. The longest
-/// valid key is a JID with a prefix.
+/// The maximum length of the key in `<after/>` or `<before/>`. It fits the longest valid key, a JID with a prefix. A huge key
+/// would be costly, because a request for the room list is copied to every shard.
 pub const KEY: Limit = Limit::bytes("an id in a result set", 4096);
 
 /// One page of a sorted list, and the `<set/>` that locates it in the list.

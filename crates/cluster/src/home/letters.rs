@@ -1,9 +1,9 @@
 //! Letters: stanzas from rooms to accounts. The account may belong to another shard, so a node carries the letter to the
 //! account's home.
 //!
-//! A letter may depend on a change, such as a new membership, and is sent once that change is committed. Neither the letter nor
-//! its request is logged. If the home crashes before sending, the edge retries the request and the next home creates the letter
-//! again. The room does not log the same change twice.
+//! A letter may depend on a room change, as an invitation depends on the membership that it grants. The home logs only that
+//! change, and sends the letter after the commit. If the home crashes in between, the edge retries the request. The next home
+//! finds the change already made, and only creates the letter again.
 
 use conclave_muc::{Change, Effect, Letter, What};
 use conclave_xmpp::{BareJid, Stanza};
@@ -14,13 +14,15 @@ use crate::delivery::answer::{Answer, Verdict};
 use crate::home::barrier::Unlogged;
 use crate::shard::{AppliedEntry, Shard};
 
-/// From this feature level on, the home puts letters into its answer to the request, and the sender's node delivers them. An edge
-/// accepts only one answer per request, so a crash of the home neither loses nor duplicates a letter. At lower levels, the home's
-/// node delivers the letters.
+/// From this feature level on, the home returns letters in its answer to the request that caused them, and the requester's node
+/// delivers them. At lower levels, the home's node delivers them.
+///
+/// An edge retries a request until it is answered, and accepts only one answer. So a crash of the home neither loses nor
+/// duplicates the letters in an answer.
 const IN_ANSWERS_SINCE_LEVEL: u32 = 4;
 
 impl Home {
-    /// Proposes the change `first`, if any, and queues the letters until it is committed.
+    /// Sends `letters`. If they depend on a room change (`first`), proposes that change, and the letters wait for its commit.
     pub(super) fn send_letters(
         &mut self,
         shard: &Shard,

@@ -1,8 +1,8 @@
-//! Tracks parked sessions (XEP-0198), so that an IQ to a nick can prefer a connected session.
+//! Tracks parked sessions (XEP-0198). If several sessions share a nick, an IQ to that nick should go to a connected one.
 //!
-//! Connections break too often to log each break. Instead, the node notifies the home, and notifies each new home again. The
-//! notice has the form of an IQ result to a room, so homes of earlier releases ignore it. A client that forges the notice affects
-//! only itself.
+//! Sessions are parked too often to log it. Instead, the session's node sends a notice to the room's home, and repeats it to each
+//! new home. The notice is an IQ result addressed to the room, so older versions ignore it. A client that forges the notice
+//! affects only itself.
 
 use conclave_muc::RelayedIq;
 use conclave_xmpp::{BareJid, Element, Head, Iq, IqKind, Stanza};
@@ -15,8 +15,8 @@ use crate::shard::Shard;
 
 const NS: &str = "urn:conclave:parked:1";
 
-/// The request that tells a room's home whether a session is parked. That matters only if the session shares a nick with another
-/// session. For any other parked session, the home answers [`Verdict::Declined`].
+/// Builds the request that tells a room's home whether a session is parked. The home answers [`Verdict::Declined`] if a parked
+/// session shares no nick with another session, because its IQs then have no other receiver.
 pub fn parking_notice(room: &BareJid, is_parked: bool) -> RequestKind {
     let head = Head { to: Some(room.clone().into()), id: Some("parking".into()), ..Head::default() };
     let payloads = is_parked.then(|| Element::new("parked", NS)).into_iter().collect();
@@ -28,8 +28,9 @@ pub(super) fn says_parked(stanza: &Stanza) -> bool {
 }
 
 impl Home {
-    /// Records a session as parked, but only if it shares a nick with another session. If another session joins under the nick
-    /// later, IQs go to that session anyway, because its presence is newer.
+    /// Records a session as parked, so that IQs to its nick go to another session of that nick.
+    ///
+    /// Declines if there is no such session now. One that joins later gets the IQs anyway, because its presence is newer.
     pub(super) fn note_parked(&mut self, shard: &Shard, asking: Asking<'_>, out: &mut Vec<HomeOutput>) {
         let session = &asking.request.session;
         let mut rooms = shard.rooms_by_session.get(&session.jid).into_iter().flatten();

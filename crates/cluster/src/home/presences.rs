@@ -1,8 +1,7 @@
-//! Announces each session's availability to the other sessions of its account, even when the client sends no presence (RFC 6121
-//! §4.2.2, §4.5.2).
+//! Tells an account's other sessions when one of its sessions becomes available or unavailable (RFC 6121 §4.2.2, §4.5.2).
 //!
-//! The home derives these presences from committed entries, because every end of a session is logged, whatever its cause. A
-//! presence is lost if the home crashes before logging it.
+//! A session may end without sending a presence, but its end is always logged. So the home derives these presences from committed
+//! entries. A derived presence is lost if the home crashes before logging it.
 
 use std::collections::VecDeque;
 
@@ -15,17 +14,18 @@ use super::{Home, HomeOutput};
 use crate::shard::Shard;
 use crate::shard::entry::ShardChange;
 
-/// The request number for an entry that no request caused. Real numbers start at 1, so this number never matches a real request,
-/// and never counts as later than one.
+/// The request number for an entry that no request caused. Real numbers start at 1, so this one cannot make a real request look
+/// like a duplicate or a late retry.
 const UNASKED: u64 = 0;
 
 /// The changes of availability that the home has yet to announce.
 #[derive(Debug)]
 pub(super) struct Presences {
-    /// The bound sessions before the next entry is applied, for comparison.
+    /// The bound sessions as of the previous entry. The home compares them with the new state, to find changes of availability.
     before: BoundSessions,
-    /// Presences that wait for capacity in the log, because the loss of one node can end thousands of sessions. The home admits
-    /// no request while they wait, so the queue has at most one item per bound session.
+    /// Presences that wait for capacity in the log. The loss of one node can cause thousands at once.
+    ///
+    /// The queue has at most one item per bound session, because the home admits no request until the queue is empty.
     waiting: VecDeque<Unannounced>,
 }
 
@@ -57,8 +57,9 @@ impl Home {
         else {
             return;
         };
-        // Send these presences at once, so that no newer presence can overtake them. They need no barrier, because they follow
-        // from committed state alone. They are not logged, because that would cost one entry per session of the account.
+        // The newly available session gets the presences of the account's other sessions at once, so that no newer presence can
+        // overtake them. They need no barrier, because they follow from committed state. They are not logged, because each would
+        // cost an entry.
         let (session, at) = (&newcomer.session, newcomer.attachment);
         let direct = others.iter().map(|other| (direct(session.clone(), at, other.for_receiver(session.jid.as_str())), at));
         out.push(HomeOutput::Frame(soft_frame(shard, Unlogged { direct: direct.collect(), ..Unlogged::default() }).into()));

@@ -13,7 +13,7 @@ pub struct Newcomer {
     pub id: Vec<u8>,
     /// Where others will reach the node, `host:port`.
     pub peer: String,
-    /// The seeds that it was given.
+    /// The seed addresses in the node's settings.
     pub seeds: Vec<String>,
     /// The domain of the accounts.
     pub domain: String,
@@ -113,8 +113,8 @@ impl Forming {
             answers.iter().filter_map(|(seed, answer)| if let SeedReply::New(new) = answer { Some((seed, new)) } else { None })
         };
         new().try_for_each(|(seed, new)| self.check(seed, new))?;
-        // If two seed addresses resolve to the same node, one of the intended seeds was never asked. That seed may belong to a
-        // cluster.
+        // If two seed addresses reach the same node, the node that one of them should reach was never asked. It may already
+        // belong to a cluster, so creating one is not safe.
         if let Some((one, other)) = new().find_map(|(seed, new_one)| {
             new().find(|(other, new)| *other > seed && new.id == new_one.id).map(|(other, _)| (seed, other))
         }) {
@@ -134,8 +134,8 @@ impl Forming {
         }
     }
 
-    /// Checks the new node that replied at the address `seed`. It must advertise the host of that address, and have the same
-    /// seeds and domains as this node.
+    /// Checks `new`, the node that replied at the address `seed`. Its peer address must have the same host as `seed`, and its
+    /// seeds and domains must equal this node's.
     fn check(&self, seed: &str, new: &Newcomer) -> Result<(), String> {
         let sorted = |seeds: &[String]| {
             let mut seeds = seeds.to_vec();

@@ -20,7 +20,7 @@ pub struct NewCluster {
     pub name: String,
     /// Its CA.
     pub authority: Authority,
-    /// The peer address of its first node, `host:port`; empty if not yet known.
+    /// The peer address of the new cluster's first node, `host:port`; empty if not yet known.
     pub peer: String,
     /// The shards whose states were restored. The others begin empty.
     pub shards: BTreeSet<u16>,
@@ -35,21 +35,23 @@ pub struct NewCluster {
 }
 
 impl Meta {
-    /// Turns this state into that of a new cluster with one node. It keeps the accounts, settings, tokens, feature level and
+    /// Turns this state into that of a new cluster with one node. It keeps the accounts, settings, API tokens, feature level and
     /// pending account deletions. Returns the state and the node's id.
     ///
-    /// The id is higher than all earlier ones. So all old incarnations count as ended, and the homes detach their seats.
+    /// That id is higher than all ids of the old cluster, and meta treats an unknown lower id as a removed node. So the homes
+    /// detach the seats of all old nodes.
     ///
     /// # Errors
+    ///
     /// The node ids are exhausted.
     pub fn restored(self, new: NewCluster) -> Result<(Meta, u32), MetaRefusal> {
         let node = self.last_node.max(new.last_node).checked_add(1).ok_or(MetaRefusal::NoNumberLeft)?;
         let here = Placement { target: vec![node], voters: vec![node], maker: None };
-        // Nodes of earlier feature levels cannot read the time of a backup.
+        // Store the backup's time only if the feature level has that field. It came with the same level as API tokens.
         let backed_up = if self.feature_level() >= api_tokens::SINCE_LEVEL { new.backed_up } else { 0 };
         let mut meta = Meta {
             cluster: new.name,
-            // The shards that were not restored are placed as soon as the first node registers.
+            // Meta waits for only one node to register before it places the shards that the backup lacks.
             wait_for: 1,
             authority: Some(new.authority),
             last_node: node,
@@ -59,8 +61,8 @@ impl Meta {
             last_backup: backed_up,
             ..self
         };
-        // If an account was deleted during the backup, meta may still have it while the shards have logged its deletion. Raise
-        // the generations of the accounts, so that the shards do not refuse such an account.
+        // An account that was deleted during the backup may still exist in meta, while the shards already refuse its generation.
+        // Raise the accounts' generations to the highest one in the shards, so that such an account works again.
         if new.last_generation > meta.deletions {
             meta.deletions = new.last_generation;
             meta.accounts.raise_generations(new.last_generation);
@@ -79,8 +81,8 @@ pub fn for_backup(key: &[u8], value: &[u8]) -> Result<Vec<u8>, Undecodable> {
     Ok(wire::meta::encode_head(&meta))
 }
 
-/// Adapts a shard's record to the restored archive, which ends at log index `upto`. If `upto` is `None`, the backup has no
-/// archive, and each room starts a new archive from its recent history.
+/// Returns the value of a shard's state store record, adapted to the restored archive. That archive ends at log index `upto`.
+/// `None` means that the backup has no archive; each room then starts a new one from its recent history.
 pub fn with_archive(key: &[u8], value: &[u8], upto: Option<u64>) -> Result<Vec<u8>, Undecodable> {
     if is_room(key) && upto.is_none() {
         return room::without_archive(value);
@@ -115,7 +117,7 @@ pub fn node_in(key: &[u8], value: &[u8]) -> Result<u32, Undecodable> {
     Ok(attachments.into_iter().map(|attachment| Incarnation::of(attachment).node).max().unwrap_or_default())
 }
 
-/// The generation in a shard's record; 0 if it contains no generation.
+/// The account generation in a shard's state store record; 0 for other kinds of record.
 pub fn generation_in(key: &[u8], value: &[u8]) -> Result<u64, Undecodable> {
     Ok(if key.starts_with(GENERATION_PREFIX) { sessions::decode_generation(value)?.1 } else { 0 })
 }
@@ -135,8 +137,10 @@ pub fn last_change(shard: &Shard) -> Timestamp {
     shard.time
 }
 
-/// Whether `key` belongs to a room record of the kind `part`. A name in the key cannot match by accident: `part` starts with a
-/// zero byte, and in a name only the hex digits of a hash can follow a zero byte.
+/// Whether `key` is the key of a room's record, and contains the record kind `part`.
+///
+/// A JID or nick in the key cannot match `part`, which starts with a zero byte. Only hashed names contain a zero byte, and there
+/// only hex digits follow it.
 fn is_room_part(key: &[u8], part: &[u8]) -> bool {
     key.starts_with(b"room/") && key.windows(part.len()).any(|piece| piece == part)
 }

@@ -9,14 +9,15 @@ use crate::incarnation::Incarnation;
 /// One entry, as the home decided it.
 #[derive(Clone, PartialEq, Debug)]
 pub struct ShardEntry {
-    /// When the home decided it. This is never earlier than the time of the entry before, unless an `Activate` rewinds it.
+    /// When the home decided this entry. Times never decrease along the log, except at an `Activate` with `rewinds` set.
     pub time: Timestamp,
-    /// The shard clock at that time, which is monotonic across homes. Since feature level 4.
+    /// The shard clock when the home decided this entry. Since feature level 4.
     pub clock: ClockTime,
-    /// The epoch in which the home decided it. If another epoch is in force, the entry is void. Unused in an `Activate`.
+    /// The epoch in which the home decided this entry. Replicas skip the entry if another epoch is in force. Unused in an
+    /// `Activate`.
     pub epoch: u64,
-    /// Its sequence number within the epoch, from 1. If its predecessor is missing, the entry is void, because the decision
-    /// depended on that predecessor. Unused in an `Activate`.
+    /// The entry's sequence number within its epoch, from 1. Replicas skip the entry if the previous number is missing, because
+    /// each decision builds on the one before. Unused in an `Activate`.
     pub number: u64,
     /// All edges have the frames of entries up to this index.
     pub acknowledged: u64,
@@ -24,7 +25,8 @@ pub struct ShardEntry {
     pub notes_use: bool,
     /// Whether messages go into the archives of rooms. Since feature level 4.
     pub archives: bool,
-    /// Whether sessions are resumable on other nodes. If so, replicas keep requests and frames for longer. Since feature level 5.
+    /// Whether sessions are resumable on other nodes. If so, replicas keep frames for replay, and request numbers for duplicate
+    /// detection, for longer. Since feature level 5.
     pub resumes: bool,
     /// The change.
     pub change: ShardChange,
@@ -39,8 +41,8 @@ pub enum ShardChange {
         home: Incarnation,
         /// Distinguishes this activation from others of the same incarnation.
         activation: u64,
-        /// Whether entry timestamps restart from this entry's time, even if earlier entries have later ones. Since feature level
-        /// 7.
+        /// Whether the shard's wall-clock time is reset to this entry's time, even if that is a step back. Otherwise entry times
+        /// never decrease. Since feature level 7.
         rewinds: bool,
     },
     /// One change of one room.
@@ -70,12 +72,12 @@ pub enum ShardChange {
         session: Session,
         /// Its new attachment.
         attachment: Attachment,
-        /// How often it has moved between nodes, including this move.
+        /// How many times the session has moved to another node, including this time.
         moves: u32,
     },
     /// A stanza between users. It changes nothing. It is logged so that it arrives exactly once.
     User {
-        /// The request that led to it.
+        /// The request that sent the stanza.
         origin: Origin,
         /// The sessions that receive it.
         to: Vec<Session>,

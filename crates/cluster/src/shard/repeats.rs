@@ -8,15 +8,16 @@ use conclave_xmpp::Timestamp;
 
 use crate::planted::{self, Bug};
 
-/// The maximum number of remembered requests of one session. A session never has more unanswered requests than this.
+/// How many request numbers of one session the shard keeps to detect retries. Only unanswered requests are retried, and a session
+/// never has more of them than this.
 pub const UNANSWERED_MAX: usize = 64;
 
-/// The shard forgets a session's requests once this many entries have followed the session's last entry. An edge retries within
-/// seconds, and no shard logs that many entries so quickly.
+/// To detect retries, the shard keeps a session's request numbers until this many entries have followed the session's last entry.
+/// That is long enough: an edge retries within seconds, and no shard logs so many entries in that time.
 const REMEMBERED_ENTRIES: u64 = 100_000;
 
-/// If sessions are resumable, the shard also remembers a session's requests for at least this many milliseconds. A client resends
-/// stanzas when it resumes, which may be long after the grace period.
+/// If sessions are resumable, the shard keeps a session's request numbers for at least this many milliseconds, to detect
+/// duplicates. A client resends stanzas when it resumes, which may be long after the grace period.
 const REMEMBERED_MS: u64 = 600_000;
 
 /// The logged requests that may still be retried.
@@ -25,20 +26,20 @@ pub struct Repeats {
     sessions: BTreeMap<u64, Logged>,
     /// The session ids, by the index of each session's newest entry.
     by_age: BTreeMap<u64, u64>,
-    /// Expired sessions whose records must still be deleted from the state store.
+    /// The sessions whose request numbers have expired here, but must still be deleted from the state store.
     forgotten: Vec<u64>,
 }
 
 /// The logged requests of one session.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Logged {
-    /// The index of its newest entry.
+    /// The index of the session's newest log entry.
     pub newest: u64,
-    /// The numbers of its requests, ascending, each with the index of the entry.
+    /// The session's requests as `(request number, log index)`, in ascending order.
     pub numbers: Vec<(u64, u64)>,
-    /// The time of its newest entry; zero if sessions were not resumable then.
+    /// The time of the session's newest log entry; zero if sessions were not resumable then.
     pub time: Timestamp,
-    /// The node that has resumed it last.
+    /// The node that last resumed the session.
     pub holder: Option<Holder>,
 }
 
@@ -52,7 +53,8 @@ pub struct Holder {
 }
 
 impl Repeats {
-    /// Remembers a logged request. `time` is zero if sessions are not resumable.
+    /// Records that the request `origin` was logged at `index`, so that a retry of it is detected. `time` is the entry's time, or
+    /// zero if sessions are not resumable.
     pub fn note(&mut self, origin: &Origin, index: u64, time: Timestamp) {
         let numbers = &mut self.renew(origin.session.id, index, time).numbers;
         numbers.retain(|(number, _)| *number >= origin.floor && *number != origin.number);
@@ -89,28 +91,30 @@ impl Repeats {
         logged.numbers.iter().find(|(logged, _)| *logged == number).map(|(_, index)| *index)
     }
 
-    /// Whether a request of the session with a higher number was logged. If so, the home has already decided request `number`.
+    /// Whether the session has a logged request with a number above `number`. Homes decide a session's requests in order, so
+    /// request `number` has then been decided too.
     pub fn has_later(&self, session: u64, number: u64) -> bool {
         self.sessions.get(&session).is_some_and(|logged| logged.numbers.last().is_some_and(|(last, _)| *last > number))
     }
 
-    /// A copy of all remembered sessions, for a snapshot.
+    /// A copy of the logged requests of all sessions, by session id, for a snapshot of the shard.
     pub fn frozen(&self) -> Vec<(u64, Logged)> {
         self.sessions.iter().map(|(session, logged)| (*session, logged.clone())).collect()
     }
 
-    /// Takes the sessions that have expired since the last call, so that their records can be deleted.
+    /// Returns the sessions whose request numbers have expired since the last call. The caller deletes those numbers from the
+    /// state store.
     pub fn take_forgotten(&mut self) -> Vec<u64> {
         std::mem::take(&mut self.forgotten)
     }
 
-    /// The remembered requests of a session.
+    /// A session's logged requests, which are kept to detect retries.
     pub fn get(&self, session: u64) -> Option<&Logged> {
         self.sessions.get(&session)
     }
 
-    /// Sets timestamps that lie in the future back to `now`. Sessions expire in log order, so one such timestamp would keep all
-    /// later sessions from expiring. Returns the ids of the changed sessions.
+    /// Caps the `time` of each session's record at `now`, and returns the ids of the changed sessions. Records expire strictly in
+    /// log order, so one that is dated in the future would keep all later ones from expiring.
     pub fn rewind(&mut self, now: Timestamp) -> Vec<u64> {
         let mut changed = Vec::new();
         for (session, logged) in self.sessions.iter_mut().filter(|(_, logged)| logged.time > now) {
@@ -120,7 +124,7 @@ impl Repeats {
         changed
     }
 
-    /// Puts back a session from the state store.
+    /// Restores a session's logged requests, as read from the state store.
     pub fn put(&mut self, session: u64, logged: Logged) {
         self.by_age.insert(logged.newest, session);
         self.sessions.insert(session, logged);

@@ -1,4 +1,5 @@
-//! Bound sessions, the data of accounts, and generations as records of the state store.
+//! Encodes `BoundSessions` as records of the state store: the sessions, each account's data, and the generations of deleted
+//! accounts.
 
 use conclave_accounts::{BoundSession, BoundSessions, DataChange, SessionChange};
 use conclave_xmpp::{BareJid, FullJid};
@@ -13,7 +14,7 @@ const VCARD_PREFIX: &[u8] = b"vcard/";
 /// The key prefix of the records that store a generation for each deleted account name.
 pub(crate) const GENERATION_PREFIX: &[u8] = b"generation/";
 
-/// All records. Each one is encoded when the caller takes it.
+/// The state store records of all sessions, account data and generations. The iterator encodes sessions and data lazily.
 pub fn records(all: &BoundSessions) -> impl Iterator<Item = (Vec<u8>, Vec<u8>)> + Send + use<> {
     let data = BoundSessions::default().data_changes_to(all).into_iter().map(|(account, change)| data_record(&account, &change));
     let generations: Vec<_> = all.generations().iter().map(generation_record).collect();
@@ -25,8 +26,8 @@ fn generation_record((account, generation): (&BareJid, &u64)) -> (Vec<u8>, Vec<u
     (hashed_key(GENERATION_PREFIX, account.as_str()), sessions::encode_generation(account, *generation))
 }
 
-/// The records that differ between two states; `None` marks a deleted record. Accounts that both states share in memory are
-/// skipped.
+/// The records that differ between `before` and `after`; a value of `None` means deleted. An account is not compared if both
+/// states point to the same memory for it.
 pub fn changes(before: &BoundSessions, after: &BoundSessions) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
     let gone = before.unlike(after).filter(|bound| after.holder(&bound.session.jid).is_none());
     let gone = gone.map(|bound| (key(&bound.session.jid), None));

@@ -314,7 +314,7 @@ pub fn decode_request(bytes: &[u8]) -> Decoded<MetaRequest> {
             version: register.version,
             clients: register.clients,
             http: register.http,
-            // A node that reports no level supports only the first.
+            // A node that reports no feature level (0) supports only `FEATURE_LEVEL_FIRST`.
             feature_level: register.feature_level.max(FEATURE_LEVEL_FIRST),
             service: decode_service(register.service),
         },

@@ -13,10 +13,11 @@ const HOUR_MS: u64 = 3_600_000;
 /// The period over which messages are counted. XEP-0502 allows up to 72 hours.
 const COUNTED_MS: u64 = 24 * HOUR_MS;
 
-/// The minimum period over which messages are averaged. Without it, a short burst would look like a busy day.
+/// The minimum period over which the message rate is averaged. Over a shorter period, one burst would give a huge hourly rate.
 const COUNTED_MS_MIN: u64 = HOUR_MS / 6;
 
-/// The field with the messages per hour. Only public, persistent rooms that anyone may join publish it (§4.1, §11).
+/// The disco#info field with the room's messages per hour. Only public, persistent rooms that anyone may join publish it
+/// (XEP-0502 §4.1, §11).
 pub(crate) fn field(existing: &Existing, now: Timestamp) -> Option<Field> {
     let config = &existing.config;
     let tells = config.public && config.persistent && config.is_open_to_all() && config.history_length > 0;
@@ -36,7 +37,8 @@ fn per_hour(existing: &Existing, now: Timestamp) -> f64 {
     counted as f64 / hours
 }
 
-/// Whether a message has a body and is not a correction (§5). Searching the XML for tags is safe, because `<` in text is escaped.
+/// Whether a message has a body and is not a correction (XEP-0502 §5). A substring search for the tags is safe, because `<` in
+/// text is escaped.
 fn is_new_text(message: &GroupchatMessage) -> bool {
     let content = message.content.as_str();
     let corrects = content.contains(&format!("<replace xmlns='{}'", ns::CORRECT));

@@ -33,8 +33,8 @@ pub(crate) const FIELD: ConfigField = ConfigField {
     },
 };
 
-/// Refuses a newcomer if the room is full. Admins and owners may always join, and an additional session of an occupant does not
-/// count.
+/// Refuses a newcomer if the room is full. Admins and owners may always join, and so may another session of an occupant under the
+/// same nick.
 pub(crate) fn check(existing: &Existing, jid: &BareJid, nick: &Nick, service: &Service) -> Result<(), Refusal> {
     let shares = existing.occupants.get(nick).is_some_and(|occupant| occupant.jid == *jid);
     if shares || existing.authority(jid, service) >= Affiliation::Admin {

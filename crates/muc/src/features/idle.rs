@@ -43,7 +43,8 @@ impl Room {
     }
 }
 
-/// Destroys the room if it is still idle. A user may have joined since the service listed it.
+/// Destroys the room if it is still idle. The check is repeated here, because a user may have joined since the room was selected
+/// for removal.
 pub(crate) fn destroy(room: &Room, asked: &Element, context: &Context) -> Result<Outcome, Refusal> {
     by_service::check_level(context)?;
     let days = asked.attribute("idle-days").and_then(|days| days.parse().ok());

@@ -1,4 +1,4 @@
-//! §7.2.15, §7.3 and §8.1, the subject: every newcomer gets it, even if there is none yet.
+//! A room's subject (XEP-0045 §7.2.15, §7.3, §8.1). Every newcomer gets a subject message, which is empty if no subject is set.
 
 use conclave_xmpp::{BareJid, Element, Limit, Message as MessageStanza, ns};
 
@@ -28,8 +28,7 @@ pub(crate) const FIELD: ConfigField = ConfigField {
     },
 };
 
-/// §8.1: a message with a subject sets the subject of the room if it has neither a body nor a thread. Otherwise it is an ordinary
-/// message that happens to have a subject.
+/// Whether a message changes the room's subject: it has a `<subject/>`, but no `<body/>` and no `<thread/>` (XEP-0045 §8.1).
 pub(crate) fn is_subject(stanza: &MessageStanza) -> bool {
     let has = |name| stanza.payloads.iter().any(|payload| payload.is(name, ns::CLIENT));
     has("subject") && !has("body") && !has("thread")

@@ -17,8 +17,8 @@ const APPLY_MAX: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
 pub(super) enum Outcome {
-    /// The leader decided the request. The first `applied` entries of meta's log include the outcome, and the leader has applied
-    /// them all.
+    /// The leader decided the request. A replica of meta reflects the outcome once it has applied `applied` entries, as the
+    /// leader already has.
     Judged { applied: u64, outcome: Result<MetaDone, MetaRefusal> },
     /// The node is not the leader, and has done nothing. Holds the leader, if the node knows it.
     NotLeader(Option<NodeId>),
@@ -59,8 +59,8 @@ async fn settle(inner: &Inner, settled: &mut Option<Leadership>, leadership: Lea
     Ok(())
 }
 
-/// For a `DrainWhenSafe` request, records that its node wants to stop, and sets `leaving` to all nodes that want to. Returns
-/// other requests unchanged.
+/// Completes a `DrainWhenSafe` request: records that its node wants to stop, and lists all nodes that want to stop in the
+/// request's `leaving` field. Returns other requests unchanged.
 fn with_wishes<'a>(inner: &Inner, request: &'a MetaRequest) -> Cow<'a, MetaRequest> {
     let MetaRequest::DrainWhenSafe { node, is_safe, .. } = *request else { return Cow::Borrowed(request) };
     let mut wishes = inner.stop_wishes.locked();

@@ -1,4 +1,5 @@
-//! Invitations expire: the leader of meta withdraws an invitation that it has seen open for an hour.
+//! Expires the invitations of nodes that never join the cluster. The leader of meta withdraws an invitation after seeing it
+//! unused for an hour.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,10 +12,10 @@ use super::Inner;
 use super::decisions::{Outcome, decide};
 use crate::ticks;
 
-/// How often the leader looks for expired invitations.
+/// How often the leader of meta looks for expired node invitations.
 const LOOK: Duration = Duration::from_secs(1);
 
-/// Withdraws invitations, while this node leads meta.
+/// Withdraws the expired invitations of nodes that never joined the cluster. Acts only while this node leads meta.
 pub(super) async fn withdraw(inner: Arc<Inner>) {
     let mut seen = OpenInvitations::default();
     let mut ticks = ticks::every(LOOK);
@@ -24,12 +25,13 @@ pub(super) async fn withdraw(inner: Arc<Inner>) {
         let (open, max) = (inner.meta().open_invitations(), inner.settings.timing.invitation_max);
         for node in seen.look(leadership.term(), inner.now(), &open, max) {
             match decide(&inner, &MetaRequest::Withdraw { node }).await {
-                // The node may have registered while the request was queued.
+                // Nothing was withdrawn: the invited node may have registered while the `Withdraw` request was queued.
                 Outcome::Judged { .. } if inner.meta().nodes().contains_key(&node) => {}
                 Outcome::Judged { .. } => {
                     info!(node, "an invitation expired before the node joined; invite the node again")
                 }
-                // If this node still leads, it retries at the next tick. A new leader restarts the invitation's expiry timer.
+                // This node retries at the next tick if it still leads meta. A new leader waits the full expiry time again before
+                // it tries.
                 other => debug!(node, ?other, "could not withdraw an expired invitation"),
             }
         }

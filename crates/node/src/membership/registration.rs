@@ -59,7 +59,8 @@ pub(super) async fn register(inner: &Inner, waits: OnWait<'_>) -> Result<Incarna
     }
     match done {
         MetaDone::Registered(incarnation) => Ok(incarnation),
-        // An unexpected response. `stay_registered` corrects the incarnation later.
+        // A registration should never get these responses. Use the incarnation in the local replica of meta; `stay_registered`
+        // corrects it later if needed.
         MetaDone::Done | MetaDone::Invited(_) | MetaDone::Account(_) | MetaDone::Set(_) => {
             Ok(current(&inner.meta(), inner.node).unwrap_or_default())
         }

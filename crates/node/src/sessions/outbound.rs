@@ -34,7 +34,8 @@ const ENTRY_BYTES: usize = 64;
 /// stanza would slow delivery.
 const STEP_BYTES: usize = 32 * 1024;
 
-/// The end of the queue to which edges and other tasks push stanzas. The connection drains it through an `Outflow`.
+/// The producer side of a session's outgoing queue: edges and other tasks push stanzas here. The connection takes them out
+/// through an `Outflow`.
 #[derive(Debug)]
 pub struct Outbound {
     queue: Mutex<Queue>,
@@ -43,7 +44,7 @@ pub struct Outbound {
     released: Notify,
     /// How many stanzas and bytes may be queued for a session that does not read.
     limits: Amount,
-    /// Length of the session's escaped JID.
+    /// The length of the session's XML-escaped JID, which is inserted into shared stanzas as `to`.
     to_len: usize,
 }
 
@@ -57,9 +58,9 @@ struct Queue {
     stage: Stage,
     /// When another node fetched the session snapshot; cleared when the session is resumed here.
     given: Option<Instant>,
-    /// When each unanswered archive query began, oldest first.
+    /// The start time of each unanswered archive query, oldest first. Each query reserves queue space for its results.
     reserved: Vec<Instant>,
-    /// The total of all bytes ever queued, modulo `STEP_BYTES`.
+    /// The bytes queued so far, modulo `STEP_BYTES`. Each wrap-around may trigger a check of the account's queue memory.
     step_bytes: usize,
 }
 
@@ -102,7 +103,7 @@ impl Outbound {
         self.push_in_steps(shard, outgoing, time).map(drop)
     }
 
-    /// Like `push`. Returns whether the caller should now check the total size of the account's queues.
+    /// Queues a stanza, like `push`. Returns true if it is time to check the account's queues against their shared memory limit.
     pub(crate) fn push_in_steps(&self, shard: Option<u16>, outgoing: Outgoing, time: Timestamp) -> Result<bool, Full> {
         let mut queue = self.queue();
         let (before, length, was_ready) = (queue.unread(), outgoing.len_with(self.to_len), queue.is_ready());
@@ -142,7 +143,8 @@ impl Outbound {
         result
     }
 
-    /// Call when another node fetches the session snapshot. Nothing is written until the session is resumed here.
+    /// Stops writes to the client, because another node is fetching the session snapshot. Writes continue only if the session is
+    /// resumed on this node after all.
     pub(crate) fn give(&self) {
         self.queue().given = Some(Instant::now());
         self.ready.notify_one();
@@ -165,8 +167,8 @@ impl Outbound {
         (queue.backlog, queue.stage) = (Backlog::of(backlog, self.to_len), Stage::Arriving(Box::default()));
     }
 
-    /// Stores `missed`: all stanzas that `shard` has sent to the arriving session since the session snapshot. Stanzas that have
-    /// already arrived from `shard` are discarded, because `missed` includes them.
+    /// For a session that arrives from another node: stores `missed`, the replay of all that `shard` has sent since the session
+    /// snapshot. It replaces the stanzas already received from `shard`, because it includes them.
     pub(crate) fn caught_up(&self, shard: u16, missed: Vec<Outgoing>, time: Timestamp) {
         if let Stage::Arriving(arrived) = &mut self.queue().stage {
             let early = arrived.by_shard.insert(Some(shard), missed.into_iter().map(|stanza| (stanza, time)).collect());
@@ -238,12 +240,13 @@ impl Queue {
         self.backlog.waiting().plus(self.under_way).plus(arrived)
     }
 
-    /// Counts the bytes of a new stanza. Returns whether the caller should now check the total size of the account's queues.
+    /// Counts the bytes of a new stanza. Returns true if it is time to check the account's queues against their shared memory
+    /// limit.
     fn completes_step(&mut self, length: usize) -> bool {
         self.step_bytes += length + ENTRY_BYTES;
         let is_complete = self.step_bytes >= STEP_BYTES;
         self.step_bytes %= STEP_BYTES;
-        // Skips the check for a short queue, which is the usual case even under heavy traffic.
+        // A short queue triggers no check of the account's memory. Most queues are short, even under heavy traffic.
         is_complete && self.unread().plus(self.backlog.unacknowledged()).bytes >= STEP_BYTES
     }
 }

@@ -28,9 +28,9 @@ impl Pace {
 #[derive(Clone, Debug)]
 pub struct Meter {
     pace: Pace,
-    /// The leaky bucket for all stanzas except messages without a text, stored as the time when it will be empty.
+    /// The time at which the main leaky bucket will be empty. This bucket counts every stanza that `signals` does not count.
     level: Instant,
-    /// Like `level`, for messages without a text, such as chat states.
+    /// The time at which the second leaky bucket will be empty. This bucket counts messages without a text, such as chat states.
     signals: Instant,
 }
 

@@ -84,8 +84,8 @@ pub fn restore(dir: &Path, peer: Option<String>, from: impl Read) -> Result<Rest
     Ok(restored)
 }
 
-/// Writes all groups into the new directory. Shards are written as they are read. Meta is written last, because it needs the
-/// highest node number that occurs in any shard.
+/// Writes all groups of the backup into the new directory. Shards are written as they are read. Meta comes last, because it
+/// assigns the new node's number, which must exceed every node number in the shards.
 fn fill(
     mut built: Restoring,
     into: &Path,
@@ -159,7 +159,8 @@ fn end(archive: Option<(GroupId, Archive)>, group: GroupId) -> Result<Option<u64
     if of != group {
         return Err(unreadable(of, &"the backup has its archive, but not its state"));
     }
-    // Erases the retracted messages again: the backup may have taken a message from one replica, and its retraction from another.
+    // Erase the retracted messages again. The backup may have copied a message from a replica that had not erased it yet, and the
+    // retraction from another replica.
     archives::repeat_wipes(&mut archive)
         .and_then(|()| archive.sync())
         .map_err(|cause| RestoreError::Archive(name_of(group), cause))?;
@@ -183,7 +184,8 @@ fn check_empty(dir: &Path) -> Result<(), RestoreError> {
     let names = entries.map(|entry| entry.map(|entry| entry.file_name())).collect::<io::Result<Vec<_>>>();
     let names = names.map_err(failed("list", dir))?;
     let has = |name: &str| names.iter().any(|found| found == name);
-    // If there is no identity yet, `raft` and `archive` were moved into place by an interrupted restore.
+    // A restore moves the identity into place last. So `UNFINISHED` without an identity means an interrupted restore, and `raft`
+    // and `archive` are its leftovers.
     let left: &[&str] = if has(UNFINISHED) && !has("identity") { &[UNFINISHED, RAFT, archives::DIR] } else { &[] };
     let is_data = |name: &&std::ffi::OsString| {
         *name != OF_THE_SYSTEM && !left.iter().any(|left| *name == left) && !is_of_a_waiting_node(&dir.join(name))
@@ -197,7 +199,8 @@ fn check_empty(dir: &Path) -> Result<(), RestoreError> {
     Ok(())
 }
 
-/// Whether `path` was left by a node that only waited to join a cluster: its socket, or an empty archive directory.
+/// Whether `path` is a socket or an empty archive directory. A node that started but never joined a cluster leaves these behind,
+/// and they hold no data.
 fn is_of_a_waiting_node(path: &Path) -> bool {
     let is_empty = || fs::read_dir(path).is_ok_and(|mut entries| entries.next().is_none());
     fs::symlink_metadata(path).is_ok_and(|found| found.file_type().is_socket()) || path.ends_with(archives::DIR) && is_empty()
@@ -214,11 +217,12 @@ impl Unfinished {
         self.dir.join(UNFINISHED)
     }
 
-    /// Gives the new files to the owner of the data directory, because root often runs the restore. Then moves them into place.
+    /// Moves the restored files into place. First changes their owner to that of the data directory, because root often runs the
+    /// restore for a node that runs as another user.
     fn put_in_place(&self) -> Result<(), RestoreError> {
         let (made, owner) = (self.path(), fs::metadata(&self.dir).map_err(failed("read the metadata of", &self.dir))?);
-        // Keeps the files' owner if root owns the data directory, as on a Kubernetes volume. There the node has write access
-        // through its Unix group.
+        // Never give the files to root. If root owns the data directory, as on a Kubernetes volume, the node still runs as
+        // another user and has access through its Unix group.
         if owner.uid() != 0 && fs::metadata(&made).map_err(failed("read the metadata of", &made))?.uid() != owner.uid() {
             give(&made, owner.uid(), owner.gid()).map_err(failed("change the owner of the files in", &made))?;
         }
@@ -238,7 +242,8 @@ impl Drop for Unfinished {
         // The next attempt removes any leftovers.
         let _ = fs::remove_dir_all(self.path());
         if !self.was_there {
-            // After a successful restore the directory is not empty, so this fails and leaves it.
+            // Remove the data directory that a failed restore has created. After a successful restore it is not empty, so
+            // `remove_dir` leaves it.
             let _ = fs::remove_dir(&self.dir);
         }
     }

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use crate::locks::Locked;
 use crate::ticks;
 
-/// How many events a node keeps in memory. A cluster has a few on a bad day, and some dozens during an upgrade.
+/// How many cluster events, such as the failure of a node, each node keeps in memory. Even an upgrade causes only some dozens.
 pub const EVENTS_MAX: usize = 200;
 
 /// A cluster event, as one node observed it.

@@ -75,8 +75,10 @@ fn claims(vote: Option<&wire::Vote>, caller: &Caller) -> Result<(), Status> {
     }
 }
 
-/// Whether the replica may vote. It may if no lease forbids it, or if `released` says that the leader is dead or is transferring
-/// its leadership. After a true result, the replica grants no lease until it hears from a leader again.
+/// Whether the replica may vote, which a lease that it has granted normally forbids. `released` overrides the lease: it means
+/// that the leader is dead or is transferring its leadership.
+///
+/// After returning true, the replica grants no lease until it hears from a leader again.
 fn is_free_to_vote(replica: &Replica, released: bool) -> bool {
     let (vote, mut leases) = (replica.vote(), replica.leases());
     let is_free = released || !(replica.may_have_granted_lease() || leases.binds(vote, Instant::now()));
@@ -221,7 +223,8 @@ impl Service {
         reply(codec::write_append_reply(&response))
     }
 
-    /// Withholds the vote without asking openraft. The reply has this replica's vote and last log id; the candidate retries.
+    /// Builds a reply that refuses a vote request, without asking openraft. The reply states this replica's stored vote and last
+    /// log id. The candidate will retry.
     fn not_granted(&self, replica: &Replica) -> wire::VoteReply {
         let last = replica.last().max(replica.forgotten_last).as_ref().map(codec::write_log_id);
         let vote = Some(codec::write_vote(&replica.vote()));

@@ -40,11 +40,11 @@ impl LeaderWatch {
         *self.last.insert(self.now())
     }
 
-    /// Waits until the leader differs from the one last seen; the first call returns at once. `None` if the group was stopped. If
-    /// this node loses its majority, the watch reports that at the next pulse.
+    /// Waits until the leader differs from the one last seen, and returns the new one; `None` if the group was stopped. The first
+    /// call returns at once. If this node leads and loses its majority, the call returns at the next pulse.
     pub async fn changed(&mut self) -> Option<Leader> {
         loop {
-            // Register before reading the view, so that no change is missed.
+            // Subscribe to notifications before reading the current leader, so that no change is missed.
             let leading = self.replica.leading_changed.notified();
             let view = view(&self.replica);
             if self.last != Some(view.leader()) {
@@ -94,10 +94,10 @@ pub(super) fn tell_if_unconfirmed(replica: &Replica) {
     }
 }
 
-/// What this replica knows of the leader. It counts itself as the leader only while a majority may not vote for another node.
+/// What this replica knows of the leader. It reports itself as the leader only while no other node can win an election.
 ///
-/// A follower may not do so for the longest election timeout after it heard from the leader. The leader measures that period from
-/// when it sent its request, and subtracts a margin for clock drift.
+/// After hearing from the leader, a follower refuses other candidates for the longest election timeout. That period must still be
+/// running for a majority. The leader measures it from when it sent its request, and subtracts a margin for clock drift.
 fn view(replica: &Replica) -> View {
     let us = replica.node;
     let (vote, is_alone) = {
@@ -114,7 +114,8 @@ fn view(replica: &Replica) -> View {
         if replica.is_leaving() || metrics.running_state.is_err() {
             return View::Known(Leader::Nobody);
         }
-        // openraft publishes `metrics` just after its server metrics, so `metrics` may still describe an earlier leadership.
+        // `vote` came from `replica.server`, which openraft updates before `replica.metrics`. So `metrics` may still describe an
+        // earlier leadership.
         if metrics.vote != vote {
             return View::Unconfirmed;
         }

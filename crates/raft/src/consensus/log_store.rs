@@ -22,8 +22,8 @@ const FORGOTTEN: u32 = GroupId::RESERVED + 1;
 
 /// A reserved group id. Under it, the log keeps the last log id of each replica that `forget` has deleted.
 ///
-/// This node may rejoin the group with an empty log while an outdated peer still counts it as a voter. This node must then refuse
-/// any candidate that lacks an entry which the deleted replica acknowledged.
+/// This node may rejoin such a group with an empty log, and a peer with an outdated membership may ask for its vote. The kept id
+/// lets this node refuse a candidate that lacks entries which the deleted replica had acknowledged.
 const FORGOTTEN_LAST: u32 = GroupId::RESERVED + 2;
 
 /// The maximum bytes of entries in one message to a peer. It leaves room for overhead below the gRPC message limit.
@@ -49,7 +49,8 @@ impl GroupLog {
         if let Some(vote) = self.log.slot(self.group, VOTE) {
             self.set(FORGOTTEN, u64::from(self.group), vote).await;
         }
-        // Keep the higher log id: a replica that rejoined may be deleted again before it has caught up.
+        // An earlier deletion may have stored a higher log id: the replica has rejoined since, but has not caught up. Keep that
+        // id.
         if let Some(last) = self.last()?.max(self.forgotten_last()?) {
             self.set(FORGOTTEN_LAST, u64::from(self.group), codec::encode_log_id(&last)).await;
         }
@@ -84,8 +85,8 @@ impl GroupLog {
         self.truncate(u64::MAX).await
     }
 
-    /// Drops the whole log if it conflicts with `state`, the id of the last applied entry. Nothing is lost: the entries from the
-    /// conflict on were never committed, and the earlier ones are already applied.
+    /// `state` is the id of the last applied entry. If the group's log has a different entry at that index, drops all its
+    /// entries. Nothing is lost: the entries from the conflict on were never committed, and the earlier ones are already applied.
     pub async fn agree_with(&self, state: &LogId) -> io::Result<()> {
         let extent = self.log.extent(self.group);
         if extent.last.is_none_or(|last| last < state.index) || state.index < extent.first {

@@ -1,5 +1,5 @@
-//! Membership changes. They run one at a time and are committed through the log. After each change, a majority of the voters
-//! still has the log.
+//! Changes to a Raft group's voters and learners. They run one at a time and are committed through the log. No change leaves the
+//! group without a majority of voters that have caught up.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -70,7 +70,8 @@ pub(crate) async fn replace(replica: &Arc<Replica>, old: NodeId, new: NodeId) ->
     change(replica, Change::ReplaceAllVoters(voters.iter().map(|node| node.0).collect()), false).await
 }
 
-/// Removes a voter or learner. A leader asked to remove itself transfers its leadership, then refuses and names the new leader.
+/// Removes a voter or learner. If `node` is this leader itself, it only transfers its leadership and returns `NotLeader`, so that
+/// the caller retries at the new leader.
 pub(crate) async fn remove(replica: &Arc<Replica>, node: NodeId) -> Result<(), NotCommitted> {
     hand_over_if_us(replica, node).await?;
     let _alone = begin(replica).await?;
@@ -93,8 +94,9 @@ fn refused(why: impl Into<String>) -> NotCommitted {
 
 /// Takes the lock for one membership change.
 ///
-/// If a previous leader left a joint configuration, this completes that older change and refuses the new one. The caller saw the
-/// old and new voters as one set, so the new change could leave the group without a majority.
+/// If a previous leader left the group in joint consensus, this completes that leader's change and returns an error. The caller
+/// planned its own change from a voter list that mixed old and new voters, so that change could leave the group without a
+/// majority.
 async fn begin(replica: &Arc<Replica>) -> Result<MutexGuard<'_, ()>, NotCommitted> {
     let alone = replica.membership.lock().await;
     if finish(replica).await? {
@@ -112,7 +114,8 @@ fn members(replica: &Replica) -> (BTreeSet<NodeId>, BTreeSet<NodeId>) {
     (voters, nodes)
 }
 
-/// A leader must hand over before it is removed: otherwise no leader is left to commit the removal.
+/// If `leaving` is this node and it leads, transfers the leadership and returns `NotLeader`. A leader that removed itself
+/// would leave no leader to commit the removal.
 async fn hand_over_if_us(replica: &Arc<Replica>, leaving: NodeId) -> Result<(), NotCommitted> {
     if leaving != replica.node || replica.heard_leader() != Some(replica.node) || members(replica).0.len() == 1 {
         return Ok(());
@@ -166,7 +169,8 @@ pub(crate) async fn follow_changes(replica: Arc<Replica>) {
             metrics.state == ServerState::Leader && metrics.membership_config.get_joint_config().len() > 1
         };
         if leads_joint {
-            // A change that this node started completes by itself, and holds this lock until then.
+            // If this node started the membership change, the task that started it holds this lock until it is done. `finish`
+            // then has nothing to do.
             let _alone = replica.membership.lock().await;
             let _ = finish(&replica).await;
         }
@@ -191,20 +195,22 @@ async fn finish(replica: &Arc<Replica>) -> Result<bool, NotCommitted> {
 async fn change(replica: &Replica, change: Change, retain: bool) -> Result<(), NotCommitted> {
     let said_by = || *replica.raft.server_metrics().borrow_watched().membership_config.log_id();
     let before = said_by();
-    // A node that was elected during its own removal still leads briefly after the removal commits. If it changed the membership
-    // then, openraft would stop the replica.
+    // This node may have been elected while its removal from the group was in flight. It then leads briefly without being a
+    // member. If it proposed a membership change in that state, openraft would stop the replica.
     if !members(replica).1.contains(&replica.node) {
         return Err(refused("this node is no longer a member: retry with the next leader"));
     }
     pulse::wake(replica).await;
     let still = [
-        // A leader's stored vote is its committed vote for itself, so it identifies the current leadership.
+        // The change applies only under the current leadership. A leader has voted for itself, so its stored vote identifies that
+        // leadership.
         Precondition::CommittedLeaderId { committed_leader_id: replica.vote().leader_id },
         Precondition::LastMembershipLogId { last_membership_log_id: before },
     ];
     match tokio::time::timeout(CHANGE_MAX, replica.raft.change_membership_if(change, retain, still)).await {
         Ok(Ok(_)) => Ok(()),
-        // The joint configuration is already in the log, so the next leader may append the final one.
+        // The change failed after its joint configuration was logged. The next leader may still complete it, so the outcome is
+        // unknown.
         Ok(Err(RaftError::APIError(_))) if said_by() != before => {
             Err(NotCommitted::Unknown("the membership change is incomplete; the leader will finish it".to_owned()))
         }

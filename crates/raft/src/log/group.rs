@@ -1,4 +1,4 @@
-//! The callers' view of one group, which includes changes that are not on disk yet.
+//! The in-memory state of one group's log. The log's callers read this state, so they see changes that are not on disk yet.
 
 use std::collections::{BTreeMap, VecDeque};
 

@@ -14,7 +14,7 @@ pub(super) struct Span {
     pub next: u64,
 }
 
-/// A change that would leave a gap.
+/// The error for an append or purge that would leave a gap in a group's log indexes.
 #[derive(Debug, PartialEq, Eq, Error)]
 #[error("entry {index} is out of sequence; expected entry {expected}")]
 pub(super) struct Gap {
@@ -35,7 +35,8 @@ impl Span {
         (!self.is_empty()).then(|| self.next - 1)
     }
 
-    /// A group that is empty and was never purged may begin at any index.
+    /// Adds `count` entries, starting at `index`. They must follow the last entry, except that an empty log that was never purged
+    /// may start at any index.
     pub fn append(&mut self, index: u64, count: u64) -> Result<(), Gap> {
         let anywhere = self.is_empty() && self.purged.is_none();
         let next = index.checked_add(count).ok_or(Gap { index, expected: self.next })?;

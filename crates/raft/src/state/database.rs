@@ -11,9 +11,8 @@ use std::{io, thread};
 use super::StateError;
 use crate::{directory, fatal};
 
-/// The size of sled's page cache. Values are read only at startup, so the cache mainly holds the pages being written. This size
-/// fits the pages of a thousand frequently changed keys. With a smaller cache, their checkpoint takes twice as long; a larger one
-/// hardly helps.
+/// The size of sled's page cache. Values are read only at startup, so the cache mainly serves writes. It is sized for a
+/// checkpoint of a thousand keys, which takes twice as long with a smaller cache, and is hardly faster with a larger one.
 const CACHE_BYTES: u64 = 16 * 1024 * 1024;
 
 /// How long to wait for an exiting process to release the database's lock.
@@ -79,7 +78,8 @@ impl Database {
         self.check_blobs()
     }
 
-    /// Fails if sled has blob files, which it creates for oversized pages and never syncs. Our records are too small for that.
+    /// Fails if the database has blob files, because sled never syncs them. Sled creates blobs only for oversized pages, so our
+    /// small records should never cause one.
     fn check_blobs(&self) -> Result<(), StateError> {
         let blobs = self.path.join("blobs");
         match std::fs::read_dir(&blobs).map(|mut files| files.next().is_some()) {
@@ -114,8 +114,8 @@ impl Drop for Database {
     }
 }
 
-/// Turns a panic into an error, because some corruption makes sled fail an assertion. That is safe only because the caller does
-/// not use the database afterwards. It works in release builds too, since they unwind.
+/// Runs `work`, and reports a panic as damage, because some corruption makes sled fail an assertion. The caller must not use the
+/// database after that error. Release builds also unwind, so they catch the panic too.
 pub(super) fn guarded<T>(path: &Path, work: impl FnOnce() -> Result<T, StateError>) -> Result<T, StateError> {
     catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|panic| {
         let text = panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref::<&str>().copied());
@@ -183,7 +183,8 @@ fn watch(path: &Path, settings: &sled::Config, end: &Receiver<Infallible>) {
         if let Some(error) = noted {
             fatal::stop(path, "write", &error);
         }
-        // `global_error` is undocumented, but sled's version is pinned. Sled sets it only if it could not change the file.
+        // Sled sets `global_error` only if it failed to modify its file. The method is undocumented, but we can rely on it
+        // because sled's version is pinned.
         noted = settings.global_error().err();
     }
 }

@@ -16,11 +16,11 @@ use super::record::{seal, unseal};
 const NAME: &str = "state.saves";
 
 const MAGIC: &[u8; 8] = b"cnclsvs1";
-/// The format version of `state.saves` and of the database: the digit at the end of [`MAGIC`]. All versions must keep the layout
-/// of `state.saves`.
+/// The format version of `state.saves` and of the database: the digit at the end of [`MAGIC`]. Future formats must keep the
+/// layout of `state.saves`, so that older programs can still read the version.
 const FORMAT: u8 = MAGIC[7];
 const SLOT_BYTES: usize = 20;
-/// The file stores its count in two slots. They are this many bytes apart, so that they share no disk sector.
+/// The file has two slots for the count of database writes. They are this many bytes apart, so that they share no disk sector.
 const SLOT_DISTANCE: u64 = 4096;
 
 pub(super) struct Saves {
@@ -33,7 +33,7 @@ pub(super) fn path(dir: &Path) -> PathBuf {
 }
 
 impl Saves {
-    /// Opens the file and reads its count; `None` if the file does not exist.
+    /// Opens `state.saves`, and reads its count of database writes; `None` if the file does not exist.
     pub(super) fn open(dir: &Path) -> Result<Option<(Saves, u64)>, StateError> {
         let path = path(dir);
         let file = match OpenOptions::new().read(true).write(true).open(&path) {
@@ -53,7 +53,7 @@ impl Saves {
         create(dir, &path).map_err(StateError::io(&path, "create"))
     }
 
-    /// Writes the count and syncs it.
+    /// Stores the count of database writes, and syncs the file.
     pub(super) fn write(&self, count: u64) -> Result<(), StateError> {
         self.file.write_all_at(&slot(count), count % 2 * SLOT_DISTANCE).map_err(StateError::io(&self.path, "write"))?;
         self.file.sync_data().map_err(StateError::io(&self.path, "sync"))
@@ -91,7 +91,7 @@ fn slot(count: u64) -> Vec<u8> {
     [MAGIC.as_slice(), &seal(&place, &count.to_be_bytes())].concat()
 }
 
-/// Reads the count from one of the file's two slots; `None` if that slot is empty or corrupt.
+/// Reads one of the file's two copies of the count of database writes; `None` if that copy is empty or corrupt.
 fn read_slot(magic: &[u8; 8], file: &File, number: u64) -> io::Result<Option<u64>> {
     let mut bytes = [0; SLOT_BYTES];
     match file.read_exact_at(&mut bytes, number * SLOT_DISTANCE) {

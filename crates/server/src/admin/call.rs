@@ -13,19 +13,20 @@ use crate::cli::terminal;
 /// Why a command failed.
 #[derive(Debug, thiserror::Error)]
 pub enum CliError {
-    /// The settings file does not say where the node is.
+    /// The node's data directory cannot be determined from the settings file.
     #[error("{0}")]
     Settings(#[from] SettingsError),
     /// The node cannot be reached, or its response cannot be read.
     #[error("{0}")]
     Client(#[from] ClientError),
-    /// The node runs, but is not registered yet.
+    /// The node runs, but has not registered with meta yet.
     #[error("{}", terminal::escaped(&.0.to_string()))]
     Starting(Box<Starting>),
     /// The node refused the request, or the command failed for the reason given.
     #[error("{0}")]
     Refused(String),
-    /// A condition does not hold, or a wait for it timed out. The text may quote other nodes, so it is printed escaped.
+    /// The cluster is not in the state that the command needs: for example, a node cannot be stopped safely, or a wait timed out.
+    /// The text is printed escaped, because it may quote other nodes.
     #[error("{}", terminal::escaped(.0))]
     NotNow(String),
     #[error("the request succeeded, but its result cannot be written: {0}")]

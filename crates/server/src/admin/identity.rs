@@ -17,8 +17,8 @@ pub struct IdentitySummary {
 }
 
 impl IdentitySummary {
-    /// `None` if the directory belongs to no cluster yet, or if the file is unreadable. The node itself reports an unreadable
-    /// file when it starts.
+    /// Reads `identity/node.json`. Returns `None` if the directory belongs to no cluster yet, or if the file is unreadable. The
+    /// node reports an unreadable file when it starts.
     pub fn read(dir: &Path) -> Option<IdentitySummary> {
         serde_json::from_slice(&fs::read(file(dir, "node.json")).ok()?).ok()
     }
@@ -29,7 +29,7 @@ pub fn mark_removed(dir: &Path) -> io::Result<()> {
     fs::write(file(dir, "removed"), "")
 }
 
-/// The number of the directory's node, if `mark_removed` was called for it.
+/// The number of the node in `dir`, if that node has recorded its removal from the cluster.
 pub fn removed(dir: &Path) -> Option<u32> {
     IdentitySummary::read(dir).filter(|_| file(dir, "removed").exists()).map(|identity| identity.node)
 }

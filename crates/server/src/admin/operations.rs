@@ -25,7 +25,8 @@ use tokio::time::timeout;
 
 use super::AdminError;
 
-/// The timeout for a cluster request, which may include a leader election. The client's timeout is longer.
+/// The timeout for a request to the cluster, which may have to wait for a leader election. The command-line client waits longer
+/// than this for the node.
 const ANSWER_MAX: Duration = Duration::from_secs(20);
 
 /// Awaits a cluster request. If the request fails or times out, returns an "unavailable" error.

@@ -1,8 +1,7 @@
-//! Room operations on behalf of the server's operators. The MUC service sends the room's home the same requests as an owner
-//! would.
+//! Room operations on behalf of the server's operators.
 //!
-//! The service opens a temporary session for each request. Homes grant the service all rights of an owner, and also accept some
-//! requests that only the service may send.
+//! Each request goes to the room's home from a temporary session with the MUC service's own JID. Homes grant that JID all rights
+//! of a room owner, and accept some additional requests from it alone.
 
 use std::sync::Arc;
 
@@ -51,7 +50,7 @@ impl NotDone {
         }
     }
 
-    /// Whether this is the error that an older version returns for an unknown request.
+    /// Whether this refusal may mean that the home runs an older version, which does not know the request.
     pub fn may_come_from_an_older_home(&self) -> bool {
         matches!(self, NotDone::Refused { condition: Condition::ServiceUnavailable | Condition::Forbidden, .. })
     }
@@ -81,7 +80,7 @@ pub async fn invite(hub: &Arc<Hub>, room: &BareJid, to: &BareJid, invitation: El
     let head = Head { to: Some(to.clone()), ..Head::default() };
     let stanza = Stanza::Message(Message { head, kind: MessageKind::Normal, payloads: vec![invitation] });
     let account = to.to_bare();
-    // The response is empty if a session accepted the invitation.
+    // An empty response means that the invitation did not bounce, so a session received it.
     Ok(exchange(hub, room, &account, stanza, |stanza| RequestKind::User(to, stanza)).await?.is_empty())
 }
 

@@ -54,7 +54,8 @@ const HEAD_MAX: Duration = Duration::from_secs(15);
 /// reconnect.
 const CONNECTION_MAX: Duration = Duration::from_secs(300);
 
-/// The time that a closing connection has for its last response. It is longer than the timeout of a cluster request.
+/// How long a closing connection may take to finish its last response. This exceeds the timeout of a request to the cluster, so a
+/// call in progress can complete.
 const LAST_ANSWER_MAX: Duration = Duration::from_secs(30);
 
 /// The size limit of the request line and headers. It fits two JIDs of maximum length, even if fully percent-encoded.
@@ -84,7 +85,7 @@ pub fn start(listener: TcpListener, node: &Arc<Node>, tls: Option<&watch::Receiv
 
 async fn secure(stream: TcpStream, tls: Option<Tls>, router: Router, slot: Arc<ConnectionSlot>, shutdown: CancellationToken) {
     let Some(tls) = tls else { return converse(stream, router, &slot, &shutdown).await };
-    // This acceptor does not require the XMPP ALPN protocol.
+    // HTTPS reuses the `starttls` acceptor, because that one does not require XMPP's ALPN protocol.
     match timeout(HEAD_MAX, tls.starttls.accept(stream)).await {
         Ok(Ok(stream)) => converse(stream, router, &slot, &shutdown).await,
         Ok(Err(cause)) => debug!("TLS handshake with an HTTP API client failed: {cause}"),

@@ -76,7 +76,7 @@ pub(super) async fn start(
     let mut cluster_settings = ClusterSettings::of(settings, addresses);
     cluster_settings.timing.raft.elect_on_death = settings.elect_on_death;
     if !settings.elect_on_death {
-        // With this setting off, only missing heartbeats mark a node as dead; a refused connection does not.
+        // Without `elect_on_death`, only missing heartbeats mark a node as dead; a refused connection does not.
         cluster_settings.timing.dead_max = Duration::MAX;
     }
     let waits = |why| health.waits(why);
@@ -127,7 +127,7 @@ pub(super) async fn start(
     Ok(Parts { cluster, accounts, sessions, hub, replicas, archives, probes, metrics })
 }
 
-/// The capacity of the queue of room letters. Rate limits bound how fast rooms fill it.
+/// The capacity of the queue of letters from rooms to accounts. Rate limits bound how fast the queue fills.
 const LETTERS_MAX: usize = 1024;
 
 /// The capacity of the queue in which homes report that they have removed a deleted account's data. If it is full, they retry.
@@ -184,7 +184,8 @@ fn edges(
     hub
 }
 
-/// Rebinds the sessions of the shards in `missed`. Such a session may have been replaced by a newer one without being notified.
+/// `missed` names the shards whose frames this node has lost. Rebinds the sessions of the accounts in those shards, because a
+/// lost frame may have said that a newer session took the full JID.
 async fn bind_what_was_missed(missed: watch::Sender<BTreeSet<u16>>, hub: Arc<Hub>) {
     let mut news = missed.subscribe();
     while news.changed().await.is_ok() {

@@ -13,12 +13,12 @@ use tokio::time::Instant;
 
 use super::Connection;
 
-/// The most bytes that the connection reads past a waiting stanza: about a thousand archive queries. At this limit no further
-/// `<a/>` can be read, so the queries stop waiting for one.
+/// The most bytes that the connection reads past a waiting stanza in search of the client's `<a/>`. About a thousand archive
+/// queries fit. At this limit reading stops, so archive queries no longer wait for an `<a/>`.
 const AHEAD_BYTES_MAX: usize = 256 * 1024;
 
-/// How long an archive query waits for the client's next `<a/>`. A client that sends none still gets its results, but may be
-/// unable to resume.
+/// How long an archive query waits for the client to free queue space with an `<a/>`. The query then runs anyway, and its results
+/// may push out stanzas that a resumption needs.
 const ACKNOWLEDGED_WITHIN: Duration = Duration::from_secs(5);
 
 /// The read-ahead state of a connection with stream management, while a stanza is held back.
@@ -43,7 +43,8 @@ impl Ahead {
         self.patience = Patience::Unused;
     }
 
-    /// Call when the wait for an acknowledgement has timed out.
+    /// Call when the wait for the client's `<a/>` has timed out. Archive queries do not wait for one again until the client has
+    /// sent one.
     pub fn lose_patience(&mut self) {
         self.patience = Patience::Over;
     }
@@ -52,7 +53,7 @@ impl Ahead {
         self.bytes += bytes;
     }
 
-    /// Call when no action is held back any more.
+    /// Resets the count of bytes read ahead, and cancels a running `<a/>` timeout. Call when no stanza is held back any more.
     pub fn end(&mut self) {
         self.bytes = 0;
         if let Patience::Until(_) = self.patience {
@@ -106,13 +107,13 @@ impl Connection {
         (!has_capacity || self.paced_until().is_some()) && session.is_heard()
     }
 
-    /// The end of the rate limit's pause, if the connection has read ahead. The limit normally works by pausing reads, so stanzas
-    /// that are already read must be delayed separately.
+    /// Until when the rate limit delays stanzas that the connection has read ahead; `None` if it delays none. The limit normally
+    /// just pauses reading, which has no effect on such stanzas.
     pub(super) fn paced_until(&self) -> Option<Instant> {
         self.managed.as_ref().filter(|managed| managed.ahead.bytes > 0).and_then(|_| self.meter.pause())
     }
 
-    /// Whether the connection reads while a stanza waits.
+    /// Whether the connection keeps reading while a client's stanza is held back, in order to find the client's acknowledgements.
     pub(super) fn reads_ahead(&self) -> bool {
         let has_ended = matches!(self.actions.back(), Some(Action::Closing | Action::Close | Action::Broken));
         !has_ended && self.managed.as_ref().is_some_and(|managed| managed.ahead.bytes < AHEAD_BYTES_MAX)

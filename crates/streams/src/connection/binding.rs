@@ -55,7 +55,8 @@ impl Connection {
         let jid = session.handle().session.jid.clone();
         debug!(session = %jid, "bound");
         if self.is_deleted(account, session.handle()) {
-            // The account was deleted after the login, and `end_deleted` may have run before this session existed.
+            // The account was deleted after the login. The task that ends the sessions of deleted accounts may have run before
+            // this session existed.
             session.handle().end(EndCause::AccountDeleted);
         }
         self.session = Some(session);
@@ -69,12 +70,13 @@ impl Connection {
         self.answer(|stream, out| block_in_place(|| stream.credentials(found.as_ref().map(|found| &*found.credentials), out)));
     }
 
-    /// Applies the login delay to an attempt. Nothing is read during the delay, so a password guesser that hangs up still
-    /// occupies its connection slot.
+    /// Waits for the delay, if any, that slows down password guessing. The connection reads nothing meanwhile, so it does not
+    /// notice a disconnect: a guesser cannot free its connection slot by hanging up.
     pub(super) async fn admit(&mut self, attempt: Attempt) -> Result<(), StreamError> {
         let (began, admitted) = (Instant::now(), self.terms.logins.admit(self.client, &attempt));
         let is_admitted = self.terms.shutdown.run_until_cancelled(admitted).await.ok_or_else(shutting_down)?;
-        // The delay does not count towards the login timeout. Otherwise a long delay could lock out the account's owner.
+        // The delay against password guessing does not count towards the login timeout. Otherwise a long delay could lock out the
+        // account's owner.
         self.deadline += began.elapsed();
         self.answer(|stream, out| stream.admitted(is_admitted, out));
         Ok(())

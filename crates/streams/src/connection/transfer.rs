@@ -55,7 +55,7 @@ pub(super) async fn write_outgoing(
         }
         error = session_ended(handle.clone()) => error,
     };
-    // A stream error can only follow a complete stanza.
+    // Finish writing the batch, because the stream error must not start in the middle of a stanza.
     let patience = if shutdown.is_cancelled() { FAREWELL_MAX } else { SLOW_FAREWELL_MAX };
     timeout(patience, batch.write(io)).await.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))??;
     Ok(Some(error))

@@ -76,7 +76,7 @@ impl Namespaces {
     }
 }
 
-/// Rejects the declarations that §2.2 and §3 forbid.
+/// Rejects the declarations that Namespaces in XML 1.0 forbids (§2.2, §3).
 fn check(prefix: &str, namespace: &str) -> Result<(), &'static str> {
     match (prefix, namespace) {
         ("xml", ns::XML) => Ok(()),

@@ -64,7 +64,8 @@ impl Scram {
         let State::LookUp { account, opening } = std::mem::replace(&mut self.state, State::Over) else {
             return Err(Failure::REJECTED);
         };
-        // The decoy is computed for every account, so that timing does not reveal whether the account exists.
+        // An unknown account gets fake credentials. Compute them for known accounts too, so that timing does not reveal whether
+        // an account exists.
         let decoy = decoy.credentials(account.jid());
         let credentials = found.unwrap_or(&decoy);
         let salt = STANDARD.encode(&credentials.salt);

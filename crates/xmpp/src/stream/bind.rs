@@ -10,8 +10,8 @@ use crate::stanza::{Iq, IqKind, Stanza, StanzaFault};
 use crate::stanza_error::{Condition, ErrorKind, StanzaError};
 use crate::stream_error::StreamCondition;
 
-/// Limits a resource's length, because every stanza to the session repeats the resource. An occupant's presence also lists the
-/// resources of all its sessions. Clients typically use a name and a random suffix.
+/// The maximum length of a resource, enough for a client's name and a random suffix. Long resources are costly: they appear in
+/// every stanza to the session, and in the presence of its occupants.
 const RESOURCE: Limit = Limit::xml_bytes("a resource", 256);
 
 /// A bind request that is not answered yet.

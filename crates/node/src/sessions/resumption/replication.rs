@@ -28,7 +28,8 @@ const BATCH_EVERY: Duration = Duration::from_millis(2);
 /// The interval for replicating changes that are not urgent: the edges' log positions, and the clients' acknowledgements.
 const LIGHT_EVERY: Duration = Duration::from_secs(1);
 
-/// The minimum timeout for a standby to take the next chunk of a batch, or to acknowledge it.
+/// The lower bound of the timeout for a standby. Within the timeout, the standby must receive the next chunk of a journal batch,
+/// or confirm the batch.
 const PATIENCE_MIN: Duration = Duration::from_millis(250);
 
 /// How long stanzas are withheld from clients while no standby confirms them. That is enough to fail over to a second standby.
@@ -37,14 +38,15 @@ const WITHHELD_MAX: Duration = Duration::from_millis(500);
 /// The maximum timeout for a standby. The timeout doubles each time it expires, so that slow links still work.
 const PATIENCE_MAX: Duration = Duration::from_secs(5);
 
-/// A batch of at least this size counts as long. At 2 Mbit/s its transfer takes about `PATIENCE_MIN`.
+/// A journal batch of at least this size may get a longer timeout. At 2 Mbit/s, sending this much already takes about
+/// `PATIENCE_MIN`.
 const LONG_BYTES: usize = 64 * 1024;
 
 /// The pause after all nodes have failed as standbys.
 const AGAIN_AFTER: Duration = Duration::from_millis(100);
 
-/// How many times the node tries to tell a former standby to drop its outdated journal, with [`PATIENCE_MAX`] for each try. The
-/// standby also drops the journal by itself, a minute after the grace period.
+/// How many times this node asks a former standby to drop its outdated copy of the journal. Each try gets [`PATIENCE_MAX`]. If
+/// all fail, the standby drops the copy by itself a minute after the grace period.
 const FORGET_TRIES: usize = 20;
 
 /// Replicates the journal until it is closed. `process` identifies this process, and is unique in the cluster.
@@ -64,8 +66,8 @@ struct Replicator {
     link: Option<Link>,
     /// The node to which the last batch was sent.
     standby: u32,
-    /// The nodes that may have a copy of the journal, including the current standby. A node is removed once it is told to drop
-    /// its copy.
+    /// The nodes that may have a copy of the journal, including the current standby. A node leaves this set once it is told to
+    /// drop its copy.
     former: BTreeSet<u32>,
     /// How many standbys have failed in a row.
     failed: usize,

@@ -2,10 +2,10 @@
 //!
 //! 1. The shard of the account says which node has the session ([`locate`]).
 //! 2. That node or its standby sends the session snapshot.
-//! 3. This node puts the session into its own journal. If it crashes from here on, the next node continues from that.
-//! 4. The shard of the account moves the session. Of two nodes that try at once, it refuses one. It also refuses a snapshot that
-//!    lacks a shard of the session.
-//! 5. The shards of its rooms move its seats. Each shard replays what it has sent the session since the snapshot.
+//! 3. This node puts the session into its own journal. From here on, the session survives a crash of this node.
+//! 4. The shard of the account makes this node the holder. If two nodes ask at once, it refuses one. It also refuses a snapshot
+//!    that does not list every shard that the session uses.
+//! 5. The shards of the session's rooms move its seats to this node. Each shard replays what it has sent since the snapshot.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -30,7 +30,8 @@ use crate::sessions::hub::Hub;
 use crate::sessions::resumption::fetch::Unreachable;
 use crate::ticks;
 
-/// How long this node's standby may take to confirm an arriving session. An isolated node must not take the session.
+/// How long this node's standby may take to confirm a session that arrives from another node. After that the resumption fails:
+/// this node may be isolated, and then must not take the session.
 const ARRIVING_MAX: Duration = Duration::from_secs(5);
 
 pub struct Arrived {
@@ -44,13 +45,13 @@ pub struct Arrived {
 pub struct Claim {
     /// The number of stanzas that the client has received.
     pub has: u32,
-    /// Cancelled when the client stops waiting.
+    /// Cancelled when the client stops waiting for the answer to its `<resume/>`.
     pub given_up: CancellationToken,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum NotResumed {
-    /// The session cannot continue without a gap. The client must bind a resource.
+    /// The session has ended, or resuming it would lose stanzas. The client must bind a new session.
     Lost,
     /// A node or a home does not answer, or another node has claimed the session first. The client may retry.
     NotNow,
@@ -73,7 +74,8 @@ pub async fn locate(hub: &Hub, account: &BareJid, session: u64) -> Result<Option
     }
 }
 
-/// Moves a session to this node from the node that `at` names. `client` is `None` in a migration.
+/// Moves a session to this node from the node that `at` names. `client` is the request to resume; it is `None` if a stopping node
+/// migrates the session.
 pub async fn arrive(
     hub: &Arc<Hub>,
     at: BoundAt,
@@ -156,8 +158,8 @@ async fn move_here(
         is_complete &= is_whole(verdict)?;
     }
     if !is_complete {
-        // One of the shards cannot replay all that the session missed. So end the session, and bounce its unread stanzas from
-        // other users.
+        // A shard cannot replay all stanzas that the session missed, so the resumption fails and the session ends. Unread stanzas
+        // from other users then bounce.
         handle.stop_mirroring();
         handle.outbound().end_arrival();
         return Err(NotResumed::Lost);

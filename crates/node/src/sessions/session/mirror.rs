@@ -29,12 +29,12 @@ pub(super) struct Kept {
 struct State {
     header: SnapshotHeader,
     is_header_sent: bool,
-    /// The session has left the journal.
+    /// Whether `stop_mirroring` has removed the session from the journal.
     is_over: bool,
 }
 
-/// How many stanzas a session had sent and handled when a journal batch was made. Once the standby confirms the batch, the client
-/// may receive those stanzas and acknowledgements.
+/// A session's two counts at the time of a journal batch: stanzas queued for the client, and stanzas handled from the client.
+/// Once the standby confirms the batch, the node may write and acknowledge up to these counts.
 #[derive(Debug)]
 pub(crate) struct Mark {
     handle: Arc<SessionHandle>,
@@ -68,7 +68,8 @@ impl SessionHandle {
         self.kept.get().is_some_and(|kept| !kept.state.locked().is_over)
     }
 
-    /// Takes the session out of the journal. Returns its header; `None` if it was not in the journal.
+    /// Removes the session from the journal. Returns the session's `SnapshotHeader`; `None` if the session was not in the
+    /// journal.
     pub(crate) fn stop_mirroring(self: &Arc<Self>) -> Option<SnapshotHeader> {
         let kept = self.kept.get()?;
         let header = {
@@ -108,7 +109,7 @@ impl SessionHandle {
         }
     }
 
-    /// Sets whether stanzas and acknowledgements wait for the standby.
+    /// Sets whether stanzas and acknowledgements to the client are withheld until the standby has confirmed them.
     pub(crate) fn set_mode(&self, mode: Mode) {
         let Some(kept) = self.kept.get() else { return };
         match mode {
@@ -122,14 +123,15 @@ impl SessionHandle {
     /// has left the journal.
     pub(crate) fn take_update(self: &Arc<Self>, is_whole: bool) -> Option<(SessionUpdate, Mark)> {
         let kept = self.kept.get()?;
-        // If the session has left the journal, `is_touched` stays set, so that the standby gets the removal only once. The
-        // session may return to this node, and a second removal could then delete the standby's new copy.
+        // For a session that has left the journal, `is_touched` stays set, which keeps the session out of later batches. The
+        // standby must get the removal only once: if the session returned to this node, a second removal would delete its new
+        // copy.
         let mut state = Some(kept.state.locked()).filter(|state| !state.is_over)?;
         kept.is_touched.store(false, Ordering::SeqCst);
         let is_header_sent = std::mem::replace(&mut state.is_header_sent, true);
         let header = (is_whole || !is_header_sent).then(|| state.header.clone());
-        // Reads the count of handled stanzas before the backlog, so that the backlog has the answers to all counted stanzas. That
-        // holds because an answer is queued before its stanza counts as handled.
+        // Read `handled` first, then the outgoing `backlog`. A client's stanza counts as handled only after its answer is queued,
+        // so in this order `backlog` lacks no answer to a handled stanza.
         let handled = kept.acks.snapshot();
         let mut backlog = self.outbound().with(|backlog| backlog.excerpt(is_whole));
         if planted::is(Bug::HeldUnkept) {
@@ -140,10 +142,10 @@ impl SessionHandle {
     }
 
     /// Makes the session snapshot for another node, after waiting up to `settling_max` for answers in flight. The current
-    /// connection stops writing, because its client must not get ahead of the snapshot.
+    /// connection stops writing, so that its client gets no stanza that the snapshot lacks.
     ///
-    /// `has` is the number of stanzas that the resuming client has received. Returns `None` if the backlog cannot continue from
-    /// that count, or if the session has ended or is not in the journal.
+    /// `has` is the number of stanzas that the resuming client has received. Returns `None` if that number is too high, or if the
+    /// stanzas after it are already discarded. Also returns `None` if the session has ended or is not in the journal.
     pub(crate) async fn give(&self, has: Option<u32>, settling_max: Duration) -> Option<SessionSnapshot> {
         let kept = self.kept.get()?;
         if has.is_some_and(|has| !self.outbound().with(|backlog| backlog.fits(has))) {
@@ -161,8 +163,8 @@ impl SessionHandle {
 }
 
 impl Mark {
-    /// Call when the standby has confirmed the batch. The withheld stanzas are released first, so that the client gets them
-    /// before the acknowledgement.
+    /// Call when the standby has confirmed the journal batch. Releases the withheld stanzas first, so that the client gets the
+    /// answer to a request before the `<a/>` for that request.
     pub fn confirm(self) {
         self.handle.outbound().with(|backlog| backlog.release(self.stanzas));
         self.handle.kept.get().inspect(|kept| kept.acks.confirm(self.handled));

@@ -1,5 +1,5 @@
-//! gRPC messages as plain bytes. The codecs of `conclave_cluster` write and read them, because that crate is pure and knows no
-//! gRPC.
+//! A gRPC codec that passes messages through as plain bytes. `conclave_cluster` does the real encoding and decoding, and that
+//! pure crate must not depend on gRPC.
 
 use bytes::{Buf, BufMut, Bytes};
 use tonic::Status;

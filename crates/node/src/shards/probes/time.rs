@@ -11,8 +11,8 @@ use tracing::debug;
 use crate::locks::Locked;
 use crate::ticks;
 
-/// This text file in the data directory holds the last time that the node used. If the file is missing, the node trusts its
-/// system clock.
+/// The text file in the data directory in which the node regularly saves the current time. At startup, the node checks its system
+/// clock against that time. Without the file, it trusts the clock.
 pub const FILE: &str = "time";
 
 /// Milliseconds between two saves. If a restarted node distrusts its system clock, it continues from the saved time, and so lags
@@ -40,7 +40,8 @@ impl Time {
         self.clocks.locked().opinion().saturating_add(ticks::monotonic_ms())
     }
 
-    /// Whether a majority of the `members`, including this node, agrees with the time that this node reports.
+    /// Whether a majority of the cluster's nodes agrees with the time that this node reports. `others` has the clock offsets of
+    /// the other nodes. `members` is the number of nodes, including this one.
     pub fn is_confirmed(&self, others: &[i64], members: usize) -> bool {
         let own = self.clocks.locked().opinion();
         2 * (1 + others.iter().filter(|other| clocks::agree(own, **other)).count()) > members
@@ -66,7 +67,8 @@ impl Time {
         Some(format!("the system clock is {off} {side}, so the node ignores it. {advice}"))
     }
 
-    /// Returns whether the system clock has jumped. If `accepts`, the node trusts that clock from now on.
+    /// Returns whether the system clock has jumped. If `accepts` is true, the node trusts the system clock from now on, despite
+    /// any jump.
     pub fn review(&self, accepts: bool) -> bool {
         let mut clocks = self.clocks.locked();
         let has_jumped = clocks.has_jumped();
@@ -76,8 +78,8 @@ impl Time {
         has_jumped
     }
 
-    /// Saves the time every `SAVE_EVERY_MS`. A failure, as on a full disk, is harmless: the older time stays in the file, so the
-    /// next start only assumes a longer downtime.
+    /// Saves the current time to the file every `SAVE_EVERY_MS`. A failed write is harmless: the file keeps an older time, so at
+    /// the next start the node only seems to have been down for longer.
     pub async fn save_if_due(&self) {
         let now = ticks::wall_clock();
         let now_ms = i64::try_from(now.0).unwrap_or(i64::MAX);

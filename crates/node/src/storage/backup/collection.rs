@@ -12,8 +12,8 @@ use crate::storage::archives::{Archives, Copied, Copying};
 /// Writes a backup of this node's cluster. It contains everything that was acknowledged before this call. The groups are copied
 /// one after the other, so their states may be seconds apart. Returns the backup's start time, in seconds since 1970.
 ///
-/// Meta is copied first. A later copy of meta could have forgotten a deleted account while a shard's copy still has that
-/// account's affiliations.
+/// Meta is copied first, because it tracks a deleted account only until the shards have removed the account's affiliations. If
+/// meta were copied last, the backup could have such affiliations but no record that they must be removed.
 ///
 /// # Errors
 ///
@@ -34,7 +34,7 @@ pub async fn collect<W: Write + Send + 'static>(raft: &RaftNode, archives: &Arch
             }
             Err(why) => {
                 let told = why.clone();
-                // Ignore a failure: if the output is closed, it has no reader to inform.
+                // Append the error to the backup, for whoever reads it. Ignore a failed write: a closed output has no reader.
                 let _ = blocking(move || writer.fail(told)).await;
                 return Err(why);
             }
@@ -54,7 +54,8 @@ fn begin<W: Write>(to: W, state: &GroupState, time: u64) -> io::Result<(Writer<W
     Ok((writer, meta))
 }
 
-/// Gets the state of a shard, and a cursor over its archive. `voters` is empty if the cluster has no archives.
+/// Gets the state of a shard, and a cursor over its archive. `voters` are the nodes to copy the archive from. If the cluster has
+/// no archives, `voters` is empty and there is no cursor.
 async fn obtain<'a>(
     raft: &RaftNode,
     archives: &'a Archives,

@@ -18,8 +18,8 @@ impl<'writer> FormatFields<'writer> for EscapedFields {
     }
 }
 
-/// Escapes control characters, line breaks and bidi controls, as in `\n` or `\u{1b}`. Backslashes are not escaped, because JIDs
-/// contain them (XEP-0106). Escaping twice therefore changes nothing.
+/// Escapes control characters, line breaks and bidi controls, as in `\n` or `\u{1b}`. The function is idempotent. It leaves
+/// backslashes alone, because JIDs contain them (XEP-0106).
 pub fn escaped(text: &str) -> String {
     let mut safe = String::with_capacity(text.len());
     for character in text.chars() {

@@ -21,7 +21,7 @@ use crate::http::api::calls::{Call, Verb};
 use crate::http::api::reply::SessionsEnded;
 use crate::http::api::schema::{Address, After};
 
-/// The timeout for closing sessions. A client that does not read keeps its stream open for a few seconds.
+/// The timeout for closing sessions. Closing takes a few seconds if a client does not read the end of its stream.
 const END_MAX: Duration = Duration::from_secs(10);
 
 /// The interval for polling whether the sessions are closed.

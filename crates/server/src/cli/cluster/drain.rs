@@ -126,8 +126,10 @@ pub(super) fn await_drained(number: u32, which: &WhichNode) -> Result<(), CliErr
     }
 }
 
-/// Reports whether a drained node can be stopped safely. With `when_safe`, first waits as long as waiting can help. Failing
-/// instead would not protect the node: Kubernetes stops it when the preStop hook returns, whatever the exit status.
+/// Reports whether a drained node can be stopped safely. With `when_safe`, first waits up to `seconds` for temporary obstacles to
+/// clear.
+///
+/// Under Kubernetes, only waiting delays the stop: the pod stops when its preStop hook returns, even with an error.
 pub(super) fn after_drain(
     number: u32,
     when_safe: bool,
@@ -151,7 +153,7 @@ pub(super) fn undrain(request: &Undrain, seconds: u64, which: &WhichNode, out: &
         return Err(CliError::strange());
     };
     let Some(ending) = ending else { return say(out, &format!("node {number} is not drained")) };
-    // A node reports `figures` only when it has fully started.
+    // A node reports its statistics (`figures`) only when it has fully started.
     let is_back = |line: &NodeLine| line.node == number && line.incarnation > ending && line.figures.is_some();
     poll(seconds, out, || match look(which)? {
         status if status.nodes.iter().any(is_back) => Ok(()),

@@ -22,8 +22,8 @@ pub(super) fn table(starting: &Starting) -> String {
     format!("{text}{}\n{name}\n{}", wrapped(ADVICE), aligned(["NODE", "LAST KNOWN ADDRESS"], rows))
 }
 
-/// The status of a starting node as JSON. It has the fields of a full status that are already known, plus `waits` as in
-/// `/status.json`.
+/// The status of a starting node as JSON. It has a subset of the fields of a full status. The extra field `waits` says what the
+/// node is waiting for.
 pub(super) fn object(starting: &Starting) -> Value {
     let identity = starting.identity.as_ref();
     json!({

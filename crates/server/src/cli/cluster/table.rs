@@ -140,7 +140,8 @@ fn replicas(group: &GroupLine) -> String {
     voters.chain(learners).collect::<Vec<_>>().join(" ")
 }
 
-/// Describes a group's lagging replicas. An unreachable node is shown without its lag, which changes with every message.
+/// Describes a group's lagging replicas. For an unreachable node it omits the number of missing entries, because that number
+/// keeps growing.
 fn behind(group: &GroupLine, status: &ClusterStatus) -> String {
     if group.committed.is_none() {
         return "unknown".to_owned();

@@ -7,8 +7,8 @@ use sha2::{Digest, Sha256};
 
 pub(super) const HTML: &str = include_str!("page.html");
 
-/// Allows only the file's own script and styles, and connections to this listener and the nodes. The ports of the nodes are not
-/// listed, because with `--port 0` they change at every restart.
+/// The content security policy. It allows only the page's own script and styles, and connections to the page's origin and to the
+/// local nodes. It allows any port for the nodes, because with `--port 0` their ports change at every restart.
 pub(super) static POLICY: LazyLock<String> = LazyLock::new(|| {
     let (style, script) = (hash_between("<style>", "</style>"), hash_between("<script type=\"module\">", "</script>"));
     format!(

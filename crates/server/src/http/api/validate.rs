@@ -1,6 +1,6 @@
-//! Validates the arguments of a call against the schemas of its fields. serde would stop at the first error; the API lists all.
+//! Validates the arguments of an HTTP API call against their JSON schemas. Unlike serde, it does not stop at the first error.
 //!
-//! Each error message is phrased to follow the name of the field.
+//! An error message has no subject, as in "must be a JSON object": it is shown after the argument's name.
 
 use serde_json::{Map, Value};
 

@@ -13,8 +13,8 @@ use crate::admin::client::AdminClient;
 use crate::admin::{AdminRequest, AdminResponse};
 
 pub(super) struct RunningNode {
-    /// The cluster-wide settings, including `shards`. Empty if the node does not report them, for example while it waits for a
-    /// quorum.
+    /// The cluster-wide settings, plus the number of shards under the key `shards`. Empty if the node does not report them, for
+    /// example while it waits for a quorum.
     pub cluster: ServiceSettings,
     /// The TCP ports that the node listens on. `None` if /proc does not show them.
     ports: Option<BTreeSet<u16>>,
@@ -28,7 +28,7 @@ impl RunningNode {
         (process.is_some() || client.is_some()).then(|| RunningNode { cluster, ports: process.as_deref().and_then(ports_of) })
     }
 
-    /// `None` if the node's ports are unknown.
+    /// Whether the node listens on `port`; `None` if its ports are unknown.
     pub fn listens_on(&self, port: u16) -> Option<bool> {
         Some(self.ports.as_ref()?.contains(&port))
     }
