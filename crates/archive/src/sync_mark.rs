@@ -15,10 +15,10 @@ use crate::record::{long, word};
 
 const NAME: &str = "synced";
 
-/// The length of the file without the list of segments.
+/// The length of the fixed part of the file `synced`. A list of segments follows that part.
 const BYTES: usize = 40;
 
-/// The stored form of `last: None`. No log entry has this index.
+/// The value that is written to disk when `Synced::last` is `None`. No log entry has the index `u64::MAX`.
 const NOTHING: Position = (u64::MAX, u32::MAX);
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -39,7 +39,7 @@ impl Synced {
         dir.join(NAME)
     }
 
-    /// Returns the default if the file is missing, as in a new archive.
+    /// Reads the file `synced` in `dir`. Returns `Self::default()` if the file is missing, as in a new archive.
     pub fn read(dir: &Path) -> io::Result<Self> {
         let path = Self::path(dir);
         if !path.exists() {

@@ -43,16 +43,16 @@ pub struct Shard {
     pub(crate) rooms_by_session: BTreeMap<FullJid, BTreeSet<BareJid>>,
     pub(crate) sessions: BoundSessions,
     pub(crate) repeats: Repeats,
-    /// The index of the newest `Activate`; 0 before the first.
+    /// The current epoch: the log index of the newest `Activate` entry, or 0 if there is none yet.
     pub(crate) epoch: u64,
     /// The sequence number of the newest entry within `epoch`; 0 if the epoch has no entry yet.
     pub(crate) number: u64,
-    /// The time of the newest entry. Only an operator's command sets it back; a clock that jumps does not.
+    /// The newest entry's wall-clock time. It goes back only on an operator's command, never because a node's clock jumps.
     pub(crate) time: Timestamp,
-    /// The shard clock of the newest entry; 0 below feature level 4.
+    /// The newest entry's time on the shard clock. It is 0 while the feature level is below 4.
     pub(crate) clock: conclave_muc::ClockTime,
     pub(crate) applied: u64,
-    /// The last entry that changed the archive of a room; 0 before the first.
+    /// The index of the last entry that changed a room's archive; 0 if no entry has done so.
     pub(crate) archived: u64,
     /// Whether archives are enabled. The first activation at feature level 4 or later enables them.
     pub(crate) has_archives: bool,
@@ -62,17 +62,17 @@ pub struct Shard {
     pub(crate) holdings: Part,
 }
 
-/// The result of an entry.
+/// The result of applying a log entry to the shard.
 #[derive(Debug)]
 pub struct AppliedEntry {
     /// The entry's frame; `None` if the entry concerns no session.
     pub frame: Option<Arc<Frame>>,
-    /// The rooms that it changed.
+    /// The rooms that the entry changed.
     pub rooms: Vec<BareJid>,
     /// The entry's changes to room archives, in order.
     pub archived: Vec<Archived>,
-    /// Whether the entry is void and changed nothing. That is so if it was decided in another epoch, or if an earlier entry of
-    /// its own epoch is missing.
+    /// Whether the entry was skipped and changed nothing. A replica skips an entry that does not belong to the current epoch, or
+    /// that follows a gap in the epoch's sequence numbers.
     pub void: bool,
 }
 
@@ -82,24 +82,24 @@ impl Shard {
         self.applied
     }
 
-    /// The index of the last entry that changed a room's archive; 0 before the first.
+    /// The index of the last entry that changed a room's archive; 0 if no entry has done so.
     pub fn archived(&self) -> u64 {
         self.archived
     }
 
-    /// The epoch in force.
+    /// The shard's current epoch.
     pub fn epoch(&self) -> u64 {
         self.epoch
     }
 
-    /// A room as committed.
+    /// The committed state of the room `jid`, if that room exists.
     pub fn room(&self, jid: &BareJid) -> Option<&Room> {
         self.rooms.get(jid)
     }
 
     /// The room at `jid`. If there is no such room, returns its room tombstone, or else `Room::absent`.
     pub(crate) fn at(&self, jid: &BareJid) -> Room {
-        // This is cheap: a clone shares all memory.
+        // Cloning a room is cheap: the clone shares all its memory with the original.
         let known = self.rooms.get(jid).or_else(|| self.tombstones.get(jid));
         known.cloned().unwrap_or_else(|| Room::absent(jid.clone())).knowing(self.sessions.generations())
     }
@@ -217,13 +217,13 @@ impl Shard {
         seats.map(|(_, seat)| seat.attachment).chain(sessions).collect()
     }
 
-    /// Whether any session of this node has a seat in the shard.
+    /// Whether any session on `node` has a seat in the shard.
     fn has_seats_of(&self, node: u32) -> bool {
         let of_node = |attachment: Attachment| Incarnation::of(attachment).node == node;
         self.rooms.values().any(|room| room.seats().any(|(_, seat)| of_node(seat.attachment)))
     }
 
-    /// Whether any session of this node has a seat or is bound in the shard.
+    /// Whether any session on `node` has a seat in the shard, or is bound to one of the shard's accounts.
     pub fn matters_to(&self, node: u32) -> bool {
         let is_bound = self.sessions.attachments().into_iter().any(|attachment| Incarnation::of(attachment).node == node);
         is_bound || self.has_seats_of(node)

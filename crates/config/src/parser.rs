@@ -33,12 +33,12 @@ pub(super) struct Parser<T> {
     show: Show<T>,
 }
 
-/// A parser that is bound to its field of the settings.
+/// A parser that stores its result in one particular field of `Settings`.
 pub(super) struct FieldParser {
     pub kind: Kind,
-    /// Describes the allowed values.
+    /// A description of the setting's allowed values, for error messages.
     pub allowed: String,
-    /// Leaves the field unchanged if the value is invalid.
+    /// Parses a value and stores it in the setting's field. Leaves the field unchanged if the value is invalid.
     pub set: Set,
     /// Formats the field's value as the cluster stores it and `serve --check` prints it. Spaces separate the items of a list.
     pub show: Show<Settings>,
@@ -69,7 +69,7 @@ pub(super) fn text<T: Display + 'static>(parse: fn(&str) -> Parsed<T>, allowed: 
     Parser::new(Kind::Text, allowed, Value::text, move |text| parse(&text), T::to_string)
 }
 
-/// Any string. A blank one means `None`.
+/// A parser that accepts any string, and turns a blank string into `None`.
 pub(super) fn text_or_blank(allowed: &str) -> Parser<Option<String>> {
     let parse = |text: String| Ok(Some(text).filter(|text| !text.trim().is_empty()));
     Parser::new(Kind::Text, allowed, Value::text, parse, |text| text.clone().unwrap_or_default())
@@ -122,7 +122,7 @@ pub(super) fn accounts(allowed: &str) -> Parser<Vec<BareJid>> {
     Parser { show, ..list(syntax::account, allowed) }
 }
 
-/// For a setting whose default is `None`.
+/// Wraps the results of `parser` in `Some`, for a setting whose default is `None`.
 pub(super) fn optional<T: 'static>(parser: Parser<T>) -> Parser<Option<T>> {
     let Parser { kind, allowed, parse, show } = parser;
     let show: Show<Option<T>> = Box::new(move |value| value.as_ref().map(&show).unwrap_or_default());

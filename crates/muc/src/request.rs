@@ -21,20 +21,20 @@ pub struct RoomRequest {
     pub number: u64,
     /// The session's lowest request number that is still unanswered.
     pub floor: u64,
-    /// The request itself.
+    /// What the session asks of the room.
     pub what: RequestBody,
     /// The result of the archive lookup that [`crate::Outcome::LookUp`] asked for; `None` before the lookup.
     pub revisions: Option<Vec<Revision>>,
 }
 
-/// The two kinds of requests.
+/// The content of a request to a room: a stanza, or the notice that the session leaves all rooms.
 #[derive(Clone, Debug)]
 pub enum RequestBody {
     /// A stanza to the room or to one of its occupants.
     Stanza(Stanza),
     /// The session leaves every room: it ended, or it sent an unavailable presence without a `to`.
     Gone {
-        /// The content of the unavailable presence.
+        /// The child elements of the session's unavailable presence.
         presence: Vec<Element>,
     },
 }
@@ -53,12 +53,12 @@ pub(crate) struct RoomIq<'a> {
 }
 
 impl RoomIq<'_> {
-    /// The sender, with its rights in the room.
+    /// The sender of the IQ, with its rights in the room.
     pub fn asker(&self) -> Asker<'_> {
         admin::asker(self.room, self.existing, self.request, &self.context.service)
     }
 
-    /// The outcome that sends the IQ result and logs nothing.
+    /// Returns an `Outcome` that answers the IQ with a result containing `payload`, and logs nothing.
     pub fn result(&self, payload: Option<&Element>) -> Outcome {
         answer(self.request, self.stanza.result(payload))
     }
@@ -124,7 +124,7 @@ pub struct Service {
     pub room_defaults: RoomDefaults,
     /// The secret from which each room's key for occupant ids is derived.
     pub secret: [u8; 32],
-    /// The feature level of the cluster: all nodes can read everything up to this level.
+    /// The cluster's feature level. Every node can read the data formats of this level and of all lower ones.
     pub feature_level: u32,
     /// The contact addresses of the service's operators.
     pub contacts: conclave_xmpp::Contacts,

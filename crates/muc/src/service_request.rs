@@ -11,35 +11,35 @@ use crate::config::short_name;
 pub use crate::features::admin::REASON;
 pub use crate::features::announcement::ID as SAY_ID;
 
-/// The namespace of the requests that only the service makes. They never leave the cluster.
+/// The XML namespace of the requests that only the MUC service itself sends to rooms. They never leave the cluster.
 pub const NS: &str = "urn:conclave:service:1";
 
 /// The values of a room's configuration form, by field name. A name may omit the prefix `muc#roomconfig_`.
 pub type RoomOptions = BTreeMap<String, Vec<String>>;
 
-/// A request of the service to a room.
+/// A request that the MUC service sends to a room on behalf of an operator.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ServiceRequest {
     /// Create an unlocked room. If any part of the request fails, nothing is created.
     Create {
-        /// The options that differ from the defaults.
+        /// The new room's configuration fields that differ from the defaults.
         options: RoomOptions,
         /// Accounts and domains, each with the affiliation that it gets.
         affiliations: Vec<(BareJid, String)>,
     },
     /// Return the configuration form.
     ReadOptions,
-    /// Change these configuration fields.
+    /// Set the given fields of the room's configuration.
     Configure(RoomOptions),
     /// List all affiliations.
     ListAffiliations,
     /// Set the affiliation of an account or a domain.
     Affiliate {
-        /// The account or the domain.
+        /// The account or domain whose affiliation changes.
         jid: BareJid,
-        /// The affiliation.
+        /// The name of the new affiliation, such as `member`.
         affiliation: String,
-        /// The reason that the occupants are told.
+        /// The reason for the change, shown to the occupants.
         reason: Option<String>,
         /// The duration of a timed ban; `None` for a permanent change.
         seconds: Option<u32>,
@@ -48,11 +48,11 @@ pub enum ServiceRequest {
     ListOccupants,
     /// Give an occupant a role.
     GiveRole {
-        /// Its nick.
+        /// The occupant's nick.
         nick: String,
-        /// The role.
+        /// The name of the new role, such as `visitor`.
         role: String,
-        /// The reason that the occupants are told.
+        /// The reason for the change, shown to the occupants.
         reason: Option<String>,
         /// The duration of a timed mute; `None` for a change that does not expire.
         seconds: Option<u32>,
@@ -61,14 +61,14 @@ pub enum ServiceRequest {
     ListModerations,
     /// Remove an occupant.
     Kick {
-        /// Its nick.
+        /// The occupant's nick.
         nick: String,
-        /// The reason that the occupants are told.
+        /// The reason for the kick, shown to the occupants.
         reason: Option<String>,
     },
     /// Send a groupchat message from the room itself.
     Say {
-        /// The text.
+        /// The text of the message.
         body: String,
         /// An idempotency key: the room does not broadcast a second message with the same id.
         id: Option<String>,
@@ -76,7 +76,7 @@ pub enum ServiceRequest {
     /// Build an invitation to the room. If the room is members-only and the invitee is not a member, this takes two requests: the
     /// first grants membership and gets an empty result, and the second gets the invitation.
     Invite {
-        /// The account.
+        /// The account to invite.
         jid: BareJid,
         /// The reason to show to the invitee.
         reason: Option<String>,
@@ -160,11 +160,11 @@ fn form(options: &RoomOptions) -> Element {
 pub struct Listed {
     /// The bare JID of an affiliate, or the full JID of an occupant.
     pub jid: String,
-    /// The nick of the occupant, or the one that is reserved for the account.
+    /// In a list of occupants, the occupant's nick. In a list of affiliations, the account's reserved nick.
     pub nick: Option<String>,
-    /// The affiliation.
+    /// The affiliation of `jid`, such as `member`.
     pub affiliation: String,
-    /// The role of an occupant.
+    /// The occupant's role, if the row describes an occupant.
     pub role: Option<String>,
     /// The reason for the affiliation.
     pub reason: Option<String>,
@@ -194,7 +194,7 @@ impl Listed {
 pub struct ListedModeration {
     /// The id of the row. Later rows have greater ids.
     pub id: String,
-    /// When it was decided.
+    /// When the room decided the moderation action.
     pub time: Timestamp,
     /// The account that took the moderation action, or the service's domain if the service did.
     pub by: String,
@@ -217,11 +217,11 @@ impl ListedModeration {
 /// A field of the room's configuration form, for display to operators.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ShownOption {
-    /// Its name without `muc#roomconfig_`.
+    /// The field's name, without the prefix `muc#roomconfig_`.
     pub name: String,
-    /// Its human-readable label.
+    /// The field's human-readable label.
     pub label: String,
-    /// Its values.
+    /// The field's current values.
     pub values: Vec<String>,
     /// The allowed values, if the field is a list.
     pub choices: Vec<String>,

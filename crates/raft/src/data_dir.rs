@@ -12,7 +12,7 @@ use crate::{NodeId, OpenError, directory};
 /// The name of the file that says which node owns the directory.
 const IDENTITY: &str = "identity";
 
-/// The identity file starts with this text and the format version. Every format keeps this line and the final checksum line.
+/// The identity file's first line, up to the version number. Future formats must keep that line and the final checksum line.
 const FIRST_LINE: &str = "conclave data directory, format ";
 
 /// The format version that this code writes.
@@ -22,7 +22,7 @@ const FORMAT: u32 = 1;
 pub(crate) struct DataDir {
     pub path: PathBuf,
     pub record: Record,
-    /// The open file holds the lock. `None` after the directory was released.
+    /// The lock file. The directory stays locked while this file is open; `None` once the lock is released.
     lock: Option<File>,
 }
 
@@ -42,7 +42,7 @@ pub(crate) struct Record {
 }
 
 impl DataDir {
-    /// Locks the directory and increments the incarnation. Initialises the directory if it is missing or empty.
+    /// Locks the directory and increments its count of node starts. Initialises the directory if it is missing or empty.
     pub fn open(path: &Path, cluster: &str, node: NodeId, accept_loss: &str) -> Result<Self, OpenError> {
         directory::make(path).map_err(OpenError::io("create the directory", path))?;
         let lock = lock(path)?;
@@ -57,7 +57,7 @@ impl DataDir {
         Ok(Self { path: path.to_owned(), record, lock: Some(lock) })
     }
 
-    /// Locks an existing directory for inspection or repair, without incrementing the incarnation.
+    /// Locks an existing directory for inspection or repair. Does not count as a start of the node.
     pub fn inspect(path: &Path) -> Result<Self, OpenError> {
         let lock = lock(path)?;
         let missing = || OpenError::Damaged {
@@ -100,7 +100,7 @@ impl DataDir {
         self.lock = None;
     }
 
-    /// Does nothing after the lock was released, because another process may own the directory by then.
+    /// Writes the identity file. Does nothing once the lock is released, because another process may then own the directory.
     fn write(&self) -> Result<(), OpenError> {
         if self.lock.is_some() { write(&self.path, &self.record) } else { Ok(()) }
     }

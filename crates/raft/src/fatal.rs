@@ -15,7 +15,7 @@ use crate::node::held;
 /// Exit code of a process that stopped because of its disk: `EX_IOERR` of sysexits.h.
 pub const EXIT_IO: i32 = 74;
 
-/// A directory that this process is building, and that is of no use before it is complete.
+/// The directory of a restore in progress. It is useless until complete, so a fatal disk failure removes it.
 static UNFINISHED: Mutex<Option<PathBuf>> = Mutex::new(None);
 
 /// Registers a directory to remove if a disk failure ends the process. Pass `None` once it is complete or removed.
@@ -30,7 +30,7 @@ pub enum Cause {
     Full,
     /// The process or the system has no file descriptor left.
     OpenFiles,
-    /// Anything else.
+    /// Any other I/O error.
     Disk,
 }
 

@@ -90,7 +90,7 @@ impl std::fmt::Debug for Group {
     }
 }
 
-/// The status of a replica. An index is `None` if there is no such entry.
+/// The status of a replica. Each log index in it is `None` until the replica has an entry of that kind.
 #[derive(Debug, Clone)]
 pub struct ReplicaStatus {
     /// Raft's term.

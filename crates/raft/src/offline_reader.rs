@@ -9,7 +9,7 @@ use crate::state::StateStore;
 use crate::steps::Pair;
 use crate::{GroupId, InspectedEntry, NodeId, OpenError, Sizes, consensus, disk, formats};
 
-/// The maximum bytes of entries in one read.
+/// The maximum total size of the entries that are read from the log at once.
 const PIECE_BYTES: usize = 1024 * 1024;
 
 /// The term and index of a replica's last entry. The greater position is more up to date, as in a Raft election.
@@ -17,7 +17,7 @@ const PIECE_BYTES: usize = 1024 * 1024;
 pub struct Position {
     /// The term in which the entry was written.
     pub term: u64,
-    /// The log index.
+    /// The log index of the replica's last entry.
     pub index: u64,
 }
 
@@ -69,7 +69,7 @@ impl Stopped {
         self.data_dir.record.node
     }
 
-    /// One message for the operator about each part that cannot be read.
+    /// Error messages for the operator: one for each part of the data directory that cannot be read.
     pub fn faults(&self) -> &[String] {
         &self.faults
     }

@@ -99,7 +99,7 @@ impl Drop for Restoring {
 }
 
 fn remove(around: &Path) {
-    // A failure is harmless: without an identity file, no node starts on what remains.
+    // A failed removal is harmless: the leftover directory has no identity file, so no node can start on it.
     let _ = std::fs::remove_dir_all(around);
     fatal::set_unfinished(None);
 }

@@ -77,7 +77,7 @@ pub async fn serve(settings: Settings, end_with_stdin: bool) -> Result<(), Start
             Err(StartError::Cluster(error)) if says_removed(&error.to_string()) => return over(&error, &dir),
             started => started?,
         },
-        // A node that still waits for its peers must react to a shutdown signal, too.
+        // React to a shutdown signal even during startup, when the node may still be waiting for its peers.
         () = &mut wanted => {
             notify::stopping();
             return Ok(());
@@ -120,7 +120,7 @@ fn over(reason: &dyn Display, dir: &Path) -> Result<(), StartError> {
 }
 
 impl Running {
-    /// Starts a node. Returns when the node serves.
+    /// Starts a node. Returns once the node accepts clients.
     pub async fn start(settings: Settings) -> Result<Running, StartError> {
         Running::start_seen(settings, Arc::default()).await
     }

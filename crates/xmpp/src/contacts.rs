@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::{DataForm, Element, Field, FieldKind, FormKind, ns};
 
-/// The purposes of a contact. Each has its own field in the form.
+/// The purposes that a contact address can have. Each purpose is one field of the XEP-0157 data form.
 const PURPOSES: [&str; 7] = ["abuse", "admin", "feedback", "sales", "security", "status", "support"];
 
 /// Contact URIs by purpose.
@@ -35,7 +35,7 @@ impl Contacts {
         self.0.iter().flat_map(of).collect()
     }
 
-    /// The form for a `disco#info` result (§3); `None` if there are no addresses.
+    /// The contact addresses as a data form for a `disco#info` result (XEP-0157 §3); `None` if there are no addresses.
     pub fn to_element(&self) -> Option<Element> {
         let field = |(purpose, uris): (&&str, &Vec<String>)| {
             Field::multi(FieldKind::ListMulti, &format!("{purpose}-addresses"), uris.iter().cloned())

@@ -29,7 +29,7 @@ impl Fragment {
         Fragment(Arc::from(text))
     }
 
-    /// The XML.
+    /// The fragment as XML text.
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -88,7 +88,7 @@ impl StanzaName {
     }
 }
 
-/// A stanza serialized for any number of receivers. Each gets `name.head()`, then its own escaped JID, then `rest`.
+/// A stanza serialized once for many receivers. A receiver's copy is `name.head()`, the receiver's escaped JID, and `rest`.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Encoded {
     /// The kind of stanza.

@@ -9,9 +9,9 @@ use conclave_xmpp::{BareJid, Encoded, Fragment, Session, Timestamp};
 pub struct Answer {
     /// The session's id.
     pub session: u64,
-    /// The request's number.
+    /// The sequence number of the answered request.
     pub number: u64,
-    /// The outcome.
+    /// The outcome of the request.
     pub verdict: Verdict,
 }
 
@@ -23,7 +23,7 @@ pub enum Verdict {
     /// The home has relayed an IQ to another session, and waits for the reply. The edge stops retrying the request. The home
     /// later sends `Reply`, or `Done` if it has no stanza to return.
     Relayed,
-    /// The reply to a relayed IQ.
+    /// The reply to an IQ that the home relayed to another session.
     Reply(Encoded),
     /// The account has reached its session limit.
     TooManySessions,
@@ -38,13 +38,13 @@ pub enum Verdict {
     Listings(Vec<Listing>),
     /// A page of the public rooms of the shard.
     RoomPage(RoomPage),
-    /// One room of the shard, or all its rooms.
+    /// Descriptions for administrators: of the requested room, or of all rooms of the shard.
     Rooms(Vec<RoomLine>),
     /// The rooms that a search has found.
     Found(Vec<FoundRoom>),
-    /// Bound sessions.
+    /// The bound sessions that match the request's filter.
     Sessions(Vec<BoundAt>),
-    /// The result or error of an IQ to an account, if nothing was logged.
+    /// The reply (result or error) to an IQ that was addressed to an account and caused no log entry.
     AccountReply(Encoded),
     /// The vCard of an account, if it has one.
     VCard(Option<Fragment>),
@@ -53,7 +53,7 @@ pub enum Verdict {
     AskAccount(BareJid),
     /// The home has refused to change the account's data. The client may retry.
     Declined,
-    /// Letters of the room, which the requester's node must deliver to their receivers.
+    /// Letters that the room sends because of the request. The requester's node must deliver them.
     Letters(Vec<Letter>),
     /// The session has moved to the node that asked to resume it.
     CaughtUp {
@@ -73,7 +73,7 @@ pub enum Verdict {
 pub struct RoomLine {
     /// The room's bare JID.
     pub jid: String,
-    /// The number of nicks in use.
+    /// The number of occupants, counting each nick once.
     pub occupants: u64,
     /// The number of detached seats, whose sessions may still come back.
     pub detached: u64,
@@ -105,9 +105,9 @@ impl FoundRoom {
 /// A bound session, and the node that has its connection.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct BoundAt {
-    /// The session.
+    /// The bound session.
     pub session: Session,
-    /// The node.
+    /// The node that has the session's connection.
     pub node: u32,
     /// How often the session has moved between nodes; `None` if it is not resumable at another node.
     pub moves: Option<u32>,

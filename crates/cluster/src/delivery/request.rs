@@ -11,16 +11,16 @@ pub struct Request {
     pub session: Session,
     /// The account's generation when the session logged in. Homes refuse the request if that account has since been deleted.
     pub generation: u64,
-    /// The request's number. A later stanza of the client has a higher one: see [`crate::journal::numbers`].
+    /// The request's sequence number. It increases with each stanza of the client: see [`crate::journal::numbers`].
     pub number: u64,
     /// The edge will never retry a request of this session with a number below `floor` at this shard. Before sending, the edge
     /// lowers `floor` to the number of the session's oldest unanswered request.
     pub floor: u64,
-    /// The request itself.
+    /// What the session asks the home to do.
     pub ask: RequestKind,
 }
 
-/// The kinds of requests.
+/// What a request asks the home to do.
 #[derive(Clone, PartialEq, Debug)]
 pub enum RequestKind {
     /// A stanza to a room or to one of its occupants.
@@ -39,13 +39,13 @@ pub enum RequestKind {
     Unreadable,
     /// Lists all public rooms. Used in place of [`RequestKind::RoomPage`] below feature level 4.
     Listings,
-    /// A page of the public rooms. Since feature level 4.
+    /// Lists one page of the public rooms. Since feature level 4.
     RoomPage(RoomQuery),
     /// Describes one room, or all rooms if `None`, for administrators.
     Rooms(Option<BareJid>),
     /// Searches the rooms, for administrators.
     Search(Search),
-    /// Bound sessions, for administrators.
+    /// Lists bound sessions, for administrators.
     Sessions(WhichSessions),
     /// An administrator ends these sessions. Their clients may log in again. The request is not logged, so a session may survive
     /// if its node is unreachable.
@@ -62,7 +62,7 @@ pub enum RequestKind {
     Resume(Resume),
 }
 
-/// A node takes over a session (XEP-0198).
+/// A node's request to take over a session from another node (XEP-0198).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Resume {
     /// How often the session has moved between nodes, including this move.
@@ -79,18 +79,18 @@ pub struct Resume {
 /// The criterion by which an administrator searches all rooms.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Search {
-    /// Rooms in which this account is an occupant or has an affiliation.
+    /// Finds the rooms in which the given account is an occupant or has an affiliation.
     Of(BareJid),
-    /// Empty rooms that have been unused for this many days.
+    /// Finds the empty rooms that have been unused for the given number of days.
     IdleFor(u32),
-    /// Rooms that this account has created. Since feature level 7.
+    /// Finds the rooms that the given account has created. Since feature level 7.
     CreatedBy(BareJid),
 }
 
 /// The filter and the page for an administrator's list of bound sessions.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct WhichSessions {
-    /// Only the sessions of this bare or full JID; `None` lists those of all accounts.
+    /// If set, only the sessions of this bare or full JID are listed. `None` lists the sessions of all accounts.
     pub of: Option<Jid>,
     /// The page cursor: list only sessions after this one, ordered by account and resource.
     pub after: Option<FullJid>,
@@ -153,7 +153,7 @@ impl Request {
         }
     }
 
-    /// Converts the request to the form that a room decides.
+    /// Converts the request to a `RoomRequest`, the input of `Room::decide`.
     pub(crate) fn as_room_request(&self, attachment: conclave_xmpp::Attachment, stanza: Stanza) -> conclave_muc::RoomRequest {
         let Request { session, number, floor, .. } = self.clone();
         conclave_muc::RoomRequest { session, attachment, number, floor, what: RequestBody::Stanza(stanza), revisions: None }

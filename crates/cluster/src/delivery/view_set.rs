@@ -1,4 +1,4 @@
-//! The views that the receivers of a stanza need.
+//! A set that records which views of a stanza its receivers need.
 
 use conclave_muc::View;
 
@@ -19,7 +19,7 @@ impl ViewSet {
         self.0 |= ViewSet::only(view).0;
     }
 
-    /// The views in it.
+    /// Iterates over the views in the set.
     pub fn iter(self) -> impl Iterator<Item = View> {
         ALL.into_iter().filter(move |view| self.0 & ViewSet::only(*view).0 != 0)
     }

@@ -46,34 +46,34 @@ pub enum EdgeDriverOutput {
     Open {
         /// The driver's id for the stream.
         link: u64,
-        /// The node.
+        /// The node to open the stream to.
         node: u32,
         /// The first message on the stream.
         subscribe: Subscribe,
     },
     /// Send a message on a stream.
     Say {
-        /// The stream.
+        /// The id of the stream to send on.
         link: u64,
-        /// The message.
+        /// The message for the replica.
         word: ToHome,
     },
-    /// Close a stream.
+    /// Close the stream with the given id.
     Close(u64),
     /// Tell a session the outcome of its request.
     Answered {
         /// The session's id.
         session: u64,
-        /// The request's number.
+        /// The sequence number of the answered request.
         number: u64,
-        /// The outcome; `None` if it is unknown.
+        /// The outcome of the request; `None` if it is unknown.
         verdict: Option<Verdict>,
     },
     /// Send a stanza back to the user who sent it.
     Bounce(Bounce),
     /// The node whose home the edge is now subscribed to; `None` if the edge has lost the home.
     Home(Option<u32>),
-    /// Log that frames are missing. The driver subscribes again to get them.
+    /// Report in the node's log output that the edge has missed frames. The driver subscribes again to get them.
     Hole(Hole),
     /// The edge has permanently missed frames. One of them may have said that a local session was replaced by a newer one. So the
     /// caller must bind the sessions of the shard's accounts again.
@@ -97,15 +97,15 @@ pub struct EdgeDriver<S: Sessions> {
     pub sessions: S,
     shard: u16,
     me: Incarnation,
-    /// The numbers of all incarnations of this process.
+    /// Every incarnation number that this node has had since its process started.
     lives: Vec<u32>,
     edge: Edge<S::Handle>,
     /// The stream to the home, or to a node that may be the home.
     home: Option<Link>,
-    /// The stream to another replica, while no home is reachable.
+    /// A fallback stream to any replica, which supplies frames while no home is reachable.
     away: Option<Link>,
     links: u64,
-    /// The node that was last named as the home.
+    /// The node that a replica last reported as the leader. The edge looks for the home there first.
     hint: Option<u32>,
     /// The shard's Raft leader, if this node has a replica that knows it.
     leader: Option<u32>,
@@ -117,9 +117,9 @@ pub struct EdgeDriver<S: Sessions> {
     lacks: bool,
     /// How many other replicas were asked for missed frames that are not in the home's ring.
     asked_others: usize,
-    /// A round-robin counter over the replicas that are tried while there is no home.
+    /// A round-robin counter. It selects the replica that the edge asks for frames while no home is reachable.
     away_next: usize,
-    /// The earliest time at which the next replica is tried.
+    /// While no home is reachable: the earliest time at which the edge asks the next replica for frames.
     away_at: u64,
     decided: Vec<edge::EdgeOutput>,
     out: VecDeque<EdgeDriverOutput>,
@@ -324,8 +324,8 @@ impl<S: Sessions> EdgeDriver<S> {
         }
     }
 
-    /// Drops the stream to the home, which is unreachable or no longer leads, and schedules a retry. `hint` may name the new
-    /// home.
+    /// Closes the stream to the home, for example when it no longer leads, and schedules a new subscription. `hint` is the node
+    /// that is probably the home now, if known.
     fn lose_home(&mut self, hint: Option<u32>, now: u64) {
         if self.edge.is_subscribed() {
             self.edge.unsubscribed(&self.sessions, &mut self.decided);

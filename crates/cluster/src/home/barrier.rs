@@ -21,15 +21,15 @@ use crate::shard::Shard;
 /// Output that is not logged. The home releases it once it has proof that it still leads.
 #[derive(Debug, Default)]
 pub struct Unlogged {
-    /// Effects in a room.
+    /// A room's JID, and the unlogged effects to deliver in that room.
     pub room: Option<(BareJid, Vec<Effect>)>,
-    /// Stanzas for single sessions, outside of rooms, each with the receiver's attachment.
+    /// Stanzas that go directly to one session rather than through a room, each with the receiver's attachment.
     pub direct: Vec<(Direct, Attachment)>,
     /// Answers to requests, each with the attachment of the session that asked.
     pub answers: Vec<(Answer, Attachment)>,
-    /// The session that asked, and its attachment.
+    /// The session whose request caused the effects in `room`, and its attachment.
     pub asker: Option<(Session, Attachment)>,
-    /// Letters of a room.
+    /// Letters that a room sends to accounts.
     pub letters: Vec<Letter>,
     /// A deleted account that this shard has removed from all its rooms, and the number that meta gave to the deletion.
     pub cleared: Option<(BareJid, u64)>,
@@ -53,16 +53,16 @@ impl Unlogged {
 #[derive(Debug, Default)]
 pub struct Barrier {
     waiting: VecDeque<Waiting>,
-    /// The number of the barrier for which new items have to wait.
+    /// The sequence number of the next barrier to start. Newly queued output waits for that barrier.
     next: u64,
-    /// The number of the newest barrier that has passed.
+    /// The sequence number of the newest barrier that has succeeded.
     passed: u64,
     running: bool,
 }
 
 #[derive(Debug)]
 struct Waiting {
-    /// The number of proposals made before this item was queued.
+    /// How many entries the home had proposed when it queued this output.
     after: u64,
     barrier: u64,
     unlogged: Unlogged,
@@ -94,13 +94,13 @@ impl Barrier {
         let begin = needed && !self.running;
         if begin {
             self.running = true;
-            // Items queued from now on need the next barrier.
+            // The barrier that starts now does not cover output queued later. That output waits for the next barrier.
             self.next += 1;
         }
         begin
     }
 
-    /// Records the result of the running barrier. After a failure, another one is needed.
+    /// Records whether the running barrier has succeeded. If it has failed, the queued output needs a new barrier.
     pub fn ended(&mut self, passed: bool) {
         self.running = false;
         if passed {
@@ -108,8 +108,8 @@ impl Barrier {
         }
     }
 
-    /// Whether the answer to a node's request is queued here. If so, a retry must not be decided again, because the queued answer
-    /// will be sent anyway.
+    /// Whether the queue holds the answer to the request `number` of `session` on `node`. The home must not decide a retry of
+    /// that request, because the queued answer will be sent anyway.
     pub fn answers(&self, node: u32, session: u64, number: u64) -> bool {
         let mut answers = self.waiting.iter().flat_map(|waiting| &waiting.unlogged.answers);
         answers.any(|(answer, at)| at.node() == node && answer.session == session && answer.number == number)

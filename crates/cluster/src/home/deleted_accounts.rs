@@ -34,7 +34,7 @@ impl DeletedAccounts {
 struct State {
     number: u64,
     here: bool,
-    /// When this home last reported the account to meta as cleared.
+    /// When this home last told meta that the deleted account is removed from all rooms of the shard.
     told: Option<u64>,
 }
 

@@ -18,7 +18,7 @@ use crate::shard::entry::ShardChange;
 /// like a duplicate or a late retry.
 const UNASKED: u64 = 0;
 
-/// The changes of availability that the home has yet to announce.
+/// Tracks which sessions have become available or unavailable, and queues the presences that announce this.
 #[derive(Debug)]
 pub(super) struct Presences {
     /// The bound sessions as of the previous entry. The home compares them with the new state, to find changes of availability.

@@ -9,27 +9,27 @@ use super::{Meta, MetaChange, MetaRefusal};
 /// From this feature level on, meta notifies the shards of deleted accounts.
 const SINCE_LEVEL: u32 = 2;
 
-/// Since this feature level, accounts have generations.
+/// The lowest feature level at which accounts have generations.
 pub(crate) const GENERATIONS_SINCE_LEVEL: u32 = 6;
 
 /// The setting that names the administrators' accounts.
 const ADMINS: &str = "admins";
 
-/// The deletion of an account, until all rooms have forgotten it.
+/// Tracks the deletion of an account until every shard has removed the account from its rooms.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Deletion {
     /// Distinguishes this deletion from those of earlier accounts of the same name.
     pub number: u64,
-    /// The shards that have yet to clear the account out of their rooms, ascending. It is empty when all have done so.
+    /// The shards that have yet to remove the deleted account from their rooms, in ascending order.
     pub shards: Vec<u16>,
 }
 
 /// A deleted account, as one shard sees it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct DeletedAccount {
-    /// The account.
+    /// The deleted account's JID.
     pub account: BareJid,
-    /// As in [`Deletion`].
+    /// Distinguishes this deletion from those of earlier accounts of the same name.
     pub number: u64,
     /// Whether this shard has yet to remove the account from its rooms.
     pub here: bool,
@@ -66,9 +66,9 @@ impl Meta {
         }
     }
 
-    /// The changes that follow from the deletion of an account.
+    /// The further changes to meta that deleting `account` requires.
     pub(super) fn deletion(&self, account: &BareJid) -> Vec<MetaChange> {
-        // Shards without a placement have no rooms yet.
+        // Notify only the shards that are placed on nodes. The others have no rooms yet.
         let shards: Vec<u16> = self.placements.keys().copied().collect();
         let knows = self.feature_level() >= SINCE_LEVEL && !shards.is_empty();
         let deletion = Deletion { number: self.deletions + 1, shards };

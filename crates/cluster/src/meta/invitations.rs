@@ -1,4 +1,4 @@
-//! Invitations of new nodes. An invitation expires if it stays open for too long.
+//! Invitations for new nodes to join the cluster. An invitation expires if it stays open for too long.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

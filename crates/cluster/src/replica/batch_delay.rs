@@ -7,7 +7,7 @@
 /// fills in time only if the shard gets at least 2000 entries a second.
 const ENTRIES_PER_MS: usize = 2;
 
-/// The longest wait, in milliseconds. It is too short to notice in a conversation.
+/// The maximum delay of a batch, in milliseconds. Users do not notice so short a delay in a conversation.
 const WAIT_MS_MAX: u64 = 20;
 
 /// The batch of entries that a home has proposed, but that are not yet submitted to the log.
@@ -23,7 +23,7 @@ pub struct BatchDelay {
 }
 
 impl BatchDelay {
-    /// Adds a proposed entry. `in_flight` counts all the home's entries in flight, including this batch.
+    /// Adds a proposed entry to the batch. `in_flight` is how many entries the home has in flight, including this batch.
     pub fn add(&mut self, in_flight: usize, now: u64) {
         if self.waiting == 0 {
             self.since = now;

@@ -9,17 +9,17 @@ use crate::delivery::answer::{BoundAt, FoundRoom, RoomLine};
 use crate::delivery::request::{Search, WhichSessions};
 
 impl Shard {
-    /// The public rooms, by address (XEP-0045 §6.3).
+    /// Lists the shard's public rooms, sorted by JID (XEP-0045 §6.3).
     pub fn listings(&self) -> Vec<Listing> {
         self.rooms.values().filter_map(Room::listing).collect()
     }
 
-    /// The page of the public rooms that a query finds.
+    /// Returns one page of the public rooms that match `query`.
     pub fn room_page(&self, query: &RoomQuery) -> RoomPage {
         self.directory.page(query)
     }
 
-    /// One room, or all rooms, as administrators see them at the time of the newest entry.
+    /// Describes the room `one`, or all rooms if `None`, for administrators. Uses the time of the newest log entry.
     pub fn room_lines(&self, one: Option<&BareJid>) -> Vec<RoomLine> {
         self.room_lines_at(one, self.time)
     }
@@ -34,7 +34,7 @@ impl Shard {
         }
     }
 
-    /// The rooms that a search finds, by address. `now` is the present time.
+    /// The rooms that match `search`, sorted by JID. `now` is the current time.
     pub fn found(&self, search: &Search, now: Timestamp) -> Vec<FoundRoom> {
         let found = |room: &Room| match search {
             Search::Of(account) => {

@@ -6,7 +6,7 @@ use crate::affiliation::Affiliation;
 use crate::clock::Expiry;
 use crate::role::Role;
 
-/// Changes of roles and affiliations: §8.2-8.5, §9, and §7.10 for members that unregister.
+/// Changes of roles and affiliations (XEP-0045 §8.2-8.5, §9). Also used when a member unregisters (§7.10).
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Moderation {
     /// Who made the changes; `None` if the affected account made them itself, or if the service did.
@@ -25,14 +25,14 @@ pub struct Mute {
     /// Whether the account had voice before the mute. If true, it regains voice when the mute expires. If false, it regains voice
     /// only if its affiliation has voice by default.
     pub had_voice: bool,
-    /// The other nicks of the same account, which lose their voice, too.
+    /// The muted account's other nicks in the room. They also lose voice.
     pub others: Vec<Nick>,
 }
 
 /// The expiry of a timed mute.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Unmute {
-    /// The account.
+    /// The account whose mute has expired.
     pub jid: BareJid,
     /// The account's nicks that regain voice.
     pub heard: Vec<Nick>,
@@ -52,20 +52,20 @@ pub struct Actor {
 pub enum Item {
     /// An occupant gets a role. The role `None` kicks it.
     Role {
-        /// The occupant.
+        /// The nick of the occupant whose role changes.
         nick: Nick,
-        /// Its new role.
+        /// The occupant's new role.
         role: Role,
         /// The reason that the moderator gave.
         reason: Option<String>,
-        /// Present for a timed mute. Since feature level 4.
+        /// Set if this role change is a timed mute. Since feature level 4.
         mute: Option<Mute>,
     },
     /// An account or a whole domain gets an affiliation.
     Affiliation {
-        /// The account or the domain.
+        /// The account or domain whose affiliation changes.
         jid: BareJid,
-        /// Its new affiliation.
+        /// The new affiliation of `jid`.
         affiliation: Affiliation,
         /// The nick that is reserved for the account from now on.
         nick: Option<Nick>,

@@ -1,4 +1,4 @@
-//! §7.2, entering a room: all admission checks in order, then the stanzas to the newcomer and to the others.
+//! Entering a room (XEP-0045 §7.2): runs the admission checks, then builds the stanzas for the newcomer and the occupants.
 
 use std::sync::Arc;
 
@@ -96,7 +96,7 @@ fn joined(join: Join) -> Outcome {
     Outcome::Log(Change::Join(join))
 }
 
-/// The seat of the session, with the content of its presence.
+/// Builds the seat for the requesting session from its presence `stanza`. Refuses a presence that is too large.
 pub(crate) fn seat(stanza: &Presence, request: &RoomRequest, context: &Context) -> Result<Seat, Refusal> {
     let presence = cleaned(&stanza.payloads);
     message::check_size(&presence, context)?;
@@ -157,7 +157,7 @@ pub(crate) fn apply(room: &mut Room, join: &Join, entry: &Entry) -> Vec<Effect> 
     effects
 }
 
-/// §7.2.3, §10.1.1: the status codes for the newcomer, with 201 first.
+/// The status codes in the newcomer's own presence (§7.2.3, §10.1.1). Code 201 (room created) comes first.
 fn codes(existing: &Existing, join: &Join) -> Vec<StatusCode> {
     let created = join.creation.is_some().then_some(StatusCode::Created);
     let anonymity = existing.config.non_anonymous.then_some(StatusCode::RealJidsForAll);
@@ -218,7 +218,7 @@ fn absent_list(room: &BareJid, existing: &Existing, occupant: &Occupant, to: &Se
     presence::absent_affiliates(room, existing).filter(is_for).map(|what| Effect::to_session(to, what)).collect()
 }
 
-/// The newcomer always gets its own presence. The other sessions of the nick get it only if something has changed.
+/// Sends the newcomer its own presence. Other sessions that share the nick get it too, unless `news` is `News::Nothing`.
 fn own_presence(shown: &Shown, newcomer: &Session, id: Option<CompactString>, codes: Vec<StatusCode>, news: News) -> Vec<Effect> {
     if news != News::Nothing {
         return presence::to_itself(shown, newcomer, id, codes);

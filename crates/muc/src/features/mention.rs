@@ -58,7 +58,7 @@ pub(crate) fn is_mention(payload: &Element) -> bool {
     payload.is("reference", ns::REFERENCE) && payload.attribute("type") == Some("mention")
 }
 
-/// The absent member that a reference names, by its JID or by the nick that is reserved for it.
+/// The member that `reference` mentions by JID or reserved nick, if that member is absent and is to be notified.
 fn mentioned(room: &BareJid, existing: &Existing, reference: &Element) -> Option<BareJid> {
     let uri = reference.attribute("uri").filter(|_| is_mention(reference))?.strip_prefix("xmpp:")?;
     let jid = Jid::parse(&decoded(uri.split('?').next()?)?).ok()?;

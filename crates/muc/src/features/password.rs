@@ -1,4 +1,4 @@
-//! §7.2.5, password-protected rooms. A room is protected if and only if it has a password.
+//! Password-protected rooms (XEP-0045 §7.2.5). A room is protected if and only if it has a password.
 
 use conclave_xmpp::{BareJid, DataForm, Field, FieldKind, FormError, Presence, ns};
 
@@ -43,13 +43,13 @@ pub(crate) fn settle(old: &RoomConfig, new: &mut RoomConfig, form: &DataForm) ->
     Ok(())
 }
 
-/// The password in a join.
+/// The room password that a join presence contains, if any.
 pub(crate) fn given(stanza: &Presence) -> Option<String> {
     let x = stanza.payloads.iter().find(|payload| payload.is("x", ns::MUC))?;
     Some(x.child("password", ns::MUC)?.text())
 }
 
-/// Owners need the password like everybody else. Only admins of the service do not.
+/// Checks the room password in a join. Only admins of the service are exempt; the room's owners are not.
 pub(crate) fn check(existing: &Existing, stanza: &Presence, jid: &BareJid, service: &Service) -> Result<(), Refusal> {
     match &existing.config.secret {
         Some(secret) if given(stanza).as_ref() != Some(secret) && !service.is_run_by(jid) => {

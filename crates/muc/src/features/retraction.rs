@@ -196,7 +196,7 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     })
 }
 
-/// Adds the moderator and the reason to an element of each version of XEP-0425.
+/// Adds the moderator and the reason to two elements: `new` in the current format of XEP-0425, and `old` in the earlier one.
 fn moderated(room: &Room, existing: &Existing, retraction: &Retraction, [new, old]: [Element; 2]) -> [Element; 2] {
     let by = room.jid().with_nick(&retraction.by).to_string();
     let moderator = existing.occupants.get(&retraction.by).map(|occupant| occupant_id(&occupant.id));

@@ -14,7 +14,7 @@ use crate::room::Existing;
 
 const VAR: &str = "muc#roomconfig_slow_mode_duration";
 
-/// The maximum wait: a day. A room that needs a longer one should be moderated instead.
+/// The longest slow-mode wait that a room can set: one day. A room that needs more should be moderated instead.
 const SECONDS_MAX: u32 = 86_400;
 
 /// The maximum number of senders whose slow-mode wait a room tracks. It equals the default occupant limit. Beyond it, the room
@@ -37,7 +37,7 @@ pub(crate) const FIELD: ConfigField = ConfigField {
 /// A sender who has to wait before the next message.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct SlowedSender {
-    /// The occupant id, which an account keeps under every nick and in every session.
+    /// The sender's occupant id. It is the same for all nicks and sessions of an account.
     pub id: Arc<str>,
     /// When the sender last sent a message.
     pub spoke: ClockTime,

@@ -31,7 +31,7 @@ pub(crate) struct StoredIdentity {
     pub key: String,
 }
 
-/// `node.json`.
+/// The contents of `node.json`, the file that identifies this node and its cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct NodeRecord {
     pub format: u32,

@@ -51,7 +51,7 @@ async fn ask_all(inner: &Inner) {
         |peer: &PeerStatus| peer.state == PeerState::Connected && number_of(peer.node).is_some_and(|node| !meta.is_gone(node));
     for peer in inner.raft.peers().into_iter().filter(is_asked) {
         let Some(mut client) = calls::client(&inner.raft, peer.node) else { continue };
-        // Skip a peer that does not answer: others may know the new node, and a later round asks again.
+        // Skip a peer that does not answer. Other peers may list the same nodes, and the next call asks this peer again.
         if let Ok(Ok(reply)) = timeout(ANSWER_MAX, client.nodes(wire::NodesRequest {})).await {
             answers.push(read(reply.into_inner()));
         }
@@ -66,7 +66,7 @@ async fn ask_all(inner: &Inner) {
     });
 }
 
-/// Skips nodes whose address is not a host and a port.
+/// Parses a peer's list of nodes. Skips nodes whose address is not of the form `host:port`.
 fn read(reply: wire::NodesReply) -> Acquaintance {
     let nodes =
         reply.nodes.into_iter().filter(|said| conclave_config::is_host_and_port(&said.peer)).map(|said| (said.node, said.peer));

@@ -15,7 +15,7 @@ use crate::ticks;
 /// it is refused with an error that says it was removed.
 const FAREWELL: Duration = Duration::from_secs(3);
 
-/// If all peers refuse this node for this long, the node fails.
+/// How long all peers may keep rejecting this node's connections before the node stops with an error.
 const REFUSED_MAX: Duration = Duration::from_secs(10);
 
 /// How often the node checks whether all peers refuse it.
@@ -60,7 +60,7 @@ fn addresses(meta: &conclave_cluster::meta::Meta) -> BTreeMap<u32, String> {
     meta.nodes().iter().map(|(node, entry)| (*node, entry.peer.clone())).collect()
 }
 
-/// Stores the addresses of the other nodes in `node.json` if they have changed, for the next start.
+/// If the other nodes' addresses have changed, stores them in `node.json`, where this node finds them after a restart.
 async fn remember(inner: &Inner, before: &BTreeMap<u32, String>, now: &BTreeMap<u32, String>) {
     let others = || now.iter().filter(|(node, _)| **node != inner.node).map(|(node, address)| (*node, address.clone()));
     if before.iter().filter(|(node, _)| **node != inner.node).map(|(node, address)| (*node, address.clone())).eq(others()) {

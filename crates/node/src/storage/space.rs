@@ -32,7 +32,7 @@ const LOOK: Duration = Duration::from_millis(200);
 /// entries.
 const COMPACT_AGAIN: Duration = Duration::from_secs(1);
 
-/// The reserve in bytes for a disk of this size. `setting` is `disk_reserve_bytes`.
+/// How many bytes the node keeps free on a disk of `disk_bytes`. `setting` is the value of `disk_reserve_bytes`.
 pub fn reserve_bytes(setting: u64, disk_bytes: u64) -> u64 {
     Reserve::of(setting, disk_bytes).bytes
 }
@@ -43,7 +43,7 @@ pub fn is_low(free: u64, size: u64, reserve: u64) -> bool {
     free < (size / 100 * 15).max(reserve.saturating_add(reserve / 2))
 }
 
-/// Watches the disk for as long as the node runs. If the disk is already full, the alarm is raised before this returns.
+/// Monitors the free disk space while the node runs. If the disk is already full, raises `disk_full` before returning.
 pub fn watch(settings: &Settings, cluster: &Cluster, archives: &Archives, metrics: &Metrics) {
     let (dir, setting) = (settings.dir.clone(), settings.limits.disk_reserve_bytes);
     reserve::note_setting(&dir, setting);
@@ -81,7 +81,7 @@ impl Watcher {
         }
     }
 
-    /// Checks the disk once. Recomputes the reserve each time, because a volume can grow while the node runs.
+    /// Checks the free disk space once. Recomputes how much must stay free, because the volume may have been enlarged.
     fn look(&self) {
         let Ok(volume) = Volume::of(&self.dir) else { return };
         let reserve = Reserve::of(self.setting, volume.size);
@@ -115,7 +115,7 @@ impl Watcher {
     }
 }
 
-/// Applies `archive_bytes_max` and a new `archive_days` as soon as meta has them.
+/// Applies the settings `archive_bytes_max` and `archive_days` to the archives whenever they change in meta.
 async fn follow_limits(archives: Archives, mut meta: watch::Receiver<Arc<Meta>>, own: ServiceSettings, alarms: Alarms) {
     let read = |service: &ServiceSettings| ServiceTerms::read(service, &own).0.limits;
     let mut service = meta.borrow_and_update().service().clone();

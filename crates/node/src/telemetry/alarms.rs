@@ -13,9 +13,9 @@ use crate::locks::Locked;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Alarm {
-    /// The free disk space is below the reserve.
+    /// The free disk space is below the minimum that the node keeps in reserve (`disk_reserve_bytes`).
     DiskFull,
-    /// An archive lacks a part that no other node has supplied.
+    /// A part of an archive is missing on this node, and no other node has supplied a copy.
     ArchiveDamaged,
     /// The wall clock is far from the cluster's time.
     ClockWrong,
@@ -25,7 +25,7 @@ pub enum Alarm {
     NoStandby,
     /// The round trip to another node is too long.
     PeerSlow,
-    /// Clients have used up their share of the file descriptors.
+    /// Client connections use all the file descriptors that the node allows them.
     OpenFiles,
 }
 
@@ -40,7 +40,7 @@ const NAMES: [(Alarm, &str); 7] = [
 ];
 
 impl Alarm {
-    /// Its name in metrics, logs and JSON.
+    /// The alarm's name in metrics, logs and JSON.
     pub fn name(self) -> &'static str {
         NAMES.iter().find(|(alarm, _)| *alarm == self).map_or("", |(_, name)| name)
     }

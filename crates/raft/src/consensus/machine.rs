@@ -30,7 +30,7 @@ pub(crate) struct Machine {
     pub progress: Arc<Progress>,
     pub log: GroupLog,
     pub store: StateStore,
-    /// The directory of snapshot files for other replicas.
+    /// The directory for the snapshot files that this replica sends to other replicas.
     pub snapshots: PathBuf,
     pub outgoing: LastOutgoing,
     /// Held while a checkpoint is being written, so that an old checkpoint cannot overwrite a newly installed snapshot.
@@ -120,7 +120,7 @@ impl RaftStateMachine<Types> for Machine {
     async fn get_snapshot_builder(&mut self) -> Checkpoint {
         let alone = self.saving.clone().lock_owned().await;
         let (answer, changes) = AnswerSender::new();
-        // If the state machine has stopped, no answer comes, and the snapshot builder reports that.
+        // Ignore an error here. If the state machine has stopped, `changes` gets no value, and `Checkpoint` reports that.
         let _ = self.step(Step::Changes(answer)).await;
         Checkpoint {
             group: self.group,

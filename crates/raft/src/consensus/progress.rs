@@ -4,7 +4,7 @@ use tokio::sync::{Notify, watch};
 
 use super::types::SnapshotMeta;
 
-/// The state machine updates these positions, and other tasks wait for them.
+/// How far a replica has applied and checkpointed its log. The state machine updates this, and other tasks wait on it.
 pub(crate) struct Progress {
     /// The next index to be applied.
     applied: watch::Sender<u64>,
@@ -45,7 +45,7 @@ impl Progress {
         *self.applied.borrow()
     }
 
-    /// One more than the last index that a checkpoint on disk holds.
+    /// The first log index that the checkpoint on disk does not cover.
     pub fn saved(&self) -> u64 {
         *self.saved.borrow()
     }

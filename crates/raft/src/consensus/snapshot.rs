@@ -32,7 +32,7 @@ pub(crate) struct Outgoing {
     sending: Arc<AtomicUsize>,
 }
 
-/// A transfer in progress.
+/// A guard that counts one snapshot transfer as in progress until it is dropped.
 pub(crate) struct Sending(Arc<AtomicUsize>);
 
 impl Drop for Sending {
@@ -42,7 +42,7 @@ impl Drop for Sending {
 }
 
 impl Outgoing {
-    /// Waits in the background for `frozen` to yield the state, then writes the file on a blocking thread.
+    /// Spawns a task that awaits the group's state from `frozen`, then writes the snapshot file on a blocking thread.
     pub fn write(
         dir: PathBuf,
         group: u32,
@@ -74,12 +74,12 @@ impl Outgoing {
         Sending(self.sending.clone())
     }
 
-    /// Whether the writing ended without a file.
+    /// Whether the background task ended without producing the snapshot file.
     fn has_failed(&self) -> bool {
         self.file.has_changed().is_err() && self.file.borrow().is_none()
     }
 
-    /// The file when it is complete; `None` when it could not be written, or the group was stopped first.
+    /// Waits until the snapshot file is complete. Returns `None` if writing failed, or if the group was stopped first.
     pub async fn file(mut self) -> Option<SnapshotFile> {
         let file = self.file.wait_for(Option::is_some).await.ok()?;
         file.clone()
@@ -94,7 +94,7 @@ pub(crate) struct LastOutgoing {
 }
 
 impl LastOutgoing {
-    /// The latest snapshot, if it includes the entry at `index` and has not failed.
+    /// The latest snapshot; `None` if it lacks the entry at `index`, or if writing its file has failed.
     pub fn at_least(&self, index: Option<u64>) -> Option<Outgoing> {
         let last = held(&self.last);
         last.clone().filter(|outgoing| outgoing.meta.last_log_id.as_ref().map(|id| id.index) >= index && !outgoing.has_failed())

@@ -48,7 +48,7 @@ impl ForBackups {
     }
 }
 
-/// Returns one chunk of a snapshot. An empty name starts a transfer; later requests pass the name from the first reply.
+/// Returns one chunk of a snapshot. An empty `request.name` starts a transfer; later requests use the name from the reply.
 pub(super) async fn give(replica: &Replica, request: &wire::FetchRequest) -> Result<wire::FetchReply, String> {
     let file = match (request.name.as_str(), request.acknowledged) {
         ("", true) => {
@@ -69,7 +69,8 @@ pub(super) async fn give(replica: &Replica, request: &wire::FetchRequest) -> Res
     Ok(wire::FetchReply { name, size, bytes, failed: String::new(), acknowledged: request.acknowledged })
 }
 
-/// A snapshot with every entry acknowledged before this call. Fails on a follower. Dropping the last clone deletes the file.
+/// Returns a snapshot that includes every entry acknowledged before this call. Fails on a follower. The file is deleted when the
+/// last clone of the result is dropped.
 pub(crate) async fn acknowledged(replica: &Replica) -> Result<SnapshotFile, String> {
     let index = replica.barrier.pass().await.map_err(|refusal| refusal.to_string())?;
     let file = begin(replica, index).await?;

@@ -34,7 +34,7 @@ pub(super) struct EntryLocation {
     pub length: u32,
 }
 
-/// A segment, with the count and bytes of its live entries.
+/// A segment, with the number and total size of the entries in it that the log still uses.
 #[derive(Debug)]
 pub(super) struct Held {
     pub segment: Arc<Segment>,
@@ -74,7 +74,7 @@ impl Index {
         self.segments.insert(segment.number, Held { segment, entries: 0, bytes: 0 });
     }
 
-    /// Applies the op that is stored at `offset` in `segment`. Fails if the op would leave a gap.
+    /// Updates the index for `op`, which is stored at `offset` in `segment`. Fails if a group's log would get a gap.
     pub fn apply(&mut self, op: &Op, segment: u64, offset: u32) -> Result<(), Gap> {
         match op {
             Op::Append { group, first, entries } => self.append(*group, *first, places(entries, segment, offset))?,
@@ -124,7 +124,7 @@ impl Index {
         })
     }
 
-    /// The bytes of all live entries, including their headers.
+    /// The total size of the entries that the log still uses, including their headers.
     pub fn live_bytes(&self) -> u64 {
         self.segments.values().map(|held| held.bytes).sum()
     }
@@ -178,7 +178,7 @@ impl Index {
     }
 }
 
-/// Computes the location of each entry of an op that begins at `offset`.
+/// Computes where each of `entries` is stored, given that the `Op` containing them begins at `offset` in `segment`.
 fn places(entries: &[Bytes], segment: u64, offset: u32) -> Vec<EntryLocation> {
     let mut offset = offset + ENTRIES_AT;
     let place = |entry: &Bytes| {

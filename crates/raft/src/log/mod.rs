@@ -58,7 +58,7 @@ const FRAME_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// write.
 pub(crate) type Done = Option<Box<dyn FnOnce() + Send>>;
 
-/// A callback for a write, and a receiver that completes after the sync. The receiver fails if the log refuses the write.
+/// Returns a callback to pass with a write, and a receiver that completes once the write is synced or fails if it is refused.
 pub(crate) fn sync_signal() -> (Done, oneshot::Receiver<()>) {
     let (sender, synced) = oneshot::channel();
     // The caller may have stopped waiting.
@@ -82,12 +82,12 @@ pub(crate) struct LogSettings {
     pub notes: u32,
 }
 
-/// The range of entries that a group has.
+/// The range of indexes that one group has in the log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Extent {
     /// The last purged index, and the metadata that the caller passed to `purge`.
     pub purged: Option<(u64, Bytes)>,
-    /// The first entry's index. In an empty group, the index that the next append must have; 0 if any index is allowed.
+    /// The first entry's index. If the group has no entries: the index required of the next entry, or 0 if any is allowed.
     pub first: u64,
     pub last: Option<u64>,
 }
@@ -99,15 +99,15 @@ pub struct LogStats {
     pub disk_bytes: u64,
     /// The number of segment files.
     pub segments: u64,
-    /// The memory of the cached entries, including overhead.
+    /// The bytes of memory that the cached entries use, including overhead.
     pub tail_bytes: usize,
-    /// The bytes queued for the writer.
+    /// The bytes that are queued for the log's writer thread.
     pub queue_bytes: usize,
     /// The number of fdatasync calls: one for each batch of writes.
     pub syncs: u64,
     /// Segment frames written.
     pub frames: u64,
-    /// Entries written.
+    /// The number of entries written since the process started.
     pub entries: u64,
 }
 

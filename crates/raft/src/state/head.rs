@@ -23,7 +23,7 @@ pub(super) struct Head {
     pub(super) generation: u32,
     pub(super) index: u64,
     pub(super) note: Bytes,
-    /// The number of pairs.
+    /// The number of key-value pairs in the checkpoint.
     pub(super) count: u64,
     pub(super) hash: StateHash,
 }

@@ -15,11 +15,11 @@ pub(crate) struct Stored {
     /// Opaque metadata that the caller saved with the checkpoint.
     pub(crate) note: Bytes,
     pub(crate) hash: StateHash,
-    /// In arbitrary order. A pair's key and value share one allocation.
+    /// The state's key-value pairs, in arbitrary order. A pair's key and value share one allocation.
     pub(crate) pairs: Vec<Pair>,
 }
 
-/// Returns `None` if the group has no checkpoint.
+/// Loads and verifies the group's last checkpoint. Returns `None` if the group has no checkpoint.
 pub(super) fn load(writer: &Writer, group: u32) -> Result<Option<Stored>, StateError> {
     let path = writer.database.path();
     let head = writer.head(group);

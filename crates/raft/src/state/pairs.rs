@@ -1,4 +1,4 @@
-//! Reads a snapshot file pair by pair. No pair is returned before its block's checksum is verified.
+//! Reads the key-value pairs of a snapshot file. Verifies the checksum of each block before returning the pairs in it.
 
 use std::fs::File;
 use std::io::{self, BufReader, Read};
@@ -18,14 +18,14 @@ use super::{KEY_BYTES_MAX, NOTE_BYTES_MAX, Pair, StateError, StateHash, VALUE_BY
 pub(super) struct Pairs {
     path: PathBuf,
     file: BufReader<At>,
-    /// The bytes of the file that are not read yet.
+    /// How many bytes of the file are still unread.
     left: u64,
     size: u64,
     digest: Sha256,
     block: Bytes,
     count: u64,
     hash: StateHash,
-    /// Set once the trailer is verified.
+    /// The file's pair count, state hash and size. Set once the trailer at the end of the file is verified.
     pub(super) whole: Option<Whole>,
     failed: bool,
 }
@@ -72,7 +72,7 @@ impl Pairs {
         }
     }
 
-    /// The next pair; `None` after a valid trailer.
+    /// Reads the next key-value pair. Returns `None` at the end of the file, once its trailer is verified.
     fn read_pair(&mut self) -> Result<Option<Pair>, StateError> {
         if self.block.is_empty() && !self.read_block()? {
             return Ok(None);

@@ -25,7 +25,7 @@ pub const KEPT: &str = "kept";
 /// writing to a slow network or a busy disk.
 pub const SILENCE_MAX: Duration = Duration::from_secs(10 * 60);
 
-/// The capacity of the queue to the socket, in chunks. Most chunks have 64 KiB.
+/// The maximum number of backup chunks that wait to be written to the socket. Most chunks have 64 KiB.
 const PARTS_MAX: usize = 8;
 
 /// Sends the backup and closes the connection.
@@ -57,7 +57,7 @@ pub(super) async fn send(mut stream: BufReader<UnixStream>, node: &Node) -> io::
     }
 }
 
-/// Records the time in meta, so that every node can report the age of the last backup.
+/// Records the backup's time in meta, so that every node can report the age of the last backup.
 async fn note(node: &Node, time: u64) {
     match node.cluster.ask(MetaRequest::BackedUp { seconds: time }).await {
         Ok(_) => info!(name: "backup_made", "cluster backup created"),

@@ -1,4 +1,4 @@
-//! The implementation of `Rooms` for a running node.
+//! Implements `Rooms`, the administrators' interface to the cluster's rooms, for a running node.
 
 use conclave_cluster::delivery::answer::{self, FoundRoom};
 use conclave_cluster::delivery::request::Search;

@@ -54,7 +54,7 @@ pub struct WithPassword {
 }
 
 pub fn run(User { command, node }: &User, out: &mut impl Write) -> Result<(), CliError> {
-    // Read the settings file only once.
+    // Resolve the data directory now, so that later connections need not read the settings file again.
     let node = &WhichNode { dir: Some(node.directory()?), config: None };
     // Test the connection before prompting for a password, so that the command fails at once if no node runs. Do not keep the
     // connection, because it could time out while the user types.
@@ -77,7 +77,7 @@ fn change(request: &AdminRequest, done: &str, node: &WhichNode) -> Result<String
     Ok(format!("{} {done}\n", escaped(&account)))
 }
 
-/// A wrong password is an error, so that scripts can use the exit status.
+/// Checks an account's password. A wrong password is an error, so that scripts can use the exit status.
 fn check(request: UserPassword, node: &WhichNode) -> Result<String, CliError> {
     let name = escaped(&request.name);
     match obtain(node, &AdminRequest::UserCheck(request))? {
@@ -98,7 +98,7 @@ fn rooms(WithJson { request, form }: &WithJson<UserRooms>, node: &WhichNode) -> 
     })
 }
 
-/// Prints each page as soon as it arrives.
+/// Lists all accounts. Prints each page of the list as soon as it arrives.
 fn list(client: &mut AdminClient, out: &mut impl Write) -> Result<(), CliError> {
     let mut after = None;
     loop {
@@ -112,7 +112,7 @@ fn list(client: &mut AdminClient, out: &mut impl Write) -> Result<(), CliError> 
     }
 }
 
-/// How often a password is typed. A new one is typed twice, because it is not echoed.
+/// How many times the user must type a password. A new password is typed twice to catch typos, since it is not echoed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Typed {
     Once,

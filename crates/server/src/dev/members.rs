@@ -29,7 +29,7 @@ pub(super) struct NodeLayout {
     pub c2s_tls: u16,
     pub websocket: u16,
     pub http: u16,
-    /// Always chosen before the start, because the other nodes must know it.
+    /// The node's address for peers. It is always chosen before the node starts, because the other nodes must know it.
     pub peer: SocketAddr,
 }
 

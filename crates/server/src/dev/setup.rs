@@ -56,7 +56,7 @@ fn add(dir: &Path, name: &str, password: &str, until: Instant) -> Result<(), Dev
     }
 }
 
-/// Waits until every node is ready and knows the accounts, and every shard has a leader and its replicas.
+/// Waits until every node is ready and has replicated the accounts, and every shard has a leader and all its replicas.
 pub(super) async fn complete(places: &[NodeLayout], statuses: &[NodeStatus]) -> Result<(), DevError> {
     let nodes: Vec<(NodeLayout, Option<SocketAddr>)> =
         places.iter().zip(statuses).map(|(place, status)| (place.clone(), status.addresses.http.first().copied())).collect();
@@ -86,7 +86,7 @@ fn missing(nodes: &[(NodeLayout, Option<SocketAddr>)]) -> Result<Option<String>,
         }
     }
     if nodes.len() == 1 {
-        // A single node that is ready has no replicas to wait for.
+        // In a one-node cluster, there are no other replicas to wait for.
         return Ok(None);
     }
     match ask(&first.dir, &AdminRequest::ClusterStatus)? {

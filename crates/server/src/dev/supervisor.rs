@@ -73,7 +73,7 @@ pub(super) struct Control {
 }
 
 pub(super) struct Supervisor {
-    /// In the order of [`Nodes::places`] and [`Nodes::lines`]: node N has the index N - 1.
+    /// The state of each node. Node N has the index N - 1, as in [`Nodes::places`] and [`Nodes::lines`].
     views: watch::Sender<Vec<NodeView>>,
     commands: mpsc::Receiver<Command>,
 }
@@ -94,7 +94,7 @@ impl Control {
 }
 
 impl Supervisor {
-    /// All of `nodes` must be up.
+    /// Creates the supervisor, and the handle that controls it. All of `nodes` must be up.
     pub(super) fn new(nodes: &Nodes) -> (Supervisor, Control) {
         let views = nodes.lines.iter().zip(&nodes.places).map(|(line, place)| NodeView::up(line, place.dir.clone()));
         let (views, watched) = watch::channel(views.collect());
@@ -118,7 +118,7 @@ impl Supervisor {
                 }
             };
             for (node, exit) in exits {
-                // A failed restart is not fatal: the user can fix the cause and press the button again.
+                // A node that exits while restarting does not end the supervisor: the user can retry from the web page.
                 let was_up = self.state(node) == Some(State::Up);
                 self.set(node, State::Down, exit_detail(&exit));
                 if was_up && self.running() == 0 {

@@ -25,7 +25,7 @@ pub(super) struct ClientFirst<'a> {
     /// The user name, unescaped.
     pub(super) name: String,
     pub(super) nonce: &'a str,
-    /// gs2-header: the part of the message before `bare`.
+    /// The gs2-header, with which the client-first-message begins.
     pub(super) header: &'a str,
     /// client-first-message-bare: the message without its gs2-header.
     pub(super) bare: &'a str,
@@ -51,7 +51,7 @@ impl<'a> ClientFirst<'a> {
 
 /// A parsed client-final-message.
 pub(super) struct ClientFinal<'a> {
-    /// gs2-header and channel binding data, decoded.
+    /// The `c=` attribute, decoded from base64: the gs2-header, followed by any channel binding data.
     pub(super) binding: Vec<u8>,
     pub(super) nonce: &'a str,
     /// The client's proof, decoded from base64.

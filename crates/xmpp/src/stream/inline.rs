@@ -12,7 +12,7 @@ use crate::{keyed_hash, ns};
 /// An `<authenticate/>` that is not answered yet.
 pub(super) struct Inline {
     request: Element,
-    /// The children of `<success/>` so far.
+    /// The results of the login's steps so far. They become the children of the SASL2 `<success/>`.
     outcomes: Vec<Element>,
 }
 
@@ -26,7 +26,7 @@ impl Inline {
     }
 }
 
-/// The SASL2 stream feature, which offers these mechanisms and the inline steps.
+/// Builds the SASL2 stream feature. It offers `mechanisms`, inline binding, and optionally inline stream management.
 pub(super) fn feature<'a>(mechanisms: impl Iterator<Item = &'a str>, offers_management: bool) -> Element {
     let with_binding = [ns::CSI].into_iter().chain(offers_management.then_some(ns::SM));
     let with_binding = with_binding.map(|var| Element::new("feature", ns::BIND2).with("var", var));
@@ -43,12 +43,12 @@ pub(super) fn failure(failure: Failure) -> Element {
 }
 
 impl Stream {
-    /// Whether an `<authenticate/>` is not answered yet.
+    /// Whether a SASL2 login is in progress: the server has yet to answer the client's `<authenticate/>`.
     pub(super) fn is_inline(&self) -> bool {
         self.negotiation.as_ref().is_some_and(|negotiation| negotiation.inline.is_some())
     }
 
-    /// Starts the inline steps after authentication. `additional` is the mechanism's final message, in base64.
+    /// After SASL2 authentication, starts any requested resumption or bind. `additional` is the final SASL message, in base64.
     pub(super) fn begin_inline(&mut self, additional: Option<String>, out: &mut Vec<Action>) -> Done {
         let Some(inline) = self.inline() else { return Ok(()) };
         inline.outcomes.extend(additional.map(|data| Element::new("additional-data", ns::SASL2).with_text(&data)));
@@ -66,7 +66,7 @@ impl Stream {
             return self.bind_inline(out);
         }
         (self.session, self.is_managed) = (session, true);
-        // XEP-0198 §9.2: no features follow.
+        // XEP-0198 §9.2: after an inline resumption, the server sends no stream features.
         self.succeed(None, out);
         Ok(())
     }

@@ -19,7 +19,7 @@ pub struct EndedSessions(Mutex<Counts>);
 #[derive(Debug, Default)]
 struct Counts {
     handled: HashMap<u64, u64>,
-    /// The keys of `handled` with the times at which the sessions ended, oldest first.
+    /// The end time and the id of each session in `handled`, oldest first.
     ended: VecDeque<(Instant, u64)>,
 }
 

@@ -42,7 +42,7 @@ pub struct Parking {
     pace: Pace,
     hub: Arc<Hub>,
     shutdown: CancellationToken,
-    /// Each session that is arriving from another node holds a permit.
+    /// Limits how many sessions can be moving here from other nodes at once. Each holds a permit while it moves.
     moves: Semaphore,
     holders: Mutex<HashMap<u64, Holder>>,
 }
@@ -54,7 +54,7 @@ type Holder = (oneshot::Sender<Successor>, Option<Instant>);
 /// The channel that hands the session to the next connection that resumes it.
 type Successor = oneshot::Sender<Box<Parked>>;
 
-/// The state that passes from one connection to the next.
+/// The state of a resumable session, handed from its old connection to the one that resumes it.
 pub struct Parked {
     pub session: OpenSession,
     pub ticket: Ticket,
@@ -138,7 +138,7 @@ impl Parked {
     /// Holds the session until a connection claims it, its resumption time expires, or the server ends it.
     pub fn park(self: Box<Self>) {
         self.ticket.place.note_parked();
-        // Without a runtime the process is exiting.
+        // The Tokio runtime is missing only while the process exits. The session is then simply dropped.
         if let Ok(runtime) = Handle::try_current() {
             runtime.spawn(self.wait());
         }
@@ -165,7 +165,7 @@ impl Parked {
         }
     }
 
-    /// Counts the end of the session in the metrics. The session ends when the result is dropped.
+    /// Records in the metrics why the session ends, and returns the session. The caller ends it by dropping it.
     pub fn end(self) -> OpenSession {
         let why = self.session.handle().end_label().unwrap_or(SessionEnd::Lost);
         self.session.requests.hub().metrics.sessions_ended.count(why);
@@ -174,7 +174,7 @@ impl Parked {
 }
 
 impl Ticket {
-    /// Waits until another connection wants the session. Cancel-safe.
+    /// Waits until another connection asks to take over the session. Cancel-safe.
     pub async fn is_claimed(&mut self) {
         let place = &mut self.place;
         if !place.claims.is_terminated() {

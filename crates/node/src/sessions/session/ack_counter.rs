@@ -23,16 +23,16 @@ const UNCONFIRMED_MAX: u64 = UNANSWERED_MAX as u64 - 8;
 pub struct AckCounter {
     counts: Mutex<Counts>,
     changed: Notify,
-    /// The session; set only if it is in this node's journal.
+    /// The session that this counter belongs to. Set only if the session is in this node's journal.
     pub(super) kept: OnceLock<Weak<SessionHandle>>,
 }
 
 #[derive(Debug, Default)]
 struct Counts {
     begun: u64,
-    /// The position of each unhandled stanza, counted from 0.
+    /// The positions of the unhandled stanzas in the client's stream, counted from 0.
     open: BTreeSet<u64>,
-    /// The position of a stanza that will never be handled, because the session ended before it was routed.
+    /// The stream position of a stanza that will never be handled, because the session ended before routing it.
     given_up: Option<u64>,
     /// The request numbers of stanzas that were handled out of order, so the handled count does not cover them yet. If the client
     /// resends such a stanza, it is skipped.
@@ -75,7 +75,7 @@ pub struct Turn {
 }
 
 impl AckCounter {
-    /// Restores the counter that the session had at another node.
+    /// Restores the counter of a session that has moved here from another node.
     pub(super) fn of(handled: Handled) -> AckCounter {
         let counts = Counts { begun: handled.count, early: handled.early.into_iter().collect(), ..Counts::default() };
         AckCounter { counts: Mutex::new(counts), ..AckCounter::default() }
@@ -101,7 +101,7 @@ impl AckCounter {
         self.counts.locked().begun
     }
 
-    /// How many stanzas come before the first one that is not handled.
+    /// The handled count of XEP-0198: how many of the client's stanzas precede its first unhandled one.
     pub fn handled(&self) -> u64 {
         self.counts.locked().handled()
     }
@@ -113,7 +113,7 @@ impl AckCounter {
         if planted::is(Bug::AcknowledgedUnkept) { counts.handled() } else { counts.acknowledged() }
     }
 
-    /// Waits until `count` may be acknowledged. Cancel-safe.
+    /// Waits until the server may acknowledge `count` stanzas to the client. Cancel-safe.
     pub async fn reaches(&self, count: u64) {
         self.until(|| self.acknowledged() >= count).await;
     }
@@ -143,7 +143,7 @@ impl AckCounter {
         self.changed.notify_waiters();
     }
 
-    /// The standby has confirmed that `count` stanzas are handled.
+    /// Records that the standby has stored `count` as the number of handled stanzas.
     pub(super) fn confirm(&self, count: u64) {
         let mut counts = self.counts.locked();
         if counts.confirmed.is_some_and(|confirmed| confirmed < count) {

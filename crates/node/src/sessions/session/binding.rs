@@ -1,5 +1,5 @@
-//! Binding a full JID: this node asks, and the home of the account decides. The lock on `BindingState` keeps the requests about
-//! one session in order.
+//! Binds full JIDs to sessions. This node sends the request, and the account's home decides it. The lock on `BindingState` keeps
+//! the requests about one session in order.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -33,7 +33,7 @@ pub(super) async fn bind(hub: &Hub, handle: &Arc<SessionHandle>) -> Result<(), N
     handle.standing().asked = true;
     // The attachment is a placeholder, which the home fills in.
     let ask = RequestKind::Session(SessionRequest::Bind { session, attachment: Default::default() });
-    // The semaphore is never closed.
+    // Acquiring cannot fail, because the semaphore is never closed.
     let permit = handle.unanswered.clone().acquire_owned().await.ok();
     match hub.ask(handle, shard, ask, Turn { permit, ..Turn::default() }).await {
         Ok(Some(Verdict::Done)) => {}

@@ -46,8 +46,7 @@ impl Requests {
         Requests { hub, handle, shards, entering: Vec::new(), routed: Weak::new() }
     }
 
-    /// Returns a copy for the task that ends the session. The set of shards moves into the copy, so `self` is left without
-    /// shards.
+    /// Returns a copy of `self` for the task that ends the session. `self.shards` moves into the copy and is left empty.
     pub(super) fn take(&mut self) -> Requests {
         Requests::new(self.hub.clone(), self.handle.clone(), std::mem::take(&mut self.shards))
     }
@@ -84,7 +83,7 @@ impl Requests {
     }
 
     async fn turn(&self) -> Turn {
-        // The semaphore is never closed.
+        // Acquiring cannot fail, because the semaphore is never closed.
         let (permit, stanza) = (self.handle.unanswered.clone().acquire_owned().await.ok(), self.routed.upgrade());
         Turn { permit, reply: None, numbered: stanza.as_ref().and_then(|stanza| stanza.numbered()), stanza }
     }
@@ -161,7 +160,7 @@ impl Requests {
         self.handle.rooms().admit(room, 0, max)
     }
 
-    /// Waits until the homes have answered all stanzas so far, or the requests have timed out.
+    /// Waits until each of the session's pending requests has been answered or has timed out.
     pub async fn all_answered(&self) {
         drop(self.handle.unanswered.acquire_many(UNANSWERED_MAX as u32).await);
     }
@@ -229,7 +228,7 @@ impl Requests {
         let answers: Vec<HomeDecision> = std::mem::take(&mut self.shards).into_iter().map(leave).collect();
         let all = async {
             for answer in answers {
-                // The receive fails only if the process is exiting.
+                // Ignore the error: awaiting the home's answer fails only if the process is exiting.
                 let _ = answer.await;
             }
         };

@@ -31,7 +31,7 @@ pub enum HomeStream {
     Here {
         shard: mpsc::UnboundedSender<ToShard>,
         edge: Incarnation,
-        /// Unique within the process.
+        /// The stream's id, unique within the process.
         stream_id: u64,
         said: mpsc::Receiver<ToEdge>,
     },

@@ -34,9 +34,9 @@ pub struct Copying<'a> {
 }
 
 pub struct Copied {
-    /// In log order.
+    /// The records copied from one archive segment, in log order.
     pub records: Vec<Record>,
-    /// A description of what no replica could read.
+    /// An error message if the segment is damaged on every replica, so that `records` may be incomplete.
     pub lacks: Option<String>,
 }
 
@@ -217,7 +217,7 @@ impl<'a> Copying<'a> {
                 let name = name.to_owned();
                 spawn_blocking(move || {
                     let records = records_in(&file, &name);
-                    // If the deletion fails, the next copy overwrites the file.
+                    // A failed deletion is harmless: the next download of a segment overwrites this temporary file.
                     let _ = std::fs::remove_file(&file);
                     records
                 })

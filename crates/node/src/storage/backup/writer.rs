@@ -1,4 +1,4 @@
-//! Writes a backup, part by part.
+//! Writes a backup as a sequence of checksummed protobuf messages, called parts.
 
 use std::io::{self, Write};
 
@@ -99,7 +99,7 @@ impl<W: Write> Writer<W> {
         self.to.flush()
     }
 
-    /// Writes a part with its length and checksum, in a single write.
+    /// Appends one protobuf message to the backup, with its length and checksum, in a single write.
     fn put(&mut self, part: Part) -> io::Result<()> {
         let part = wire::Part { part: Some(part) }.encode_to_vec();
         let length = u32::try_from(part.len()).map_err(io::Error::other)?.to_be_bytes();

@@ -22,9 +22,9 @@ pub struct DiskUsage {
     /// The node raises the alarm `disk_full` when fewer bytes than this are free.
     pub reserve_bytes: u64,
     pub log_bytes: u64,
-    /// The state database, and snapshots in transfer.
+    /// The size of the state store, plus the snapshot files that are being transferred.
     pub state_bytes: u64,
-    /// The archives of all shards that have a replica here.
+    /// The total size of the archives of all shards that have a replica on this node.
     pub archive_bytes: u64,
     /// All other files in the directory, such as copies of damaged files and the placeholder file that reserves space.
     pub other_bytes: u64,

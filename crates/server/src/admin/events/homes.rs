@@ -1,4 +1,4 @@
-//! Events for homes that moved to this node: the cause, and how long the shards were unavailable.
+//! Reports an event when the homes of shards move to this node. It says why, and how long the shards were unavailable.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -29,7 +29,7 @@ const GOODBYE_MAX: Duration = Duration::from_millis(900);
 /// one means only that the edge had to subscribe again.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 
-/// The maximum number of shard ranges in an event's text. Above it, the text has only the number of shards.
+/// The maximum number of shard ranges that an event's text lists. With more ranges, the text only counts the shards.
 const RANGES_MAX: usize = 12;
 
 /// Why a home moved.
@@ -75,7 +75,7 @@ async fn why(node: &Node, ended: &Ended, moved: &Move) -> Why {
     if node_states::answers(raft, moved.from, ANSWER_MAX).await {
         return Why::HandedOver;
     }
-    // The node's shutdown notice, or the proof that it crashed, may still be in flight.
+    // The former home's node does not answer. Wait, because its shutdown notice or the proof of its crash may still arrive.
     sleep(ANSWER_MAX).await;
     let said_goodbye = ended.of(moved.from).is_some_and(|at| at + GOODBYE_MAX > moved.lost && at < moved.lost + GOODBYE_MAX);
     let is_dead = raft.peers().iter().any(|peer| peer.node.0 == u64::from(moved.from) && peer.state == PeerState::Dead);
@@ -126,7 +126,7 @@ fn text(me: u32, from: u32, why: Why, moves: &[Move]) -> String {
     format!("{which} node {me}; {reason}unavailable for {pause}")
 }
 
-/// How long a leader is silent before the first follower stands for election.
+/// How long a leader must be silent before the first follower starts an election.
 fn silence() -> Duration {
     let timing = Timing::default();
     timing.election_max + timing.election_min

@@ -127,7 +127,7 @@ fn filled_in(command: &str, node: &NodeLine) -> Result<String, CliError> {
     }
 }
 
-/// The host of an address. `None` if a shell could read the address as code, or a program could read it as an option.
+/// Extracts the host from `host:port`. Returns `None` if a shell could read the address as code, or a program as an option.
 fn plain_host(address: &str) -> Option<&str> {
     let (host, port) = address.rsplit_once(':')?;
     let is_name = host.chars().all(|letter| letter.is_alphanumeric() || ".-_:".contains(letter));

@@ -1,4 +1,4 @@
-//! Liveness and readiness of a node. Both can be queried from the moment it starts.
+//! Liveness and readiness of a node. Both can be queried while the node is still starting.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -28,7 +28,7 @@ const LOOK_AGAIN: Duration = Duration::from_millis(200);
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub enum StartStage {
-    /// The node opens its files and its listeners.
+    /// The node is still opening its files and its listeners.
     #[default]
     Opens,
     /// The node is healthy but does not accept clients yet. The string says what it is waiting for.
