@@ -1,4 +1,4 @@
-//! The credentials of all accounts. The leader decides each request once and logs the decision; every replica applies it.
+//! The credentials of all accounts. Meta's leader decides each request once and logs the decision; every replica applies it.
 
 use std::fmt;
 use std::ops::Bound;
@@ -123,18 +123,18 @@ impl Accounts {
         self.beginning().into_iter().chain(self.accounts.iter().map(put))
     }
 
-    /// The `Begin` change that set the secret; `None` if none was applied yet.
+    /// The change that sets the service's current master secret; `None` if there is no secret yet.
     pub fn beginning(&self) -> Option<AccountChange> {
         self.secret.clone().map(AccountChange::Begin)
     }
 
-    /// Whether the `Begin` change has been applied.
+    /// Whether the service's master secret has been set.
     pub fn has_begun(&self) -> bool {
         self.secret.is_some()
     }
 
-    /// Derives a stable secret for one purpose. It reveals nothing about the secrets for other purposes. `None` until the `Begin`
-    /// change has been applied.
+    /// Derives a stable secret for `purpose` from the service's master secret. The result reveals nothing about the secrets for
+    /// other purposes. `None` until the master secret has been set.
     pub fn secret(&self, purpose: &str) -> Option<[u8; 32]> {
         let secret = self.secret.as_ref()?;
         Some(Sha256::new().chain_update(secret.0).chain_update(purpose).finalize().into())
@@ -159,7 +159,7 @@ impl fmt::Display for AccountRefusal {
 
 impl std::error::Error for AccountRefusal {}
 
-/// Does not print the bytes.
+/// Omits the secret's bytes, so that they never reach a log.
 impl fmt::Debug for Secret {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Secret")

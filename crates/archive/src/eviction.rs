@@ -10,7 +10,7 @@ use crate::record::RecordHeader;
 use crate::segment::ArchiveSegment;
 use crate::segment_file::HEADER_BYTES;
 
-/// The most records that one step reads, so that eviction does not block the writer for long.
+/// The maximum number of records that one eviction step reads, so that it does not block the archive's writer for long.
 const STEP_RECORDS_MAX: usize = 100_000;
 
 /// The smallest hole worth punching into a segment file. A smaller one may not cover a whole file system block, and would then
@@ -37,7 +37,7 @@ pub fn evict(archives: &mut [&mut Archive], bytes: u64, now_ms: u64) -> io::Resu
     }
 }
 
-/// Evicts about `bytes` of records from the start of the archives' oldest segments, in timestamp order.
+/// Evicts about `bytes` of records from the archives' oldest segments, oldest record first. Returns whether it deleted any.
 fn trim(archives: &mut [&mut Archive], bytes: u64) -> io::Result<bool> {
     let mut fronts = Vec::new();
     for archive in archives {
@@ -65,7 +65,7 @@ fn trim(archives: &mut [&mut Archive], bytes: u64) -> io::Result<bool> {
     Ok(has_deleted || !fronts.is_empty())
 }
 
-/// A cursor in an archive's oldest segment. It points at the first record to keep.
+/// An eviction cursor in an archive's oldest segment. It points at the first record that is not to be evicted.
 struct Front {
     segment: Arc<ArchiveSegment>,
     file: File,
@@ -80,7 +80,7 @@ struct Front {
 }
 
 impl Front {
-    /// `None` if the archive has no segment, or if its oldest segment is damaged.
+    /// A cursor at the start of the archive's oldest segment; `None` if there is no segment, or the oldest one is damaged.
     fn of(archive: &Archive) -> io::Result<Option<Front>> {
         let view = archive.shared.view();
         let oldest = view.segments.first().filter(|segment| archive.shared.damage_of(&segment.path).is_none());
@@ -97,7 +97,7 @@ impl Front {
         self.head.time_ms.min(self.later_ms)
     }
 
-    /// Advances to the next record. Returns false at the last record of the segment.
+    /// Advances the cursor to the next record. Returns false, without advancing, if it is at the segment's last record.
     fn pass(&mut self) -> io::Result<bool> {
         let bytes = self.head.whole_bytes();
         if self.offset + bytes >= self.length {

@@ -1,4 +1,4 @@
-//! Removes records at either end of the archive: new ones that the log has lost, and expired ones.
+//! Removes records at either end of the archive: the newest if the Raft log has lost their entries, the oldest when they expire.
 
 use std::io;
 use std::sync::Arc;

@@ -15,7 +15,7 @@ use crate::segment::ArchiveSegment;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct OwnerUsage {
     pub records: u64,
-    /// Includes headers and wiped bodies.
+    /// The total size of the owner's records, including their headers and any wiped bodies.
     pub bytes: u64,
 }
 

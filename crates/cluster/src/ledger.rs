@@ -11,12 +11,12 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use conclave_muc::{Budgets, Holdings};
 use conclave_xmpp::{BareJid, StanzaError};
 
-/// The feature level from which rooms know their creators.
+/// The lowest feature level at which a room records the account that created it.
 pub const SINCE_LEVEL: u32 = 7;
 
 type Watcher = Box<dyn Fn(&BareJid) + Send + Sync>;
 
-/// The budget usage of all accounts, as one node knows it.
+/// One node's count of each account's rooms, seats and affiliations, for enforcing the per-account limits.
 #[derive(Default)]
 pub struct Ledger {
     sums: Mutex<Sums>,
@@ -50,7 +50,7 @@ impl Ledger {
 
     /// Calls `watcher` whenever an account with a room limit asks a local home to create a room. `watcher` must not block.
     pub fn watch_creators(&self, watcher: impl Fn(&BareJid) + Send + Sync + 'static) {
-        // A node has one watcher.
+        // `set` fails only on a second call, and a node registers just one watcher.
         let _ = self.watcher.set(Box::new(watcher));
     }
 

@@ -7,18 +7,18 @@ use super::complaint::{Complaint, ValueSource};
 use super::key::Key;
 use super::value::{Given, Value};
 
-/// Variables that are not settings. Other code reads them.
+/// Environment variables that begin with `CONCLAVE_` but are not settings. Other code reads them.
 const OTHERS: &[&str] = &[
     // The settings file, if no flag names it.
     "CONCLAVE_CONFIG",
-    // The password of `conclave user`.
+    // The account password for the `conclave user` commands.
     "CONCLAVE_PASSWORD",
     // Names a deliberate bug to enable in a debug build, to check that the tests catch it.
     #[cfg(debug_assertions)]
     "CONCLAVE_PLANTED",
     // The duration of the test in which one account tries to exhaust the server's resources.
     "CONCLAVE_GREEDY_SECONDS",
-    // More scenarios for the tests.
+    // Additional directories of scenario scripts for the tests.
     "CONCLAVE_SCENARIOS",
 ];
 

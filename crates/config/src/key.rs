@@ -8,7 +8,7 @@ use crate::value::Value;
 pub(super) struct Key {
     /// The name in the settings file. The name `a_b` has the flag `--a-b` and the environment variable `CONCLAVE_A_B`.
     pub name: &'static str,
-    /// The TOML table that has the key. `None`: it is at the top of the file.
+    /// The TOML table that contains this setting; `None` for a top-level setting.
     pub table: Option<&'static str>,
     pub help: &'static str,
     pub scope: Scope,
@@ -21,7 +21,7 @@ pub(super) struct Key {
 /// Whether a setting belongs to each node or to the whole cluster.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Scope {
-    /// Each node has its own.
+    /// Each node has its own value of the setting.
     Node,
     /// The value is used once, when the cluster is created.
     Creation,
@@ -41,7 +41,7 @@ impl Key {
         close.min_by_key(|(distance, _)| *distance).map(|(_, key)| key)
     }
 
-    /// All keys, in the order in which `--help` lists them.
+    /// The keys of all settings, in the order in which `--help` lists them.
     pub(super) fn all() -> impl Iterator<Item = &'static Key> {
         KEYS.iter()
     }
@@ -55,7 +55,7 @@ impl Key {
         matches!(self.scope, Scope::Service | Scope::Domain)
     }
 
-    /// The keys of a table, separated by commas.
+    /// The names of the settings in a TOML table, separated by commas. `None` selects the top-level settings.
     pub(super) fn names(table: Option<&str>) -> String {
         let names: Vec<&str> = Key::all().filter(|key| key.table == table).map(|key| key.name).collect();
         names.join(", ")
@@ -65,7 +65,7 @@ impl Key {
         super::variable_of(self.name)
     }
 
-    /// The flag, without its leading dashes.
+    /// The setting's command-line flag, without its leading dashes.
     pub(super) fn flag(&self) -> String {
         self.name.replace('_', "-")
     }
@@ -79,12 +79,12 @@ impl Key {
         text.unwrap_or_else(|| value.to_string())
     }
 
-    /// The key's value in these settings, as text.
+    /// The value that `settings` has for this key, as text.
     pub(super) fn show(&self, settings: &Settings) -> String {
         (self.parser.show)(settings)
     }
 
-    /// Stores the value in the key's field, or says what is wrong with it.
+    /// Parses `value` and stores it in this key's field of `settings`. The error says what is wrong with the value.
     pub(super) fn set(&self, value: &Value, settings: &mut Settings) -> Result<(), String> {
         let (name, allowed) = (self.name, &self.parser.allowed);
         // Refuses PEM content first, so that no error message quotes a private key.

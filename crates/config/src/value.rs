@@ -1,18 +1,18 @@
-//! The value that a source gives a key, before it is checked.
+//! The unvalidated value of a setting, as read from a source such as the settings file or the environment.
 
 use std::fmt;
 
 use super::complaint::ValueSource;
 use super::key::Key;
 
-/// A key, its value, and the source that gives it.
+/// A setting, its unvalidated value, and where that value was given.
 pub(super) struct Given {
     pub key: &'static Key,
     pub value: Value,
     pub place: ValueSource,
 }
 
-/// A value as its source wrote it.
+/// A setting's value as it was given, before it is validated.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Value {
     /// Untyped text from an environment variable or a flag. Depending on the setting, it is parsed as a string, a number, or a

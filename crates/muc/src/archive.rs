@@ -28,9 +28,9 @@ const LOOKED_AT_MAX: usize = 10_000;
 /// An authorized archive query.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Query {
-    /// The room.
+    /// The room whose archive is queried.
     pub room: BareJid,
-    /// The id of the archive.
+    /// The id of the room's archive.
     pub archive: u64,
     /// The request IQ, without its payload. Every stanza of the reply is addressed to its `from`.
     pub iq: Iq,
@@ -40,7 +40,7 @@ pub struct Query {
     pub sees_jids: bool,
     /// Whether the room now shows real JIDs to everybody.
     pub is_non_anonymous: bool,
-    /// Which messages the archive still shows.
+    /// The limits on the age and the number of messages. The query does not see messages beyond them.
     pub retention: Retention,
     /// What the client requests.
     pub asked: ArchiveRequest,
@@ -49,9 +49,9 @@ pub struct Query {
 /// The kinds of archive requests.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ArchiveRequest {
-    /// The ids and timestamps of the first and the last message.
+    /// A request for the ids and timestamps of the archive's first and last message.
     Metadata,
-    /// A page of messages.
+    /// A request for one page of messages.
     Messages(Box<Selection>),
 }
 
@@ -64,16 +64,16 @@ pub struct Selection {
     pub since: Option<Timestamp>,
     /// Excludes messages after this time.
     pub until: Option<Timestamp>,
-    /// Only messages after the one with this id.
+    /// Selects only messages after the one with this stanza id.
     pub after_id: Option<String>,
-    /// Only messages before the one with this id.
+    /// Selects only messages before the one with this stanza id.
     pub before_id: Option<String>,
     /// The ids from `after_id`, `before_id` and `page` that this room verifiably issued as stanza ids. Such an id may belong to a
     /// message that is not in the archive.
     pub issued: Vec<String>,
-    /// Only the messages with these ids. If empty, this filter does not apply.
+    /// Selects only the messages with these stanza ids. If empty, this filter does not apply.
     pub ids: Vec<String>,
-    /// Only messages from this sender, given as an occupant JID or a real JID.
+    /// Selects only messages from this sender, given as an occupant JID or a real JID.
     pub with: Option<Jid>,
     /// The maximum number of messages on the page.
     pub max: usize,
@@ -139,7 +139,7 @@ fn metadata<S: MessageSource>(query: &Query, source: &Retained<S>) -> Result<Enc
     Ok(query.iq.result(Some(&Element::new("metadata", ns::MAM).with_children(ends))))
 }
 
-/// The inner error is for the client. The outer error means that the source could not be read.
+/// The result of a search. The outer error means that the archive could not be read; the inner one is sent to the client.
 type Searched<T, S> = Result<Result<T, StanzaError>, <S as MessageSource>::Damage>;
 
 fn find<'a, S: MessageSource>(query: &'a Query, selection: &'a Selection, source: &Retained<S>) -> Searched<Found<'a>, S> {

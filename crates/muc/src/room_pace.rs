@@ -34,9 +34,9 @@ const LINES_PER_DECLINE: u64 = 20;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 enum Budget {
     Talk,
-    /// Chat markers, reactions and other messages without text. Clients send such messages automatically.
+    /// The rate limit for chat markers, reactions and other messages without text. Clients send such messages automatically.
     Signals,
-    /// Changes of presence and of nick.
+    /// The rate limit for changes of presence and of nick.
     Presences,
     /// Archive lookups for a message that a user wants to retract. A lookup counts even if the room then refuses the retraction.
     Lookups,
@@ -68,7 +68,7 @@ impl Budget {
         }
     }
 
-    /// The maximum cost of one stanza.
+    /// The maximum number of units that one stanza can be charged against this rate limit.
     fn units_max(self) -> u64 {
         if matches!(self, Budget::Invitations { .. } | Budget::Mentions { .. }) { LETTERS_MAX as u64 } else { LINES_MAX as u64 }
     }
@@ -144,8 +144,8 @@ fn letters(existing: &Existing, outcome: &Outcome, stanza: &Stanza, of_affiliate
         (Outcome::Log(Change::Message(_) | Change::Subject { .. }), Stanza::Message(message))
             if existing.config.forward_mentions =>
         {
-            // Every mention is charged, forwarded or not. Otherwise the rate limit would reveal whether an account is in the
-            // room.
+            // Every mention counts against the rate limit, even if the room does not forward it. Only mentions of absent accounts
+            // are forwarded, so counting just those would reveal whether an account is in the room.
             let mentions = message.payloads.iter().filter(|payload| mention::is_mention(payload)).take(LETTERS_MAX);
             Some(Cost { budget: Budget::Mentions { of_affiliates }, units: mentions.count() as u64 })
         }
@@ -168,7 +168,7 @@ impl RoomPace {
     }
 }
 
-/// One leaky bucket per room, for one budget. Rooms whose bucket has drained are swept out.
+/// The state of one rate limit: a leaky bucket for each room. Empty buckets are removed from time to time.
 #[derive(Debug, Default)]
 struct Levels {
     /// For each room, the time in microseconds at which its bucket will be empty.

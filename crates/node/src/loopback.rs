@@ -15,7 +15,7 @@ const PORT_TRIES: usize = 100;
 /// while the node is down. This works only on Linux; other systems have just 127.0.0.1.
 pub fn own_host() -> Ipv4Addr {
     let [high, middle, low, ..] = seed::fresh();
-    // The second half of 127.0.0.0/8 is left to other programs.
+    // Use only 127.0.0.0/9, and leave the upper half of the loopback range to other programs.
     if cfg!(target_os = "linux") { Ipv4Addr::new(127, high & 0x7f, middle, low | 1) } else { Ipv4Addr::LOCALHOST }
 }
 

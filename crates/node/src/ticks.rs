@@ -1,4 +1,4 @@
-//! One clock for the tasks of this process, and aligned ticks.
+//! The clock that all tasks of this process share, and periodic timers that are aligned so that they fire together.
 
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicI64, Ordering};

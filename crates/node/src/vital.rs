@@ -1,4 +1,4 @@
-//! Tasks without which a node would appear to run, but not work.
+//! Vital tasks: if one of them died, the node would appear to run but would not work. A panic in one aborts the process.
 
 use std::future::Future;
 

@@ -2,12 +2,12 @@
 
 use std::fmt;
 
-/// The number of a Raft group, the same on all its replicas.
+/// The id of a Raft group, the same on all its replicas.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct GroupId(pub u32);
 
 impl GroupId {
-    /// Ids from this one up are reserved for the node's own records in the log.
+    /// The lowest reserved id. Ids from here up name no Raft group: the node stores its own records in the log under them.
     pub(crate) const RESERVED: u32 = u32::MAX - 15;
 }
 
@@ -17,7 +17,7 @@ impl fmt::Display for GroupId {
     }
 }
 
-/// The number of a node. Given once, never reused.
+/// The id of a node. It is assigned once, and never reused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NodeId(pub u64);
 

@@ -1,4 +1,4 @@
-//! The output of a group: its initial state, then its committed entries, in the same order on every replica.
+//! What a Raft group passes to its state machine: the initial state, then the committed entries, in one order on all replicas.
 
 use bytes::Bytes;
 use tokio::sync::{mpsc, oneshot};
@@ -19,16 +19,16 @@ pub type Frozen = Box<dyn Iterator<Item = Pair> + Send>;
 /// An instruction from the group to the application's state machine, which must execute these instructions in order.
 #[derive(Debug)]
 pub enum Step {
-    /// Replace your state with this one. This is always the first step. It recurs whenever the leader sends a snapshot.
+    /// The state machine must replace its state. This step always comes first, and again whenever the leader sends a snapshot.
     State {
         /// The index of the last entry applied to this state; `None` if the group is new.
         index: Option<u64>,
-        /// The complete state.
+        /// The group's complete state, as key-value pairs.
         pairs: Vec<Pair>,
     },
     /// Apply this entry. Its index is one more than that of the previous `Entry` or `State` step.
     Entry {
-        /// The log index.
+        /// The log index of the committed entry.
         index: u64,
         /// The proposed bytes; `None` for Raft's own blank and membership entries.
         proposal: Option<Bytes>,
@@ -49,7 +49,7 @@ impl<T> AnswerSender<T> {
         (Self(sender), receiver)
     }
 
-    /// Sends the answer.
+    /// Sends the state machine's answer to the Raft group that asked for it.
     pub fn give(self, answer: T) {
         // The receiver is gone if the group is stopping.
         let _ = self.0.send(answer);
@@ -72,7 +72,7 @@ impl Applied {
         (sender, Self(receiver))
     }
 
-    /// The next step; `None` when the group was stopped.
+    /// Waits for the next step that the state machine must perform; `None` when the group was stopped.
     pub async fn next(&mut self) -> Option<Step> {
         self.0.recv().await
     }

@@ -69,7 +69,7 @@ pub struct Jid {
 }
 
 impl Jid {
-    /// Prepares and checks every part (RFC 7622 §3).
+    /// Parses a JID, and normalises and validates each of its parts (RFC 7622 §3).
     pub fn parse(text: &str) -> Result<Jid, JidError> {
         let dotless = without_root_dot(text);
         let prepared = jid::Jid::new(dotless.as_deref().unwrap_or(text)).map_err(|e| JidError::unprepared(text, e))?;

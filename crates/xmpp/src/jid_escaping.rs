@@ -1,6 +1,6 @@
 //! JID escaping (XEP-0106), which encodes characters that a localpart must not contain.
 
-/// The escapes, and what they stand for (§3).
+/// Each escape sequence, and the character that it stands for (XEP-0106 §3).
 const ESCAPES: [(&str, char); 10] = [
     ("\\20", ' '),
     ("\\22", '"'),

@@ -6,15 +6,15 @@ use crate::element::Element;
 use crate::jid::BareJid;
 use crate::{keyed_hash, ns};
 
-/// Asks the client to acknowledge the stanzas that it has received (§4).
+/// Asks the client to acknowledge the stanzas that it has received (XEP-0198 §4).
 pub const REQUEST: &[u8] = b"<r xmlns='urn:xmpp:sm:3'/>";
 
-/// The `<a/>` that reports how many of the client's stanzas the server has handled (§4).
+/// The `<a/>` that reports how many of the client's stanzas the server has handled (XEP-0198 §4).
 pub fn acknowledgement(handled: u64) -> Element {
     Element::new("a", ns::SM).with("h", &h(handled))
 }
 
-/// The `<enabled/>` reply (§3, §5). For a resumable session, `resumption` is its token and its timeout in seconds.
+/// The `<enabled/>` reply (XEP-0198 §3, §5). `resumption` holds the token and the timeout in seconds of a resumable session.
 pub fn enabled(resumption: Option<(&str, u32)>) -> Element {
     let enabled = Element::new("enabled", ns::SM);
     match resumption {
@@ -23,7 +23,7 @@ pub fn enabled(resumption: Option<(&str, u32)>) -> Element {
     }
 }
 
-/// On the wire, a count is modulo 2^32.
+/// Formats a stanza count for the `h` attribute, which wraps at 2^32.
 pub(crate) fn h(count: u64) -> String {
     (count as u32).to_string()
 }
@@ -45,7 +45,7 @@ pub fn session_of(secret: &[u8; 32], account: &BareJid, given: &str) -> Option<u
 pub enum Miscount {
     /// The count is too low: the server would have to resend stanzas that it has already discarded.
     Low,
-    /// The count is too high: only this many stanzas were sent.
+    /// The client's count is too high. The value is the number of stanzas that the server has sent.
     High(u64),
 }
 

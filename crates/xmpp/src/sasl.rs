@@ -32,15 +32,15 @@ use scram::Scram;
 /// A supported SASL mechanism.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Mechanism {
-    /// RFC 7677, bound to the TLS connection.
+    /// SCRAM-SHA-256-PLUS (RFC 7677), with channel binding to the TLS connection.
     ScramSha256Plus,
-    /// RFC 5802, bound to the TLS connection.
+    /// SCRAM-SHA-1-PLUS (RFC 5802), with channel binding to the TLS connection.
     ScramSha1Plus,
-    /// RFC 7677.
+    /// SCRAM-SHA-256 (RFC 7677).
     ScramSha256,
-    /// RFC 5802.
+    /// SCRAM-SHA-1 (RFC 5802).
     ScramSha1,
-    /// RFC 4616.
+    /// PLAIN (RFC 4616).
     Plain,
 }
 
@@ -60,7 +60,7 @@ impl Mechanism {
         }
     }
 
-    /// The mechanism of this name.
+    /// The mechanism called `name`; `None` if it is not supported.
     pub fn parse(name: &str) -> Option<Mechanism> {
         Mechanism::ALL.into_iter().find(|mechanism| mechanism.as_str() == name)
     }
@@ -71,14 +71,14 @@ impl Mechanism {
     }
 }
 
-/// What the caller of an exchange must do next.
+/// What the caller must do next in a SASL exchange.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum SaslStep {
     /// Send this challenge, and pass the client's response to [`Exchange::respond`].
     Challenge(Vec<u8>),
     /// Look up the account's credentials, and pass them to [`Exchange::credentials`].
     LookUp {
-        /// The normalised JID. The account may not exist.
+        /// The normalised JID with which the client tries to log in. There may be no such account.
         account: BareJid,
     },
     /// The client is authenticated.

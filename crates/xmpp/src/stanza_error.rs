@@ -18,7 +18,7 @@ macro_rules! conditions {
         }
 
         impl Condition {
-            /// The element's name.
+            /// The name of the condition's XML element.
             pub fn as_str(self) -> &'static str {
                 match self {
                     $(Condition::$name => $element,)*
@@ -82,11 +82,11 @@ conditions! {
     ResourceConstraint = "resource-constraint", Wait;
     /// The recipient does not offer the service.
     ServiceUnavailable = "service-unavailable", Cancel;
-    /// A subscription is needed.
+    /// The sender needs a presence subscription first.
     SubscriptionRequired = "subscription-required", Auth;
     /// No other condition applies.
     UndefinedCondition = "undefined-condition", Cancel;
-    /// The request is out of order.
+    /// The recipient did not expect the request at this time.
     UnexpectedRequest = "unexpected-request", Wait;
 }
 
@@ -106,7 +106,7 @@ pub enum ErrorKind {
 }
 
 impl ErrorKind {
-    /// The value of `type`.
+    /// The value of the `type` attribute of `<error/>`.
     pub fn as_str(self) -> &'static str {
         match self {
             ErrorKind::Auth => "auth",
@@ -140,13 +140,13 @@ pub struct StanzaError {
 }
 
 impl StanzaError {
-    /// An error of the condition's usual type.
+    /// Creates an error with the `type` that RFC 6120 recommends for `condition`.
     pub fn new(condition: Condition) -> StanzaError {
         let kind = condition.usual_kind();
         StanzaError { condition, kind, text: None, by: None, code: None, address: None, repeated: None, detail: None }
     }
 
-    /// Overrides the condition's usual type.
+    /// Sets the error's `type`, in place of the default for its condition.
     #[must_use]
     pub fn kind(mut self, kind: ErrorKind) -> StanzaError {
         self.kind = kind;

@@ -24,7 +24,7 @@ pub struct Ahead {
 #[derive(Debug)]
 struct InFlight {
     bytes: usize,
-    /// The request that led to the entry: its session's id, and its number.
+    /// The request that led to the entry, as (session id, request number).
     request: Option<(u64, u64)>,
     /// The share of the requesting account's resource limits that is reserved for this entry.
     reserved: Option<Part>,
@@ -49,12 +49,12 @@ impl Ahead {
         self.in_flight.len()
     }
 
-    /// Whether a request has led to an entry in flight.
+    /// Whether request `number` of `session` has led to an entry in flight.
     pub fn has(&self, session: u64, number: u64) -> bool {
         self.in_flight.iter().any(|entry| entry.request == Some((session, number)))
     }
 
-    /// Whether a later request of the session has led to an entry in flight.
+    /// Whether a request of `session` with a number above `number` has led to an entry in flight.
     pub fn has_later(&self, session: u64, number: u64) -> bool {
         self.in_flight.iter().any(|entry| entry.request.is_some_and(|(of, later)| of == session && later > number))
     }
@@ -64,7 +64,7 @@ impl Ahead {
         self.rooms.get(jid).map(|(room, _)| room)
     }
 
-    /// The rooms that entries in flight change.
+    /// The rooms that are changed by entries in flight, with those entries applied.
     pub fn rooms(&self) -> impl Iterator<Item = &Room> {
         self.rooms.values().map(|(room, _)| room)
     }
@@ -74,7 +74,7 @@ impl Ahead {
         self.sessions.as_ref().map_or(&shard.sessions, |(sessions, _)| sessions)
     }
 
-    /// Notes that an entry was proposed.
+    /// Records a newly proposed entry of size `bytes`. `request` is its cause, as (session id, request number).
     pub fn push(&mut self, bytes: usize, request: Option<(u64, u64)>) {
         self.in_flight.push_back(InFlight { bytes, request, reserved: None });
         self.bytes += bytes;
@@ -88,7 +88,7 @@ impl Ahead {
         }
     }
 
-    /// Notes that the last proposed entry changes a room.
+    /// Applies `change`, from the entry that was just proposed, to the speculative copy of the room `jid`.
     pub fn change_room(&mut self, shard: &Shard, jid: &BareJid, change: &Change, time: Timestamp) {
         let (room, last) = self.rooms.entry(jid.clone()).or_insert_with(|| (shard.at(jid), 0));
         *last = self.proposed;
@@ -101,7 +101,7 @@ impl Ahead {
         room.apply(&Entry { index, time, origin: None, notes_use: true, archives: shard.has_archives, change });
     }
 
-    /// Notes that the last proposed entry changes the bound sessions.
+    /// Applies `change`, from the entry that was just proposed, to the speculative copy of the bound sessions.
     pub fn change_sessions(&mut self, shard: &Shard, change: &SessionChange) {
         let (sessions, last) = self.sessions.get_or_insert_with(|| (shard.sessions.clone(), 0));
         *last = self.proposed;

@@ -16,7 +16,7 @@ use crate::shard::Shard;
 use crate::shard::entry::ShardChange;
 
 impl Home {
-    /// Takes meta's list of live incarnations, and detaches the sessions of those that have ended.
+    /// Stores meta's list of live incarnations, and detaches the sessions of incarnations that have ended.
     pub fn living(&mut self, shard: &Shard, living: Lives, out: &mut Vec<HomeOutput>) {
         if self.settings.feature_level >= journal::SINCE_LEVEL {
             // Make the rings keep frames for each dead node, even if it has no seats in this shard. When one of its sessions

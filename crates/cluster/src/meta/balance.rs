@@ -66,7 +66,7 @@ type Candidates = BTreeMap<u16, Vec<u32>>;
 struct Homes<'a> {
     candidates: &'a Candidates,
     of: BTreeMap<u16, u32>,
-    /// The shards assigned to each candidate node.
+    /// For each node that could be a home: the shards assigned to it so far.
     led: BTreeMap<u32, BTreeSet<u16>>,
 }
 
@@ -87,7 +87,7 @@ impl<'a> Homes<'a> {
         self.led.get(&node).map_or(0, BTreeSet::len)
     }
 
-    /// Chooses the candidate with the highest weight (rendezvous hashing).
+    /// Makes the candidate node with the highest rendezvous hash (`weight`) the home of `shard`.
     fn choose_heaviest(&mut self, shard: u16) {
         let nodes = self.candidates.get(&shard).into_iter().flatten();
         if let Some(home) = nodes.min_by_key(|node| Reverse(weight(shard, **node))) {
@@ -95,7 +95,7 @@ impl<'a> Homes<'a> {
         }
     }
 
-    /// Chooses the candidate with the fewest shards. Among equals the highest weight decides.
+    /// Makes the candidate node with the fewest shards the home of `shard`. The highest rendezvous hash (`weight`) breaks a tie.
     fn choose_emptiest(&mut self, shard: u16) {
         let nodes = self.candidates.get(&shard).into_iter().flatten();
         if let Some(home) = nodes.min_by_key(|node| (self.count(**node), Reverse(weight(shard, **node)))) {

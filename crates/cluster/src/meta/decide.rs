@@ -1,4 +1,4 @@
-//! The rules of the meta group.
+//! The rules by which the leader of meta turns a request into changes, or refuses it.
 
 use std::collections::BTreeSet;
 
@@ -59,7 +59,7 @@ impl Meta {
             return Ok(Vec::new());
         };
         if self.has_begun() {
-            // With the same cluster name, this is a retry by the founding node.
+            // The cluster already exists. A request with the same cluster name is a retry by the node that created it.
             return if self.cluster == *cluster { Ok(Vec::new()) } else { Err(MetaRefusal::HasBegun) };
         }
         check_beginning(cluster, nodes)?;

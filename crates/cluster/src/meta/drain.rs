@@ -28,14 +28,14 @@ impl Meta {
         Ok(vec![MetaChange::Node(node, NodeEntry { draining: true, ..entry.clone() })])
     }
 
-    /// The other nodes that are down or draining.
+    /// The nodes other than `node` that are down or draining.
     pub fn away(&self, node: u32) -> Vec<u32> {
         let others = self.nodes.iter().filter(|(other, entry)| **other != node && entry.state != NodeState::Invited);
         others.filter(|(_, entry)| !entry.lives || entry.draining).map(|(other, _)| *other).collect()
     }
 }
 
-/// The nodes that wait for their turn to stop, as known to the meta leader. Times are the leader's monotonic time.
+/// The nodes that wait for their turn to stop. Maps each node id to when it last asked, in the meta leader's monotonic time.
 #[derive(Debug, Default)]
 pub struct StopWishes(BTreeMap<u32, Duration>);
 

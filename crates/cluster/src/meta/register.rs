@@ -5,7 +5,7 @@
 pub struct NodeEntry {
     /// The `host:port` at which peers reach the node.
     pub peer: String,
-    /// Its membership state.
+    /// The node's membership state in the cluster.
     pub state: NodeState,
     /// The number of the node's newest incarnation; 0 if the node has never registered with meta.
     pub incarnation: u32,
@@ -18,7 +18,7 @@ pub struct NodeEntry {
     pub draining: bool,
     /// The version of the node's program; empty if the node has never registered with meta.
     pub version: String,
-    /// Where clients reach it.
+    /// The addresses at which clients reach the node.
     pub clients: Vec<String>,
     /// The address of the node's HTTP listener for monitoring.
     pub http: Option<String>,

@@ -1,4 +1,4 @@
-//! The meta state as records of the state store: all of them, or only those that have changed.
+//! Converts meta's state to and from records of the state store, and tracks which records have changed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -48,7 +48,7 @@ impl Meta {
         records
     }
 
-    /// Reads the state from its records.
+    /// Rebuilds meta's state from the records of the state store.
     pub fn read(records: &[(impl AsRef<[u8]>, impl AsRef<[u8]>)]) -> Result<Meta, Undecodable> {
         let mut meta = Meta::default();
         for (key, value) in records {
@@ -87,12 +87,12 @@ pub struct StoredMeta {
 }
 
 impl StoredMeta {
-    /// Wraps a state that is already in the store.
+    /// Starts tracking changes to `meta`, which must equal what the state store already holds.
     pub fn of(meta: Meta) -> StoredMeta {
         StoredMeta { stored: meta.clone(), meta, accounts: BTreeSet::new() }
     }
 
-    /// The present state.
+    /// Meta's current state, including the changes since the last checkpoint.
     pub fn meta(&self) -> &Meta {
         &self.meta
     }
@@ -105,7 +105,7 @@ impl StoredMeta {
         self.meta.apply(change);
     }
 
-    /// The records that have changed since the last call.
+    /// The records of meta that have changed since the last call, for the next checkpoint.
     pub fn changes(&mut self) -> Vec<RecordChange> {
         let (stored, accounts) = (std::mem::replace(&mut self.stored, self.meta.clone()), std::mem::take(&mut self.accounts));
         let records = |meta: &Meta| -> BTreeMap<_, _> {

@@ -25,7 +25,7 @@ use crate::wire::Undecodable;
 use crate::wire::delivery::{Subscribe, ToEdge, ToHome};
 use subscriptions::Subscriber;
 
-/// Milliseconds between two ticks.
+/// The time between two calls of `ReplicaDriver::tick`, in milliseconds.
 pub const TICK: u64 = 100;
 
 /// Milliseconds between two ticks of an idle replica.
@@ -41,27 +41,27 @@ const STUCK_MAX: u64 = 6000;
 pub enum ReplicaDriverOutput<O> {
     /// Append an entry to the log, if this node still holds the given leadership.
     Propose {
-        /// The leadership in which the entry was decided.
+        /// The period of Raft leadership in which the home decided the entry.
         leadership: O,
-        /// The entry.
+        /// The encoded log entry.
         entry: Vec<u8>,
     },
     /// Run a barrier, and pass its result to `barrier_ended` together with this number.
     Barrier(u64),
     /// Send a message on an edge's stream. If the stream does not accept it, treat the edge as disconnected.
     Say {
-        /// The stream.
+        /// The id of the edge's stream.
         stream_id: u64,
-        /// The message.
+        /// The message for the edge.
         said: ToEdge,
     },
-    /// Close an edge's stream, after the messages already sent on it.
+    /// Close the edge's stream that has this id, after the messages already sent on it.
     Close(u64),
     /// Send a stanza back to the user who sent it.
     Bounce(Bounce),
     /// Deliver a room's letter to its receiver, whose account may belong to any shard.
     Letter(Box<Letter>),
-    /// Report to meta that all rooms of this shard have forgotten a deleted account. The number identifies the deletion.
+    /// Report to meta that all rooms of this shard have forgotten this deleted account. The `u64` identifies the deletion.
     Cleared(BareJid, u64),
     /// Run a query on the archive files, and pass the result to [`ReplicaDriver::was_read`].
     Read(Reading),
@@ -72,15 +72,15 @@ pub enum ReplicaDriverOutput<O> {
 /// The leader of the log, as this replica knows it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum KnownLeader<O> {
-    /// This node.
+    /// This node is the leader. The value identifies its period of leadership.
     Us(O),
-    /// Another node.
+    /// Another node is the leader. The value is its id.
     Other(u32),
     /// No leader is known.
     Nobody,
 }
 
-/// The time of an event, and the node's condition at that time.
+/// The context that the driver gets with an event: the current time, and whether a disk is full or the room limit is reached.
 #[derive(Clone, Copy, Debug)]
 pub struct Moment {
     /// This node's monotonic time, in milliseconds.
@@ -88,9 +88,9 @@ pub struct Moment {
     /// The wall-clock time. It is used for entry timestamps, for rate limits in rooms, and to unlock rooms that were never
     /// configured.
     pub time: Timestamp,
-    /// Whether the service has reached its room limit.
+    /// Whether the service has its maximum number of rooms.
     pub rooms_full: bool,
-    /// Whether the disk of a replica is full.
+    /// Whether any node with a replica of this shard has a full disk.
     pub disk_full: bool,
 }
 
@@ -101,7 +101,7 @@ pub struct ReplicaDriver<O> {
     service: Arc<Service>,
     me: Incarnation,
     leader: KnownLeader<O>,
-    /// This node's leadership, while its replica is the home or is about to be.
+    /// This node's period of Raft leadership; `None` unless its replica is the home or is about to become it.
     leadership: Option<O>,
     subscribers: Vec<Subscriber>,
     /// Subscriptions that wait until this home has committed its `Activate` entry. Each has its edge and stream id.
@@ -111,7 +111,7 @@ pub struct ReplicaDriver<O> {
     /// The number of the barrier in progress, if any. Results with another number are ignored.
     barrier: Option<u64>,
     barriers: u64,
-    /// When the log last committed an entry.
+    /// When the log last committed an entry, in monotonic milliseconds.
     progress: u64,
     /// The time since which the home has had entries in flight; `None` if it has none.
     waits_since: Option<u64>,
@@ -120,7 +120,7 @@ pub struct ReplicaDriver<O> {
 }
 
 impl<O: Copy + PartialEq> ReplicaDriver<O> {
-    /// A replica that has read nothing of its log yet.
+    /// Creates a driver whose replica has not applied any log entry yet.
     pub fn new(me: Incarnation, settings: HomeSettings, service: Arc<Service>, now: u64) -> ReplicaDriver<O> {
         ReplicaDriver {
             replica: Replica::new(settings),
@@ -140,7 +140,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         }
     }
 
-    /// See [`Replica::count_in`].
+    /// Sets the ledger in which all replicas of this node count each account's rooms, seats and affiliations.
     pub fn count_in(&mut self, ledger: Arc<Ledger>) {
         self.replica.count_in(ledger);
     }
@@ -150,12 +150,12 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         self.out.pop_front()
     }
 
-    /// This node's leadership, while its replica is the home or is about to be.
+    /// This node's period of Raft leadership; `None` unless its replica is the home or is about to become it.
     pub fn leadership(&self) -> Option<O> {
         self.leadership
     }
 
-    /// The replica.
+    /// The replica that this driver runs.
     pub fn replica(&self) -> &Replica {
         &self.replica
     }
@@ -184,7 +184,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         self.replica.take_archived()
     }
 
-    /// Handles the result of an archive query, or its read error.
+    /// Handles a finished archive query. `stanzas` is the reply, or an error if the archive could not be read.
     pub fn was_read(&mut self, reading: Reading, stanzas: Result<Vec<Encoded>, StanzaError>, at: Moment) {
         self.replica.was_read(reading, stanzas, &mut self.decided);
         self.work(at);
@@ -253,7 +253,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         }
     }
 
-    /// Handles the result of a barrier.
+    /// Handles the end of the barrier numbered `round`. `passed` is true if a majority confirmed that this replica still leads.
     pub fn barrier_ended(&mut self, round: u64, passed: bool, at: Moment) {
         if self.barrier == Some(round) {
             self.barrier = None;
@@ -365,7 +365,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
 
     fn pass_on(&mut self, now: u64) {
         if self.leadership.is_some() && !self.replica.is_home() {
-            // Another home has activated.
+            // Another replica has become the home.
             self.resign();
         }
         let mut decided = std::mem::take(&mut self.decided);

@@ -70,7 +70,7 @@ fn key(jid: &FullJid) -> Vec<u8> {
     hashed_key(PREFIX, jid.as_str())
 }
 
-/// Keys contain a hash, because a JID may exceed the maximum key length.
+/// The state store key for `jid`: `prefix`, then a hash of the JID. The JID itself could exceed the maximum key length.
 fn hashed_key(prefix: &[u8], jid: &str) -> Vec<u8> {
     [prefix, &Sha256::digest(jid.as_bytes())].concat()
 }

@@ -13,7 +13,7 @@ const TOMBSTONES_MAX: usize = 2000;
 #[derive(Debug, Default)]
 pub(crate) struct RoomTombstones {
     rooms: BTreeMap<BareJid, Room>,
-    /// The same rooms, ordered by expiry.
+    /// The expiry time and the JID of each tombstone in `rooms`, earliest first.
     ends: BTreeSet<(Timestamp, BareJid)>,
 }
 

@@ -24,7 +24,7 @@ pub(super) struct Found<'a> {
     bytes: usize,
     /// The stanza id of the last message that the search scanned.
     reached: Option<CompactString>,
-    /// Whether no further page follows.
+    /// Whether this page is the last one in the direction of paging.
     pub complete: bool,
     /// The number of messages on all pages, if that is known.
     pub count: Option<u64>,
@@ -44,7 +44,7 @@ impl<'a> Found<'a> {
         Ok(Found { complete, reached, count, ..self })
     }
 
-    /// Counts the matches on all pages. The count stays unknown if the scan reaches its limit.
+    /// Counts the query's matches on all pages. The count stays unknown if it needs more messages than one search may scan.
     pub fn counted<S: MessageSource>(self, wanted: Wanted, source: &Retained<S>) -> Result<Found<'a>, S::Damage> {
         let mut count = 0;
         let (is_all, _) = search(wanted, LOOKED_AT_MAX, source, |kept| {
@@ -67,7 +67,7 @@ impl<'a> Found<'a> {
         fits
     }
 
-    /// The messages, followed by the IQ result.
+    /// The reply to the query: the page's messages, followed by the IQ result.
     pub fn into_stanzas(mut self) -> Vec<Encoded> {
         if matches!(self.selection.page, PagePosition::Before(_) | PagePosition::Last) {
             self.results.reverse();

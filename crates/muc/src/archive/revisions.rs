@@ -20,14 +20,14 @@ const RECENT_MAX: usize = 1000;
 /// entry. Repeating the retraction wipes further revisions.
 const REVISIONS_MAX: usize = 100;
 
-/// A request to find the revisions of a message in the archive.
+/// A request to find a message and its corrections in the archive.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Lookup {
-    /// The room.
+    /// The room whose archive is searched.
     pub room: BareJid,
     /// The id of the room's archive.
     pub archive: u64,
-    /// The id that the retraction names.
+    /// The id by which the retraction refers to the message to retract.
     pub id: CompactString,
     /// The sender's occupant id, if `id` is client-assigned; `None` if `id` is a stanza id.
     pub given_by: Option<Arc<str>>,

@@ -15,20 +15,20 @@ use crate::refusal::Refusal;
 use crate::request::{RoomIq, RoomRequest};
 use crate::room::{Existing, Outcome, Room};
 
-/// A `sessionid` is limited because the client may choose it and the log stores it.
+/// The maximum length of a command's `sessionid`. It needs a limit because the client may choose it and the log stores it.
 const SESSION_ID: Limit = Limit::chars("a sessionid", 200);
 
 /// An ad-hoc command of a room.
 pub(crate) struct Command {
     /// The command's `node` attribute.
     pub node: &'static str,
-    /// The name that people see.
+    /// The command's human-readable name.
     pub name: &'static str,
-    /// The feature level from which nodes can read the command's log entries.
+    /// The lowest feature level at which the command is offered. Nodes of lower levels cannot read its log entries.
     pub since: u32,
-    /// The lowest affiliation that may run it.
+    /// The lowest affiliation that may run the command.
     pub for_whom: Affiliation,
-    /// The FORM_TYPE of its form.
+    /// The `FORM_TYPE` of the command's data form.
     pub form_type: &'static str,
     pub run: Run,
 }
@@ -52,7 +52,7 @@ pub(crate) struct Call<'a> {
     pub execution: Execution,
 }
 
-/// What a command does with a request.
+/// The outcome of one request to an ad-hoc command.
 pub(crate) enum Step {
     /// Shows a form, which the client is to send back.
     Form(DataForm),
@@ -60,11 +60,11 @@ pub(crate) enum Step {
     Show(Element),
     /// The command is complete, and changed nothing.
     Nothing,
-    /// Log this change. Once it is committed, [`completed`] builds the result.
+    /// The command changes the room. Once the change is committed, [`completed`] builds the IQ result.
     Log(Change),
 }
 
-/// The commands that this account may run.
+/// The commands that `asker` may run.
 fn offered<'a>(asker: &'a Asker) -> impl Iterator<Item = &'static Command> + 'a {
     COMMANDS.iter().filter(|command| command.since <= asker.service.feature_level && command.for_whom <= asker.authority)
 }
@@ -122,7 +122,7 @@ fn is_cancelled(asked: &Element) -> Result<bool, Refusal> {
     }
 }
 
-/// §4.4: adds the condition `bad-payload` to a `bad-request`.
+/// Adds the condition `bad-payload` to a `bad-request` refusal (XEP-0050 §4.4).
 fn bad_payload(refusal: Refusal) -> Refusal {
     match refusal.condition() {
         Condition::BadRequest => refusal.specifically("bad-payload", ns::COMMANDS),
@@ -130,7 +130,7 @@ fn bad_payload(refusal: Refusal) -> Refusal {
     }
 }
 
-/// §4.1: the `sessionid` that the client sent, or else a new, unique one.
+/// The `sessionid` that the client sent, or else a new, unique one (XEP-0050 §4.1).
 fn session_id(existing: &Existing, asked: &Element, request: &RoomRequest) -> Result<String, Refusal> {
     match given_session_id(asked)? {
         Some(id) => Ok(id.to_owned()),
@@ -154,12 +154,12 @@ impl Execution {
     }
 }
 
-/// The result for the client whose command led to this change.
+/// The IQ result with status `completed`, for the client whose command led to `entry`.
 pub(crate) fn completed(room: &Room, execution: &Execution, entry: &Entry) -> Option<Effect> {
     room.result_with(entry, &execution.to_element("completed"))
 }
 
-/// §2.2: the commands that this account may run, as items of the room.
+/// The disco#items list of the commands that `asker` may run in the room (XEP-0050 §2.2).
 pub(crate) fn items(room: &Room, asker: &Asker) -> Element {
     let item = |command: &Command| {
         Element::new("item", ns::DISCO_ITEMS)
@@ -170,7 +170,7 @@ pub(crate) fn items(room: &Room, asker: &Asker) -> Element {
     Element::new("query", ns::DISCO_ITEMS).with("node", ns::COMMANDS).with_children(offered(asker).map(item))
 }
 
-/// §2.2: the disco#info of the command list or of one command; `None` if `node` names neither.
+/// The disco#info of the command list or of one command (XEP-0050 §2.2); `None` if `node` names neither.
 pub(crate) fn info(node: &str, asker: &Asker) -> Option<Result<Element, Refusal>> {
     let described = |kind: &str, name: &str, features: &[&str]| {
         let identity =

@@ -1,4 +1,4 @@
-//! §10.1.2-10.2, the namespace muc#owner: the configuration form, its submission, its cancellation.
+//! Room configuration (XEP-0045 §10.1.2-10.2, `muc#owner`): an owner requests the form, and then submits or cancels it.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use crate::status::StatusCode;
 /// The maximum length of a room's name. It is short because the name appears in room listings.
 const NAME_CHARS_MAX: usize = 100;
 const DESCRIPTION_CHARS_MAX: usize = 2000;
-/// RFC 5646 §4.4.1 requires support for language tags of at least 35 characters.
+/// The maximum length of a room's language tag. RFC 5646 §4.4.1 requires support for at least 35 characters.
 const LANG_CHARS_MAX: usize = 64;
 
 const NAME_VAR: &str = "muc#roomconfig_roomname";
@@ -103,7 +103,7 @@ pub(crate) const ARCHIVING: ConfigField = ConfigField {
     },
 };
 
-/// The service keeps no public logs. It accepts `false` and refuses `true`, so that a client never believes that logging is on.
+/// The form field for public logging. The service has no public logs, so it refuses `true` rather than mislead the client.
 pub(crate) const LOGGING: ConfigField = ConfigField {
     var: LOGGING_VAR,
     since: 1,

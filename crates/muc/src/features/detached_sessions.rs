@@ -113,11 +113,11 @@ pub(crate) fn give_way(room: &BareJid, existing: &mut Existing, occupant: &Arc<O
 /// What the other occupants must learn when a session takes a seat.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum News {
-    /// The occupant is new, or its presence has changed (§7.7).
+    /// The occupant is new, or its presence has changed (XEP-0045 §7.7).
     Presence,
-    /// Only a full JID of the occupant has changed.
+    /// The occupant came back with another real full JID. Only occupants who may see real JIDs are told.
     RealJid,
-    /// The session came back, and nothing has changed.
+    /// The session took its seat back with the same JID and presence, so the other occupants are told nothing.
     Nothing,
 }
 
@@ -133,7 +133,7 @@ impl News {
         }
     }
 
-    /// Sends the occupant's presence to those other occupants who can see the change.
+    /// Sends the occupant's presence to the other occupants. If only its real JID is new, only those who see real JIDs get it.
     pub fn to_others(self, existing: &Existing, shown: &Shown, former: Option<&Occupant>) -> Vec<Effect> {
         match self {
             News::Presence => {

@@ -13,13 +13,13 @@ use crate::refusal::Refusal;
 /// The first feature level that supports hats.
 pub(crate) const SINCE: u32 = 4;
 
-/// The maximum number of hats in a room. Their list is one stanza, and building a presence checks every hat.
+/// The maximum number of hats in a room. The list of hats must fit in one stanza, and building a presence checks every hat.
 const HATS_MAX: usize = 32;
 /// The maximum number of wearers per hat. It bounds the size of the record that stores a hat with all its wearers.
 const WEARERS_MAX: usize = 500;
 /// The maximum number of hats per account. Every presence of the account carries all of them.
 const WORN_MAX: usize = 8;
-/// A title must be short, because clients show it beside the nick.
+/// The maximum length of a hat's title. It is short because clients show the title beside the nick.
 const TITLE_CHARS_MAX: usize = 50;
 const URI_CHARS_MAX: usize = 200;
 /// The maximum length of a hue. Some clients send a computed double with all 17 significant digits, plus leading zeros.
@@ -27,7 +27,7 @@ const HUE_CHARS_MAX: usize = 32;
 /// The size limit of the reply that lists who wears which hat. That reply is one stanza, with one row per hat and wearer. About
 /// 6,000 typical rows fit.
 const ASSIGNED: Limit = Limit::xml_bytes("the list of who wears which hat", 2 * 1024 * 1024);
-/// The bytes of XML markup in one row of the list of assignments.
+/// The size of the XML markup in one row of the reply that lists who wears which hat.
 const ROW_TAGS_BYTES: usize = 200;
 
 const TITLE: &str = "hats#title";
@@ -46,7 +46,7 @@ pub(crate) const ASSIGN: Command = for_admins("urn:xmpp:hats:commands:assign", "
 
 pub(crate) const UNASSIGN: Command = for_admins("urn:xmpp:hats:commands:unassign", "Take somebody's hat", unassign);
 
-/// Only for admins, because the list shows real JIDs, even those of non-occupants.
+/// The command that lists who wears which hat. Only admins may run it, because it shows real JIDs, even of non-occupants.
 pub(crate) const LIST_ASSIGNED: Command =
     for_admins("urn:xmpp:hats:commands:list-assigned", "List who wears which hat", list_assigned);
 
@@ -165,14 +165,14 @@ fn needed<'a>(form: &'a DataForm, var: &str) -> Result<&'a Field, FormError> {
     field.ok_or_else(|| FormError::new(var, "is missing"))
 }
 
-/// The hat that a form names.
+/// Looks up the hat whose URI is in the submitted form. Returns the URI and the hat.
 fn known<'a>(call: &Call<'a>, form: &DataForm) -> Result<(&'a String, &'a Hat), Refusal> {
     let uri = needed(form, URI)?.value()?;
     let hat = call.existing.hats.get_key_value(uri).map(|(uri, hat)| (uri, hat.as_ref()));
     hat.ok_or_else(|| Refusal::new(Condition::ItemNotFound, format!("the room has no hat \"{uri}\"")))
 }
 
-/// The account that a form names. A full JID, which admins see in presences, is reduced to its bare JID.
+/// The account that a submitted form names. A full JID is reduced to its bare JID, because admins see full JIDs in presences.
 fn jid(form: &DataForm) -> Result<BareJid, Refusal> {
     let jid = Jid::parse(needed(form, JID)?.value()?.trim()).map(|jid| jid.to_bare());
     let jid = jid.map_err(|cause| Refusal::new(Condition::JidMalformed, format!("{JID}: {cause}")))?;
@@ -199,7 +199,7 @@ fn uri(form: &DataForm) -> Result<String, FormError> {
     Ok(uri)
 }
 
-/// XEP-0392 §3.2: a hue is an angle.
+/// Reads a hat's optional hue from the form. It must be an angle from 0 to 360 degrees (XEP-0392 §3.2).
 fn hue(form: &DataForm) -> Result<Option<String>, FormError> {
     let Some(field) = form.get(HUE)? else { return Ok(None) };
     let hue = text_of(field, HUE_CHARS_MAX)?;

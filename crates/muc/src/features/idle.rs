@@ -7,7 +7,7 @@ use crate::refusal::Refusal;
 use crate::request::Context;
 use crate::room::{Existing, Outcome, Room};
 
-/// The precision of the time of last use: one hour. A busy room thus stores that time once an hour, not with each message.
+/// The precision of a room's time of last use: one hour. A busy room thus stores that time once an hour, not with each message.
 const EXACT_TO_MS: u64 = 3_600_000;
 
 const DAY_MS: u64 = 86_400_000;

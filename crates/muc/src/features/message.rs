@@ -1,4 +1,4 @@
-//! §7.4, groupchat messages.
+//! Groupchat messages (XEP-0045 §7.4).
 
 use std::sync::Arc;
 
@@ -62,7 +62,7 @@ pub(crate) fn check_size(content: &Fragment, context: &Context) -> Result<(), Re
     limit.check(content.as_str()).map_err(|long| Refusal::new(Condition::PolicyViolation, long.to_string()))
 }
 
-/// The message for the log, without elements that only a room may send.
+/// Converts an occupant's message to the form that the log stores. Strips the elements that only a room may send.
 pub(crate) fn said(existing: &Existing, occupant: &Occupant, stanza: &MessageStanza, context: &Context) -> Said {
     // §7.9: only an owner may supply a `<delay/>` that replaces the room's timestamp.
     let is_owner = existing.authority(&occupant.jid, &context.service) == Affiliation::Owner;

@@ -32,7 +32,7 @@ static SHARDS: AtomicUsize = AtomicUsize::new(16);
 pub enum Purpose {
     /// An XMPP client, over any transport.
     Client,
-    /// A rejected client whose connection stays open to receive the reason.
+    /// A rejected client whose connection stays open until the server has told it why.
     Farewell,
     Api,
     /// Metrics and health checks. They are rejected last, because a node that fails its health checks is restarted.
@@ -44,7 +44,7 @@ pub enum Purpose {
 pub struct Descriptor(());
 
 impl Descriptor {
-    /// Takes a permit; `None` if the connections have reached the limit for this purpose.
+    /// Takes a permit for one file descriptor; `None` if connections already hold as many descriptors as `purpose` allows.
     pub fn take(purpose: Purpose) -> Option<Descriptor> {
         let max = connections_max(purpose);
         TAKEN.fetch_update(Relaxed, Relaxed, |taken| (taken < max).then_some(taken + 1)).ok().map(|_| Descriptor(()))
@@ -79,7 +79,7 @@ pub fn connections_max(purpose: Purpose) -> usize {
 
 fn share(limit: usize, shards: usize, purpose: Purpose) -> usize {
     let extra = (limit.saturating_sub(256) / 8).min(RESERVE_EXTRA_MAX);
-    // The reserve is sized for the worst case. Cap it, so that a node with a low limit still serves some clients.
+    // Reserve descriptors for the node's own worst case, but at most 3/4 of `limit`, so that some always remain for clients.
     let reserve = (RESERVE_FOR_NODE + RESERVE_PER_SHARD * shards + extra).min(limit / 4 * 3);
     let shared = limit - reserve;
     let later_purposes = Purpose::Monitoring as usize - purpose as usize;

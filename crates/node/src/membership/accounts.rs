@@ -44,7 +44,7 @@ pub enum AccountError {
 }
 
 impl AccountStore {
-    /// `iterations` is the number of PBKDF2 rounds for new passwords.
+    /// Creates the account store of `domain`. `iterations` is the number of PBKDF2 rounds for new passwords.
     pub fn new(cluster: Cluster, domain: BareJid, iterations: u32) -> AccountStore {
         let meta = cluster.meta();
         AccountStore { domain, iterations, cluster, meta }
@@ -58,7 +58,7 @@ impl AccountStore {
         self.meta.borrow().accounts().get(account).cloned()
     }
 
-    /// Fake credentials, which make a login with an unknown name look like one with a known name. They survive restarts.
+    /// Fake credentials for unknown accounts, so that a login does not reveal which names exist. A restart does not change them.
     pub fn decoy(&self) -> Decoy {
         Decoy { secret: self.secret("decoy"), iterations: self.iterations }
     }
@@ -90,7 +90,7 @@ impl AccountStore {
             let decoy = decoy.credentials(&account);
             found.as_deref().unwrap_or(&decoy).verify_plain(&password) & found.is_some()
         };
-        // PBKDF2 takes milliseconds of CPU time.
+        // Use a blocking thread, because PBKDF2 takes milliseconds of CPU time.
         match tokio::task::spawn_blocking(fits).await {
             Ok(fits) => Ok(fits),
             Err(cause) => std::panic::resume_unwind(cause.into_panic()),

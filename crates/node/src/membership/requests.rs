@@ -12,13 +12,13 @@ use super::calls::wire;
 use super::decisions::{Outcome, decide};
 use super::{Inner, MetaError};
 
-/// The pause between two attempts. Most failures are due to an election, which takes at least about 20 ms.
+/// The pause before a request to meta is retried. Most failures are due to an election, which takes about 20 ms or more.
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// The timeout of one attempt. After it, another node is asked.
+/// How long to wait for one node to answer a request to meta, before asking another node.
 const ANSWER_MAX: Duration = Duration::from_secs(2);
 
-/// Sends a request to the leader, and returns when the outcome is applied on this node.
+/// Sends a request to the leader of meta, and returns when the outcome is applied on this node.
 pub(super) async fn ask(inner: &Inner, request: &MetaRequest, limit: Duration) -> Result<MetaDone, MetaError> {
     let deadline = Instant::now() + limit;
     let (count, done) = decided(inner, request, limit).await?;
@@ -62,12 +62,12 @@ pub(super) async fn decided(inner: &Inner, request: &MetaRequest, limit: Duratio
     }
 }
 
-/// Chooses the node to ask next.
+/// Chooses the node to try next when looking for the leader of meta.
 #[derive(Default)]
 struct Way {
     /// The node that the last answer named as the leader.
     hint: Option<NodeId>,
-    /// Nodes that were asked already, or did not answer. The set is cleared when no candidate is left.
+    /// Nodes to skip, because they were already asked or did not answer. The set is cleared when no other node is left to ask.
     avoided: BTreeSet<NodeId>,
 }
 

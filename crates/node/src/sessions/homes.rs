@@ -30,7 +30,7 @@ struct Lost {
     at: Instant,
 }
 
-/// An edge has found a home again after losing one.
+/// A report that the edge of `shard` lost its home, and has subscribed to a home again.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Move {
     pub shard: u16,
@@ -49,7 +49,7 @@ impl Homes {
         Homes { places: Mutex::new(places), moves: Mutex::default(), moved: Notify::new() }
     }
 
-    /// The home of a shard, if its edge is subscribed to one.
+    /// The id of the node that is the shard's home; `None` if this node's edge is not subscribed to a home.
     pub fn of(&self, shard: u16) -> Option<u32> {
         match self.places.locked().get(&shard)? {
             HomeStatus::At(node) => Some(*node),

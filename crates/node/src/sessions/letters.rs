@@ -18,7 +18,7 @@ use crate::sessions::session::proxy_requests::ask_once_as;
 use crate::sessions::session::table::SessionTable;
 use crate::shards::letters::Posted;
 
-/// Queues the letters that result from a session's request for [`deliver`]. If the queue is full, the session gets an error.
+/// Queues `letters`, caused by request `number` of `session`, for [`deliver`]. If the queue is full, the session gets an error.
 pub(crate) fn post_all(edge: &EdgeContext, letters: &[Letter], (session, number): (u64, u64), turn: Turn) {
     let turn = Arc::new(turn);
     for (place, letter) in letters.iter().cloned().enumerate() {
@@ -35,7 +35,7 @@ pub async fn deliver(hub: Weak<Hub>, mut letters: mpsc::Receiver<Posted>) {
     // Letters are delivered concurrently, up to the queue's capacity, so that a shard without a home does not delay the others.
     let under_way = Arc::new(Semaphore::new(letters.max_capacity()));
     while let Some(letter) = letters.recv().await {
-        // The semaphore is never closed.
+        // Acquiring cannot fail, because the semaphore is never closed.
         let permit = under_way.clone().acquire_owned().await.ok();
         let Some(hub) = hub.upgrade() else { return };
         tokio::spawn(async move {

@@ -24,10 +24,10 @@ pub use outflow::Outflow;
 /// A full queue alone proves nothing: one room's history or one long list can exceed the limits before the first write.
 const STALL_MAX: Duration = Duration::from_secs(2);
 
-/// The queue of a session that is still reading may grow to this multiple of its limits.
+/// While a client keeps reading, its queue may grow to this multiple of the configured stanza and byte limits.
 const BURST_FACTOR: usize = 8;
 
-/// The overhead of each stanza in a queue.
+/// The memory that each queued stanza is assumed to need in addition to its own bytes.
 const ENTRY_BYTES: usize = 64;
 
 /// Each time a queue has received this many bytes, the node checks the total memory of the account's queues. A check for each
@@ -40,7 +40,7 @@ const STEP_BYTES: usize = 32 * 1024;
 pub struct Outbound {
     queue: Mutex<Queue>,
     ready: Notify,
-    /// Notified when an archive query releases the space that it reserved for its page.
+    /// Notified when an archive query releases the queue space that it reserved for its results.
     released: Notify,
     /// How many stanzas and bytes may be queued for a session that does not read.
     limits: Amount,
@@ -53,7 +53,7 @@ struct Queue {
     backlog: Backlog,
     /// The size of the batch that is being written.
     under_way: Amount,
-    /// When the last write finished, or the queue stopped being empty.
+    /// When the queue last made progress: a write finished, or a stanza entered the empty queue.
     moved: Instant,
     stage: Stage,
     /// When another node fetched the session snapshot; cleared when the session is resumed here.
@@ -160,8 +160,8 @@ impl Outbound {
         queue.backlog.resume(has, domain).map(|()| queue.given = None)
     }
 
-    /// Starts the arrival of a session from another node, with the backlog from its snapshot. New stanzas wait until
-    /// `end_arrival`.
+    /// Prepares the queue for a session that moves here from another node. `backlog` holds the stanzas of the session snapshot.
+    /// New stanzas are held back until `end_arrival`.
     pub(crate) fn begin_arrival(&self, backlog: Excerpt) {
         let mut queue = self.queue();
         (queue.backlog, queue.stage) = (Backlog::of(backlog, self.to_len), Stage::Arriving(Box::default()));
@@ -178,8 +178,8 @@ impl Outbound {
         }
     }
 
-    /// Appends the waiting stanzas to the backlog, and opens the queue. Call when all shards have replayed what the session
-    /// missed.
+    /// Completes a session's move to this node: queues the stanzas held back since `begin_arrival`, and opens the queue. Call
+    /// when all shards have replayed what the session missed.
     pub(crate) fn end_arrival(&self) {
         let mut queue = self.queue();
         if let Stage::Arriving(arrived) = &mut queue.stage {

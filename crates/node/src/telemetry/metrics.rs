@@ -38,7 +38,7 @@ pub type Counter = prometheus_client::metrics::counter::Counter<u64, AtomicU64>;
 
 pub type Gauge = prometheus_client::metrics::gauge::Gauge;
 
-/// The metrics of one node. Each field is one metric; `registry` names them.
+/// The metrics of one node, one in each field. The method `registry` gives them their exported names.
 #[derive(Debug, Default)]
 pub struct Metrics {
     pub sessions: Gauge,
@@ -90,7 +90,7 @@ impl Metrics {
         let _ = self.build.0.set(name.to_owned());
     }
 
-    /// Sets the data directory, whose disk is measured at each scrape.
+    /// Adds gauges for the disk that holds the data directory `dir`. They are sampled at each scrape.
     pub fn register_directory(&self, dir: PathBuf) {
         let disk = |dir: PathBuf, bytes: fn(StatVfs) -> u64| move || statvfs(&dir).ok().map(bytes);
         let free = disk(dir.clone(), |disk| disk.f_bavail.saturating_mul(disk.f_frsize));
@@ -140,7 +140,7 @@ impl Metrics {
         }
     }
 
-    /// All metrics, in OpenMetrics.
+    /// Renders all metrics in the OpenMetrics text format.
     fn text(&self) -> String {
         // The process metrics need a separate registry, because their names lack the prefix `conclave`.
         let mut of_process = Registry::default();
@@ -156,7 +156,7 @@ impl Metrics {
         }
     }
 
-    /// The name and the help text of each metric, in the order of the output.
+    /// Builds the registry that gives each metric its name and help text. Metrics are exported in the order listed here.
     fn registry(&self) -> Registry {
         let mut registry = Registry::with_prefix("conclave");
         registry.register("build", "The version of the program, and the cluster of this node", self.build.clone());
@@ -220,7 +220,7 @@ impl Default for StartTime {
     }
 }
 
-/// The labels of the metric `build`. The cluster's name is empty until the node knows its cluster.
+/// The metric `build`. It holds the cluster's name for a label, and that label is empty until the node knows its cluster.
 #[derive(Clone, Default, Debug)]
 struct Build(Arc<OnceLock<String>>);
 

@@ -61,7 +61,7 @@ impl RaftNetworkFactory<Types> for Network {
     }
 }
 
-/// One group's calls to one peer.
+/// The client through which one Raft group sends its RPCs to one peer.
 pub(crate) struct Link {
     network: Network,
     target: NodeId,

@@ -15,11 +15,11 @@ use crate::node::held;
 /// The maximum number of entries retained for a lagging replica, so that the log cannot grow without bound.
 const CATCH_UP_ENTRIES_MAX: u64 = 200_000;
 
-/// Chooses the checkpoint to report to openraft, which purges the log only up to the reported one.
+/// Chooses which checkpoint to report to openraft. openraft purges the log only up to the reported checkpoint.
 pub(crate) struct Retention {
     pub keep_entries: u64,
     pub outgoing: LastOutgoing,
-    /// Set once the group runs.
+    /// openraft's metrics, which show how far each replica has caught up. They are set once the group runs.
     pub metrics: OnceLock<Metrics>,
     told: Mutex<Told>,
 }
@@ -36,7 +36,7 @@ impl Retention {
         Self { keep_entries, outgoing, metrics: OnceLock::new(), told: Mutex::default() }
     }
 
-    /// Returns the checkpoint to report: the new one, or the last reported one while a replica is catching up.
+    /// Returns the checkpoint to report to openraft: `checkpoint`, or the previously reported one while a replica is catching up.
     pub fn tell(&self, checkpoint: &SnapshotMeta) -> SnapshotMeta {
         let mut told = held(&self.told);
         let matched = self.matched();
@@ -55,7 +55,7 @@ impl Retention {
         told.checkpoint.clone()
     }
 
-    /// On the leader: the last entry that each replica has.
+    /// The index of the last entry that each replica has, by node id. Only the leader knows these indexes.
     fn matched(&self) -> BTreeMap<u64, Option<u64>> {
         let Some(metrics) = self.metrics.get() else { return BTreeMap::new() };
         let metrics = metrics.borrow_watched();

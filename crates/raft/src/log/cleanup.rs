@@ -30,7 +30,7 @@ impl Writer {
 }
 
 impl Index {
-    /// Removes the oldest segment from the index and returns its number, if it has no live entry and is not `current`.
+    /// Removes the oldest segment from the index and returns its id; `None` if that segment has live entries or is `current`.
     pub fn take_unused(&mut self, current: u64) -> Option<u64> {
         let oldest = self.segments.first_entry().filter(|oldest| *oldest.key() != current && oldest.get().entries == 0)?;
         Some(oldest.remove().segment.number)

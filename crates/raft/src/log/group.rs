@@ -30,14 +30,14 @@ impl Group {
         Self { span, slots, tail: VecDeque::new() }
     }
 
-    /// Returns the bytes added to the cache.
+    /// Appends `entries`, starting at index `first`. Returns the number of bytes that this adds to the entry cache.
     pub fn append(&mut self, job: u64, first: u64, entries: &[Bytes]) -> Result<usize, Gap> {
         self.span.append(first, entries.len() as u64)?;
         self.tail.extend(entries.iter().map(|entry| Recent { job, entry: entry.clone() }));
         Ok(entries.iter().map(cost).sum())
     }
 
-    /// Returns the bytes freed from the cache; `None` if there was nothing to drop.
+    /// Drops the entries from index `from` on. Returns the bytes freed in the entry cache; `None` if there was nothing to drop.
     pub fn truncate(&mut self, from: u64) -> Option<usize> {
         let tail_first = self.tail_first();
         self.span.truncate(from).then(|| {
@@ -46,7 +46,7 @@ impl Group {
         })
     }
 
-    /// Returns the bytes freed from the cache; `None` if `upto` was already purged.
+    /// Drops the entries through index `upto`. Returns the bytes freed in the entry cache; `None` if they were already purged.
     pub fn purge(&mut self, upto: u64, note: Bytes) -> Result<Option<usize>, Gap> {
         if !self.span.purge(upto, note)? {
             return Ok(None);

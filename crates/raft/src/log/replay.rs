@@ -13,7 +13,7 @@ use super::error::LogError;
 use super::index::Index;
 use super::op::{self, Op};
 
-/// The state of a replay. After an error, it holds everything that was readable before the corruption.
+/// The state of reading the log from disk. If the log is corrupt, this still holds all that was read before the corruption.
 pub(super) struct Replay<'a> {
     settings: &'a LogSettings,
     pub index: Index,
@@ -21,7 +21,7 @@ pub(super) struct Replay<'a> {
     pub next_frame: Option<u64>,
 }
 
-/// The end of an undamaged log.
+/// The position at which an undamaged log ends, and at which writing continues.
 #[derive(Debug)]
 pub(super) struct Tail {
     pub segment: Arc<Segment>,

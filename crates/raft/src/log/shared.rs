@@ -24,7 +24,7 @@ pub(super) struct Shared {
     pub synced_but_notes: AtomicU64,
     /// The size for new segments. The writer recomputes it from the free space whenever it starts a segment.
     pub segment_bytes: AtomicU64,
-    /// See [`Log::set_reserve`](super::Log::set_reserve).
+    /// The disk reserve in bytes. Writes are throttled when the disk has less free space than this.
     pub reserve: AtomicU64,
 }
 
@@ -33,7 +33,7 @@ pub(super) struct Shared {
 pub(super) struct State {
     /// The groups as the log's callers see them, including changes that are still queued.
     pub groups: BTreeMap<u32, Group>,
-    /// The data on disk, without queued changes.
+    /// The index of the log's data on disk. It does not include changes that are still queued.
     pub index: Index,
     queue: VecDeque<Job>,
     /// The bytes of all unsynced jobs, whether queued or being written.
@@ -45,10 +45,10 @@ pub(super) struct State {
     counts: LogStats,
 }
 
-/// A queued change, and the callback to run after its sync.
+/// A change to the log that is queued for the writer thread, and the callback to run once the change is synced to disk.
 pub(super) struct Job {
     pub number: u64,
-    /// `None` if nothing changes. The job then only runs its callback in queue order.
+    /// The change to write. If `None`, the job writes nothing, and only runs its callback in queue order.
     pub op: Option<Op>,
     pub bytes: usize,
     pub done: Done,
@@ -115,7 +115,7 @@ impl Shared {
         Ok(())
     }
 
-    /// Queues a job without a change, so that `done` runs after all earlier writes are synced.
+    /// Queues a job that writes nothing, so that `done` runs after all earlier writes are synced.
     pub fn pass(&self, done: Done) -> Result<(), LogError> {
         let mut state = self.open()?;
         state.queue_job(None, done);
@@ -185,7 +185,7 @@ impl State {
         self.counts.entries += entries as u64;
     }
 
-    /// Makes the change in memory and queues it. On an error nothing has changed.
+    /// Applies `op` in memory, and queues it for the writer thread. On an error nothing has changed.
     fn push(&mut self, op: Op, done: Done) -> Result<(), Gap> {
         let changes = self.see(&op)?;
         self.queue_job(changes.then_some(op), done);
@@ -216,7 +216,7 @@ impl State {
                 self.tail_bytes -= forgotten.as_ref().map_or(0, Group::tail_bytes);
                 return Ok(forgotten.is_some());
             }
-            // Only the writer creates these ops.
+            // Only the writer thread creates these ops; callers of the log never queue them.
             Op::Copy { .. } | Op::Span { .. } => return Ok(false),
         }
         Ok(true)

@@ -25,7 +25,7 @@ const LOOK_BYTES: usize = 64 * 1024;
 /// again.
 const RESERVE_SECONDS: u64 = 16;
 
-/// The lowest throttled rate, in bytes per second: a few thousand typical entries.
+/// Throttling never slows the log's writes below this rate, in bytes per second. It allows a few thousand typical entries.
 const RATE_MIN: u64 = 1024 * 1024;
 
 impl LogSettings {
@@ -45,7 +45,7 @@ impl Log {
         self.shared().reserve.store(bytes, Ordering::Relaxed);
     }
 
-    /// The bytes of the entries that are not purged.
+    /// The total size of the log entries that are not purged yet.
     pub fn live_bytes(&self) -> u64 {
         self.shared().lock().index.live_bytes()
     }

@@ -89,12 +89,12 @@ impl StateStore {
         replacement::replace(&self.shared, group, (index, note), pairs)
     }
 
-    /// Deletes a group's whole state. Blocks until the sync.
+    /// Deletes a group's whole state. Blocks until the deletion is synced to disk.
     pub fn forget(&self, group: u32) -> Result<(), StateError> {
         replacement::forget(&self.shared, group)
     }
 
-    /// Index and hash of the last synced checkpoint.
+    /// The log index and the state hash of the group's last synced checkpoint.
     pub fn summary(&self, group: u32) -> Option<(u64, StateHash)> {
         self.shared.summaries().get(&group).copied()
     }
@@ -116,7 +116,7 @@ impl StateStore {
 /// The state that callers share with the checkpoint thread. Lock order: the writer first, then the queue.
 pub(super) struct Shared {
     pub(super) path: PathBuf,
-    /// `None` once the store is closed.
+    /// The writer of the database; `None` once the store is closed.
     writer: Mutex<Option<Writer>>,
     pub(super) queue: Queue,
     summaries: Mutex<BTreeMap<u32, (u64, StateHash)>>,
@@ -131,7 +131,7 @@ impl Shared {
         self.summaries.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Runs `work` with the writer locked. An I/O error, corruption or a sled panic exits the process; other errors return.
+    /// Runs `work` with the writer locked. An I/O error, corruption or a sled panic exits the process. Other errors are returned.
     pub(super) fn live<T>(&self, what: &str, work: impl FnOnce(&mut Writer) -> Result<T, StateError>) -> Result<T, StateError> {
         let mut writer = self.writer();
         let writer = writer.as_mut().ok_or(StateError::Closed)?;

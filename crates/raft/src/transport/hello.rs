@@ -1,4 +1,4 @@
-//! The handshake's framing, and the rules by which a node accepts a peer's `Hello`.
+//! The handshake between two nodes: how its messages are framed, and the rules by which a node accepts a peer's `Hello`.
 
 use std::io;
 
@@ -17,7 +17,7 @@ pub(super) const PROTOCOL: u32 = 1;
 /// The maximum size of a handshake message. That is ample for a few names and numbers, or the reason for a rejection.
 const FRAME_BYTES_MAX: u32 = 4096;
 
-/// Why a node is not among the peers.
+/// Why another node is missing from this node's table of peers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Absence {
     /// The node may have joined the cluster so recently that we have not learned of it yet.

@@ -15,7 +15,7 @@ use rustls::{ClientConfig, RootCertStore, ServerConfig};
 
 use crate::NodeId;
 
-/// HTTP/2 is the only protocol after the handshake.
+/// The ALPN id of HTTP/2, the only protocol that peers speak after the handshake.
 const ALPN: &[u8] = b"h2";
 
 /// A node's id, and the TLS credentials that prove it to peers.
@@ -41,7 +41,7 @@ impl fmt::Debug for Identity {
     }
 }
 
-/// The name of a node in certificates.
+/// The DNS name that identifies a node in its certificate.
 pub(super) fn name(cluster: &str, node: NodeId) -> String {
     format!("node-{node}.{cluster}")
 }
@@ -111,7 +111,7 @@ fn client(
     let builder = ClientConfig::builder_with_provider(provider).with_protocol_versions(&[&TLS13])?;
     let mut config = builder.with_webpki_verifier(servers).with_client_auth_cert(chain, key)?;
     config.alpn_protocols = vec![ALPN.to_vec()];
-    // Each connection authenticates the peer again.
+    // Disable TLS session resumption, so that each connection verifies the peer's certificate.
     config.resumption = Resumption::disabled();
     Ok(config)
 }

@@ -71,7 +71,7 @@ impl Listener {
     }
 }
 
-/// Performs the handshakes of one accepted connection.
+/// Performs the TLS handshake and the exchange of `Hello` messages on one accepted connection.
 struct Door {
     local: Arc<Local>,
     peers: Arc<Peers>,
@@ -84,7 +84,7 @@ impl Door {
         let opened = timeout(limit, self.open(tcp, from)).await;
         match opened.unwrap_or_else(|_| Err(Failure::Other("the handshake timed out".to_owned()))) {
             Ok(inbound) => drop(self.serve.send(Ok(inbound)).await),
-            // Peers connect and close again to probe whether we still listen, so this is not worth a warning.
+            // No warning: peers routinely connect and disconnect at once, to test whether this node still listens.
             Err(Failure::Broke(reason)) => tracing::debug!(%from, reason, "rejected a connection"),
             Err(failure) => self.local.complaints.warn(from.ip(), &format!("rejected a connection: {}", failure.text())),
         }

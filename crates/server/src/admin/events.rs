@@ -16,16 +16,16 @@ use super::{AdminResponse, node_states};
 pub use conclave_node::telemetry::about::NodeEvent;
 use nodes::Ended;
 
-/// The maximum number of events in one response. Their texts are short, so the response stays within its size limit.
+/// The maximum number of events in one admin response. Events are short, so this many fit within the size limit of a response.
 const ANSWER_EVENTS_MAX: usize = 2000;
 
-/// The name of the event for a node that is down.
+/// The name of the event that reports that a node is down.
 const NODE_ENDED: &str = "node_ended";
 
-/// The name of the event for homes that moved because their node crashed or stopped responding.
+/// The name of the event that reports that shards got new homes because a node crashed or stopped responding.
 const FAILOVER: &str = "failover";
 
-/// Records events until the node shuts down.
+/// Records the cluster events that this node observes, such as failovers, until the node shuts down.
 pub async fn record(node: Arc<Node>) {
     let ended = Ended::default();
     let all = async { tokio::join!(nodes::follow(&node, &ended), homes::follow(&node, &ended)) };
@@ -69,7 +69,7 @@ fn merged(mut events: Vec<NodeEvent>) -> Vec<NodeEvent> {
     events
 }
 
-/// An event, before it gets its time and the number of the observing node.
+/// A cluster event that is not recorded yet. Recording adds the time and the id of the node that observed it.
 #[derive(PartialEq, Eq, Debug)]
 struct News {
     event: &'static str,

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use conclave_config::decode_text;
 
-/// The size limit of the line. The longest input is a join token: about 2 KiB, or 4 KiB in UTF-16.
+/// The maximum size of an input's first line. The longest expected line is a join token: about 2 KiB, or 4 KiB in UTF-16.
 const BYTES_MAX: usize = 64 * 1024;
 
 /// The first line, without BOM and line ending. The path `-` is standard input.
@@ -14,7 +14,7 @@ pub(crate) fn read(path: &Path) -> io::Result<String> {
     if path == Path::new("-") { decode(io::stdin().lock().bytes()) } else { decode(BufReader::new(File::open(path)?).bytes()) }
 }
 
-/// Stops reading at the line feed, because a terminal or a pipe may stay open. UTF-16 without a BOM is refused.
+/// Decodes the first line, and reads no further, because a terminal or a pipe may stay open. Refuses UTF-16 without a BOM.
 fn decode(bytes: impl Iterator<Item = io::Result<u8>>) -> io::Result<String> {
     let mut line = Vec::new();
     for byte in bytes {

@@ -1,4 +1,4 @@
-//! `conclave generate`: manual pages and completions, for packages.
+//! `conclave generate`: writes the manual pages and shell completions that distribution packages install.
 
 #[cfg(test)]
 mod tests;
@@ -96,7 +96,7 @@ fn page(command: &Command, above: Option<&str>) -> io::Result<Vec<u8>> {
     Ok(page)
 }
 
-/// Uses the synopsis of `--help`. The default synopsis of a man page would list every setting of `conclave serve`.
+/// Gives `command` the short usage line of `--help`. By default, its man page's synopsis would list every setting as a flag.
 fn with_short_usage(command: &Command) -> Command {
     let usage = command.clone().render_usage().to_string();
     command.clone().override_usage(usage.trim_start_matches("Usage: ").to_owned())

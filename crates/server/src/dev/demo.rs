@@ -32,7 +32,7 @@ const SPEAKERS: [(&str, &str); 3] = [("user", "Romeo"), ("user2", "Juliet"), ("u
 
 const ROOM: &str = "demo";
 
-/// How long the clients chat before the home is killed, and after that.
+/// How long the clients chat before the room's home is killed (`BEFORE`), and how long afterwards (`AFTER`).
 const BEFORE: Duration = Duration::from_secs(3);
 const AFTER: Duration = Duration::from_secs(6);
 
@@ -51,13 +51,13 @@ pub enum DemoError {
     Directory(std::io::Error),
     #[error("{0} cannot chat: {1}")]
     Client(&'static str, ClientFailure),
-    /// The request for the room's home failed.
+    /// The demo could not find out from the admin API which node is the room's home.
     #[error("{0}")]
     Admin(ClientError),
-    /// A signal ended the demo, or a part of it did something unexpected.
+    /// A signal interrupted the demo, or the demo did not go as expected.
     #[error("{0}")]
     Unexpected(String),
-    /// A step of a client timed out.
+    /// The demo timed out waiting for one of its clients.
     #[error("{0}")]
     Late(String),
     /// A guarantee was violated. The demo has already printed which one.
@@ -135,7 +135,7 @@ async fn start_speakers(
     Ok(speakers)
 }
 
-/// The node number of the room's home, as `conclave room show` reports it.
+/// The id of the node that is the home of the demo's room, as `conclave room show` reports it.
 async fn home(dir: &Path) -> Result<usize, DemoError> {
     let first: PathBuf = dir.join("node1");
     let asked = tokio::task::spawn_blocking(move || {
@@ -160,7 +160,7 @@ fn kill(nodes: &Nodes, node: usize) -> Result<(), DemoError> {
     kill_process(pid, Signal::KILL).map_err(|cause| DemoError::Nodes(DevError::Process(cause.into())))
 }
 
-/// Waits until the client whose connection broke is in the room again. Returns how long that took.
+/// Waits until the client `nick` has rejoined the room after losing its connection. Returns how long that took.
 async fn await_return(ledger: &Mutex<DemoLog>, nick: &'static str, since: Instant) -> Result<Duration, DemoError> {
     while since.elapsed() < SOON {
         if let Some(back) = locked(ledger).entered_after(nick, since) {

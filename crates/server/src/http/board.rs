@@ -10,9 +10,9 @@ use tokio::sync::Mutex;
 /// How long a cached status is served.
 const FRESH_MAX: Duration = Duration::from_secs(1);
 
-/// The cached responses.
+/// The cached HTTP responses that describe the cluster's status.
 pub struct BoardSnapshot {
-    /// For `/status.json`.
+    /// The response body for `/status.json`.
     pub json: Bytes,
     /// The response text for `/can-stop`. `Err` says why this node cannot be stopped.
     pub can_stop: Result<String, String>,
@@ -32,7 +32,7 @@ impl Board {
         Board { look, last: Mutex::default() }
     }
 
-    /// The status, at most a second old. Concurrent viewers wait for the same refresh.
+    /// The cluster's status, at most a second old. Concurrent callers wait for the same refresh.
     pub(super) async fn now(&self) -> Arc<BoardSnapshot> {
         let mut last = self.last.lock().await;
         if let Some((at, view)) = &*last

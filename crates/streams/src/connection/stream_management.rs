@@ -33,7 +33,7 @@ const MOVING_MAX: Duration = Duration::from_secs(1);
 
 pub(super) struct Managed {
     pub acks: Arc<AckCounter>,
-    /// `None` if the session cannot be resumed.
+    /// Keeps the session resumable while it exists; `None` if the session cannot be resumed.
     pub ticket: Option<Ticket>,
     pub ahead: Ahead,
     /// How many stanzas the client had sent before its last `<r/>`; `None` once all of them are acknowledged.
@@ -232,7 +232,7 @@ impl Connection {
         }
     }
 
-    /// Drops the connection without a stream error, so that the client retries.
+    /// Drops the connection without a stream error, so that the client reconnects and tries again to resume its session.
     fn cut(&mut self) -> Result<(), StreamError> {
         self.actions = [Action::Close].into();
         Ok(())

@@ -10,9 +10,9 @@ use super::lifetime::{Warnings, day_of, start_of, time_of};
 /// certificate", such as "expired on …".
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Flaws {
-    /// The expiry time, if it has passed.
+    /// When the certificate expired; `None` if it has not expired.
     expired: Option<SystemTime>,
-    /// The start of the validity period, if it is in the future.
+    /// When the certificate becomes valid; `None` if that time has already come.
     pub(super) starts: Option<SystemTime>,
     /// The server's domain, if the certificate is not valid for it.
     pub(super) lacks: Option<String>,
@@ -33,7 +33,7 @@ impl Tls {
         Warnings::of(self.end()).due(now)
     }
 
-    /// The suffix "; it expires on DAY" for a message; empty if the date cannot be read.
+    /// The text "; it expires on DAY", to append to a message about the certificate; empty if the date cannot be read.
     pub fn until(&self) -> String {
         self.end().map(|end| format!("; it expires on {}", day_of(end))).unwrap_or_default()
     }

@@ -7,7 +7,7 @@ use crate::element::Element;
 use crate::ns;
 use crate::stream_error::StreamCondition;
 
-/// Parses the tag, from `<` to `>`. Its namespace declarations stay in scope for the whole stream.
+/// Parses the stream's start tag, from `<` to `>`. Its namespace declarations stay in scope for the whole stream.
 pub(super) fn read(tag: &str, namespaces: &mut Namespaces) -> Result<StreamHeader, Fault> {
     let element = tree::read_start_tag(tag, namespaces)?;
     if element.namespace() != ns::STREAM {

@@ -68,7 +68,7 @@ pub(super) fn declaration(declaration: &str) -> Result<(), Fault> {
     rest.next().map_or(Ok(()), |_| Err(malformed()))
 }
 
-/// The production `VersionNum`. An XML 1.0 parser treats every 1.x as 1.0.
+/// Whether `value` matches `VersionNum` in the XML grammar. Any 1.x is accepted, because an XML 1.0 parser treats it as 1.0.
 fn is_version(value: &str) -> bool {
     value.strip_prefix("1.").is_some_and(|minor| !minor.is_empty() && minor.bytes().all(|b| b.is_ascii_digit()))
 }
@@ -132,7 +132,7 @@ fn characters(text: &str, content: bool) -> Result<(), Fault> {
     }
 }
 
-/// Checks the reference at the start of `text` (XML 1.0 §4.1). Returns its length in bytes.
+/// Checks the entity or character reference at the start of `text` (XML 1.0 §4.1). Returns its length in bytes.
 fn reference(text: &str) -> Result<usize, Fault> {
     let inner = text[1..].split_once(';').map(|(inner, _)| inner).unwrap_or_default();
     if let Some(number) = inner.strip_prefix('#') {

@@ -36,7 +36,7 @@ enum State {
 
 /// The parts of client-first-message that later steps need.
 struct Opening {
-    /// gs2-header and channel binding data: what `c=` must repeat.
+    /// The gs2-header followed by the channel binding data. The `c=` attribute of client-final-message must match these bytes.
     binding_input: Vec<u8>,
     bare: String,
     /// The client's nonce, followed by the server's.
@@ -90,7 +90,7 @@ impl Scram {
         Ok(look_up)
     }
 
-    /// Checks the client's flag (RFC 5802 §6). Returns the data that the client must bind to, which is empty without -PLUS.
+    /// Checks the client's channel binding flag (RFC 5802 §6). Returns the binding data, which is empty without -PLUS.
     fn binding_data(&self, flag: BindingFlag<'_>) -> Result<&[u8], Failure> {
         match flag {
             BindingFlag::Used(name) if self.plus => self

@@ -27,7 +27,7 @@ fn written(features: impl IntoIterator<Item = Element>) -> String {
     out + "</stream:features>"
 }
 
-/// The mechanisms that may be used now, the strongest first.
+/// The SASL mechanisms that a client may use on this stream, the strongest first.
 pub(super) fn mechanisms(settings: &StreamSettings, tls: Option<&ChannelBinding>) -> Vec<Mechanism> {
     if tls.is_none() && settings.tls == TlsPolicy::Required {
         return Vec::new();

@@ -5,7 +5,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 
 use crate::sasl::Hash;
 
-/// 144 bits cannot be guessed, and encode to 24 characters.
+/// The size of a nonce. 18 bytes (144 bits) cannot be guessed, and encode to 24 base64 characters.
 const NONCE_BYTES: usize = 18;
 
 pub(super) struct Nonces {

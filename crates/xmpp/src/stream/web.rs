@@ -24,7 +24,7 @@ impl Stream {
         stream
     }
 
-    /// How the caller has to frame [`Action::Send`] and stanzas.
+    /// Whether the caller must write [`Action::Send`] and stanzas as WebSocket messages or as a plain XML stream.
     pub fn framing(&self) -> Framing {
         if self.frames.is_some() { Framing::Web } else { Framing::Stream }
     }

@@ -14,7 +14,7 @@ pub(super) struct Subscriber {
     pub stream_id: u64,
     /// The index up to which all frames were sent to the edge.
     last: u64,
-    /// Whether the edge uses this replica as the home. If false, it only receives frames.
+    /// True if the edge uses this replica as the home; false if the edge only receives frames from it.
     pub at_home: bool,
 }
 
@@ -76,7 +76,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         }
     }
 
-    /// Sends the applied index to edges that the latest entries did not concern, so that they know they are up to date.
+    /// Sends the applied log index to each edge that got no frame for the latest entries, so that it knows it is up to date.
     pub(super) fn say_positions(&mut self) {
         let applied = self.replica.shard().applied();
         for subscriber in self.subscribers.iter_mut().filter(|subscriber| subscriber.last < applied) {

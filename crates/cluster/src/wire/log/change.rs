@@ -1,4 +1,4 @@
-//! Changes of a room.
+//! The encoding of a room's changes in the log.
 
 use conclave_muc::change::{self, Change, Creation, HistoryWish};
 use conclave_muc::versions::{Follows, ListVersion, NamedVersions};

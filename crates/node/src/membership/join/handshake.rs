@@ -21,7 +21,7 @@ const MESSAGE_BYTES_MAX: u32 = 256 * 1024;
 
 const EXPORTED: &[u8] = b"EXPORTER-conclave-entering";
 
-/// The server name that callers send in the TLS handshake. It is ignored.
+/// The TLS server name that a node sends when it connects to a seed node. The seed ignores it.
 const NAME: &str = "conclave";
 
 /// Creates a TLS acceptor with a self-signed certificate, which lasts for the lifetime of the process.

@@ -14,7 +14,7 @@ use tokio::io::{AsyncWrite, AsyncWriteExt};
 /// receivers, so a slow client costs little.
 const COPIED_BYTES_MAX: usize = 16 * 1024;
 
-/// The most slices in one write. Linux allows 1024.
+/// The maximum number of slices in one vectored write. Linux allows 1024.
 const SLICES_MAX: usize = 1020;
 
 /// A batch is full at this size. A larger batch gains nothing, and would delay closing the stream, because a batch must be
@@ -29,7 +29,7 @@ thread_local! {
 
 #[derive(Debug)]
 pub struct WriteBatch {
-    /// The first slice of the write, into which small stanzas are copied.
+    /// A buffer into which small stanzas are copied. It is the first slice of the vectored write.
     copied: Vec<u8>,
     copied_written: usize,
     slices: VecDeque<Bytes>,
@@ -111,7 +111,7 @@ impl WriteBatch {
 
 impl Drop for WriteBatch {
     fn drop(&mut self) {
-        // This fails only while the thread exits.
+        // Keep the buffer for this thread's next batch. `try_with` fails only while the thread exits.
         let _ = SPARE.try_with(|spare| spare.set(std::mem::take(&mut self.copied)));
     }
 }

@@ -33,7 +33,7 @@ pub(super) fn let_go(hub: &Arc<Hub>, handle: &Arc<SessionHandle>) {
         true => hub.shards().for_each(|shard| hub.let_go(shard, handle.session.id)),
         false => header.shards.keys().for_each(|shard| hub.let_go(*shard, handle.session.id)),
     }
-    // Without a runtime the process is exiting.
+    // If there is no Tokio runtime, the process is exiting, so skip the delayed cleanup of seats.
     let Ok(runtime) = Handle::try_current() else { return };
     let (wait, hub, handle) = (hub.grace() + LEFT_BEYOND_GRACE, Arc::downgrade(hub), handle.clone());
     runtime.spawn(async move {

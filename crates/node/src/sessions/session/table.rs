@@ -1,4 +1,4 @@
-//! The sessions of this node by account. Edges look up their receivers here.
+//! The sessions of this node, indexed by account. Edges look up the recipients of stanzas here.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -13,7 +13,7 @@ use crate::sessions::session::budget::BudgetTable;
 use crate::sessions::session::handle::{EndCause, SessionHandle, Taken};
 use crate::telemetry::metrics::{Metrics, Refused};
 
-/// Session ids are unique across nodes as long as all node numbers are below this.
+/// Session ids are unique across nodes as long as all node ids are below this value.
 const NODES_MAX: u64 = 4096;
 
 #[derive(Debug)]
@@ -44,7 +44,7 @@ impl SessionTable {
         next.unwrap_or_else(|next| next).max(now)
     }
 
-    /// Makes all further ids higher than `id`, which another node assigned.
+    /// Ensures that this node's future session ids are higher than `id`, a session id that another node assigned.
     pub fn begin_after(&self, id: u64) {
         let above = (id / NODES_MAX + 1) * NODES_MAX + u64::from(self.node) % NODES_MAX;
         self.next_id.fetch_max(above, Ordering::Relaxed);
@@ -118,7 +118,7 @@ impl SessionTable {
     }
 }
 
-/// The session table as one shard's edge uses it to deliver stanzas.
+/// The handle through which one shard's edge delivers stanzas to the sessions of this node.
 #[derive(Debug)]
 pub struct ShardSessions {
     pub table: Arc<SessionTable>,
@@ -209,7 +209,7 @@ impl conclave_cluster::Sessions for ShardSessions {
     }
 }
 
-/// A session id made of the microseconds since 1970 and the node's number. It fits into 64 bits until the year 2112.
+/// A session id made of the microseconds since 1970 and the node's id. It fits into 64 bits until the year 2112.
 fn id_at_this_moment(node: u32) -> u64 {
     let micros = SystemTime::now().duration_since(UNIX_EPOCH).map_or(1, |since| since.as_micros());
     u64::try_from(micros).unwrap_or(1).wrapping_mul(NODES_MAX) + u64::from(node) % NODES_MAX

@@ -4,8 +4,8 @@ pub mod bytes_codec;
 pub mod edge_end;
 pub mod replica_end;
 
-/// How many messages may be in flight to one edge. That is more than a replica's ring holds, so a full replay fits. If an edge
-/// reads too slowly, its stream ends; it subscribes again, and is sent what it missed.
+/// The maximum number of messages in flight to one edge. It exceeds the capacity of a ring, so a replay of the whole ring fits.
+/// If an edge reads too slowly, its stream ends. The edge then subscribes again, and is sent what it missed.
 pub const SUBSCRIBED_MAX: usize = 20_000;
 
 /// The calling node, as authenticated by its connection.

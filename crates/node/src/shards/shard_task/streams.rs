@@ -8,7 +8,7 @@ use tokio::sync::mpsc;
 
 #[derive(Debug)]
 pub struct EdgeStream {
-    /// Unique within the process.
+    /// The stream's id, unique within the process.
     pub stream_id: u64,
     said: mpsc::Sender<ToEdge>,
 }

@@ -14,10 +14,10 @@ use crate::locks::Locked;
 /// The minimum interval between two identical warnings.
 const MINUTE: Duration = Duration::from_secs(60);
 
-/// How many distinct warnings are remembered. If more occur in one minute, all are forgotten, and may be logged again.
+/// The maximum number of distinct warnings to track. If more occur in one minute, all are forgotten, and may be logged again.
 const KNOWN_MAX: usize = 256;
 
-/// The warnings of the last minute, each by a hash of its text.
+/// The warnings that were logged in the last minute, keyed by a hash of their text.
 #[derive(Default)]
 pub(super) struct Repeats(Mutex<HashMap<u64, Said>>);
 
@@ -27,8 +27,8 @@ struct Said {
 }
 
 impl Repeats {
-    /// How many equal events were suppressed before this one; `None` if this one is suppressed, too. Only warnings and errors are
-    /// ever suppressed.
+    /// Decides whether to log `event`. Returns `None` to suppress it as a repeat, or else the number of repeats that were
+    /// suppressed since it was last logged. Only warnings and errors are ever suppressed.
     pub(super) fn judge(&self, event: &Event<'_>, now: Instant) -> Option<u64> {
         if *event.metadata().level() > Level::WARN {
             return Some(0);
@@ -64,7 +64,7 @@ struct Text(DefaultHasher);
 impl Visit for Text {
     fn record_debug(&mut self, field: &Field, value: &dyn Debug) {
         field.name().hash(&mut self.0);
-        // Hashing does not fail.
+        // This write only feeds a hasher, so it cannot fail.
         let _ = write!(self, "{value:?}");
     }
 }

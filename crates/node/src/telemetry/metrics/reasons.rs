@@ -1,4 +1,4 @@
-//! Counters with the label `why`.
+//! Metrics that count events by reason. The reason is the value of the label `why`.
 
 use std::fmt;
 use std::marker::PhantomData;
@@ -11,7 +11,7 @@ use super::Counter;
 
 /// A fixed set of reasons that serve as the values of a metric label. Each has a counter even before it first occurs.
 pub trait ReasonLabel: Copy + 'static {
-    /// The values of the label, in the order of the reasons.
+    /// The label value of each reason, in the order in which the reasons are declared.
     const WORDS: &'static [&'static str];
 
     /// The index of this reason in `WORDS`.
@@ -43,22 +43,22 @@ reasons! {
         NoHome = "no_home",
         /// The room, the service or the account has reached a limit.
         Full = "full",
-        /// The room gets more messages than `room_messages_per_second`.
+        /// The room exceeded its rate limit, `room_messages_per_second`.
         Pace = "pace",
         /// The stanza, or a stanza that it would cause, is too large.
         Size = "size",
         /// The receiver does not read fast enough.
         Crowded = "crowded",
-        /// The account has used up one of its budgets.
+        /// The account exceeded a per-account limit, such as on its rooms, its bytes per minute or the memory of its queues.
         Budget = "budget",
-        /// A disk is full.
+        /// A node with a replica of the shard has a full disk.
         Disk = "disk",
     }
     /// Why a connection ended before the client logged in.
     TurnedAway {
         /// `connections_max` connections are open.
         ConnectionsMax = "connections_max",
-        /// The address has `connections_per_address_max` connections.
+        /// The client's IP address already has `connections_per_address_max` connections.
         AddressMax = "connections_per_address_max",
         /// The TLS handshake failed: no common parameters, or the client rejected the certificate.
         Tls = "tls",
@@ -82,9 +82,9 @@ reasons! {
         Replaced = "replaced",
         /// The client read too slowly.
         SlowReader = "slow_reader",
-        /// Its account was deleted.
+        /// The session's account was deleted.
         AccountDeleted = "account_deleted",
-        /// An administrator ended it.
+        /// An administrator ended the session.
         Ended = "ended",
         /// This node stops or is drained.
         Stopped = "stopped",

@@ -20,7 +20,7 @@ use crate::http::api::reply::{Destroyed, ListedRoom, RoomCreated, RoomDetails};
 use crate::http::api::schema::{Address, Affiliations, FormOptions, ReasonText, RoomName};
 use crate::http::api::work::{ListRooms, Work};
 
-/// Fields of a room's configuration form (XEP-0045 §10.2) and their values, named as `muc#roomconfig_roomname` or `roomname`.
+/// The values of a room's configuration form (XEP-0045 §10.2), by field name. A name may omit the prefix `muc#roomconfig_`.
 pub type OptionValues = BTreeMap<String, Vec<String>>;
 
 #[derive(Serialize, Deserialize)]
@@ -105,7 +105,7 @@ pub struct RoomCreate {
 impl RoomCreate {
     pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
         let domains = rooms.domains();
-        // The owner comes last, so no other affiliation in the request overrides it.
+        // The last affiliation for a JID wins. `owner` comes last, so that no entry of `affiliations` overrides it.
         let all = self.affiliations.into_iter().chain(self.owner.map(|owner| (owner, "owner".to_owned())));
         let affiliations = all.map(|(jid, given)| Ok((domains.person(&jid)?, given))).collect::<Result<_, AdminError>>()?;
         rooms.change(&self.room, ServiceRequest::Create { options: self.options, affiliations }).await

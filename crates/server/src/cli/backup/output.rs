@@ -12,19 +12,19 @@ use crate::admin::call::CliError;
 /// The destination of a new backup. Dropping it before [`Output::keep`] deletes what was written.
 pub(super) struct Output {
     to: To,
-    /// The name in error messages.
+    /// What error messages call this destination.
     name: String,
 }
 
 enum To {
-    /// Standard output, or something like a pipe.
+    /// A destination that is written directly: standard output, a pipe or a device.
     Through(Box<dyn Write>),
-    /// A temporary file that only its owner can read, and its final name.
+    /// A temporary file that only its owner can read, and the path to rename it to when the backup is complete.
     File(BufWriter<NamedTempFile>, PathBuf),
 }
 
 impl Output {
-    /// An existing file is replaced only when the new one is complete.
+    /// Opens `file` as the destination of a backup. An existing file is replaced only when the new backup is complete.
     pub fn open(file: &Path) -> Result<Output, CliError> {
         if is_standard(file) {
             return Ok(Output { to: To::Through(Box::new(io::stdout())), name: "standard output".to_owned() });
@@ -34,7 +34,7 @@ impl Output {
         Ok(Output { to, name })
     }
 
-    /// Syncs the file to disk under its final name.
+    /// Completes the backup. If it went to a temporary file, syncs that file to disk and gives it its final name.
     pub fn keep(self) -> Result<(), CliError> {
         let name = self.name;
         let kept = match self.to {
