@@ -1,4 +1,4 @@
-//! What an account stores. As in a room, `decide` has all rules and changes nothing, and `apply` has no rules.
+//! The data that an account stores. `decide` checks all rules and changes nothing; `apply` makes the change unchecked.
 
 use conclave_xmpp::{BareJid, Condition, Encoded, Fragment, FullJid, Iq, StanzaError};
 
@@ -15,7 +15,7 @@ pub struct AccountData {
 /// An IQ request that the server answers on behalf of an account (RFC 6120 §10.5.3).
 #[derive(Clone, PartialEq, Debug)]
 pub struct AccountIq {
-    /// The account, which may not exist.
+    /// The account that the IQ is for. It need not exist.
     pub account: BareJid,
     /// The authenticated sender.
     pub sender: FullJid,
@@ -23,16 +23,16 @@ pub struct AccountIq {
     pub iq: Iq,
 }
 
-/// The decision about a valid request.
+/// The decision about a valid `AccountIq`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum AccountOutcome {
-    /// Send this result, and change nothing.
+    /// Send this IQ result to the requester, and change nothing.
     Reply(Encoded),
-    /// Log the change, and then send an empty result.
+    /// Log this change, and then send an empty IQ result to the requester.
     Log(DataChange),
 }
 
-/// A logged change. Each one replaces or removes one record of the state store.
+/// A logged change of an account's data. Each change replaces or removes one record of the state store.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum DataChange {
     /// The new `<vCard/>` element; `None` removes it. Since feature level 4.
@@ -63,7 +63,7 @@ impl AccountData {
 }
 
 impl AccountIq {
-    /// The first feature level at which homes understand this request.
+    /// The first feature level at which homes understand an `AccountIq`.
     pub const SINCE_LEVEL: u32 = 8;
 
     /// Whether the sender addressed a nick in a room. The reply must then not reveal the account's JID.

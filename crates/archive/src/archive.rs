@@ -40,7 +40,7 @@ pub struct Archive {
     /// Whether installing a segment from another replica failed halfway. Appends and syncs then fail until a restart completes
     /// the installation.
     pub(crate) is_unfinished: bool,
-    /// A counter that increases whenever record offsets may have become invalid.
+    /// A counter that increases whenever records may have moved in the files, so that known offsets become invalid.
     pub(crate) layout: u64,
 }
 
@@ -49,7 +49,7 @@ pub struct Archive {
 pub(crate) struct Tail {
     pub segment: Arc<ArchiveSegment>,
     pub file: File,
-    /// The offset of the next record.
+    /// The segment's length, which is the offset at which the next record is written.
     pub bytes: u64,
     pub day: u64,
 }
@@ -80,7 +80,7 @@ impl Archive {
         self.write(&RecordHeader::of(record), &record.body)
     }
 
-    /// Appends a record in its stored form: the body of a wiped record is zeros.
+    /// Appends a record, given as the header and body that go to disk. If the record is wiped, `body` is all zeros.
     pub(crate) fn write(&mut self, head: &RecordHeader, body: &[u8]) -> io::Result<()> {
         self.check_finished()?;
         if self.last.is_some_and(|last| head.position() <= last) {
@@ -102,7 +102,7 @@ impl Archive {
         if self.is_unfinished { Err(Damage::new(&self.dir, 0, what).into()) } else { Ok(()) }
     }
 
-    /// Whether the open segment must be closed before this record.
+    /// Whether the open segment must be closed before the record with the header `head` is appended.
     fn ends_before(&self, head: &RecordHeader) -> bool {
         let (Some(tail), Some(last)) = (&self.tail, self.last) else { return false };
         let is_full = tail.bytes + head.whole_bytes() > self.segment_bytes_max;

@@ -27,7 +27,7 @@ impl ArchiveReader {
             let segment = view.by_name(name);
             let segment =
                 segment.ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, format!("segment {name:?} does not exist")))?;
-            // Stop at the indexed length: the writer may be in the middle of appending a record.
+            // Read only as far as the segment's index covers: the writer may be in the middle of appending a record.
             let bytes = segment.summary().map_or(u64::MAX, |summary| summary.bytes);
             read_all(Scan::new(&segment.path, segment.first)?.upto(bytes))
         })
@@ -45,7 +45,7 @@ impl ArchiveReader {
     }
 }
 
-/// All records of a segment that came from another replica. The file may have any name.
+/// Reads all records of `file`, another replica's copy of the segment `name`. The file's own name does not matter.
 pub fn records_in(file: &Path, name: &str) -> Result<Vec<Record>, Damage> {
     let first = names::segment_first(name).ok_or_else(|| Damage::new(file, 0, format!("invalid segment name {name:?}")))?;
     Scan::new(file, first).and_then(read_all).map_err(|error| Damage::of(&error, file))
@@ -63,7 +63,7 @@ fn read_all(mut scan: Scan) -> io::Result<Vec<Record>> {
 #[derive(Debug, Default)]
 pub struct Remains {
     files: BTreeSet<(u64, PathBuf)>,
-    /// Records that were read but not yet returned. An unread file may still hold earlier ones.
+    /// Records that were read but not yet returned. They wait here while an unread file could hold earlier records.
     read: BTreeMap<Position, Record>,
     /// Files with damaged records. Another node's archive directory may have intact copies of those records.
     pub damaged: Vec<PathBuf>,

@@ -53,12 +53,12 @@ impl Archive {
         self.set_missing(None)
     }
 
-    /// The index up to which records may be missing; `None` if there is no gap.
+    /// The log index up to which this archive may lack records; `None` if it has no gap.
     pub fn missing(&self) -> Option<u64> {
         self.shared.missing().map(|missing| missing.upto)
     }
 
-    /// Loads the gap from the file `missing`.
+    /// Loads the file named `missing`, which holds the log index up to which this archive may lack records.
     pub(crate) fn load_missing(&mut self) -> io::Result<()> {
         if let Some(upto) = in_directory(&self.dir)? {
             // `UNKNOWN` means that the file `missing` is corrupt. Then assume that the gap extends to the archive's last record.

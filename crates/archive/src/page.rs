@@ -1,4 +1,4 @@
-//! Finds and reads the records of a query.
+//! Finds and reads the archive records that match a query.
 
 use std::io;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ impl RecordQuery {
     }
 }
 
-/// A matching record that has not been read yet.
+/// A record that matches the query, and has not been read yet.
 struct Hit {
     /// The position of the record's segment in `SegmentsSnapshot::segments`.
     segment: usize,
@@ -43,7 +43,7 @@ fn page_of_whole(view: &SegmentsSnapshot, query: &RecordQuery) -> io::Result<Rec
     Ok(RecordPage { records: read(view, query.owner, &hits)?, complete })
 }
 
-/// Finds the page's records, in the query's direction. The flag is true if no more records match.
+/// Finds the records of one page, in the query's direction. The returned bool is true if no further records match.
 fn find(view: &SegmentsSnapshot, query: &RecordQuery) -> io::Result<(Vec<Hit>, bool)> {
     // Look for one extra record, to learn whether this is the last page.
     let wanted = query.max.saturating_add(1);

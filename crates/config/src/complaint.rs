@@ -16,10 +16,10 @@ pub(super) struct Complaint {
     text: String,
 }
 
-/// Where a value was given. The variants sort in the order in which the sources are read.
+/// Where a setting's value came from. The variants sort in the order in which these sources are read.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) enum ValueSource {
-    /// A line and a column of the file, from 1.
+    /// A position in the settings file. `line` and `column` count from 1.
     File {
         path: PathBuf,
         line: usize,
@@ -27,9 +27,9 @@ pub(super) enum ValueSource {
     },
     WholeFile(PathBuf),
     Variable(String),
-    /// A flag, with its dashes.
+    /// A command-line flag, including its leading dashes.
     Flag(String),
-    /// A setting is missing, or a combination of settings is invalid.
+    /// The error has no single source: a setting is missing, or a combination of settings is invalid.
     Nowhere,
 }
 

@@ -1,4 +1,4 @@
-//! The settings while they are read from their sources, before the checks that involve several keys.
+//! Collects the settings from their sources, and then runs the checks that involve several settings.
 
 use conclave_xmpp::BareJid;
 
@@ -57,7 +57,7 @@ impl Draft {
         Some(Settings { enter_listen: entering.as_ref().map(Entering::address), entering, ..self.settings })
     }
 
-    /// Returns `None` if a domain is missing.
+    /// Checks `domain` and `service_domain`, and fills in the latter's default. Returns `None` if either is still missing.
     fn finish_domains(&mut self, complain: &mut impl FnMut(String)) -> Option<()> {
         if !self.valid.contains(&"domain") {
             self.complain_of_absence("domain", complain);
@@ -159,7 +159,7 @@ impl Draft {
         }
     }
 
-    /// The outbound queue must hold the largest stanzas, or one such stanza would disconnect its recipient.
+    /// Checks that the outbound queue can hold stanzas of the maximum size. Otherwise one would disconnect its recipient.
     fn check_limits(&self, complain: &mut impl FnMut(String)) {
         let Limits { stanza_bytes_max, outbound_queue_bytes_max, .. } = self.settings.limits;
         if outbound_queue_bytes_max < 2 * stanza_bytes_max {

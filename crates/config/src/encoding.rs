@@ -1,4 +1,4 @@
-//! Text files in the encodings in which editors and shells save them. Windows PowerShell redirects output to UTF-16.
+//! Decodes text files as editors and shells save them. For example, Windows PowerShell writes redirected output as UTF-16.
 
 /// Why a file cannot be decoded. The messages have no subject, because the caller names the file before them.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]

@@ -29,7 +29,7 @@ pub(super) fn account(text: &str) -> Parsed<BareJid> {
     Ok(jid)
 }
 
-/// Parses one item of a list. The error quotes the item.
+/// Parses one item of a list of socket addresses. The error quotes the item.
 pub(super) fn address(text: &str) -> Parsed<SocketAddr> {
     text.parse().map_err(|_| format!("\"{text}\" is not an IP address with a port"))
 }
@@ -89,7 +89,7 @@ pub(super) fn room_defaults(list: &[String]) -> Parsed<RoomDefaults> {
     RoomDefaults::parse(list, &Service::default()).map_err(|why| why.to_string())
 }
 
-/// The empty string means that there is no web client.
+/// Parses the URL of a web chat client, which must contain `{room}`. The empty string means that there is no such client.
 pub(super) fn web_chat(text: &str) -> Parsed<String> {
     let is_address = ["http://", "https://"].iter().any(|scheme| text.starts_with(scheme));
     let is_whole = text.chars().all(|char| char.is_ascii_graphic()) && text.contains("{room}");

@@ -18,7 +18,7 @@ impl ClockTime {
 /// When a timed ban or mute expires.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Expiry {
-    /// The expiry on the shard clock. This one is enforced.
+    /// The expiry on the shard clock. This time, not `shown`, decides when the ban or mute ends.
     pub clock: ClockTime,
     /// The expiry as shown to users. It comes from the wall clock of the home that decided the ban or mute.
     pub shown: Timestamp,

@@ -1,4 +1,4 @@
-//! A room's configuration (§10.2, §16.5.3), and the fields of its form in form order.
+//! A room's configuration (§10.2, §16.5.3), and the fields of the configuration form.
 
 mod defaults;
 
@@ -12,22 +12,22 @@ use crate::request::Service;
 use crate::role::Role;
 pub use defaults::RoomDefaults;
 
-/// Everything that an owner can choose.
+/// A room's configuration: all options that its owners can set.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct RoomConfig {
-    /// The name that people see.
+    /// The room's display name.
     pub name: String,
-    /// The description that people see.
+    /// The room's description, as shown to users.
     pub description: String,
     /// The language that people use in the room.
     pub lang: String,
-    /// Whether the room is in the list of rooms (§6.3).
+    /// Whether service discovery lists the room (§6.3).
     pub public: bool,
     /// Whether the room stays when its last occupant has left.
     pub persistent: bool,
     /// Whether only accounts with an affiliation may enter.
     pub members_only: bool,
-    /// Whether newcomers have no voice.
+    /// Whether the room is moderated: users without an affiliation join without voice.
     pub moderated: bool,
     /// The password, if the room has one.
     pub secret: Option<String>,
@@ -47,11 +47,11 @@ pub struct RoomConfig {
     pub max_users: u32,
     /// The maximum number of messages in the history.
     pub history_length: u32,
-    /// The number of history messages that a newcomer gets if it requests no limit.
+    /// The number of history messages that a joining user gets if the join specifies no limit.
     pub default_history: u32,
     /// Whether messages may be archived.
     pub archiving: bool,
-    /// Days for which the archive shows a message; 0 means as long as the service keeps it. Since feature level 4.
+    /// How many days a message stays visible in the archive; 0 means until the service deletes it. Since feature level 4.
     pub archive_days: u32,
     /// The maximum number of messages that the archive shows; 0 means no limit. Since feature level 4.
     pub archive_messages: u32,
@@ -61,7 +61,7 @@ pub struct RoomConfig {
     pub enforce_nick: bool,
     /// Whether members who are not in the room get messages that mention them (XEP-0452). Since feature level 4.
     pub forward_mentions: bool,
-    /// The contact addresses of the room. Service discovery shows only those that are owners.
+    /// The room's contact JIDs. Service discovery shows a contact only if it is an owner of the room.
     pub contacts: Vec<BareJid>,
     /// The URL of the room's public logs; empty if it has none.
     pub logs: String,
@@ -71,29 +71,29 @@ pub struct RoomConfig {
     pub slow_mode_seconds: u32,
 }
 
-/// §16.5.3 `muc#roomconfig_allowpm`.
+/// Who may send private messages in a room (§16.5.3, `muc#roomconfig_allowpm`).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum AllowPm {
-    /// Every occupant.
+    /// Every occupant may send private messages.
     Anyone,
-    /// Occupants with voice.
+    /// Only occupants with voice may send private messages.
     Participants,
-    /// Moderators.
+    /// Only moderators may send private messages.
     Moderators,
-    /// Owners, admins and members.
+    /// Only owners, admins, members and moderators may send private messages.
     Affiliated,
-    /// Nobody.
+    /// No occupant may send private messages.
     Nobody,
 }
 
-/// §16.5.3 `muc#roomconfig_presencebroadcast`.
+/// The roles whose presence a room broadcasts (§16.5.3, `muc#roomconfig_presencebroadcast`).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct PresenceBroadcast {
-    /// Moderators are shown.
+    /// Whether the room broadcasts the presence of moderators.
     pub moderator: bool,
-    /// Participants are shown.
+    /// Whether the room broadcasts the presence of participants.
     pub participant: bool,
-    /// Visitors are shown.
+    /// Whether the room broadcasts the presence of visitors.
     pub visitor: bool,
     /// Whether the room sends an unavailable presence for each affiliated user who is not in the room.
     pub none: bool,
@@ -148,11 +148,11 @@ impl Default for RoomConfig {
     }
 }
 
-/// One field of the form: how to show it, and how to apply a submitted value.
+/// One field of the room configuration form: how to show it, and how to apply a submitted value.
 pub struct ConfigField {
     /// The field's name in the data form.
     pub var: &'static str,
-    /// The feature level that introduced the field. Below that level some nodes cannot read it, so the form leaves it out.
+    /// The feature level that introduced the field. At lower levels the form omits the field, as some nodes cannot read it.
     pub since: u32,
     /// Returns the field with its current value.
     pub show: fn(&RoomConfig) -> Field,
@@ -160,7 +160,7 @@ pub struct ConfigField {
     pub set: fn(&mut RoomConfig, &Field, &Service) -> Result<(), FormError>,
 }
 
-/// All fields, in the order of the form.
+/// All fields of the room configuration form, in display order.
 pub const FIELDS: &[ConfigField] = &[
     configure::NAME,
     configure::DESCRIPTION,
@@ -232,7 +232,7 @@ impl RoomConfig {
         !self.members_only && self.secret.is_none()
     }
 
-    /// The form for the owner (§10.2).
+    /// The configuration form that the room sends to an owner (§10.2).
     pub fn form(&self, service: &Service) -> DataForm {
         let mut form = DataForm::new(FormKind::Form, ns::MUC_ROOMCONFIG);
         form.title = Some("Configuration of this room".to_owned());
@@ -246,7 +246,7 @@ impl RoomConfig {
         FIELDS.iter().map(|field| (field.show)(self))
     }
 
-    /// The field as the form offers it. Its options are limited to the current value and those that the service accepts now.
+    /// Builds `field` for the configuration form. Its only choices are the current value and values that the service accepts.
     fn offered(&self, field: &ConfigField, service: &Service) -> Field {
         let mut shown = (field.show)(self);
         let is_accepted = |value: &String| {

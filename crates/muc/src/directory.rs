@@ -16,7 +16,7 @@ pub struct Directory {
 }
 
 impl Directory {
-    /// The directory of these rooms.
+    /// Builds a directory that lists `rooms`.
     pub fn of(rooms: impl Iterator<Item = Listing>) -> Directory {
         let rooms: Vec<Arc<Listing>> = rooms.map(Arc::new).collect();
         let sorted = |order: RoomOrder| {

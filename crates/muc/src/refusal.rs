@@ -1,4 +1,4 @@
-//! Refusals: a rule rejects a request. Only this file turns them into stanza errors.
+//! Refusals of requests that break a rule. Only this file turns refusals into stanza errors.
 
 use std::borrow::Cow;
 
@@ -7,15 +7,15 @@ use conclave_xmpp::{BareJid, Condition, Element, ErrorKind, FormError, StanzaErr
 /// The entity that reports an error (attribute `by`).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum By {
-    /// The addressee of the stanza; the attribute is left out.
+    /// The stanza's addressee reports the error, so `by` is omitted.
     Addressee,
-    /// The room.
+    /// The room reports the error.
     Room,
-    /// The service, if the sender may not learn anything about the room itself.
+    /// The MUC service reports the error. Used when the sender must not learn anything about the room.
     Service,
 }
 
-/// The rejection of a request by a rule. Its text may start with a section number of the standard.
+/// The refusal of a request that breaks a rule. `text` may start with the rule's section number in XEP-0045.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Refusal {
     condition: Condition,
@@ -26,14 +26,14 @@ pub struct Refusal {
     /// An application-specific condition and its namespace (RFC 6120 §8.3.4).
     specific: Option<(&'static str, &'static str)>,
     text: Cow<'static, str>,
-    /// The new address of a room that is gone, a URI.
+    /// For the condition `gone`, the URI of the room that replaces the destroyed one.
     address: Option<String>,
     /// The part of the request that the error echoes.
     repeated: Option<Box<Element>>,
 }
 
 impl Refusal {
-    /// A refusal with the usual error type of the condition.
+    /// A refusal with the error type (such as `cancel`) that usually goes with `condition`.
     pub fn new(condition: Condition, text: impl Into<Cow<'static, str>>) -> Refusal {
         let (kind, text) = (condition.usual_kind(), text.into());
         Refusal { condition, kind, by: By::Addressee, code: None, specific: None, text, address: None, repeated: None }
@@ -43,68 +43,68 @@ impl Refusal {
         Refusal { kind, ..Refusal::new(condition, text) }
     }
 
-    /// The sender lacks the privilege for this.
+    /// Refuses a request for which the sender lacks the privilege.
     pub fn forbidden(text: &'static str) -> Refusal {
         Refusal::new(Condition::Forbidden, text)
     }
 
-    /// No user with the sender's rank may do this.
+    /// Refuses a request that no user with the sender's role or affiliation may make.
     pub fn not_allowed(text: &'static str) -> Refusal {
         Refusal::new(Condition::NotAllowed, text)
     }
 
-    /// The stanza is malformed or contradictory.
+    /// Refuses a stanza that is malformed or contradicts itself.
     pub fn bad_request(text: impl Into<Cow<'static, str>>) -> Refusal {
         Refusal::new(Condition::BadRequest, text)
     }
 
-    /// There is no such occupant, or no such item.
+    /// Refuses a request for an occupant or other item that does not exist.
     pub fn item_not_found(text: &'static str) -> Refusal {
         Refusal::new(Condition::ItemNotFound, text)
     }
 
-    /// The request conflicts with the room's state, for example with another account's nick.
+    /// Refuses a request that conflicts with the room's state, for example with another account's nick.
     pub fn conflict(text: &'static str) -> Refusal {
         Refusal::new(Condition::Conflict, text)
     }
 
-    /// There is no such room, or the sender may not know of it yet.
+    /// Refuses a request to a room that does not exist, or that is still hidden from the sender.
     pub fn no_room(text: &'static str) -> Refusal {
         Refusal::item_not_found(text).by(By::Service)
     }
 
-    /// The sender is not in the room.
+    /// Refuses a request because its sender is not in the room.
     pub fn not_an_occupant() -> Refusal {
         let text = "You are not currently connected to this chat";
         Refusal::of(Condition::NotAcceptable, ErrorKind::Cancel, text)
     }
 
-    /// The sender must be a member.
+    /// Refuses a request because its sender is not a member of the room.
     pub fn registration_required(text: &'static str) -> Refusal {
         Refusal::new(Condition::RegistrationRequired, text)
     }
 
-    /// The request is valid, but against the rules of this room or service.
+    /// Refuses a request that is well-formed, but against the rules of the room or service.
     pub fn not_acceptable(text: impl Into<Cow<'static, str>>) -> Refusal {
         Refusal::of(Condition::NotAcceptable, ErrorKind::Cancel, text)
     }
 
-    /// The request exceeds a limit. The sender may try again with less.
+    /// Refuses a request that exceeds a limit. The error type `modify` tells the sender to try a smaller request.
     pub fn too_much(text: impl Into<Cow<'static, str>>) -> Refusal {
         Refusal::of(Condition::NotAcceptable, ErrorKind::Modify, text)
     }
 
-    /// The room or the service does not offer this.
+    /// Refuses a request for a feature that the room or the service does not offer.
     pub fn service_unavailable(text: &'static str) -> Refusal {
         Refusal::new(Condition::ServiceUnavailable, text)
     }
 
-    /// The room's policy forbids this private message.
+    /// Refuses a private message that the room's policy forbids.
     pub fn policy(text: &'static str) -> Refusal {
         Refusal::of(Condition::PolicyViolation, ErrorKind::Cancel, text)
     }
 
-    /// The same refusal with another error type.
+    /// Sets the error type, such as `cancel` or `wait`.
     #[must_use]
     pub fn kind(mut self, kind: ErrorKind) -> Refusal {
         self.kind = kind;
@@ -118,14 +118,14 @@ impl Refusal {
         self
     }
 
-    /// The same refusal, reported by `by`.
+    /// Sets the entity that reports the error.
     #[must_use]
     pub fn by(mut self, by: By) -> Refusal {
         self.by = by;
         self
     }
 
-    /// Adds the URI of the room that replaces this one.
+    /// Adds the URI of the room that replaces a destroyed room.
     #[must_use]
     pub fn moved_to(mut self, uri: String) -> Refusal {
         self.address = Some(uri);
@@ -139,7 +139,7 @@ impl Refusal {
         self
     }
 
-    /// Turns this into the refusal of a join: `by` names the room, and the error has the legacy numeric code for old clients.
+    /// Adapts the refusal for a join: sets `by` to the room, and adds the numeric error code that old clients expect.
     #[must_use]
     pub fn at_the_door(self) -> Refusal {
         let code = match self.condition {
@@ -152,7 +152,7 @@ impl Refusal {
         Refusal { code, by: By::Room, ..self }
     }
 
-    /// The condition, for tests and counters.
+    /// The stanza error condition, for tests and metrics.
     pub fn condition(&self) -> Condition {
         self.condition
     }

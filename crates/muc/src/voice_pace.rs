@@ -1,4 +1,4 @@
-//! The rate limit for voice requests. Each request shows every moderator a form, so a visitor could spam them.
+//! The rate limit for voice requests. Each request sends a form to every moderator, so a visitor could spam the moderators.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,10 +9,10 @@ use crate::change::Change;
 use crate::role::Role;
 use crate::room::Room;
 
-/// The minimum time between two requests from one user in one room, in milliseconds.
+/// The minimum time between two voice requests from one user in one room, in milliseconds.
 const INTERVAL_MS: u64 = 30 * 60_000;
 
-/// The maximum number of remembered requests. At the limit all are forgotten, so some users can ask again early.
+/// The maximum number of voice requests that `VoicePace` tracks. It then forgets them all, so some users can ask again early.
 const REMEMBERED_MAX: usize = 1000;
 
 /// The time of each user's last voice request, by occupant id, for all rooms of a shard.
@@ -36,8 +36,8 @@ impl VoicePace {
         Ok(())
     }
 
-    /// Forgets the requests of occupants who now have voice, so that they may ask again if they lose it. `change` must already be
-    /// applied to `room`.
+    /// Resets the rate limit of occupants who now have voice, so that they can request voice again if they lose it. `change` must
+    /// already be applied to `room`.
     pub fn settle(&mut self, room: &Room, change: &Change) {
         let may_give_voice =
             matches!(change, Change::Moderate(_) | Change::Configure(_) | Change::Unmute(_) | Change::Register { .. });

@@ -8,13 +8,13 @@ use crate::{GroupId, NodeId};
 /// Why a node could not be opened. No data was changed, except that a corrupt state database may have been moved aside.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenError {
-    /// Another process has locked the directory.
+    /// Another process has locked the data directory.
     #[error("{}: another process uses this directory; each node needs its own data directory", .dir.display())]
     InUse {
         /// The data directory.
         dir: PathBuf,
     },
-    /// The directory belongs to another node.
+    /// The data directory belongs to another node.
     #[error(
         "{}: this directory belongs to node {node} of the cluster \"{cluster}\": use another directory, or that node's id",
         .dir.display()
@@ -32,7 +32,7 @@ pub enum OpenError {
     Io {
         /// The operation, as a verb that completes "could not ...".
         what: &'static str,
-        /// The file or directory.
+        /// The file or directory on which the operation failed.
         path: PathBuf,
         /// The operating system's error.
         source: io::Error,
@@ -40,7 +40,7 @@ pub enum OpenError {
     /// A file is corrupt or missing.
     #[error("{}{}: {reason}. {advice}", .file.display(), .offset.map(|offset| format!(", byte {offset}")).unwrap_or_default())]
     Damaged {
-        /// The file.
+        /// The corrupt or missing file.
         file: PathBuf,
         /// The offset of the first corrupt byte, if known.
         offset: Option<u64>,
@@ -49,13 +49,13 @@ pub enum OpenError {
         /// What the operator can do.
         advice: String,
     },
-    /// A newer version wrote a file. It may be intact, but this version cannot read it.
+    /// A newer version of Conclave wrote a file. The file may be intact, but this version cannot read it.
     #[error(
         "{} was written by a newer version of Conclave: {what}. Nothing was changed: run that version or a later one",
         .file.display()
     )]
     Newer {
-        /// The file.
+        /// The file that the newer version wrote.
         file: PathBuf,
         /// The format or record type that this version does not know.
         what: String,
@@ -89,19 +89,19 @@ pub enum GroupStartError {
          from. {advice}"
     )]
     StateLost {
-        /// The group.
+        /// The group whose state is lost.
         group: GroupId,
-        /// The last entry that is no longer in the log.
+        /// The index of the last entry that was purged from the log.
         purged: u64,
         /// What the operator can do.
         advice: String,
     },
-    /// The start failed for another reason.
+    /// The group failed to start for a reason that no other variant covers.
     #[error("group {group}: {reason}")]
     Failed {
-        /// The group.
+        /// The group that failed to start.
         group: GroupId,
-        /// What failed.
+        /// Why the start failed.
         reason: String,
     },
 }

@@ -1,4 +1,4 @@
-//! Fetches a lost state from a peer. The replica's own log cannot rebuild the state, because its first entries are purged.
+//! Fetches a group's state from a peer after this replica has lost its own. Replay is impossible: the log's start is purged.
 
 use std::path::Path;
 use std::time::Duration;
@@ -11,7 +11,7 @@ use crate::state::{Incoming, SnapshotFile};
 use crate::transport::Transport;
 use crate::{GroupId, NodeId, wire};
 
-/// The pause after every peer has failed to supply the state.
+/// When no peer could supply a replica's lost state, the pause before the replica asks all peers again.
 const ROUND: Duration = Duration::from_millis(500);
 
 /// A replica stops trying to fetch its lost state after this many consecutive rounds in which no peer runs the group. Each round

@@ -34,17 +34,17 @@ pub use request::AdminRequest;
 pub(crate) use request::Target;
 pub use response::{AdminError, AdminResponse, AdminResult, NodeStatus, Reason, SettingLine};
 
-/// The size limit of a request.
+/// The size limit of a request on the admin socket.
 pub const LINE_BYTES_MAX: usize = 64 * 1024;
 
-/// The size limit of a response. The status of a cluster with 1024 shards fits.
+/// The size limit of a response on the admin socket, large enough for the status of a cluster with 1024 shards.
 pub const ANSWER_BYTES_MAX: usize = 1024 * 1024;
 
 /// The maximum number of accounts or sessions in one page. A page of accounts fits into `ANSWER_BYTES_MAX` even with the longest
 /// names.
 pub const LIST_MAX: usize = 200;
 
-/// The socket of the node that has this directory.
+/// The path of the admin socket in a node's data directory.
 pub fn socket(directory: &Path) -> PathBuf {
     directory.join("admin.sock")
 }

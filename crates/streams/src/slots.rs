@@ -19,14 +19,14 @@ pub struct ConnectionSlots {
     pub(crate) per_address_max: usize,
 }
 
-/// The slot of one connection. Dropping it frees the slot.
+/// Counts one connection against the connection limits, until this value is dropped.
 pub struct ConnectionSlot {
     _of_all: OfAll,
     by_source: Arc<Mutex<HashMap<LoginSource, usize>>>,
     source: Option<LoginSource>,
 }
 
-/// A slot within the total limit, for a client whose address is not known yet.
+/// Counts a connection against the limit on all connections. The per-address limit applies once the address is known.
 pub struct OfAll {
     _permit: OwnedSemaphorePermit,
     _descriptor: Descriptor,
@@ -39,12 +39,12 @@ impl ConnectionSlots {
         ConnectionSlots::with(Purpose::Client, max.min(Semaphore::MAX_PERMITS), per_address_max)
     }
 
-    /// Slots for a listener of the HTTP API.
+    /// Creates the connection limits for a listener of the HTTP API.
     pub fn new(max: usize, per_address_max: usize) -> ConnectionSlots {
         ConnectionSlots::for_http(Purpose::Api, max, per_address_max)
     }
 
-    /// Slots for a listener for metrics and health.
+    /// Creates the connection limits for a listener that serves metrics and health checks.
     pub fn for_monitoring(max: usize, per_address_max: usize) -> ConnectionSlots {
         ConnectionSlots::for_http(Purpose::Monitoring, max, per_address_max)
     }
@@ -60,7 +60,7 @@ impl ConnectionSlots {
         ConnectionSlots { purpose, all: Arc::new(Semaphore::new(max)), max, by_source: Arc::default(), per_address_max }
     }
 
-    /// Takes a slot within the total limit.
+    /// Counts a new connection against the limit on all connections. Fails at that limit, or if file descriptors run short.
     pub fn take(&self) -> Result<OfAll, TurnedAway> {
         let _permit = self.all.clone().try_acquire_owned().map_err(|_| TurnedAway::ConnectionsMax)?;
         Ok(OfAll { _permit, _descriptor: Descriptor::take(self.purpose).ok_or(TurnedAway::OpenFiles)? })

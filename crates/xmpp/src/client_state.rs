@@ -48,12 +48,12 @@ impl HeldBack {
         fits
     }
 
-    /// The presences, the oldest first.
+    /// The presences that are held back, oldest first.
     pub fn presences(&self) -> &[Held] {
         &self.presences
     }
 
-    /// Removes and returns all presences.
+    /// Removes and returns all presences that are held back.
     pub fn release(&mut self) -> Vec<Held> {
         std::mem::take(self).presences
     }
@@ -91,7 +91,7 @@ fn may_be_chat_state(bytes: &[u8]) -> bool {
         && str::from_utf8(bytes).is_ok_and(|text| text.contains(ns::CHAT_STATES) && !text.contains("<body"))
 }
 
-/// Whether a serialized stanza is only a chat state, apart from the empty elements that a room adds.
+/// Whether a serialized stanza is a message with nothing but a chat state. Empty elements added by a room are ignored.
 pub fn is_chat_state(stanza: &[u8]) -> bool {
     let Some(Ok(Stanza::Message(mut message))) = may_be_chat_state(stanza).then(|| Stanza::from_text(stanza)) else {
         return false;

@@ -72,7 +72,7 @@ pub struct Field {
     pub kind: Option<FieldKind>,
     /// The human-readable label.
     pub label: Option<String>,
-    /// The choices of a list: label and value.
+    /// The choices of a list field, each as `(label, value)`.
     pub options: Vec<(String, String)>,
     /// Whether a submission must fill in the field.
     pub required: bool,
@@ -169,7 +169,7 @@ pub struct DataForm {
     pub title: Option<String>,
     /// Instructions for the user who fills in the form.
     pub instructions: Option<String>,
-    /// The fields without FORM_TYPE.
+    /// All fields of the form except FORM_TYPE.
     pub fields: Vec<Field>,
     /// The value of FORM_TYPE (XEP-0068), if any.
     pub form_type: Option<String>,
@@ -197,7 +197,7 @@ impl DataForm {
         }
     }
 
-    /// Parses a submission or a cancellation of `form_type`. FORM_TYPE may be missing, as XEP-0068 allows.
+    /// Parses a submitted or cancelled form. Its FORM_TYPE must equal `form_type`, or be missing as XEP-0068 allows.
     pub fn submitted(x: &Element, form_type: &str) -> Result<DataForm, FormError> {
         let form = DataForm::parse(x)?;
         match form.kind {
@@ -233,7 +233,7 @@ impl DataForm {
         Ok(form)
     }
 
-    /// Ignores a field without `var`, since XEP-0004 §3.1 says to ignore fields that are not understood.
+    /// Adds a `<field/>` to the form. Skips one without `var`: XEP-0004 §3.1 says to ignore fields that are not understood.
     fn take_field(&mut self, element: &Element) -> Result<(), FormError> {
         let Some(var) = element.attribute("var") else { return Ok(()) };
         let values = element.children().filter(|child| child.is("value", ns::DATA)).map(Element::text).collect();

@@ -9,7 +9,7 @@ use super::{BoundSession, BoundSessions, SessionChange};
 /// A session has become available or unavailable without sending a presence.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Unannounced {
-    /// The session.
+    /// The session whose availability has changed.
     pub session: Session,
     /// False if the session has ended. True if it was rebound after its node was wrongly declared dead.
     pub is_available: bool,

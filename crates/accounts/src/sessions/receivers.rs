@@ -1,4 +1,4 @@
-//! Chooses the sessions that receive a stanza to an account or session (RFC 6121 §8.5), and prepares the stanza for delivery.
+//! Chooses which of an account's sessions receive a stanza (RFC 6121 §8.5), and prepares the stanza for delivery.
 
 use conclave_xmpp::{
     Condition, Encoded, FullJid, Jid, Message, MessageKind, Presence, PresenceKind, Session, Stanza, StanzaError,
@@ -17,8 +17,8 @@ impl BoundSessions {
         let account = to.to_bare();
         let is_for: fn(&BoundSession) -> bool = match stanza {
             Stanza::Message(message) if goes_to_account(message, &from.jid, to) => BoundSession::takes_messages,
-            // §8.5.2.1.2: all available sessions get a presence to the account, even those with a negative priority. §8.5.3.2.2:
-            // a presence to an unbound full JID is dropped.
+            // RFC 6121 §8.5.2.1.2: a presence to the bare JID goes to all available sessions, even those with a negative
+            // priority. §8.5.3.2.2: a presence to an unbound full JID is dropped.
             Stanza::Presence(Presence { kind: PresenceKind::Available | PresenceKind::Unavailable, .. })
                 if to.resource().is_none() =>
             {
@@ -27,7 +27,7 @@ impl BoundSessions {
                 }
                 BoundSession::is_available
             }
-            // §8.5.2.1.3: the service itself answers an IQ to an account.
+            // No session gets these. The server itself answers an IQ to a bare JID (RFC 6121 §8.5.2.1.3).
             Stanza::Message(_) | Stanza::Presence(_) | Stanza::Iq(_) => return Vec::new(),
         };
         self.of(&account).filter(|bound| is_for(bound)).cloned().collect()

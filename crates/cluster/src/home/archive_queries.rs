@@ -12,11 +12,11 @@ use crate::shard::Shard;
 /// A query that the home's node must answer from the archive files.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Reading {
-    /// The query.
+    /// The client's archive query.
     pub query: Box<Query>,
     session: Session,
     number: u64,
-    /// The attachment of the session when it asked.
+    /// The session's attachment at the time of the query.
     at: Attachment,
 }
 
@@ -28,7 +28,7 @@ impl Reading {
         self
     }
 
-    /// Fails if the room was destroyed meanwhile, because its messages may have been wiped during the read.
+    /// Fails if the room was destroyed since the query began, because its messages may have been wiped during the read.
     pub(crate) fn check_not_ended(&self, shard: &Shard) -> Result<(), StanzaError> {
         let same = self.archive_in(shard).filter(|archive| *archive == self.query.archive);
         same.map(drop).ok_or_else(|| StanzaError::new(Condition::ItemNotFound).text("the room no longer exists"))
@@ -52,7 +52,7 @@ impl Home {
     /// Answers a query with the stanzas read from the archive, or with the read error.
     pub fn was_read(&mut self, reading: Reading, stanzas: Result<Vec<Encoded>, StanzaError>, out: &mut Vec<HomeOutput>) {
         let Reading { query, session, number, at } = reading;
-        // The query belongs to an earlier activation, and the edge has retried it.
+        // If the query is not in `self.reading`, an earlier activation began it. Drop the result: the edge retries.
         if !self.reading.remove(&(session.id, number)) {
             return;
         }

@@ -1,11 +1,11 @@
-//! Expires room histories after the same retention time as the archives.
+//! Deletes old messages from the rooms' recent histories. The retention time is the same as for the archives.
 
 use conclave_muc::Service;
 
 use super::{Home, HomeOutput};
 use crate::shard::Shard;
 
-/// The feature level that introduced the entry which trims a history.
+/// The feature level that introduced the log entry for deleting expired messages from a room's history.
 const SINCE_LEVEL: u32 = 6;
 
 /// Milliseconds between two scans of all rooms for expired history. Hourly is enough: retention is set in days, and a join skips
@@ -13,7 +13,7 @@ const SINCE_LEVEL: u32 = 6;
 const SEARCH_EVERY_MS: u64 = 3_600_000;
 
 impl Home {
-    /// Deletes expired messages from the histories. `now` is the home's monotonic time in milliseconds.
+    /// Proposes to delete expired messages from the rooms' histories. `now` is the home's monotonic time in milliseconds.
     pub fn trim_histories(&mut self, shard: &Shard, service: &Service, now: u64, out: &mut Vec<HomeOutput>) {
         let is_due = self.epoch.is_some() && self.settings.feature_level >= SINCE_LEVEL && now >= self.next_trim;
         let Some(before) = service.archives_since(self.time).filter(|_| is_due) else { return };

@@ -91,7 +91,7 @@ impl Home {
     }
 }
 
-/// The changes of one room that follow from a change of the whole shard.
+/// Translates a shard-wide change, such as the end of an attachment, into the changes that it causes in `room`.
 fn changes_of(change: &ShardChange, room: &Room) -> Vec<Change> {
     match change {
         ShardChange::Ended(attachment) => vec![Change::Detach { attachment: *attachment }],

@@ -1,4 +1,4 @@
-//! Tokens for the HTTP API. Meta stores only their digests, so a disk does not reveal them.
+//! Tokens for the HTTP API. Meta stores only digests of the secrets, so the data on disk reveals no secret.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,7 +7,7 @@ use sha2::{Digest, Sha256};
 use super::decide::Decided;
 use super::{Meta, MetaChange, MetaDone, MetaRefusal};
 
-/// The feature level that introduced tokens.
+/// The feature level that introduced API tokens.
 pub(super) const SINCE_LEVEL: u32 = 3;
 
 /// The maximum number of tokens. Every node keeps all of them in memory, and each API call scans them.
@@ -24,29 +24,29 @@ const DAY_SECONDS: u64 = 24 * 60 * 60;
 /// A permission of an API token.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum ApiRight {
-    /// See and change rooms, their affiliations and occupants, and invite.
+    /// Allows viewing and changing rooms, their affiliations and their occupants, and inviting users to rooms.
     Rooms,
-    /// Send messages to rooms.
+    /// Allows sending messages to rooms.
     Messages,
-    /// See and change accounts and their sessions.
+    /// Allows viewing and changing accounts and their sessions.
     Accounts,
-    /// See the state of the cluster.
+    /// Allows viewing the state of the cluster.
     Cluster,
 }
 
-/// A token, without its secret.
+/// An API token as meta stores it, without its secret.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ApiToken {
-    /// SHA-256 of the token.
+    /// The SHA-256 digest of the token's secret.
     pub digest: [u8; 32],
     /// What a caller with this token may do.
     pub may: BTreeSet<ApiRight>,
-    /// When it expires, in seconds since 1970.
+    /// When the token expires, in seconds since 1970.
     pub until: u64,
 }
 
 impl ApiRight {
-    /// All rights, each with its name.
+    /// All permissions, each with its name.
     pub const ALL: [(&'static str, ApiRight); 4] = [
         ("rooms", ApiRight::Rooms),
         ("messages", ApiRight::Messages),
@@ -54,14 +54,14 @@ impl ApiRight {
         ("cluster", ApiRight::Cluster),
     ];
 
-    /// The name of the right.
+    /// The name of this permission, such as `rooms`.
     pub fn name(self) -> &'static str {
         ApiRight::ALL.iter().find(|(_, right)| *right == self).map_or("", |(name, _)| name)
     }
 }
 
 impl ApiToken {
-    /// Creates a token with this secret. `now` is in seconds since 1970. An error names the invalid value and the valid ones.
+    /// Creates a token with the permissions `may`, valid for `days` from `now` (Unix seconds). An error says what is allowed.
     pub fn new(secret: &str, may: &[String], days: u32, now: u64) -> Result<ApiToken, String> {
         if !(1..=DAYS_MAX).contains(&days) {
             return Err(format!("a token must be valid for 1 to {DAYS_MAX} days, not {days}"));
@@ -105,7 +105,7 @@ fn rights(names: &[String]) -> Result<BTreeSet<ApiRight>, String> {
 }
 
 impl Meta {
-    /// The token with this secret, and its name, even if it has expired.
+    /// Looks up an API token by its secret, and returns its name and the token. Finds expired tokens too.
     pub fn api_token(&self, secret: &str) -> Option<(&str, &ApiToken)> {
         // The comparison need not be constant-time: its timing could leak only a digest, which does not reveal the secret.
         let digest = ApiToken::digest_of(secret);
@@ -123,7 +123,7 @@ impl Meta {
             return Err(MetaRefusal::LevelTooLow { is, needs: SINCE_LEVEL });
         }
         match self.api_tokens.get(name) {
-            // A retry: the answer to the first request was lost.
+            // An identical token exists, so this is the retry of a request whose answer was lost.
             Some(known) if known == token => return Ok((Vec::new(), MetaDone::Done)),
             Some(_) => return Err(MetaRefusal::ApiTokenExists(name.to_owned())),
             None if self.api_tokens.len() >= TOKENS_MAX => return Err(MetaRefusal::TooManyApiTokens { max: TOKENS_MAX as u32 }),

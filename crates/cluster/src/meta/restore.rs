@@ -1,4 +1,4 @@
-//! Prepares the state of a new cluster from the backup of another one.
+//! Prepares the state of a new cluster from the backup of an old cluster.
 
 use std::collections::BTreeSet;
 
@@ -16,9 +16,9 @@ const HEAD: &[u8] = b"head";
 /// The values that a restored cluster does not inherit from the old one.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct NewCluster {
-    /// Its name, a DNS label.
+    /// The new cluster's name, a DNS label.
     pub name: String,
-    /// Its CA.
+    /// The new cluster's CA.
     pub authority: Authority,
     /// The peer address of the new cluster's first node, `host:port`; empty if not yet known.
     pub peer: String,
@@ -71,7 +71,7 @@ impl Meta {
     }
 }
 
-/// The value to back up for a record of meta. The CA is blanked, because its key could issue certificates for the old cluster.
+/// The value to back up for a record of meta. Omits the CA, so that a backup cannot be used to issue node certificates.
 pub fn for_backup(key: &[u8], value: &[u8]) -> Result<Vec<u8>, Undecodable> {
     if key != HEAD {
         return Ok(value.to_vec());
@@ -100,12 +100,12 @@ pub fn with_archive(key: &[u8], value: &[u8], upto: Option<u64>) -> Result<Vec<u
     }))
 }
 
-/// The index of the last entry that changed a shard's archive; `None` unless this record is the shard's header.
+/// Reads from a shard's header record the index of the last entry that changed the archive; `None` for other records.
 pub fn archived_in(key: &[u8], value: &[u8]) -> Option<u64> {
     wire::shard::decode_head(value).ok().filter(|_| key == HEAD).map(|head| head.archived)
 }
 
-/// The highest node id in a shard's record; 0 if it contains no node id.
+/// The highest node id in a shard's state store record; 0 if the record contains no node id.
 pub fn node_in(key: &[u8], value: &[u8]) -> Result<u32, Undecodable> {
     let attachments: Vec<Attachment> = if key.starts_with(b"session/") {
         vec![sessions::decode_bound(value)?.attachment]
@@ -122,7 +122,7 @@ pub fn generation_in(key: &[u8], value: &[u8]) -> Result<u64, Undecodable> {
     Ok(if key.starts_with(GENERATION_PREFIX) { sessions::decode_generation(value)?.1 } else { 0 })
 }
 
-/// Whether a key is that of a room's header record, of which each room has exactly one.
+/// Whether `key` is the state store key of a room's header record. Each room has exactly one such record.
 pub fn is_room(key: &[u8]) -> bool {
     key.starts_with(b"room/") && key.ends_with(b"\0head")
 }

@@ -37,7 +37,7 @@ impl Shard {
         }
     }
 
-    /// The node through which a session is seated or bound in this shard.
+    /// The id of the node that has `session`, according to the session's seats or its binding in this shard.
     pub(crate) fn node_of(&self, session: &Session) -> Option<u32> {
         let mut rooms = self.rooms_by_session.get(&session.jid).into_iter().flatten();
         let seat = rooms.find_map(|room| self.seating.get(room)?.get(session).copied());

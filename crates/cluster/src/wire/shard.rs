@@ -15,15 +15,15 @@ mod proto {
 
 /// A shard's header record, which has the fields that describe the shard as a whole.
 pub struct ShardHeader {
-    /// The index of the newest `Activate`.
+    /// The log index of the newest `Activate` entry.
     pub epoch: u64,
     /// The sequence number of the newest entry within `epoch`.
     pub number: u64,
     /// The time of the newest entry.
     pub time: Timestamp,
-    /// The shard clock of the newest entry; 0 below feature level 4.
+    /// The shard clock's time at the newest entry; 0 while the feature level is below 4.
     pub clock: ClockTime,
-    /// The index of the last entry that changed an archive; 0 before the first.
+    /// The index of the last entry that changed an archive; 0 if no entry has done so.
     pub archived: u64,
     /// Whether archives are enabled.
     pub has_archives: bool,

@@ -11,25 +11,25 @@ use super::ArchivedMessage;
 pub struct Retention {
     /// Hides messages before this time.
     pub since: Option<Timestamp>,
-    /// Hides all but this number of the newest messages.
+    /// The maximum number of visible messages. The newest ones stay visible.
     pub messages_max: Option<u64>,
 }
 
 /// The part of an archive that a [`Retention`] leaves visible.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Extent {
-    /// The log index of the newest hidden message; `None` if no message is hidden.
+    /// The log index of the newest message that the retention limits hide; `None` if they hide none.
     pub after: Option<u64>,
-    /// The number of visible messages; `None` if the source lacks a part of the archive.
+    /// The number of messages within the retention limits; `None` if a part of the archive is missing.
     pub count: Option<u64>,
 }
 
-/// The range of messages to read from a source.
+/// The range of messages to read from a `MessageSource`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Wanted {
-    /// Only messages after this log index.
+    /// Includes only messages after this log index.
     pub after: Option<u64>,
-    /// Only messages before this log index.
+    /// Includes only messages before this log index.
     pub before: Option<u64>,
     /// Excludes messages before this time.
     pub since: Option<Timestamp>,
@@ -41,7 +41,7 @@ pub struct Wanted {
     pub max: usize,
 }
 
-/// A page of messages from a source.
+/// A page of messages read from a `MessageSource`.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct MessagePage {
     /// The messages, the oldest first.
@@ -62,7 +62,7 @@ pub trait MessageSource {
     fn extent(&self, retention: Retention) -> Result<Extent, Self::Damage>;
 }
 
-/// An in-memory source: the messages of one archive, oldest first.
+/// A `MessageSource` in memory: the messages of one archive, oldest first.
 pub struct InMemory<'a>(pub &'a [ArchivedMessage]);
 
 impl MessageSource for InMemory<'_> {
@@ -99,7 +99,7 @@ impl Wanted {
         }
     }
 
-    /// Whether a message is within the bounds.
+    /// Whether a message's log index and time are within this range.
     pub fn takes(&self, kept: &ArchivedMessage) -> bool {
         let time = kept.message.time;
         self.after.is_none_or(|after| kept.index > after)
@@ -112,7 +112,7 @@ impl Wanted {
 /// How many messages `scan` reads at a time. This bounds its memory use.
 pub(super) const SCANNED_AT_ONCE: usize = 100;
 
-/// Visits up to about `max` messages in the range `wanted`, page by page. Returns whether it visited the whole range.
+/// Visits the messages in `wanted`, up to `max` rounded up to whole pages. Returns whether it visited the whole range.
 pub(super) fn scan<E>(
     mut wanted: Wanted,
     max: usize,
@@ -131,7 +131,7 @@ pub(super) fn scan<E>(
     Ok(false)
 }
 
-/// A source that omits the messages which retention hides.
+/// A `MessageSource` that omits the messages beyond the archive's retention limits.
 pub(super) struct Retained<'a, S> {
     pub all: &'a S,
     pub extent: Extent,

@@ -20,13 +20,13 @@ use crate::room::{Existing, Outcome, Room};
 
 /// The feature level from which nodes can read log entries with invite tokens.
 pub(crate) const SINCE: u32 = 4;
-/// The maximum number of valid tokens per room. They stay in memory while the room exists.
+/// The maximum number of valid invite tokens per room. A room keeps its tokens in memory.
 const TOKENS_MAX: usize = 50;
 /// The default lifetime of a token in seconds: a week.
 const DELAY_DEFAULT: u32 = 7 * 86_400;
 /// The maximum lifetime of a token in seconds: a month. It limits the harm of a leaked link.
 const DELAY_MAX: u32 = 31 * 86_400;
-/// The size of a token before it is encoded, large enough that it cannot be guessed.
+/// The number of random bytes in an invite token, enough to make it unguessable.
 const TOKEN_BYTES: usize = 16;
 
 pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
@@ -143,7 +143,7 @@ pub(crate) fn apply(room: &mut Room, change: &TokenChange, entry: &Entry) -> Vec
     result.into_iter().collect()
 }
 
-/// Grants the membership before the join, so that the newcomer's presence already shows it as a member.
+/// Applies a join with an invite token. Grants membership first, so that the join presence already shows the user as a member.
 pub(crate) fn apply_admission(room: &mut Room, admission: &Admission, entry: &Entry) -> Vec<Effect> {
     if let Some(existing) = room.existing.as_deref_mut() {
         use_up(Arc::make_mut(&mut existing.invite_tokens), &admission.token);

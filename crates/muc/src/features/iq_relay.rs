@@ -1,5 +1,5 @@
-//! IQs between occupants (§17.4), which the room passes on without logging them, and the self-ping (XEP-0410), which the room
-//! answers itself.
+//! IQs between occupants (§17.4) and the self-ping (XEP-0410). The room relays the IQs without logging them, and answers a
+//! self-ping itself.
 
 use conclave_xmpp::{
     BareJid, Condition, Encoded, FullJid, Iq, IqKind, Nick, Session, Stanza, StanzaError, StanzaName, StanzaWriter, keyed_hash,

@@ -1,4 +1,4 @@
-//! Nicks: in use (§7.2.8), reserved (§7.2.2, §7.10), changed (§7.6).
+//! The rules for nick conflicts (§7.2.8), reserved nicks (§7.2.2, §7.10) and nick changes (§7.6).
 
 use std::sync::Arc;
 

@@ -66,9 +66,9 @@ pub struct NamedVersions {
 /// The current versions of a room's affiliation and presence lists, and the recent changes to those lists.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Versions {
-    /// The versions of the affiliation lists (XEP-0463).
+    /// The current version and recent changes of the affiliation lists (XEP-0463).
     pub affiliations: AffiliationVersions,
-    /// The versions of the presence list (XEP-0436).
+    /// The current version and recent changes of the presence list (XEP-0436).
     pub presences: PresenceVersions,
 }
 
@@ -92,7 +92,7 @@ impl Follows {
 }
 
 impl NamedVersions {
-    /// The versions that a client's presence names. An invalid version counts as missing.
+    /// Reads the list versions from a client's presence. An invalid version counts as missing.
     pub(crate) fn of(stanza: &Presence) -> NamedVersions {
         let read = |name, namespace, attribute| ListVersion::parse(asked(stanza, name, namespace)?.attribute(attribute)?);
         NamedVersions {
@@ -101,7 +101,7 @@ impl NamedVersions {
         }
     }
 
-    /// The version elements, which come first in the `<x/>` of a presence.
+    /// Builds the XML elements that carry these versions. They come first in the `<x/>` of a presence.
     pub(crate) fn elements(self, view: View) -> impl Iterator<Item = Element> {
         let presences = self.presences.map(|version| presences::element(presences::as_seen(version, view == View::RealJids)));
         self.affiliations.map(|until| affiliations::element(None, until)).into_iter().chain(presences)
@@ -142,7 +142,7 @@ pub(crate) fn add(
     out
 }
 
-/// The state of [`add`] while it rewrites the effects of one entry.
+/// The working state of the function [`add`] while it adds list versions to the effects of one entry.
 struct Rewriting<'a> {
     room: &'a BareJid,
     before: &'a Existing,

@@ -1,4 +1,4 @@
-//! Creates a cluster: a directory without an identity becomes the first node.
+//! Creates a cluster. A node whose data directory has no node identity yet becomes the cluster's first node.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

@@ -16,7 +16,7 @@ use super::{Inner, number_of};
 use crate::locks::Locked;
 use crate::ticks;
 
-/// How often the leader looks for silent nodes.
+/// How often the leader of meta looks for nodes whose heartbeats have stopped.
 const LOOK: Duration = Duration::from_millis(250);
 
 const ANSWER_MAX: Duration = Duration::from_secs(1);
@@ -65,7 +65,7 @@ impl HeartbeatTimer {
     }
 }
 
-/// Ends the incarnations of silent nodes, while this node leads meta.
+/// While this node leads meta, ends the incarnations of nodes whose heartbeats have stopped.
 pub(super) async fn watch(inner: Arc<Inner>) {
     let mut ticks = ticks::every(LOOK);
     loop {
@@ -93,7 +93,7 @@ async fn end(inner: &Inner, incarnation: Incarnation, why: DeathCause) {
     }
     match decide(inner, &MetaRequest::End { incarnation, why: EndReason::Silent }).await {
         Outcome::Judged { .. } => {}
-        // If this node still leads, it retries at the next tick. A new leader detects the silence itself.
+        // If this node still leads meta, it retries at the next tick. Otherwise the new leader detects the dead node.
         Outcome::NotLeader(_) | Outcome::Unknown(_) => {
             info!(node, "could not record in meta that the node is dead; retrying")
         }

@@ -7,7 +7,7 @@ use conclave_segments::planted as segments;
 
 use super::{BUGS, Bug, switch};
 
-/// The environment variable that names the bug to plant in a node.
+/// The environment variable that names a bug to plant in a node, that is, to switch on deliberately for a test.
 pub const VARIABLE: &str = "CONCLAVE_PLANTED";
 
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
@@ -24,7 +24,7 @@ pub fn names() -> Vec<&'static str> {
     names
 }
 
-/// Plants a bug in the whole process, replacing any bug planted before.
+/// Switches on the deliberate bug `name` in the whole process, and switches off any previous one.
 pub fn plant(name: &str) -> Result<(), NoSuchBug> {
     // Pass the name to every crate, because one bug may have code in several crates.
     let known = [switch::plant(name), cluster::plant(name), muc::plant(name), raft::plant(name), segments::plant(name)];
@@ -40,13 +40,13 @@ pub(crate) fn is(bug: Bug) -> bool {
     switch::is(bug)
 }
 
-/// Removes the planted bug.
+/// Switches off the deliberate bug that `plant` switched on.
 pub fn weed() {
     // No bug has the empty name, so this removes the planted bug and plants no other.
     let _ = plant("");
 }
 
-/// Plants the bug that the environment names, if it names one.
+/// Switches on the deliberate bug that `CONCLAVE_PLANTED` names, if that variable is set.
 pub fn plant_by_environment() -> Result<(), NoSuchBug> {
     match std::env::var(VARIABLE) {
         Ok(name) => plant(&name),

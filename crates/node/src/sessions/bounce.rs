@@ -18,7 +18,7 @@ use crate::sessions::hub::Hub;
 use crate::sessions::session::ack_counter::Turn;
 use crate::telemetry::metrics::Refused;
 
-/// Bounces the stanzas from other users that the client of an ended session never read.
+/// Call when `session` has ended. Bounces the stanzas that other users sent to it and that its client never read.
 pub(crate) async fn give_back(hub: &Hub, session: &Session, unread: Vec<Outgoing>) {
     for outgoing in unread {
         if let Outgoing::Whole(stanza) = outgoing {
@@ -55,7 +55,7 @@ pub(crate) fn whispers(session: &Session, rooms: &BareJid, unread: Vec<Outgoing>
 pub(crate) async fn bounce(hub: Weak<Hub>, mut bounces: mpsc::Receiver<Bounce>) {
     let unanswered = Arc::new(Semaphore::new(UNANSWERED_MAX));
     while let Some(Bounce { session, stanza, why }) = bounces.recv().await {
-        // The semaphore is never closed.
+        // Acquiring cannot fail, because the semaphore is never closed.
         let permit = unanswered.clone().acquire_owned().await.ok();
         let Some(hub) = hub.upgrade() else { return };
         if why == Undelivered::Crowded {
@@ -79,7 +79,7 @@ pub(crate) async fn bounce(hub: Weak<Hub>, mut bounces: mpsc::Receiver<Bounce>) 
 /// The request that delivers a bounce error to the original sender.
 struct WayBack {
     from: FullJid,
-    /// The account or room whose shard gets the request.
+    /// The account or room whose shard gets the request `ask`.
     at: BareJid,
     ask: RequestKind,
 }
@@ -91,7 +91,7 @@ fn bounced(stanza: Stanza, why: Undelivered) -> Option<(FullJid, Stanza)> {
     }
     let error = match why {
         Undelivered::Crowded => StanzaError::wait("the recipient's queue is full; try again later"),
-        // RFC 6121 §8.5.3.2.
+        // RFC 6121 §8.5.3.2 prescribes this error for a stanza to a full JID that has no session.
         Undelivered::Gone => StanzaError::new(Condition::ServiceUnavailable)
             .text("the recipient has just disconnected; whether the stanza was delivered is not known"),
     };

@@ -32,7 +32,7 @@ use crate::shards::home_terms::HomeTerms;
 use crate::telemetry::metrics::Metrics;
 use crate::vital;
 
-/// Timeout for a shard's answer to a query of the node itself, such as a list of rooms.
+/// How long the node waits for a shard to answer one of the node's own queries, such as for a list of rooms.
 const LIST_MAX: Duration = Duration::from_secs(5);
 
 /// The first feature level at which a home can return one page of its rooms instead of all.
@@ -42,7 +42,7 @@ const PAGES_SINCE: u32 = 4;
 /// by then.
 const HOMELESS_MAX: Duration = Duration::from_secs(2);
 
-/// A home's decision; `None` if the outcome is unknown.
+/// Receives a home's decision about a request, or `None` if the outcome is unknown.
 pub type HomeDecision = oneshot::Receiver<Option<Verdict>>;
 
 /// Routes requests to the edges, and holds the parts of the node that all sessions share. It contains no rules of its own.
@@ -191,8 +191,8 @@ impl Hub {
         0..self.map.shards()
     }
 
-    /// Tells this node's occupants of the rooms in `shards` that the service is shutting down. Returns when the notice is in the
-    /// queues of all their sessions.
+    /// Tells this node's sessions in the rooms of `shards` that the service is shutting down. Returns when the notice is queued
+    /// for each of those sessions.
     pub async fn end_service(&self, shards: impl IntoIterator<Item = u16>) {
         let tell = |shard: u16| {
             let (told, is_told) = oneshot::channel();
@@ -219,7 +219,7 @@ impl Hub {
         self.terms.borrow().service.clone()
     }
 
-    /// The requested page of the public rooms of all shards. The error lists the unreachable shards.
+    /// Lists the public rooms of all shards, and returns the page that `query` asks for. `Err` lists the unreachable shards.
     pub async fn room_page(&self, query: &RoomQuery) -> Result<RoomPage, Vec<u16>> {
         let shares = self.pages(&query.of_a_share(self.map.shards().into())).await?;
         let page = query.join(&shares);

@@ -49,7 +49,7 @@ impl Meter {
         }
     }
 
-    /// Until when the server must not read from the session; `None` if it is within its limit.
+    /// The time until which the server must not read from the session; `None` if the session is within its rate limit.
     pub fn pause(&self) -> Option<Instant> {
         if self.pace.per_second == 0 {
             return None;

@@ -89,7 +89,7 @@ async fn first_in_line(replica: &Replica, gone: NodeId, round: usize) -> NodeId 
     answers.into_iter().flatten().max().map_or(replica.node, |(_, _, first)| first)
 }
 
-/// Learns a survivor's last log id from its reply to a dummy pre-vote. The outer `None` means that it did not answer.
+/// Gets the last log id of the node `survivor` by sending it a dummy pre-vote. The outer `None` means that it did not answer.
 async fn ask(replica: &Replica, survivor: NodeId) -> Option<Option<LogId>> {
     let mut client = replica.transport.client(survivor)?;
     let vote = replica.vote();

@@ -30,7 +30,7 @@ impl LeaderWatch {
         Self { replica, changes, last: None }
     }
 
-    /// The current leader. Never [`Leader::Us`] if another node can have been elected.
+    /// The current leader. Returns [`Leader::Us`] only while it is certain that no other node has been elected.
     pub fn now(&self) -> Leader {
         view(&self.replica).leader()
     }
@@ -125,7 +125,7 @@ fn view(replica: &Replica) -> View {
         let (leases, now) = (replica.leases(), Instant::now());
         leases.is_supported(vote, now) || leases.confirmed(vote, acknowledged).is_some_and(|at| now < at + replica.timing.lease())
     };
-    // The only voter needs no confirmation, because no other node can be elected.
+    // If this node is the only voter, it needs no majority's confirmation, because no other node can be elected.
     if is_alone || is_confirmed() {
         View::Known(Leader::Us(Leadership { term: vote.leader_id().term, node: us }))
     } else {

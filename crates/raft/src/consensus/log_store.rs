@@ -44,7 +44,7 @@ impl GroupLog {
         Self { log, group }
     }
 
-    /// Deletes everything but the vote and the last log id. Deletes nothing if the last log id cannot be read.
+    /// Deletes the group's log, but keeps its vote and last log id. Deletes nothing if the last log id cannot be read.
     pub async fn forget(&self) -> io::Result<()> {
         if let Some(vote) = self.log.slot(self.group, VOTE) {
             self.set(FORGOTTEN, u64::from(self.group), vote).await;
@@ -73,14 +73,14 @@ impl GroupLog {
         }
     }
 
-    /// Drops the entries from this index on, and waits for the sync: the next append or snapshot installation may rely on it.
+    /// Drops the entries from index `from` on. Waits until that is on disk, as the next append or snapshot may rely on it.
     async fn truncate(&self, from: u64) -> io::Result<()> {
         let (done, synced) = sync_signal();
         self.log.truncate(self.group, from, done).map_err(io::Error::other)?;
         synced.await.map_err(|_| io::Error::other("the log has been closed"))
     }
 
-    /// Waits until everything that was written before is on disk.
+    /// Waits until all earlier writes to the log are on disk.
     pub async fn on_disk(&self) -> io::Result<()> {
         self.truncate(u64::MAX).await
     }
@@ -126,7 +126,7 @@ impl GroupLog {
     }
 }
 
-/// The entries of a group from this index on, for inspection: as many as fit into `bytes_max`, and at least one if there is any.
+/// Reads a group's entries from index `from` on, for inspection. Stops at `bytes_max`, but never omits the first entry.
 pub(crate) fn entries(log: &Log, group: u32, from: u64, bytes_max: usize) -> io::Result<Vec<InspectedEntry>> {
     let entries = GroupLog::new(log.clone(), group).read(from, u64::MAX, bytes_max)?;
     let inspected = entries.into_iter().map(|entry| InspectedEntry {

@@ -25,7 +25,7 @@ const LAG_MAX: u64 = 1000;
 /// How long a promotion waits for the learner to get within `LAG_MAX` entries of the leader.
 const CATCH_UP_MAX: Duration = Duration::from_secs(60);
 
-/// A change that is not committed within this time has an unknown outcome.
+/// The timeout for committing a membership change. After it, the change's outcome is reported as unknown.
 const CHANGE_MAX: Duration = Duration::from_secs(30);
 
 pub(crate) async fn add_learner(replica: &Arc<Replica>, node: NodeId) -> Result<(), NotCommitted> {
@@ -106,7 +106,7 @@ async fn begin(replica: &Arc<Replica>) -> Result<MutexGuard<'_, ()>, NotCommitte
     Ok(alone)
 }
 
-/// Returns the voters, and all members including learners.
+/// Returns two sets: the group's voters, and all its members including learners.
 fn members(replica: &Replica) -> (BTreeSet<NodeId>, BTreeSet<NodeId>) {
     let metrics = replica.server.borrow_watched();
     let voters = metrics.membership_config.voter_ids().map(NodeId).collect();
@@ -222,7 +222,7 @@ async fn change(replica: &Replica, change: Change, retain: bool) -> Result<(), N
     }
 }
 
-/// The voters of the final configuration, if the latest membership known to this node is a joint one.
+/// If this node sees the group in joint consensus, the voters of the new configuration; otherwise `None`.
 fn voters_in_the_end(replica: &Replica) -> Option<BTreeSet<u64>> {
     let metrics = replica.server.borrow_watched();
     let both = metrics.membership_config.get_joint_config();

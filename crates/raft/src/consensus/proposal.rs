@@ -1,4 +1,4 @@
-//! Queues proposals in the order of the calls, and reports their outcomes.
+//! Queues proposals in the order in which they are submitted, and reports their outcomes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,10 +20,10 @@ pub const PROPOSAL_BYTES_MAX: usize = 512 * 1024;
 /// The maximum bytes of pending proposals per group. A proposal that would exceed it waits.
 pub(crate) const IN_FLIGHT_BYTES_MAX: usize = 8 * 1024 * 1024;
 
-/// The bytes added to each proposal's size, so that the byte limit also bounds the number of proposals.
+/// The bytes added to each proposal's size, so that `IN_FLIGHT_BYTES_MAX` also bounds the number of proposals.
 const ENTRY_BYTES: usize = 256;
 
-/// After this time, the outcome is reported as unknown: an unreachable majority may or may not have the entry.
+/// The timeout of a proposal. Its outcome is then unknown, because an unreachable majority may or may not have the entry.
 const OUTCOME_MAX: Duration = Duration::from_secs(5);
 
 type Receiver = openraft::alias::OneshotReceiverOf<Types, ClientWriteResult<Types>>;
@@ -48,7 +48,7 @@ impl Proposed {
         tokio::time::timeout(OUTCOME_MAX, self.settled()).await.unwrap_or_else(|_| Err(unknown()))
     }
 
-    /// Like `outcome`, but without a timeout. For callers that detect a stalled group themselves.
+    /// Waits for the proposal's outcome without a timeout. For callers that detect a stalled group themselves.
     pub async fn settled(self) -> Result<u64, NotCommitted> {
         match self.outcome.await {
             Ok(Ok(written)) => Ok(written.log_id.index),

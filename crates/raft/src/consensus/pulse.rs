@@ -1,4 +1,4 @@
-//! A pulse is one message to a peer that replaces the heartbeats of all groups led here. [`super::leases`] has the rules.
+//! A pulse is one message to a peer that replaces the heartbeats of all groups that this node leads. See [`super::leases`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -21,10 +21,10 @@ use crate::{GroupId, NodeId};
 /// The number of pulses between two checks that openraft still responds in each group that this node leads.
 const CORE_ASKED_EVERY: u64 = 5;
 
-/// The groups that a pulse to one peer lists.
+/// The groups in a pulse to one peer: for each, the local replica and the group's item in the pulse message.
 type Named = Vec<(Arc<Replica>, wire::Led)>;
 
-/// Sends the pulses of a node, and looks for leaders whose pulses have stopped.
+/// Sends this node's pulses, and starts a failover in each group whose leader has stopped sending pulses.
 pub(crate) async fn run(node: Arc<Inner>) {
     let mut beats = interval(node.settings.timing.pulse());
     beats.set_missed_tick_behavior(MissedTickBehavior::Skip);

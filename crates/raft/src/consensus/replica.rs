@@ -1,4 +1,4 @@
-//! A group's replica on this node: openraft's handle and our own state for it.
+//! A group's replica on this node: the openraft instance, and the state that this crate keeps beside it.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -27,7 +27,7 @@ pub(crate) struct Replica {
     pub group: GroupId,
     pub raft: Raft,
     pub metrics: Metrics,
-    /// The part of the metrics that seldom changes.
+    /// The part of openraft's metrics that seldom changes, such as the vote, the leader and the membership.
     pub server: ServerMetrics,
     pub leases: Arc<std::sync::Mutex<Leases>>,
     pub timing: Timing,
@@ -51,7 +51,7 @@ pub(crate) struct Replica {
     pub voted_before: Option<Instant>,
     /// If this node once deleted its replica of the group, the last log id of that replica.
     pub forgotten_last: Option<LogId>,
-    /// The snapshot that the leader is sending.
+    /// The snapshot that this replica is receiving from the leader, with the snapshot's name.
     pub incoming: Mutex<Option<(String, Incoming)>>,
     /// Serialises the membership changes that this node starts.
     pub membership: Mutex<()>,
@@ -60,7 +60,7 @@ pub(crate) struct Replica {
 }
 
 impl Replica {
-    /// Lock order: never call this while the metrics are borrowed.
+    /// Locks the leases. To avoid a deadlock, never call this while openraft's metrics are borrowed.
     pub fn leases(&self) -> MutexGuard<'_, Leases> {
         held(&self.leases)
     }
@@ -90,7 +90,7 @@ impl Replica {
         sorted(self.server.borrow_watched().membership_config.voter_ids())
     }
 
-    /// Whether a lease granted before the restart could still be valid.
+    /// Whether this replica started so recently that a lease from before its restart could still be valid.
     pub fn may_have_granted_lease(&self) -> bool {
         self.voted_before.is_some_and(|started| started.elapsed() < self.timing.election_max)
     }
@@ -101,13 +101,13 @@ impl Replica {
         self.forgotten_last > last
     }
 
-    /// Whether leadership is being handed over.
+    /// Whether this node is handing the group's leadership over to another node.
     pub fn is_leaving(&self) -> bool {
         self.leaving.load(Ordering::Acquire) > 0
     }
 
-    /// Writes checkpoints until the group stops: at once after enough entries, and otherwise at each multiple of `interval` after
-    /// `began`. All groups of a node share `began`, so they write together.
+    /// Writes checkpoints until the group stops. A checkpoint is due when enough entries are unsaved, and every `interval`
+    /// counted from `began`. All groups of a node share `began`, so their periodic checkpoints coincide.
     pub async fn checkpoints(self: Arc<Self>, began: Instant, interval: Duration) {
         while self.stop.run_until_cancelled(self.next_checkpoint(began, interval)).await == Some(true) {}
     }
@@ -140,7 +140,7 @@ impl Replica {
     pub async fn shutdown(&self) {
         self.stop.cancel();
         let _ = self.raft.shutdown().await;
-        // Wait for a checkpoint or snapshot installation in progress. None begins after the stop.
+        // Wait for any checkpoint or snapshot installation in progress. No new one begins once `stop` is cancelled.
         drop(self.saving.lock().await);
     }
 }

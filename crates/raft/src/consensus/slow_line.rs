@@ -29,7 +29,7 @@ impl Trial {
     }
 }
 
-/// On each of these links, the first append takes longer than a heartbeat interval.
+/// Each link in this test is so slow that the first append takes longer than a heartbeat interval.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_replica_behind_a_slow_line_catches_up() {
     let lines = [

@@ -106,7 +106,7 @@ pub(crate) async fn start(node: &Arc<Inner>, group: GroupId, mine: &Mine) -> Res
     tokio::spawn(follow_changes(replica.clone()));
     tokio::spawn(watch_core(node.failure.clone(), replica.clone()));
     if replica.voters() == [node.id] {
-        // No other node could be leader, so there is nothing to wait for.
+        // This node is the only voter, so it starts the election without waiting for a timeout.
         let _ = replica.raft.trigger().elect(false).await;
     }
     Ok((replica, applied))

@@ -19,7 +19,7 @@ const SILENT_MAX: Duration = Duration::from_secs(2);
 /// How long compaction waits for a group's checkpoint. After that, it skips the group.
 const CHECKPOINT_MAX: Duration = Duration::from_secs(5);
 
-/// The pause between checks whether a purge has happened. After `PURGE_MISSES_MAX` failed checks, the purge is left for later.
+/// How often compaction checks whether a group has purged its log. It stops waiting after `PURGE_MISSES_MAX` checks.
 const PURGE_PAUSE: Duration = Duration::from_millis(5);
 const PURGE_MISSES_MAX: u32 = 20;
 

@@ -43,7 +43,7 @@ impl Run {
         Self { group, first, segment, places: vec![place] }
     }
 
-    /// Adds an entry if it directly follows the run. Returns whether it did.
+    /// Adds an entry to this `Run` if it directly follows the last one, in the log and in the file. Returns whether it did.
     pub fn extend(&mut self, group: u32, index: u64, place: EntryLocation) -> bool {
         let is_next = group == self.group
             && index == self.first + self.places.len() as u64
@@ -54,7 +54,7 @@ impl Run {
         is_next
     }
 
-    /// The size of the run's entries, including their headers.
+    /// The total size of the entries in this `Run`, including their headers.
     pub fn bytes(&self) -> usize {
         self.places.iter().map(|place| place.whole() as usize).sum()
     }

@@ -104,7 +104,7 @@ fn save_waiting(shared: &Shared) {
         Ok(saved)
     });
     let Ok(saved) = saved else {
-        // The database was closed, so no caller waits for its checkpoints.
+        // The state store was closed. Discard the queued checkpoints, because no caller waits for them any more.
         drop(shared.queue.take());
         return;
     };

@@ -1,4 +1,4 @@
-//! The hash of a group's whole state, updated incrementally as pairs change.
+//! The hash of a group's whole state, updated incrementally as key-value pairs change.
 
 use std::fmt;
 
@@ -15,7 +15,7 @@ impl StateHash {
     /// The size of the encoded hash in bytes.
     pub const BYTES: usize = 32;
 
-    /// The hash of a state with only this pair.
+    /// The hash of a state that contains only this key-value pair.
     pub(super) fn of_pair(key: &[u8], value: &[u8]) -> StateHash {
         let mut digest = Sha256::new();
         for part in [key, value] {
@@ -25,7 +25,7 @@ impl StateHash {
         StateHash::from_bytes(digest.finalize().into())
     }
 
-    /// Adds the hash of inserted pairs.
+    /// Updates the hash after an insertion. `other` is the hash of the inserted key-value pairs.
     pub(super) fn add(&mut self, other: StateHash) {
         let mut carry = false;
         for (limb, other) in self.0.iter_mut().zip(other.0) {
@@ -35,7 +35,7 @@ impl StateHash {
         }
     }
 
-    /// Subtracts the hash of removed pairs.
+    /// Updates the hash after a removal. `other` is the hash of the removed key-value pairs.
     pub(super) fn subtract(&mut self, other: StateHash) {
         let mut borrow = false;
         for (limb, other) in self.0.iter_mut().zip(other.0) {

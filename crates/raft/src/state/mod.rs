@@ -48,7 +48,8 @@ pub(crate) fn check_formats(dir: &Path) -> Result<(), StateError> {
 /// The maximum bytes of a key. The longest real keys consist of a few JID parts of 255 bytes each.
 pub(crate) const KEY_BYTES_MAX: usize = 1024;
 
-/// The maximum bytes of a value, several hundred times what a room needs. Both sides of a transfer hold a whole value in memory.
+/// The maximum bytes of a value, several hundred times what a room needs. It bounds memory: in a snapshot transfer, the sender
+/// and the receiver each hold a whole value.
 pub(crate) const VALUE_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 /// The maximum bytes of a checkpoint's metadata, enough for a membership of about forty nodes with addresses. The metadata and

@@ -1,4 +1,4 @@
-//! Performs all writes to the database, one at a time.
+//! Performs all writes to the state store, one at a time.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -18,7 +18,7 @@ const SWEEP_KEYS: usize = 1000;
 pub(super) struct Writer {
     pub(super) database: Database,
     saves: Saves,
-    /// The number of batches ever written to the database.
+    /// The number of batches ever written to the state store.
     count: u64,
     heads: BTreeMap<u32, Head>,
     /// The number for the next copy of a group's state. It is higher than that of every stored copy.

@@ -19,7 +19,7 @@ impl Complaints {
         Self { interval, said: Mutex::default() }
     }
 
-    /// Logs a warning, unless the same one was logged within the interval.
+    /// Logs a warning about `who`, unless the same warning was logged less than `self.interval` ago.
     pub fn warn(&self, who: impl Display, what: &str) {
         let who = who.to_string();
         if self.is_due(&who, what) {

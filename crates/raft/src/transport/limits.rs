@@ -34,13 +34,13 @@ pub(crate) struct TransportLimits {
     /// link, every call would time out. The limit fits two appends of maximum size, so one can travel while the peer handles the
     /// other.
     pub long_bytes_max: usize,
-    /// Messages of at least this size count against `long_bytes_max`. Shorter ones never wait.
+    /// Messages of at least this size count against the in-flight limit `long_bytes_max`. Shorter ones bypass that limit.
     pub long_bytes_min: usize,
     /// The limit of unsent bytes in the kernel (`TCP_NOTSENT_LOWAT`). Pings and heartbeats queue behind those bytes.
     pub unsent_bytes_max: u32,
     /// The interval between HTTP/2 pings.
     pub ping_interval: Duration,
-    /// The timeout of a ping, after which the connection is closed. It must outlast the stalls of a busy machine.
+    /// The connection is closed if a ping goes unanswered for this long. This must exceed the stalls of a busy machine.
     pub ping_max: Duration,
     /// TCP closes the connection if sent data stays unacknowledged for this long (`TCP_USER_TIMEOUT`).
     pub silence_max: Duration,

@@ -54,11 +54,11 @@ use peers::Peers;
 /// Identifies the current run of this node's process.
 #[derive(Debug, Clone)]
 pub(crate) struct Life {
-    /// A random id, generated with the data directory.
+    /// The data directory's random id, generated when the directory was created.
     pub storage: [u8; 16],
     /// The number of times that a node has started on this data directory, including this start.
     pub incarnation: u64,
-    /// A random id of this run, generated at startup.
+    /// A random id of this run of the process, generated at startup.
     pub life: [u8; 16],
 }
 
@@ -67,11 +67,11 @@ pub(crate) struct Life {
 pub struct Caller {
     /// The peer's id.
     pub node: NodeId,
-    /// The number of starts of the peer, including the current one.
+    /// How many times the peer has started, including this start. This is not the incarnation that meta assigns.
     pub incarnation: u64,
 }
 
-/// All connections of a node. Dropping it closes them, and the listener.
+/// All of a node's connections to its peers. Dropping the transport closes the connections and the listener.
 pub(crate) struct Transport {
     local: Arc<Local>,
     peers: Arc<Peers>,
@@ -130,7 +130,7 @@ impl Transport {
         Some(client.max_decoding_message_size(bytes_max).max_encoding_message_size(bytes_max))
     }
 
-    /// A channel for other services' calls to a peer. `None` if the node is not a peer.
+    /// A channel to the peer `node` for gRPC services other than Raft. `None` if `node` is not a peer.
     pub fn channel(&self, node: NodeId) -> Option<Channel> {
         let peer = self.peers.get(node)?;
         let origin = Authority::from_maybe_shared(identity::name(&self.local.cluster, node)).ok()?;
@@ -158,7 +158,7 @@ impl Transport {
         self.local.deaths.subscribe()
     }
 
-    /// Whether a peer is proven dead. A new connection in either direction clears that.
+    /// Whether a peer is proven dead. The peer counts as alive again once either node connects to the other.
     pub fn is_dead(&self, node: NodeId) -> bool {
         self.peers.get(node).is_some_and(|peer| peer.is_dead())
     }

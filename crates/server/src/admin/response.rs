@@ -10,7 +10,7 @@ use super::operations::tokens::TokenLine;
 use super::rooms::{AffiliationLine, IdleRoomLine, ModerationLine, OccupantLine, OptionLine, RoomRow, RoomShown, UserRoomLine};
 use super::startup::Starting;
 
-/// A response of the node. `account` and `room` are bare JIDs. In a page, `more` is true if rows follow the last one.
+/// A response on the admin socket. `account` and `room` are bare JIDs. In paged lists, `more` is true if another page follows.
 #[derive(Serialize, Deserialize, PartialEq, Eq, Debug)]
 #[serde(tag = "answer", rename_all = "snake_case")]
 pub enum AdminResponse {
@@ -24,7 +24,7 @@ pub enum AdminResponse {
     Accounts { accounts: Vec<String>, more: bool },
     /// The response to `ClusterStatus`.
     Cluster(ClusterStatus),
-    /// The token with which one new node can join.
+    /// The token with which one new node can join the cluster.
     Invited { token: String },
     /// The response to `Drain` and `Remove`. Meta has committed the request, but the drain or removal has yet to happen.
     Decided,
@@ -36,7 +36,7 @@ pub enum AdminResponse {
     /// The response to `Undrain`, which restarts a drained node. `ending` is the node's incarnation before that restart, or
     /// `None` if the node is not drained.
     Undrains { ending: Option<u32> },
-    /// Sorted by time.
+    /// A list of node events, sorted by time.
     Events { events: Vec<NodeEvent> },
     /// Announces a backup, whose bytes follow this response on the socket.
     BackupFollows,
@@ -49,33 +49,33 @@ pub enum AdminResponse {
     /// The old and the new value of a setting. The change is committed, and takes effect on each node when that node applies the
     /// entry.
     Set { from: String, to: String },
-    /// A page, sorted by address.
+    /// A page of rooms, sorted by JID.
     Rooms { rooms: Vec<RoomRow>, more: bool },
     /// The response to `RoomShow`.
     Room(RoomShown),
-    /// The destruction is committed.
+    /// The room's destruction is committed.
     RoomDestroyed { room: String },
     /// A room's options, in the order of its configuration form.
     Options { options: Vec<OptionLine> },
-    /// A page, sorted by JID.
+    /// A page of a room's affiliations, sorted by JID.
     Affiliations { affiliations: Vec<AffiliationLine>, more: bool },
-    /// A page, sorted by nick.
+    /// A page of a room's occupants, sorted by nick.
     Occupants { occupants: Vec<OccupantLine>, more: bool },
-    /// A page, oldest first.
+    /// A page of a room's moderation actions, oldest first.
     Moderations { moderations: Vec<ModerationLine>, more: bool },
-    /// A page, sorted by address.
+    /// A page of idle rooms, sorted by JID.
     IdleRooms { rooms: Vec<IdleRoomLine>, more: bool },
-    /// A page, sorted by address.
+    /// A page of one user's rooms, sorted by JID.
     RoomsOfUser { rooms: Vec<UserRoomLine>, more: bool },
-    /// The change or the message is committed.
+    /// A change of the room, or a message to the room, is committed.
     RoomChanged { room: String },
     /// `fits` is true if the account exists and has this password.
     Checked { fits: bool },
-    /// A page, sorted by JID.
+    /// A page of sessions, sorted by JID.
     Sessions { sessions: Vec<SessionLine>, more: bool },
     /// The number of sessions that were closed.
     SessionsEnded { sessions: u64 },
-    /// The secret of a new API token, which cannot be read again.
+    /// The secret of a new API token. Only this response reveals the secret.
     TokenMade { token: String },
     /// All API tokens, sorted by name.
     Tokens { tokens: Vec<TokenLine> },
@@ -85,10 +85,10 @@ pub enum AdminResponse {
     Refused { reason: Reason, text: String },
 }
 
-/// The result of a handler.
+/// The result of handling an admin request.
 pub type AdminResult = Result<AdminResponse, AdminError>;
 
-/// The error of a handler. It is sent as `AdminResponse::Refused`.
+/// The failure of an admin request. It is sent as `AdminResponse::Refused`.
 #[derive(Debug)]
 pub struct AdminError {
     pub reason: Reason,
@@ -120,7 +120,7 @@ pub struct SettingLine {
     pub value: String,
 }
 
-/// A running node.
+/// The status of a running node.
 #[derive(Serialize, Deserialize, PartialEq, Eq, Debug)]
 pub struct NodeStatus {
     pub pid: u32,
@@ -136,7 +136,7 @@ pub struct NodeStatus {
 #[derive(Clone, Copy, Serialize, Deserialize, PartialEq, Eq, Debug)]
 #[serde(rename_all = "snake_case")]
 pub enum Reason {
-    /// This version cannot parse the request.
+    /// The node's version of Conclave cannot parse the request.
     Malformed,
     /// An argument, such as a name or a password, is not acceptable.
     Invalid,

@@ -21,7 +21,7 @@ use super::{DOMAIN, DevError, SERVICE_DOMAIN, write_file};
 /// All names by which a client may reach a node.
 const NAMES: [&str; 4] = [DOMAIN, SERVICE_DOMAIN, "127.0.0.1", "::1"];
 
-/// The validity period. Some clients reject more than 825 days.
+/// How long the generated certificates are valid. Some clients reject a validity of more than 825 days.
 const LIFETIME: Duration = Duration::from_secs(820 * 24 * 3600);
 
 /// Certificates that expire within this time are replaced.

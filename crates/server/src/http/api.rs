@@ -61,7 +61,7 @@ const LAST_ANSWER_MAX: Duration = Duration::from_secs(30);
 /// The size limit of the request line and headers. It fits two JIDs of maximum length, even if fully percent-encoded.
 const HEAD_BYTES_MAX: usize = 32 * 1024;
 
-/// The maximum number of headers in a request. Proxies add some.
+/// The maximum number of headers in a request. It leaves room for the headers that proxies add.
 const HEADERS_MAX: usize = 64;
 
 /// Serves the API on this socket until the node shuts down.

@@ -20,7 +20,7 @@ pub async fn follow(mut stage: watch::Receiver<StartStage>) {
     }
     let mut waits = match timeout(READY_AFTER, stage.wait_for(|stage| *stage == StartStage::Serves)).await {
         Ok(Ok(_)) => false,
-        // The start has failed.
+        // The channel is closed, so the node has failed to start.
         Ok(Err(_)) => return,
         Err(_) => true,
     };

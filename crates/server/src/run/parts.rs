@@ -50,7 +50,7 @@ pub(super) struct Parts {
     pub metrics: Arc<Metrics>,
 }
 
-/// Starts the parts in dependency order.
+/// Starts the parts of a node in dependency order: the cluster, the shards, the edges.
 pub(super) async fn start(
     settings: &Settings,
     addresses: &Addresses,

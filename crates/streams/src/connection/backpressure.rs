@@ -21,10 +21,10 @@ const AHEAD_BYTES_MAX: usize = 256 * 1024;
 /// may push out stanzas that a resumption needs.
 const ACKNOWLEDGED_WITHIN: Duration = Duration::from_secs(5);
 
-/// The read-ahead state of a connection with stream management, while a stanza is held back.
+/// While backpressure holds a client's stanza back, the connection reads ahead for XEP-0198 acks. This is the state for that.
 #[derive(Default)]
 pub(super) struct Ahead {
-    /// The bytes read since the first stanza was held back.
+    /// The bytes read from the client since the connection began to hold its stanzas back.
     bytes: usize,
     patience: Patience,
 }
@@ -61,7 +61,7 @@ impl Ahead {
         }
     }
 
-    /// The deadline for the client's next acknowledgement; `None` once it has timed out. The first call starts the timeout.
+    /// The deadline for the client's next acknowledgement; `None` after a timeout. The first call sets the deadline.
     pub fn deadline(&mut self) -> Option<Instant> {
         if let Patience::Unused = self.patience {
             self.patience = Patience::Until(Instant::now() + ACKNOWLEDGED_WITHIN);
@@ -95,7 +95,7 @@ impl Connection {
         acknowledged.map(|has| Action::Manage(Managing::Acknowledged(has)))
     }
 
-    /// Whether the first action is a stanza that has to wait.
+    /// Whether the next queued action is a client's stanza that must wait, for outbound capacity or for the rate limit.
     pub(super) fn is_held(&self) -> bool {
         let (Some(Action::Stanza(stanza)), Some(session)) = (self.actions.front(), &self.session) else { return false };
         let outbound = session.handle().outbound();

@@ -12,11 +12,11 @@ use tokio::time::timeout;
 
 use super::{Connection, Done};
 
-/// Timeout for a client to accept the last bytes. The same timeout then applies to closing TLS and TCP.
+/// How long a closing connection waits for the client to accept the last bytes, and then again for TLS and TCP to close.
 pub(super) const FAREWELL_MAX: Duration = Duration::from_millis(500);
 
-/// The most bytes that the server reads and discards while it closes a connection. That covers what a client may have in flight.
-/// If a client sends more, its connection may be reset.
+/// The maximum number of bytes that the server reads and discards while it closes a connection. That covers what a client may
+/// have in flight. If a client sends more, its connection may be reset.
 const UNDER_WAY_MAX: u64 = 256 * 1024;
 
 /// When a stream ends with an error, how long a slow client gets to read the rest of a half-written stanza. The error can only
@@ -44,8 +44,8 @@ impl Connection {
         served
     }
 
-    /// Closes our side, and waits until the client has closed its own. Reads the client's bytes in flight, because closing with
-    /// unread bytes resets the connection, and the client could lose our last bytes.
+    /// Closes the server's side of the connection, and discards input until the client closes its side. Closing a socket with
+    /// unread input would reset the connection, and the client could lose the server's last bytes.
     async fn close(&mut self) -> io::Result<()> {
         self.io.shutdown().await?;
         // A stopping node does not wait for the client to close, and reads only the bytes that have arrived. The node must exit

@@ -23,8 +23,8 @@ pub const UNACKNOWLEDGED_MAX: Duration = Duration::from_secs(60);
 /// Lost whitespace is retransmitted.
 pub(crate) const BLANK_AFTER: Duration = Duration::from_secs(120);
 
-/// Like `BLANK_AFTER`, for WebSocket, where the keepalive is a ping frame. It is shorter, because nginx closes a connection that
-/// is idle for a minute.
+/// How long a WebSocket client may be silent before it gets a WebSocket ping as a keepalive. This is shorter than `BLANK_AFTER`,
+/// because nginx closes a connection that is idle for a minute.
 pub(crate) const WEB_BLANK_AFTER: Duration = Duration::from_secs(45);
 
 pub(super) fn bound_it(tcp: &TcpStream) -> io::Result<()> {
@@ -69,7 +69,7 @@ impl Silence {
         Silence { began, blank: None, ping: None }
     }
 
-    /// The next step and its time, if the client stays silent.
+    /// When and how the server acts next if the client stays silent. `blank_after` is the keepalive interval.
     pub fn next(&self, blank_after: Duration, pings: Option<Pings>) -> (Instant, Measure) {
         let blank = self.blank.unwrap_or(self.began) + blank_after;
         let other = pings.map(|pings| match self.ping {

@@ -1,4 +1,4 @@
-//! Moves bytes from a client's socket to the stream machine, and from the session's queue to the socket.
+//! Moves bytes from a client's socket to the XMPP `Stream`, and from the session's queue to the socket.
 
 use std::collections::VecDeque;
 use std::future::poll_fn;
@@ -23,7 +23,7 @@ use super::close::{FAREWELL_MAX, SLOW_FAREWELL_MAX};
 use super::refusals::session_ended;
 use super::stream_management::{Managed, is_claimed};
 
-/// The most bytes in one read. The buffer is on the stack, so that an idle connection holds none.
+/// The maximum number of bytes in one read. The buffer is on the stack, so that an idle connection holds no buffer.
 const READ_BYTES_MAX: usize = 16 * 1024;
 
 /// Timeout for writing one batch. It is long enough for a slow network, and catches a client that never reads. It fires shortly
@@ -61,8 +61,7 @@ pub(super) async fn write_outgoing(
     Ok(Some(error))
 }
 
-/// Reads the available bytes into the stream machine, and returns their number. Cancel-safe: it consumes no bytes unless it
-/// returns.
+/// Feeds the bytes available on `io` to `stream`, and returns how many it read. Cancel-safe: a cancelled call consumes no bytes.
 pub(super) async fn read(io: &mut Io, stream: &mut Stream, actions: &mut VecDeque<Action>) -> io::Result<usize> {
     poll_fn(|cx| {
         let mut space = [MaybeUninit::uninit(); READ_BYTES_MAX];

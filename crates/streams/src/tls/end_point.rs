@@ -44,7 +44,7 @@ fn hashed<Hash: Digest>(certificate: &[u8]) -> Vec<u8> {
     Hash::digest(certificate).to_vec()
 }
 
-/// Reads the second of a certificate's three fields: content, signature algorithm, and signature (RFC 5280 §4.1).
+/// Reads a certificate's signature algorithm, the field between its content and its signature (RFC 5280 §4.1).
 fn signature_algorithm(certificate: &[u8]) -> ASN1Result<Algorithm> {
     yasna::parse_der(certificate, |reader| {
         reader.read_sequence(|fields| {
@@ -63,8 +63,8 @@ fn algorithm(reader: BERReader<'_, '_>) -> ASN1Result<Algorithm> {
     })
 }
 
-/// The OID of the hash function in RSASSA-PSS parameters (RFC 4055 §3.1). They name one function for the message and one for the
-/// mask, both SHA-1 by default. `None` if the two differ.
+/// Reads the OID of the hash function from RSASSA-PSS parameters (RFC 4055 §3.1). The parameters name one hash for the message
+/// and one for mask generation, both SHA-1 by default. Returns `None` if the two differ.
 fn pss_hash(parameters: &[u8]) -> Option<Vec<u64>> {
     let read = yasna::parse_der(parameters, |reader| {
         reader.read_sequence(|fields| {

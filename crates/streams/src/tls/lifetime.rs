@@ -74,10 +74,10 @@ impl Warnings {
         Warnings { end, last: None }
     }
 
-    /// The warning that is due now, if there is one.
+    /// The warning about the certificate's expiry, if one should be logged now.
     pub fn due(&mut self, now: SystemTime) -> Option<String> {
         let end = self.end.filter(|end| now + WARN_BEFORE >= *end)?;
-        // If the clock was set back, the last warning lies in the future. Then the log warns again.
+        // If the clock was set back, the time of the last warning may be in the future. In that case, warn again.
         let said = self.last.and_then(|last| now.duration_since(last).ok()).is_some_and(|since| since < WARN_EVERY);
         if said {
             return None;

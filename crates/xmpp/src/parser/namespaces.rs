@@ -1,4 +1,4 @@
-//! Prefixes in scope (Namespaces in XML 1.0).
+//! Tracks the namespace prefixes that are in scope during parsing (Namespaces in XML 1.0).
 
 use std::borrow::Cow;
 
@@ -11,12 +11,12 @@ use crate::ns;
 pub(super) struct Namespaces {
     bindings: Vec<Binding>,
     level: usize,
-    /// The most declarations that may be in scope at once.
+    /// The maximum number of namespace declarations in scope at once.
     max: usize,
 }
 
 struct Binding {
-    /// Empty for the default namespace.
+    /// The declared prefix; empty for the default namespace.
     prefix: CompactString,
     namespace: Cow<'static, str>,
     level: usize,
@@ -27,12 +27,12 @@ impl Namespaces {
         Namespaces { bindings: Vec::new(), level: 0, max }
     }
 
-    /// Begins an element; its declarations follow.
+    /// Opens the scope of an element. Call `declare` next for each of its namespace declarations.
     pub fn enter(&mut self) {
         self.level += 1;
     }
 
-    /// Ends an element and forgets its declarations.
+    /// Closes the scope of the current element, and forgets its namespace declarations.
     pub fn leave(&mut self) {
         while self.bindings.last().is_some_and(|binding| binding.level == self.level) {
             self.bindings.pop();

@@ -26,7 +26,7 @@ impl PendingBind {
         PendingBind { id: iq.head.id.as_deref().unwrap_or_default().to_owned(), to: iq.head.to.clone() }
     }
 
-    /// The reply has no `to`, because the client has no full JID yet.
+    /// Builds the reply to the bind request. The reply has no `to`, because the client has no full JID yet.
     fn answer(&self, kind: &str, content: Element) -> Action {
         let iq = Element::new("iq", ns::CLIENT).with_some("from", self.to.as_ref().map(Jid::as_str));
         send(&iq.with("id", &self.id).with("type", kind).with_child(content))
@@ -67,7 +67,7 @@ impl Stream {
                 Ok(())
             }
             Err(text) => {
-                // RFC 6120 §7.7.2.1 names the condition.
+                // RFC 6120 §7.7.2.1 prescribes `bad-request` for an invalid resource.
                 let refusal = StanzaError::new(Condition::BadRequest).kind(ErrorKind::Modify).text(text);
                 out.push(pending.answer("error", refusal.to_element()));
                 self.bind_failed()
@@ -95,7 +95,7 @@ impl Stream {
         }
     }
 
-    /// RFC 6120 §7.7.3: the client may retry a limited number of times.
+    /// Counts a failed bind, and returns a stream error after `BIND_TRIES_MAX` failures (RFC 6120 §7.7.3).
     pub(super) fn bind_failed(&mut self) -> Done {
         let Some(negotiation) = &mut self.negotiation else { return Ok(()) };
         negotiation.bind = None;

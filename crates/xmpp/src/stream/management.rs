@@ -1,4 +1,4 @@
-//! The elements of stream management (XEP-0198). The counts belong to the session, which outlives the stream.
+//! Handles the elements of stream management (XEP-0198). The session keeps the stanza counters, as it outlives the stream.
 
 use super::authentication::unknown;
 use super::{Action, Done, Question, Stage, Stream, error, send};
@@ -12,18 +12,18 @@ use crate::stream_error::{StreamCondition, StreamError};
 /// A stream management request from the client.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Managing {
-    /// Start counting stanzas, then call [`Stream::enabled`].
+    /// The client sent `<enable/>`. The server must start counting stanzas, and then call [`Stream::enabled`].
     Enable {
         /// The longest resumption timeout that the client wants; 0 if it does not want resumption.
         seconds: u32,
     },
-    /// The client asks how many of its stanzas are handled.
+    /// The client sent `<r/>`, to ask how many of its stanzas the server has handled.
     Request,
     /// The client has received this many stanzas.
     Acknowledged(u32),
-    /// Find the session, then call [`Stream::resumed`].
+    /// The client sent `<resume/>`. The server must look up the session, and then call [`Stream::resumed`].
     Resume {
-        /// The client's `previd`. It may match no session.
+        /// The id of the session to resume (`previd`), as the client sent it. The id may be unknown.
         token: String,
         /// The number of stanzas that the client has received.
         has: u32,
@@ -69,7 +69,7 @@ impl Stream {
         Ok(())
     }
 
-    /// Answers [`Managing::Enable`] with [`crate::management::enabled`].
+    /// Answers [`Managing::Enable`]. `enabled` is the element that [`crate::management::enabled`] builds.
     pub fn enabled(&mut self, enabled: Element, out: &mut Vec<Action>) {
         if self.stage != Stage::Waiting(Question::Enable) {
             return out.push(send(&enabled));

@@ -1,4 +1,4 @@
-//! Configurations of rooms, and roles.
+//! Encodes and decodes room configurations and occupant roles.
 
 use conclave_muc::Role;
 use conclave_muc::config::{AllowPm, PresenceBroadcast, RoomConfig};

@@ -1,4 +1,4 @@
-//! The join port, on which a node answers nodes that look for their cluster, and admits them.
+//! The join port. Other nodes connect to it to find their cluster and to be admitted to that cluster.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -36,7 +36,7 @@ const CONNECTION_MAX: Duration = Duration::from_secs(10);
 /// guessing.
 const WRONG_SECRET_PAUSE: Duration = Duration::from_secs(1);
 
-/// The minimum interval between warnings about callers with a wrong secret.
+/// The minimum interval between warnings about nodes that connect to the join port with a wrong secret.
 const COMPLAIN_EVERY: Duration = Duration::from_secs(60);
 
 /// The listener for joining nodes. It opens even before this node has an identity, and closes when this node stops.
@@ -111,7 +111,7 @@ impl Door {
         loop {
             match listener.accept().await {
                 Ok((stream, from)) => {
-                    // Drop a connection over the limits. The caller retries in a second.
+                    // Drop the connection if the join port has too many already. The other node retries in a second.
                     let Some(place) = JoinSlot::take(&self, from.ip()) else { continue };
                     tokio::spawn(async move {
                         match timeout(CONNECTION_MAX, place.0.converse(stream, from)).await {
@@ -250,7 +250,7 @@ fn joining(cluster: &str, settings: &ClusterSettings) -> State {
     State::Member(wire::Member { cluster: cluster.to_owned(), domain, service_domain }, Weak::new())
 }
 
-/// Counts one connection against the limits until it is dropped.
+/// Counts one connection against the join port's connection limits, until this value is dropped.
 struct JoinSlot(Arc<Door>, IpAddr);
 
 impl JoinSlot {

@@ -1,4 +1,4 @@
-//! Mirrors one session into its node's journal: records its changes, and applies the standby's confirmations.
+//! Records one session's changes in the node's journal, and handles the standby's confirmations of those changes.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -15,7 +15,7 @@ use crate::locks::Locked;
 use crate::planted::{self, Bug};
 use crate::sessions::resumption::{JournalWriter, Mode};
 
-/// The state that a session has only if it is in the journal.
+/// The additional state of a session that is mirrored through the journal.
 #[derive(Debug)]
 pub(super) struct Kept {
     journal: Arc<JournalWriter>,
@@ -55,7 +55,7 @@ impl SessionHandle {
         }
     }
 
-    /// How many times the session has moved to another node; `None` if it has never been in the journal, and so cannot move.
+    /// How many times the session has moved to another node. `None` if it was never mirrored: only mirrored sessions can move.
     pub fn moves(&self) -> Option<u32> {
         Some(self.kept.get()?.state.locked().header.moves)
     }
@@ -95,13 +95,14 @@ impl SessionHandle {
         changed
     }
 
-    /// Marks the session as changed, and triggers the next batch at once: the client is waiting for the standby.
+    /// Marks the session as changed, and sends the next journal batch at once. Use it when output to the client waits for the
+    /// standby's confirmation.
     pub fn touch(self: &Arc<Self>) {
         self.touch_lightly();
         self.kept.get().inspect(|kept| kept.journal.hurry());
     }
 
-    /// Marks the session as changed. Unlike `touch`, it lets the next batch wait for its regular time.
+    /// Marks the session as changed. Unlike `touch`, it does not send the next journal batch early.
     pub fn touch_lightly(self: &Arc<Self>) {
         let Some(kept) = self.kept.get().filter(|kept| kept.journal.mode() != Mode::Alone) else { return };
         if !kept.is_touched.swap(true, Ordering::SeqCst) {
@@ -119,8 +120,8 @@ impl SessionHandle {
         kept.acks.await_standby(mode != Mode::Alone);
     }
 
-    /// The session's update for a batch: the changes since the last call, or its full state if `is_whole`. `None` if the session
-    /// has left the journal.
+    /// The session's update for a journal batch: its changes since the last call, or its full state if `is_whole`. `None` if the
+    /// session was removed from the journal.
     pub(crate) fn take_update(self: &Arc<Self>, is_whole: bool) -> Option<(SessionUpdate, Mark)> {
         let kept = self.kept.get()?;
         // For a session that has left the journal, `is_touched` stays set, which keeps the session out of later batches. The

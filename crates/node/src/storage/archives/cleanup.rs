@@ -36,9 +36,9 @@ pub(super) struct Freeing {
     /// The queued work, with its shard. The size of the Raft log bounds this queue, because a shard's checkpoint waits until that
     /// shard's queued work is done.
     pub pending: VecDeque<(u16, Pending)>,
-    /// The bytes on disk by shard, as last measured, plus those that were appended since.
+    /// The size of each shard's archive: the bytes last measured on disk, plus the bytes appended since.
     bytes: BTreeMap<u16, u64>,
-    /// The sum of `bytes`.
+    /// The total size of all archives: the sum of the values in `bytes`.
     pub total: Arc<AtomicU64>,
     /// The setting `archive_bytes_max`.
     bytes_max: u64,
@@ -57,7 +57,7 @@ impl Freeing {
         self.total.fetch_add(bytes, Ordering::Relaxed);
     }
 
-    /// The bytes to evict, if the archives exceed their limit.
+    /// The number of bytes to evict, if the archives together exceed `bytes_max`.
     fn excess(&self) -> Option<u64> {
         let total = self.total.load(Ordering::Relaxed);
         let exceeds = self.bytes_max > 0 && total > self.bytes_max.max(self.retry_above);

@@ -16,14 +16,14 @@ use wire::part::Part;
 pub struct BackupReader<R> {
     from: R,
     digest: Sha256,
-    /// The reader's position, for error messages.
+    /// The name of the part of the backup that is being read, for error messages.
     place: String,
     groups: u32,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum BackupSection {
-    /// A part of a shard's archive. The shard's state follows the last part.
+    /// A chunk of a shard's archive. In a backup, all of a shard's chunks precede its state.
     Archive(ArchiveChunk),
     /// The state of a group follows. The caller must read it with `pairs` before reading the next section.
     Group(GroupHeader),
@@ -34,7 +34,7 @@ pub enum BackupSection {
 pub struct ArchiveChunk {
     pub group: GroupId,
     pub records: Vec<Record>,
-    /// A description of what could not be read when the backup was created.
+    /// Describes the archive records that are missing because they could not be read when the backup was created.
     pub lacks: Option<String>,
 }
 

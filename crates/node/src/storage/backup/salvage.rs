@@ -20,7 +20,7 @@ pub enum SalvageError {
     /// A node is still running, so it may have newer data than its directory shows.
     #[error("a running node is using the directory {}: stop it first", .0.display())]
     Runs(PathBuf),
-    /// A directory cannot be read. It may be the most up-to-date one.
+    /// A data directory cannot be read. It is not skipped, because it may have the newest data.
     #[error("{} cannot be read: {}. Is its disk mounted? To continue without it, leave it out", .0.display(), .1)]
     Unreadable(PathBuf, String),
     #[error(
@@ -30,7 +30,7 @@ pub enum SalvageError {
     Mixed(PathBuf, String, PathBuf, String),
     #[error("none of these directories has the accounts and settings")]
     NoMeta,
-    /// No directory has these shards, so their rooms would be lost. Maps each shard to the nodes that had it.
+    /// Some shards are in none of the data directories, so their rooms would be lost. Maps each to the nodes that had it.
     #[error(
         "missing from all of these directories: {}. Add the directories of those nodes; to continue without the rooms of these \
          shards, add --without-shards {}",
@@ -45,7 +45,7 @@ pub enum SalvageError {
 /// How many archive records are buffered before they are written.
 const RECORDS_AT_ONCE: usize = 1024;
 
-/// A directory that could be opened.
+/// A stopped node's data directory that was opened successfully.
 struct Found {
     dir: PathBuf,
     stopped: Stopped,
@@ -142,7 +142,7 @@ fn open(dirs: &[PathBuf], say: &mut dyn FnMut(String)) -> Result<Vec<Found>, Sal
     Ok(all)
 }
 
-/// Replays the most up-to-date replica. If it cannot be read, falls back to the next one.
+/// Calls `apply` on the most up-to-date replica of `group`. If that fails, tries the other replicas, newest first.
 fn best<S>(
     found: &[Found],
     group: GroupId,

@@ -24,11 +24,11 @@ static BOOTED: LazyLock<Option<f64>> = LazyLock::new(|| {
     Some(now.as_secs_f64() - Stat::parse(&stat)?.started)
 });
 
-/// The figures of this process, sampled at each scrape.
+/// Collects the metrics of this process at each scrape.
 #[derive(Debug)]
 pub(super) struct Process;
 
-/// The fields of `/proc/self/stat` that matter here (proc_pid_stat(5)).
+/// The fields of `/proc/self/stat` that the metrics use (proc_pid_stat(5)).
 #[derive(PartialEq, Debug)]
 struct Stat {
     cpu_seconds: f64,
@@ -39,8 +39,8 @@ struct Stat {
 }
 
 impl Stat {
-    /// Splits at the last `)`, because the second field is the program's name in parentheses, and may itself contain spaces and
-    /// parentheses.
+    /// Parses `/proc/self/stat`. Skips to the last `)`, because the second field is the program's name in parentheses, and that
+    /// name may contain spaces and parentheses.
     fn parse(text: &str) -> Option<Stat> {
         let fields: Vec<&str> = text.rsplit_once(") ")?.1.split_whitespace().collect();
         // `number` is a field's number in proc_pid_stat(5). `fields` begins with field 3, which follows the program's name.
@@ -54,7 +54,7 @@ impl Stat {
     }
 }
 
-/// The number after `name` at the beginning of a line.
+/// Finds the line that starts with `name`, and parses the number after the name.
 fn line(text: &str, name: &str) -> Option<u64> {
     text.lines().find_map(|line| line.strip_prefix(name))?.split_whitespace().next()?.parse().ok()
 }

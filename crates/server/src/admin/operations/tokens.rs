@@ -15,13 +15,13 @@ use crate::admin::{AdminError, AdminResponse, AdminResult};
 /// Every token begins with this, so that secret scanners recognise it.
 const PREFIX: &str = "conclave_";
 
-/// A token, without its secret.
+/// An API token as it is listed, without its secret.
 #[derive(Clone, Serialize, Deserialize, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct TokenLine {
     pub name: String,
-    /// Its permissions.
+    /// The names of the token's permissions.
     pub may: Vec<String>,
-    /// When it expires, in Unix seconds.
+    /// When the token expires, in Unix seconds.
     pub until: u64,
 }
 

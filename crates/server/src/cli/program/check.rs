@@ -19,7 +19,7 @@ use running_node::RunningNode;
 /// The width of the column of setting values, in characters. A longer value pushes the next column to the right.
 const VALUE_COLUMNS: usize = 30;
 
-/// What the checks have found, one line each.
+/// The results of the checks, one line of text per result.
 #[derive(Default)]
 struct Findings {
     lines: Vec<String>,
@@ -48,7 +48,7 @@ impl Findings {
     }
 }
 
-/// Prints the report. Fails if the node would not start.
+/// Runs the checks and prints their results. Fails if the node would not start.
 pub(super) fn run(settings: &Settings, out: &mut impl Write) -> Result<(), Box<dyn Error>> {
     let running = RunningNode::find(&settings.dir);
     let cluster = running.as_ref().map(|running| running.cluster.clone()).unwrap_or_default();

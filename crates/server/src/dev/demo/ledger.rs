@@ -106,7 +106,7 @@ impl DemoLog {
 }
 
 impl DemoVerdict {
-    /// Whether all guarantees held.
+    /// Whether the demo saw messages, none of them lost, duplicated or reordered, and no unexpected leave or disconnection.
     pub fn holds(&self) -> bool {
         // One broken connection is expected, because one client is on the node that is killed.
         self.messages > 0

@@ -1,4 +1,4 @@
-//! The format of all errors (RFC 9457).
+//! The format of all errors of the HTTP API (RFC 9457).
 
 use hyper::StatusCode;
 use serde::Serialize;
@@ -7,11 +7,11 @@ use serde_json::json;
 use super::reply::Reply;
 use crate::admin::{AdminError, Reason};
 
-/// Why a call was not carried out.
+/// Why an HTTP API call was not carried out.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Problem {
     pub status: StatusCode,
-    /// For people: what is wrong, and what to do.
+    /// A human-readable text that says what is wrong and what to do.
     pub detail: String,
     pub errors: Vec<Wrong>,
     /// Additional headers of the response.

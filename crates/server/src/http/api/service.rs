@@ -28,10 +28,10 @@ use crate::admin::operations::tokens::now;
 /// counts against the connection limit, even if the client disconnects.
 const REFUSAL_PAUSE: Duration = Duration::from_millis(250);
 
-/// The maximum number of calls in progress; further ones wait. Some calls take milliseconds of CPU time.
+/// The maximum number of API calls in progress; further calls wait. It bounds CPU load, as a call can compute for milliseconds.
 pub const WORK_MAX: usize = 16;
 
-/// The state that all connections share.
+/// The state that all connections to the HTTP API share.
 pub struct Api {
     pub node: Arc<Node>,
     pub work: Arc<Semaphore>,

@@ -15,9 +15,9 @@ use crate::admin::{AdminError, AdminRequest, AdminResponse, Reason};
 
 /// What the node has to do for an API call.
 pub enum Work {
-    /// Run one request.
+    /// Run one admin request.
     Request(AdminRequest),
-    /// Show a room together with its options.
+    /// Show a room together with its configuration options.
     ShowRoom(RoomShow),
     DestroyIdle(DestroyIdle),
 }
@@ -77,7 +77,7 @@ async fn show_room(request: RoomShow, node: &Node) -> Result<Reply, Problem> {
     room(shown, options)
 }
 
-/// The home checks again that each room is idle, because a user may have joined since it was listed.
+/// Lists idle rooms and destroys them. The home rechecks that each room is idle, as a user may have joined in between.
 async fn destroy_idle(request: DestroyIdle, limit: usize, token: &str, node: &Node) -> Result<Reply, Problem> {
     let DestroyIdle { idle_days: days, after, reason } = request;
     let idle = RoomIdle { days, after }.run(node).await?;
@@ -91,7 +91,7 @@ async fn destroy_idle(request: DestroyIdle, limit: usize, token: &str, node: &No
                 info!(token, room = row.room, "HTTP API: idle room destroyed");
                 destroyed.push(row.room);
             }
-            // The room was used or destroyed meanwhile.
+            // Skip a room that was used or destroyed after it was listed as idle.
             Err(AdminError { reason: Reason::Absent | Reason::Invalid | Reason::Exists, .. }) => {}
             Err(refusal) if destroyed.is_empty() => return Err(refusal.into()),
             // Return the partial result, with a cursor that lets the client continue after the last destroyed room.

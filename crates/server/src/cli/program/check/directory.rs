@@ -16,7 +16,7 @@ use crate::run::StartError;
 
 const TOPIC: &str = "directory";
 
-/// Returns the node that the directory belongs to.
+/// Checks the data directory, and adds the results to `findings`. Returns the node that the directory belongs to, if any.
 pub(super) fn check(settings: &Settings, findings: &mut Findings) -> Option<Member> {
     let socket = admin::socket(&settings.dir);
     if let Err(cause) = SocketAddr::from_pathname(&socket) {
@@ -51,7 +51,7 @@ fn writable(dir: &Path) -> Result<(), String> {
     if !nearest.is_dir() {
         return Err(format!("{} is not a directory; set `dir` to use another one", nearest.display()));
     }
-    // These may belong to another user, for example after a start as root.
+    // Check the paths inside the directory too. Another user may own them, for example after the node ran as root.
     let raft = raft_dir(dir);
     let inside = [raft.join("lock"), raft.join("log"), raft.join("state"), raft, dir.join(archives::DIR)];
     let mut paths = std::iter::once(nearest).chain(inside.iter().map(|path| path.as_path()).filter(|path| path.exists()));
