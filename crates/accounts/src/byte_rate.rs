@@ -21,7 +21,7 @@ pub struct ByteRate {
     /// The leaky bucket's level for stanzas of any size, in bytes multiplied by `MINUTE_MS`. With this scale, the amount that
     /// leaks per millisecond is a whole number.
     all: u64,
-    /// Like `all`, but only for short stanzas.
+    /// The leaky bucket's level for stanzas of up to `SHORT_BYTES_MAX` bytes, in bytes multiplied by `MINUTE_MS`.
     short: u64,
     /// When `all` and `short` were last updated, in milliseconds.
     at: u64,
@@ -29,7 +29,7 @@ pub struct ByteRate {
     per_minute: u64,
 }
 
-/// What becomes of a stanza that exceeds the limit.
+/// What happens to a stanza that exceeds its account's limit of bytes per minute.
 #[derive(PartialEq, Debug)]
 pub enum Excess {
     /// The stanza is dropped, and its sender gets this error. `None` if the stanza must not be answered.
@@ -56,7 +56,7 @@ impl ByteRate {
         Ok(())
     }
 
-    /// Whether the account has its whole budget again.
+    /// Whether the account's leaky bucket is empty at `now`. Always true if `per_minute` is 0, which means no limit.
     pub fn is_rested(&self, per_minute: u64, now: u64) -> bool {
         per_minute == 0 || self.later(per_minute, now).all == 0
     }

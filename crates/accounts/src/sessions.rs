@@ -22,12 +22,12 @@ pub use receivers::relayed;
 /// The sessions and the data of one shard's accounts. Clones are cheap, because they share unchanged data.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct BoundSessions {
-    /// By account and full JID. An account without sessions has no entry.
+    /// The bound sessions, by account and then by full JID. An account without sessions has no entry.
     accounts: RedBlackTreeMapSync<BareJid, RedBlackTreeMapSync<FullJid, BoundSession>>,
     /// The bound full JIDs of each attachment. An attachment without sessions has no entry.
     attached: RedBlackTreeMapSync<Attachment, RedBlackTreeSetSync<FullJid>>,
     len: usize,
-    /// An account without data has no entry.
+    /// The data that each account has stored, such as its vCard. An account without data has no entry.
     data: RedBlackTreeMapSync<BareJid, AccountData>,
     /// The lowest valid generation of each account name that was ever deleted. The map covers the accounts of all shards, because
     /// any account can join any room.
@@ -63,7 +63,7 @@ pub struct Resumption {
 pub enum SessionRequest {
     /// Binds the session's full JID, and replaces any other session that has this JID.
     Bind {
-        /// The session.
+        /// The session to bind.
         session: Session,
         /// The node incarnation that has the session's connection.
         attachment: Attachment,
@@ -72,7 +72,7 @@ pub enum SessionRequest {
     /// meanwhile, unless that is an older session of the same node. A node's sessions rebind in any order, and the newer one must
     /// win.
     Rebind {
-        /// The session.
+        /// The session to bind again.
         session: Session,
         /// The node incarnation that has the session's connection.
         attachment: Attachment,
@@ -81,20 +81,20 @@ pub enum SessionRequest {
     },
     /// The session has ended.
     Unbind {
-        /// The session.
+        /// The session to unbind.
         session: Session,
     },
     /// Sets whether the session is available, and with which presence priority.
     Presence {
-        /// The session.
+        /// The session that has sent the presence.
         session: Session,
-        /// `None` if the session is unavailable.
+        /// The priority of the session's presence; `None` if the session is unavailable.
         priority: Option<i8>,
     },
     /// Makes the session resumable at any node. `shards` counts the shards that the session uses, so its node repeats this
     /// request before the session uses one more. Since feature level 5.
     Resumable {
-        /// The session.
+        /// The session to make resumable.
         session: Session,
         /// How many times the session has moved to another node.
         moves: u32,
@@ -108,42 +108,42 @@ pub enum SessionRequest {
 pub enum SessionChange {
     /// The session holds its full JID from now on.
     Bound {
-        /// The session.
+        /// The session that gets the full JID.
         session: Session,
         /// The node incarnation that has the session's connection.
         attachment: Attachment,
         /// The priority of the session's presence; `None` if the session is unavailable, as every new session is.
         priority: Option<i8>,
-        /// The session that loses the full JID.
+        /// The session that held the full JID before and now loses it, if any.
         replaces: Option<Replaced>,
     },
     /// The session has ended.
     Unbound {
-        /// The session.
+        /// The session that has ended.
         session: Session,
     },
     /// The session's availability or presence priority changes.
     Priority {
-        /// The session.
+        /// The session whose availability or priority changes.
         session: Session,
-        /// `None` if the session is unavailable.
+        /// The new priority of the session's presence; `None` if the session is unavailable.
         priority: Option<i8>,
     },
     /// A node's incarnation has ended, or is about to end. Its resumable sessions are detached, and the others are unbound.
     Ended {
-        /// The incarnation.
+        /// The node incarnation that ends.
         attachment: Attachment,
     },
     /// The session has a new attachment, for example because its node continues as a new incarnation.
     Moved {
-        /// The session.
+        /// The session whose attachment changes.
         session: Session,
         /// The node incarnation that now has the session's connection.
         attachment: Attachment,
     },
     /// The session has become resumable at any node, or has moved to another node. Since feature level 5.
     Resumable {
-        /// The session.
+        /// The resumable session.
         session: Session,
         /// How many times the session has moved to another node.
         moves: u32,
@@ -154,14 +154,14 @@ pub enum SessionChange {
     Deleted {
         /// The deleted account.
         account: BareJid,
-        /// The next account of that name has this generation or a higher one.
+        /// The lowest generation that a new account with the same name can have.
         generation: u64,
     },
     /// Changes the data of an account. Since feature level 4.
     Data(BareJid, DataChange),
 }
 
-/// Why a request is refused.
+/// Why a session's request to change its binding is refused.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum SessionRefusal {
     /// The account has reached its session limit.
@@ -176,7 +176,7 @@ pub enum SessionRefusal {
 /// A session that has lost its resource to another session. Its client gets the stream error `conflict` (RFC 6120 §7.7.2.2).
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Replaced {
-    /// The session.
+    /// The session that has lost its resource.
     pub session: Session,
     /// The node incarnation that has the session's connection.
     pub attachment: Attachment,
@@ -218,7 +218,7 @@ impl BoundSessions {
             // The session holds the full JID already. It keeps its presence; at most its attachment changes.
             Some(holder) if holder.attachment == attachment => return Ok(None),
             Some(_) => return Ok(Some(SessionChange::Moved { session, attachment })),
-            // Detached sessions do not count, so that a dead node's sessions cannot lock an account out.
+            // Detached sessions do not count towards `per_account_max`, so a dead node's sessions cannot lock an account out.
             None if self.of(&session.jid.to_bare()).filter(|bound| !bound.is_detached()).count() >= per_account_max => {
                 return Err(SessionRefusal::TooMany);
             }
@@ -334,17 +334,17 @@ impl BoundSessions {
         self.accounts.get(&jid.to_bare())?.get(jid)
     }
 
-    /// The entry of a session, if it is bound.
+    /// The binding of `session`; `None` if that session is not bound.
     pub fn get(&self, session: &Session) -> Option<&BoundSession> {
         self.holder(&session.jid).filter(|bound| bound.session.id == session.id)
     }
 
-    /// The sessions of an account, by resource.
+    /// The sessions of an account, sorted by resource.
     pub fn of(&self, account: &BareJid) -> impl Iterator<Item = &BoundSession> {
         self.accounts.get(account).into_iter().flat_map(|sessions| sessions.values())
     }
 
-    /// All sessions, by account and resource.
+    /// All bound sessions, sorted by account and then by resource.
     pub fn iter(&self) -> impl Iterator<Item = &BoundSession> {
         self.accounts.values().flat_map(|sessions| sessions.values())
     }

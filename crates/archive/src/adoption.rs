@@ -70,7 +70,7 @@ impl Archive {
         if touched.iter().all(|segment| self.is_covered(segment, new)) {
             touched.iter().try_for_each(|segment| self.remove(segment.first))?;
         } else {
-            // Move the newest segment aside first, so that a crash leaves a prefix of the archive.
+            // Move the segments aside from newest to oldest, so that a crash midway leaves an archive without a gap.
             for segment in view.segments.iter().rev().take_while(|segment| segment.first >= touched[0].first) {
                 disk::remove(&segment.path.with_extension(names::INDEX))?;
                 disk::rename(&segment.path, &segment.path.with_extension(names::OLD))?;

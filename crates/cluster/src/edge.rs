@@ -41,11 +41,11 @@ pub enum EdgeOutput {
     Bounce(Bounce),
     /// A request has been answered, or the edge has given up on it.
     Answered {
-        /// The session's id.
+        /// The id of the session that made the request.
         session: u64,
-        /// The request's number.
+        /// The number that the session gave the request.
         number: u64,
-        /// The outcome; `None` if it is unknown.
+        /// The request's outcome; `None` if the outcome is unknown.
         verdict: Option<Verdict>,
     },
 }
@@ -53,7 +53,7 @@ pub enum EdgeOutput {
 /// A stanza between users that could not be delivered.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Bounce {
-    /// The receiver.
+    /// The session that should have received the stanza.
     pub session: Session,
     /// The stanza's XML, as addressed to the receiver.
     pub stanza: Vec<u8>,
@@ -75,11 +75,11 @@ pub enum Undelivered {
 pub struct Hole {
     /// The index of the last frame that the edge has.
     pub have: u64,
-    /// The index that the new frame names as its predecessor.
+    /// The index that the frame after the gap names as its predecessor.
     pub previous: u64,
 }
 
-/// The edge's side of one shard.
+/// A node's client-facing side of one shard. `H` is the type of a handle to a session.
 #[derive(Debug)]
 pub struct Edge<H> {
     node: u32,
@@ -93,12 +93,12 @@ pub struct Edge<H> {
     epoch: u64,
     /// Whether the edge is subscribed to a home.
     is_subscribed: bool,
-    /// Unanswered requests, in arrival order.
+    /// The unanswered requests, keyed by a counter that gives their order of arrival.
     waiting: BTreeMap<u64, Waiting>,
     next: u64,
     /// The keys of `waiting`, by session id and request number.
     places: BTreeMap<(u64, u64), u64>,
-    /// IQs that the home has relayed to another session, which has not replied yet.
+    /// The IQs that the home has relayed to other sessions and that await a reply, by the sender's session id and request number.
     relayed: BTreeMap<(u64, u64), Request>,
 }
 
@@ -164,7 +164,7 @@ impl<H: Clone> Edge<H> {
         }
     }
 
-    /// Drops all requests of a session that has moved to another node. Its client resends them there.
+    /// Drops all requests of a session that has moved to another node. The client resends its stanzas to that node.
     pub fn let_go(&mut self, session: u64, out: &mut Vec<EdgeOutput>) {
         self.relayed.retain(|(asker, _), _| *asker != session);
         for request in self.take_waiting(session, u64::MAX, |_| true) {
@@ -303,7 +303,7 @@ impl<H: Clone> Edge<H> {
                 continue;
             }
             match direct {
-                // The session is on another node, whose edge gets this stanza, too.
+                // Skip a stanza for a session on another node. That node's edge gets the same stanza and delivers it.
                 Direct::Stanza { node, .. } if *node != self.node && *node != Direct::NO_NODE => {}
                 Direct::Stanza { session, node, bytes } => {
                     let send = if Direct::are_copies(all) { Sessions::send_copy } else { Sessions::send_whole };
@@ -388,7 +388,7 @@ impl<H: Clone> Edge<H> {
     /// Ends the astray state. Sessions that lost their seats in the missed frames are now told of their removal.
     fn begin_again(&mut self, sessions: &impl Sessions<Handle = H>) {
         for (session, handle, farewell) in self.astray.take().into_iter().flat_map(Astray::untold) {
-            // A session that has ended needs no notice.
+            // Send the removal presence only if the session still exists.
             if sessions.find(&session).is_some() {
                 sessions.send(&handle, &farewell);
             }
@@ -415,7 +415,7 @@ impl<H: Clone> Edge<H> {
                     sessions.find(&request.session).inspect(|handle| sessions.settled(handle, number));
                     Some(request)
                 }
-                // The session already has an answer, possibly a timeout error.
+                // The request is no longer pending: its session already got an answer or a timeout error.
                 None => return,
             },
         };

@@ -26,7 +26,7 @@ use crate::wire::delivery::Subscribe;
 use crate::wire::{Undecodable, log};
 use clock::Clock;
 
-/// A replica, driven by the entries of its group.
+/// One replica of a shard. It applies the committed entries of the shard's Raft group.
 #[derive(Debug)]
 pub struct Replica {
     settings: HomeSettings,
@@ -38,34 +38,34 @@ pub struct Replica {
     living: Lives,
     /// Deleted accounts that some shard has yet to remove from its rooms.
     deleted_accounts: Vec<DeletedAccount>,
-    /// The changes of archives since the last call of [`Replica::take_archived`].
+    /// The archive changes that applied entries have produced since the last call of [`Replica::take_archived`].
     archived: Vec<Archived>,
 }
 
 /// A replica's response to an edge that subscribes.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Subscription {
-    /// This is not the home, or not yet.
+    /// This replica is not the home, or does not serve as the home yet.
     NotHome,
     /// This node's copy of meta does not list the edge's incarnation as live. The copy may lag, so a retry may succeed.
     Unknown,
-    /// The edge has missed frames, and this home does not have them either. Other replicas may.
+    /// The edge has missed frames that are not in this home's ring. Another replica may still have them.
     Missing,
     /// The subscription is accepted.
     Joined {
-        /// The epoch in force; `None` if this replica is not the home.
+        /// The epoch of the current activation; `None` if this replica is not the home.
         epoch: Option<u64>,
         /// The stream carries only the frames after this log index.
         from: u64,
-        /// Whether the edge has permanently missed frames. If so, all that it knows of the shard's rooms is stale.
+        /// True if the edge has missed frames that it can no longer get. It must then discard its state of the shard's rooms.
         reset: bool,
-        /// The frames that the edge gets first, because it has missed them.
+        /// The frames that the edge has missed. They are sent before any new frame.
         frames: Vec<Arc<Frame>>,
     },
 }
 
 impl Replica {
-    /// An empty replica.
+    /// Creates a replica whose shard is empty.
     pub fn new(settings: HomeSettings) -> Replica {
         Replica {
             settings,
@@ -93,12 +93,12 @@ impl Replica {
         }
     }
 
-    /// The feature level of the cluster, as the settings say.
+    /// The cluster's feature level, according to the replica's current `HomeSettings`.
     pub(crate) fn feature_level(&self) -> u32 {
         self.settings.feature_level
     }
 
-    /// Replaces the state by stored records. `index` is the newest entry that they contain.
+    /// Replaces the shard's state with the stored `records`. `index` is the last log entry that was applied to them.
     pub fn restore(&mut self, index: Option<u64>, records: &[(impl AsRef<[u8]>, impl AsRef<[u8]>)]) -> Result<(), Undecodable> {
         let ledger = self.shard.holdings.ledger().clone();
         self.shard = Shard::read(index, records)?;
@@ -107,7 +107,7 @@ impl Replica {
         Ok(())
     }
 
-    /// Skips an internal Raft entry.
+    /// Skips a log entry that Raft wrote for its own use, and that has nothing for the shard.
     pub fn pass(&mut self, index: u64) {
         self.shard.pass(index);
     }
@@ -140,7 +140,7 @@ impl Replica {
         Ok(())
     }
 
-    /// Begins an activation as the home, because this node is the Raft leader. `me` is its incarnation.
+    /// Begins an activation. Call this when this node is the Raft leader. `me` is this node's incarnation.
     pub fn begin(&mut self, me: Incarnation, now: Timestamp, out: &mut Vec<HomeOutput>) {
         self.activate(me, now, false, out);
     }
@@ -168,7 +168,7 @@ impl Replica {
         self.home = Some(home);
     }
 
-    /// Ends the activation, because this node has lost its leadership or may have. Entries in flight may be lost.
+    /// Ends the activation. Call this when this node has lost, or may have lost, the leadership. Entries in flight may be lost.
     pub fn end(&mut self) {
         self.home = None;
     }
@@ -178,7 +178,7 @@ impl Replica {
         self.home.is_some()
     }
 
-    /// The epoch, while this is the home and serves.
+    /// The epoch of the current activation; `None` unless this replica is the home and already serves requests.
     pub fn serves(&self) -> Option<u64> {
         self.home.as_ref().and_then(Home::epoch)
     }
@@ -267,7 +267,7 @@ impl Replica {
         planted::acknowledge_before_commit(self, out);
     }
 
-    /// Answers a request without carrying it out, because a later one makes it superfluous.
+    /// Answers `request` without executing it, because the session's next request makes it obsolete.
     pub fn superseded(&mut self, from: Incarnation, request: &Request, out: &mut Vec<HomeOutput>) {
         if let Some(home) = &mut self.home {
             home.superseded(from, request, out);
@@ -281,7 +281,7 @@ impl Replica {
         }
     }
 
-    /// Takes meta's list of live incarnations.
+    /// Updates the replica's copy of meta's list of live incarnations.
     pub fn living(&mut self, living: Lives, out: &mut Vec<HomeOutput>) {
         if self.living == living {
             return;
@@ -310,7 +310,7 @@ impl Replica {
         }
     }
 
-    /// See [`Home::can_rest`].
+    /// Whether the replica needs no tick for the next `ms` milliseconds, unless an event arrives. See [`Home::can_rest`].
     pub fn can_rest(&self, ms: u64) -> bool {
         self.home.as_ref().is_none_or(|home| home.can_rest(ms))
     }
@@ -322,7 +322,7 @@ impl Replica {
         }
     }
 
-    /// Takes the archive changes of all entries since the last call. Replaying the log produces them again.
+    /// Takes the archive changes of the entries applied since the last call. A replay of the log produces the same changes again.
     pub fn take_archived(&mut self) -> Vec<Archived> {
         std::mem::take(&mut self.archived)
     }
@@ -342,7 +342,7 @@ impl Replica {
         }
     }
 
-    /// See [`Home::trim_histories`].
+    /// Deletes expired messages from the rooms' histories, if this replica is the home. See [`Home::trim_histories`].
     pub fn trim_histories(&mut self, service: &Service, now: u64, out: &mut Vec<HomeOutput>) {
         if let Some(home) = &mut self.home {
             home.trim_histories(&self.shard, service, now, out);
@@ -359,12 +359,12 @@ impl Replica {
         self.shard.freeze()
     }
 
-    /// The shard as committed.
+    /// The shard's committed state, without the entries in flight.
     pub fn shard(&self) -> &Shard {
         &self.shard
     }
 
-    /// One room, or all rooms, as administrators see them.
+    /// Describes the room `one` for administrators, or all rooms of the shard if `one` is `None`.
     pub fn room_lines(&self, one: Option<&BareJid>) -> Vec<RoomLine> {
         self.shard.room_lines(one)
     }

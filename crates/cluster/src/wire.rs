@@ -31,12 +31,12 @@ impl fmt::Display for Undecodable {
 impl std::error::Error for Undecodable {}
 
 impl Undecodable {
-    /// A required part is missing.
+    /// The error for encoded data that lacks the required part `what`.
     pub(crate) fn lacks(what: &str) -> Undecodable {
         Undecodable { what: format!("it lacks {what}") }
     }
 
-    /// The bytes are malformed.
+    /// The error for malformed bytes.
     pub(crate) fn garbled(cause: impl fmt::Display) -> Undecodable {
         Undecodable { what: cause.to_string() }
     }

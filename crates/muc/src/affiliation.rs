@@ -53,13 +53,13 @@ impl Affiliation {
 /// The room's record of an account or a domain that has an affiliation.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Affiliate {
-    /// Never [`Affiliation::None`] in a stored record.
+    /// The affiliation of the account or domain. It is never [`Affiliation::None`] in a stored record.
     pub affiliation: Affiliation,
     /// The nick that is reserved for the account.
     pub nick: Option<conclave_xmpp::Nick>,
     /// The reason that was given for the affiliation. Affiliation lists show it.
     pub reason: Option<String>,
-    /// When a timed ban expires. Since feature level 4.
+    /// When the ban expires, if this affiliation is a timed ban. Since feature level 4.
     pub until: Option<Expiry>,
 }
 

@@ -17,7 +17,7 @@ use crate::{GroupId, OpenError, RaftSettings, Sizes, fatal, formats, memory};
 /// Writes wait while more bytes than this are queued for the log writer, over all groups.
 const QUEUE_BYTES_MAX: usize = 16 * 1024 * 1024;
 
-/// The directory that receives peers' snapshots for a backup. Startup deletes it.
+/// The directory in which a node stores its peers' snapshots while it makes a backup. The node deletes it at startup.
 pub(crate) const BACKUPS: &str = "backups";
 
 /// A node's log, state store and identity.
@@ -27,7 +27,7 @@ pub(crate) struct Disk {
     pub state: StateStore,
     /// Each group's last checkpoint, which startup loaded to verify it. It stays cached until the group starts.
     stored: Mutex<BTreeMap<u32, Stored>>,
-    /// Holds the directory's lock.
+    /// The data directory. It stays locked against other processes while this value exists.
     dir: Mutex<DataDir>,
 }
 
@@ -68,7 +68,7 @@ impl Disk {
         held(&self.dir).record.alone
     }
 
-    /// Records in the identity file that this node has had a peer, unless it says so already.
+    /// Records in the identity file that this node has had a peer. Does nothing if that is already recorded.
     pub fn set_not_alone(&self) {
         let mut dir = held(&self.dir);
         if dir.record.alone
@@ -122,7 +122,7 @@ fn remove_beginnings(data_dir: &DataDir) -> Result<(), OpenError> {
     Ok(())
 }
 
-/// Opens and verifies the state database. A corrupt one is moved aside; groups then rebuild from the log or a peer.
+/// Opens and verifies the state store. A corrupt store is moved aside, and each group rebuilds its state from the log or a peer.
 fn open_state(dir: &Path, log: &Log) -> Result<(StateStore, BTreeMap<u32, Stored>), OpenError> {
     match read_state(dir, log) {
         Ok(opened) => Ok(opened),

@@ -23,7 +23,7 @@ pub struct RaftSettings {
 /// The heartbeat and election timeouts. They must be the same on all nodes.
 #[derive(Debug, Clone, Copy)]
 pub struct Timing {
-    /// A leader sends no heartbeat to a replica that has answered within this time.
+    /// The heartbeat interval. A leader skips the heartbeat to a replica that has answered within this time.
     pub heartbeat: Duration,
     /// The shortest election timeout; it should be three heartbeat intervals. A follower starts an election when its leader has
     /// been silent for `election_max` plus one election timeout.
@@ -45,7 +45,7 @@ impl Timing {
         self.election_max * 9 / 10
     }
 
-    /// The time between two pulses. A lease survives two lost pulses.
+    /// The time between two pulses. It is short enough that a lease outlasts two lost pulses in a row.
     pub(crate) fn pulse(self) -> Duration {
         self.election_max * 2 / 7
     }
@@ -72,11 +72,11 @@ pub struct Sizes {
     /// replays at most one interval's entries. All groups of a node write these checkpoints at the same moment, to share one disk
     /// sync.
     pub checkpoint_interval: Duration,
-    /// The number of entries kept before a checkpoint, for lagging followers. A follower that lags further gets a snapshot.
+    /// How many entries before the last checkpoint stay in the log for slow followers. A follower further behind gets a snapshot.
     pub keep_entries: u64,
-    /// The bytes of one log segment. The log grows and shrinks by whole segments, which are smaller on a nearly full disk.
+    /// The size of a log segment, in bytes; smaller on a nearly full disk. The log grows and shrinks by whole segments.
     pub segment_bytes: u64,
-    /// The bytes of recent entries cached in memory, over all groups, for replication and for applying.
+    /// The size in bytes of the cache of recent log entries. All groups share it, to replicate and apply entries from memory.
     pub tail_bytes: usize,
 }
 

@@ -3,7 +3,7 @@
 use crate::ns;
 use crate::{Element, Message};
 
-/// The five states of §5.1.
+/// The five chat states (XEP-0085 §5.1).
 const CHAT_STATES: [&str; 5] = ["active", "composing", "gone", "inactive", "paused"];
 
 /// The maximum length of the thread id or origin id in a chat state message. RFC 6121 §5.2.5 recommends a UUID.
@@ -22,7 +22,7 @@ fn is_harmless(payload: &Element) -> bool {
     let is_empty = payload.nodes().is_empty() && payload.attributes().is_empty();
     match payload.namespace() {
         ns::CHAT_STATES => CHAT_STATES.contains(&payload.name()) && is_empty,
-        // Some libraries add these to every message: a hint, a request for a receipt or a marker, and an origin id.
+        // Some client libraries add hints, receipt or marker requests and origin ids to every message, so allow those.
         ns::HINTS | ns::RECEIPTS | ns::CHAT_MARKERS => is_empty,
         ns::STANZA_ID => {
             let is_short = payload.attribute("id").is_some_and(|id| id.len() <= ID_BYTES_MAX);

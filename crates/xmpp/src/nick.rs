@@ -55,7 +55,7 @@ impl Nick {
         }
         let drawn = self.0.chars().filter(|c| !is_without_width(*c)).collect::<String>();
         let words: Vec<&str> = drawn.split(is_blank).filter(|word| !word.is_empty()).collect();
-        // Characters that have become adjacent may combine, so normalise again.
+        // Removing zero-width characters can put a letter next to a combining mark, so normalise the nick again.
         Nick::parse(&words.join(" ")).unwrap_or_else(|_| self.clone())
     }
 
@@ -87,12 +87,12 @@ impl fmt::Debug for Nick {
     }
 }
 
-/// White space, and filler characters that fonts render as white space.
+/// Whether `c` is white space, or a filler character that fonts render as white space.
 fn is_blank(c: char) -> bool {
     c.is_whitespace() || matches!(c, '\u{115f}' | '\u{1160}' | '\u{2800}' | '\u{3164}' | '\u{ffa0}')
 }
 
-/// Format characters, joiners and vowels that are never drawn.
+/// Whether `c` is never drawn: a format character, a joiner or an invisible vowel.
 fn is_without_width(c: char) -> bool {
     matches!(c, '\u{ad}' | '\u{34f}' | '\u{17b4}' | '\u{17b5}' | '\u{180b}'..='\u{180f}')
         || matches!(c, '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2060}'..='\u{206f}')

@@ -74,7 +74,7 @@ impl Photo {
         Sha1::digest(&self.bytes).iter().map(|byte| format!("{byte:02x}")).collect()
     }
 
-    /// Builds the `PHOTO`, with the detected TYPE and without white space in the data.
+    /// Builds the vCard's `PHOTO` element. `TYPE` is the format detected from the data, and the base64 has no white space.
     pub fn to_element(&self) -> Element {
         let part = |name, text: &str| Element::new(name, ns::VCARD).with_text(text);
         Element::new("PHOTO", ns::VCARD)
@@ -86,9 +86,9 @@ impl Photo {
 /// Why a `PHOTO` is rejected.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum PhotoError {
-    /// It links to the picture (EXTVAL) instead of embedding it.
+    /// The `PHOTO` links to the picture (`EXTVAL`) instead of embedding it.
     Elsewhere,
-    /// BINVAL cannot be decoded.
+    /// The picture's `BINVAL` element is not valid base64.
     NotBase64,
     /// The data is not PNG, JPEG, GIF or WebP.
     UnknownFormat,

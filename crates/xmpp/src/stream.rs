@@ -75,7 +75,7 @@ pub struct StreamSettings {
     pub authenticated: ParserLimits,
     /// The secret for the fake credentials of unknown accounts. It must be the same on all nodes and across restarts.
     pub decoy_secret: [u8; 32],
-    /// The PBKDF2 iterations of new accounts. Fake credentials report the same number.
+    /// The PBKDF2 iteration count of new accounts. The fake credentials of unknown accounts report the same count.
     pub iterations: u32,
 }
 
@@ -103,10 +103,10 @@ pub struct Stream {
     /// The state of login and binding. It is dropped once a resource is bound.
     negotiation: Option<Box<Negotiation>>,
     session: Option<FullJid>,
-    /// `xml:lang` of the client's header, which its stanzas inherit.
+    /// The `xml:lang` of the client's stream header. It is the default language of the client's stanzas.
     lang: Option<CompactString>,
     header_sent: bool,
-    /// Whether stanzas are counted (XEP-0198).
+    /// Whether stream management (XEP-0198) is enabled.
     is_managed: bool,
     /// The idle time after which the server pings a session.
     idle_seconds: Option<u32>,
@@ -114,9 +114,9 @@ pub struct Stream {
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Stage {
-    /// Expects the client's stream header.
+    /// The server waits for the client's stream header.
     Header,
-    /// Expects children of the stream.
+    /// The stream is open, and the server waits for the client's next top-level element.
     Elements,
     /// Waits for the caller to answer an `Action`, and parses nothing meanwhile.
     Waiting(Question),
@@ -141,13 +141,13 @@ struct Negotiation {
     tls: Option<ChannelBinding>,
     /// The authentication exchange in progress.
     exchange: Option<Exchange>,
-    /// `Some` during a SASL2 login (XEP-0388).
+    /// The state of a SASL2 login (XEP-0388); `None` unless one is in progress.
     inline: Option<Box<Inline>>,
     has_brake: bool,
     /// The result of the password check, withheld from the client until [`Stream::admitted`] is called.
     withheld: Option<Result<SaslStep, Failure>>,
     failed_logins: u8,
-    /// The `from` of the client's header, which is not authenticated.
+    /// The `from` attribute of the client's stream header. It is only the client's claim, and is not authenticated.
     from: Option<BareJid>,
     /// The authenticated account.
     account: Option<BareJid>,
@@ -236,7 +236,7 @@ impl Stream {
         }
     }
 
-    /// Answers [`Action::Bind`] with the session's JID. Its resource may differ from the requested one.
+    /// Answers [`Action::Bind`] with the session's JID. The JID's resource may differ from the one that the client requested.
     pub fn bound(&mut self, result: Result<FullJid, StanzaError>, out: &mut Vec<Action>) {
         if self.stage == Stage::Waiting(Question::Bind) {
             self.stage = Stage::Elements;
@@ -245,7 +245,7 @@ impl Stream {
         }
     }
 
-    /// Ends the stream with an error. Sends the server's header if it is still due, then the error, then the closing tag.
+    /// Ends the stream with an error. Sends the server's stream header unless already sent, then the error, then the closing tag.
     pub fn fail(&mut self, error: StreamError, out: &mut Vec<Action>) {
         self.frames.iter_mut().for_each(|frames| frames.note_error(&error));
         self.end_with(&error.to_string(), out);
@@ -388,7 +388,7 @@ impl Stream {
         }
     }
 
-    /// Sends the parts. Over WebSocket, each part is a separate message.
+    /// Sends the XML strings in `parts` to the client. Over WebSocket, each string is a separate message.
     fn say(&self, parts: &[&str], out: &mut Vec<Action>) {
         match self.framing() {
             Framing::Stream => out.push(Action::Send(parts.concat().into_bytes())),

@@ -31,7 +31,7 @@ impl Endings {
         }
     }
 
-    /// The earliest expiry in any room.
+    /// The earliest time at which a ban or mute expires in any room.
     pub fn next(&self) -> Option<ClockTime> {
         self.by_time.first().map(|(end, _)| *end)
     }
@@ -54,7 +54,7 @@ impl Home {
             if let Some(change) = room.ended(self.clock) {
                 self.change_room(shard, &jid, None, change, out);
             }
-            // If the room's next expiry is also due, the loop comes back to this room.
+            // Schedule the room's next expiry. If another ban or mute has already expired, the loop visits this room again.
             self.endings.note(&self.speculative_room(shard, &jid));
         }
     }

@@ -16,7 +16,7 @@ pub struct Grace {
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct DetachedSeat {
-    /// When the grace period ends.
+    /// When the seat's grace period ends, in the home's monotonic milliseconds.
     pub until: u64,
     pub room: BareJid,
     pub session: Session,

@@ -15,7 +15,7 @@ const LOOK_MAX: Duration = Duration::from_secs(1);
 pub struct Liveness {
     term: Option<u64>,
     looked: Option<Duration>,
-    /// The limits that applied at the last check.
+    /// The timeouts that applied when the leader last checked the nodes.
     limits: LivenessLimits,
     nodes: BTreeMap<u32, Heard>,
 }
@@ -23,7 +23,7 @@ pub struct Liveness {
 /// How long the leader waits before it ends an incarnation.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq)]
 pub struct LivenessLimits {
-    /// The timeout for a node that sends no heartbeat.
+    /// How long a node may send no heartbeat before the meta leader declares it dead.
     pub silent: Duration,
     /// The timeout for a node whose process is proven dead. It gives the process time to restart, in which case the node's new
     /// incarnation replaces the old one anyway.
@@ -34,16 +34,16 @@ pub struct LivenessLimits {
 struct Heard {
     incarnation: u32,
     last: Duration,
-    /// Since when the process is proven dead.
+    /// When the leader first had proof that the node's process is dead; `None` without such proof.
     dead: Option<Duration>,
 }
 
-/// Why an incarnation is over.
+/// Why the meta leader declares a node dead.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DeathCause {
-    /// Its process is gone.
+    /// The node's process has exited.
     Dead,
-    /// Nothing was heard of the node for this long.
+    /// The node has sent no heartbeat for this long.
     Silent(Duration),
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 /// A group and its nodes, as the group's leader sees them.
 #[derive(Debug, Clone, Default)]
 pub struct GroupView {
-    /// The leader.
+    /// The id of this node, the group's leader.
     pub me: u32,
     /// The nodes that vote.
     pub voters: BTreeSet<u32>,
@@ -22,18 +22,18 @@ pub struct GroupView {
     pub caught_up: BTreeSet<u32>,
 }
 
-/// One change of the membership.
+/// One change to the voters or learners of a Raft group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MembershipStep {
     /// A node joins the group as a learner.
     AddLearner(u32),
-    /// A learner gets a vote.
+    /// A learner becomes a voter.
     Promote(u32),
     /// A learner becomes a voter in place of another node, which leaves the group.
     Replace {
-        /// The node that leaves.
+        /// The voter that leaves the group.
         old: u32,
-        /// The learner.
+        /// The learner that becomes a voter.
         new: u32,
     },
     /// A voter or a learner leaves the group.
@@ -95,7 +95,8 @@ impl GroupView {
 pub struct Leaving(BTreeMap<u32, Duration>);
 
 impl Leaving {
-    /// Keeps each unwanted learner in `wanted_learners` for the duration `linger`, as long as the leader reaches it.
+    /// Delays the removal of each unwanted learner by `linger`, so that it can learn of its removal. For that time, the learner
+    /// is added to `view.wanted_learners`, provided that the leader can reach it.
     pub fn linger(&mut self, view: &mut GroupView, now: Duration, linger: Duration) {
         let unwanted = |node: &u32| {
             view.learners.contains(node) && !view.wanted_learners.contains(node) && !view.wanted_voters.contains(node)

@@ -14,11 +14,11 @@ use crate::incarnation::Incarnation;
 pub enum MetaRequest {
     /// Creates the cluster.
     Begin {
-        /// Its name, a DNS label.
+        /// The cluster's name, which is a DNS label.
         cluster: String,
-        /// The number of shards, which never changes.
+        /// The number of shards. It is fixed for the life of the cluster.
         shards: u16,
-        /// Shards are placed when this many nodes are registered.
+        /// Meta places the shards on nodes once this many nodes have registered.
         wait_for: u32,
         /// The master secret, from which the service derives all its long-lived secrets.
         secret: Secret,
@@ -29,25 +29,25 @@ pub enum MetaRequest {
         /// The settings of the service.
         service: ServiceSettings,
     },
-    /// Invites a new node.
+    /// Invites a new node to join the cluster.
     Invite {
         /// The address at which other nodes will reach the invited node.
         peer: String,
     },
     /// Withdraws the invitation of a node that has not joined in time.
     Withdraw {
-        /// The node.
+        /// The id of the invited node.
         node: u32,
     },
     /// Registers a new incarnation of a node, and ends its former one.
     Register {
-        /// The node.
+        /// The id of the node that registers.
         node: u32,
-        /// Where other nodes reach it.
+        /// The address at which other nodes reach the registering node.
         peer: String,
-        /// The version of its program.
+        /// The version of Conclave that the node runs.
         version: String,
-        /// Where clients reach it.
+        /// The addresses at which clients reach the node.
         clients: Vec<String>,
         /// The node's HTTP address for monitoring.
         http: Option<String>,
@@ -59,20 +59,20 @@ pub enum MetaRequest {
     },
     /// Ends an incarnation.
     End {
-        /// The incarnation.
+        /// The incarnation to end.
         incarnation: Incarnation,
-        /// Why it is over.
+        /// Why the incarnation ends.
         why: EndReason,
     },
-    /// Drains a node: it hands over its work.
+    /// Drains a node, so that the node hands its work over to the other nodes.
     Drain {
-        /// The node.
+        /// The id of the node to drain.
         node: u32,
     },
     /// Drains a node, unless another node is down or draining. Exception: if all running nodes request this, the whole cluster is
     /// stopping, so all of them may drain.
     DrainWhenSafe {
-        /// The node.
+        /// The id of the node to drain.
         node: u32,
         /// Whether every Raft group of the node keeps a majority without the node, according to the groups' leaders.
         is_safe: bool,
@@ -81,21 +81,21 @@ pub enum MetaRequest {
     },
     /// Removes a node permanently.
     Remove {
-        /// The node.
+        /// The id of the node to remove.
         node: u32,
     },
     /// Reports that a shard's group was created, or that its voters have changed.
     Made {
-        /// The shard.
+        /// The shard whose Raft group is reported.
         shard: u16,
-        /// The nodes that vote now.
+        /// The ids of the current voters of the shard's Raft group.
         voters: Vec<u32>,
     },
-    /// A request about the accounts.
+    /// A request that concerns user accounts.
     Account(AccountRequest),
     /// Reports that shards have removed a deleted account from all their rooms.
     Cleared {
-        /// The account.
+        /// The deleted account.
         account: BareJid,
         /// The shards that have removed the account from their rooms. It also has the deletion's number, because an account name
         /// can be deleted more than once.
@@ -103,31 +103,31 @@ pub enum MetaRequest {
     },
     /// Changes a service setting.
     Set {
-        /// The key of the setting.
+        /// The name of the setting to change.
         key: String,
-        /// The new value, which the caller has checked.
+        /// The setting's new value. The caller has already validated it.
         value: String,
     },
     /// Adds a token for the HTTP API.
     AddApiToken {
-        /// The name of the token.
+        /// The name of the new API token.
         name: String,
-        /// Its digest, permissions and expiry.
+        /// The token's digest, permissions and expiry.
         token: ApiToken,
     },
     /// Revokes a token for the HTTP API.
     DeleteApiToken {
-        /// The name of the token.
+        /// The name of the API token to revoke.
         name: String,
     },
     /// A backup of the cluster was made.
     BackedUp {
-        /// When, in seconds since 1970.
+        /// When the backup was made, in seconds since 1970.
         seconds: u64,
     },
     /// Raises the feature level, if all nodes support the new one.
     RaiseFeatureLevel {
-        /// The new level.
+        /// The new feature level.
         to: u32,
     },
 }
@@ -135,9 +135,9 @@ pub enum MetaRequest {
 /// An initial node of the cluster.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct NewNode {
-    /// Its id.
+    /// The node's id.
     pub node: u32,
-    /// Where other nodes reach it.
+    /// The address at which other nodes reach this node.
     pub peer: String,
 }
 
@@ -146,28 +146,28 @@ pub struct NewNode {
 pub enum EndReason {
     /// The node reported that it is stopping.
     Stopped,
-    /// Nothing was heard of the node for too long.
+    /// The meta leader declared the node dead: its heartbeats timed out, or its process has exited.
     Silent,
     /// The node was drained, and keeps running its replicas.
     Drained,
 }
 
-/// The outcome of a request that is not refused.
+/// The outcome of a request that meta has accepted.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum MetaDone {
-    /// The state is now as requested.
+    /// The request has succeeded, and has no value to return.
     Done,
-    /// The node's new incarnation.
+    /// The node is now registered, as this new incarnation.
     Registered(Incarnation),
-    /// The id of the invited node.
+    /// The node was invited to the cluster, and has been given this id.
     Invited(u32),
-    /// The account that was changed.
+    /// The request has changed the account with this JID.
     Account(BareJid),
     /// The setting was changed; this is its former value.
     Set(String),
 }
 
-/// Why a request is refused.
+/// Why meta refuses a request.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum MetaRefusal {
     /// The cluster already exists.
@@ -176,9 +176,9 @@ pub enum MetaRefusal {
     NotBegun,
     /// No node has this id.
     NoSuchNode(u32),
-    /// No other node is left that could take over from this one.
+    /// The node with this id is the last one, so no other node could take over its work.
     LastNode(u32),
-    /// The node was designated to create a shard's group, and has not reported success yet.
+    /// The node with this id was chosen to create a shard's Raft group, and has not reported success yet.
     Making(u32),
     /// The node cannot be removed: some shards would lack a majority of running replicas, during the removal or after it.
     TooFewRun {
@@ -198,54 +198,54 @@ pub enum MetaRefusal {
     BadBeginning(String),
     /// The feature level cannot be lowered.
     Level {
-        /// The present level.
+        /// The cluster's current feature level.
         is: u32,
     },
     /// Some nodes run a version that is too old for a feature level.
     Behind {
-        /// These nodes, ascending.
+        /// The ids of the nodes whose version is too old, in ascending order.
         nodes: Vec<u32>,
-        /// The level.
+        /// The feature level that `nodes` do not support.
         level: u32,
     },
     /// A node's value differs from the cluster's, for a setting that must be the same everywhere.
     Differs {
-        /// The node.
+        /// The id of the node whose setting differs.
         node: u32,
-        /// The key of the setting.
+        /// The name of the setting that differs.
         key: String,
-        /// The node's value.
+        /// The setting's value in the node's configuration.
         theirs: String,
-        /// The service's value.
+        /// The setting's value in the cluster.
         ours: String,
     },
     /// The service has no setting of this name.
     NoSuchSetting(String),
-    /// This setting cannot be changed after the cluster is created.
+    /// The setting of this name cannot be changed after the cluster is created.
     Lasting(String),
-    /// A request about the accounts is refused.
+    /// Meta refuses an `AccountRequest`, for the given reason.
     Account(AccountRefusal),
     /// A node cannot be drained yet: other nodes are down or draining, or its shards need it for a majority.
     Away {
-        /// The node that has to wait.
+        /// The id of the node that cannot be drained yet.
         node: u32,
         /// The nodes that are down or draining, ascending.
         away: Vec<u32>,
     },
-    /// A token of this name exists.
+    /// An API token of this name already exists.
     ApiTokenExists(String),
-    /// There is no token of this name.
+    /// There is no API token of this name.
     NoSuchApiToken(String),
-    /// The maximum number of tokens is reached.
+    /// The cluster already has the maximum number of API tokens.
     TooManyApiTokens {
         /// The maximum number of tokens.
         max: u32,
     },
     /// The cluster's feature level is too low for this request.
     LevelTooLow {
-        /// The present level.
+        /// The cluster's current feature level.
         is: u32,
-        /// The level that the request needs.
+        /// The feature level that the request needs.
         needs: u32,
     },
 }

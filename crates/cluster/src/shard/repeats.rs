@@ -20,11 +20,11 @@ const REMEMBERED_ENTRIES: u64 = 100_000;
 /// duplicates. A client resends stanzas when it resumes, which may be long after the grace period.
 const REMEMBERED_MS: u64 = 600_000;
 
-/// The logged requests that may still be retried.
+/// The logged requests that an edge may still retry. The home uses them to detect duplicates.
 #[derive(Clone, Debug, Default)]
 pub struct Repeats {
     sessions: BTreeMap<u64, Logged>,
-    /// The session ids, by the index of each session's newest entry.
+    /// Maps the index of each session's newest log entry to the session's id.
     by_age: BTreeMap<u64, u64>,
     /// The sessions whose request numbers have expired here, but must still be deleted from the state store.
     forgotten: Vec<u64>,
@@ -46,9 +46,9 @@ pub struct Logged {
 /// A node that has resumed a session.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Holder {
-    /// The node.
+    /// The id of the node that has resumed the session.
     pub node: u32,
-    /// How often the session has moved between nodes.
+    /// How many times the session has moved to another node.
     pub moves: u32,
 }
 
@@ -72,7 +72,7 @@ impl Repeats {
         self.forget(index, time);
     }
 
-    /// The node that has resumed a session last.
+    /// The node at which the session was most recently resumed, if any.
     pub fn holder(&self, session: u64) -> Option<Holder> {
         self.sessions.get(&session)?.holder
     }

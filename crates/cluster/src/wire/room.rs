@@ -1,4 +1,4 @@
-//! The parts of a room as bytes (`proto/room.proto`). The generated types never leave this file.
+//! Encodes and decodes the parts of a room (`proto/room.proto`). The generated protobuf types never leave this file.
 
 use conclave_muc::change::{InviteToken, Invited};
 use conclave_muc::effect::GroupchatMessage as Said;
@@ -40,7 +40,7 @@ pub(crate) fn encode_head(state: &RoomState) -> Vec<u8> {
     .encode_to_vec()
 }
 
-/// Decodes a room's header record. The parts that have records of their own are left empty.
+/// Decodes a room's header record. Parts that are stored in separate records, such as the occupants, are left empty.
 pub(crate) fn decode_head(bytes: &[u8]) -> Decoded<RoomState> {
     let head = proto::Head::decode(bytes).map_err(Undecodable::garbled)?;
     let speaker = |one: proto::Speaker| SlowedSender { id: one.id.into(), spoke: ClockTime(one.spoke_ms) };
@@ -252,7 +252,7 @@ pub(crate) fn decode_moderated(bytes: &[u8]) -> Decoded<Moderated> {
 
 pub(crate) fn encode_occupant(occupant: &Occupant) -> Vec<u8> {
     let role = match occupant.role {
-        // Every occupant has a role.
+        // `Role::None` does not occur here, because every occupant has a role.
         Role::None => proto::Role::Unspecified,
         Role::Visitor => proto::Role::Visitor,
         Role::Participant => proto::Role::Participant,

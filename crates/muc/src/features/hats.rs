@@ -14,10 +14,10 @@ use crate::occupant::Occupant;
 use crate::room::{Existing, Room};
 use crate::status::StatusCode;
 
-/// The length of the hash of a room's hat list. It matches the examples in XEP-0317.
+/// The length in bytes of the hash over a room's list of hats. The examples in XEP-0317 use the same length.
 const HASH_BYTES: usize = 20;
 
-/// A hat, and who wears it.
+/// A hat (XEP-0317), and the accounts that wear it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Hat {
     /// The name that clients display.
@@ -31,8 +31,8 @@ pub struct Hat {
 /// All hats of a room, by URI.
 pub type Hats = RedBlackTreeMapSync<String, Arc<Hat>>;
 
-/// Rebroadcasts the presences of the affected wearers, then sends the admin the result. If the list of hats changed, everybody
-/// gets status 104 (§3.2).
+/// Applies a change of hats. Rebroadcasts the presence of each occupant whose hats changed, then sends the admin the command's
+/// result. If a hat was created, edited or destroyed, all occupants get status 104 (§3.2).
 pub(crate) fn apply(room: &mut Room, change: &HatChange, entry: &Entry) -> Vec<Effect> {
     let result = change.execution.as_ref().and_then(|execution| commands::completed(room, execution, entry));
     let jid = room.jid().clone();

@@ -11,7 +11,7 @@ use crate::features::retention;
 use crate::request::Context;
 use crate::room::{Existing, Room};
 
-/// The maximum size of a room's history in bytes, because each newcomer gets it in one burst. A few thousand lines fit.
+/// The maximum size of a room's history in bytes: a few thousand lines. It is limited because a newcomer gets it in one burst.
 const HISTORY_BYTES_MAX: usize = 512 * 1024;
 
 const LENGTH_VAR: &str = "muc#roomconfig_historylength";
@@ -65,7 +65,7 @@ fn asked_for(stanza: &Presence, config: &RoomConfig, now: Timestamp) -> HistoryW
     if wish == HistoryWish::default() { by_default } else { wish }
 }
 
-/// The last messages that satisfy every bound, oldest first.
+/// The newest history messages that fit the client's limits in `wish` (count, characters and age), oldest first.
 pub(crate) fn replay<'a>(existing: &'a Existing, wish: &HistoryWish, to: &FullJid) -> impl Iterator<Item = What> + use<'a> {
     let kept: Vec<&Arc<GroupchatMessage>> = existing.history.iter().collect();
     let recent = |message: &&&Arc<GroupchatMessage>| wish.since.is_none_or(|since| message.time >= since);
@@ -93,7 +93,7 @@ fn chars(message: &Arc<GroupchatMessage>, to: &FullJid) -> u64 {
     String::from_utf8_lossy(&stanza.for_receiver(to.as_str())).chars().count() as u64
 }
 
-/// Keeps a message for newcomers, and forgets the oldest ones if the room has more than it may keep.
+/// Adds a message to the room's history, and drops the oldest messages if the history has grown too long.
 pub(crate) fn keep(existing: &mut Existing, message: Arc<GroupchatMessage>) {
     existing.history_bytes += message.content.as_str().len();
     existing.history.enqueue_mut(message);
@@ -122,12 +122,12 @@ pub(crate) fn apply_trim(room: &mut Room, before: Timestamp) -> Vec<Effect> {
     Vec::new()
 }
 
-/// Whether the history is full enough that it may have dropped older messages.
+/// Whether the history is so close to its length or size limit that the room may have dropped older messages.
 pub(crate) fn is_full(existing: &Existing) -> bool {
     existing.history.len() >= existing.config.history_length as usize || existing.history_bytes > HISTORY_BYTES_MAX / 2
 }
 
-/// Forgets the oldest messages until the rest is within the limits.
+/// Drops the oldest messages until the history fits both the room's `history_length` and `HISTORY_BYTES_MAX`.
 pub(crate) fn trim(existing: &mut Existing) {
     while existing.history.len() > existing.config.history_length as usize || existing.history_bytes > HISTORY_BYTES_MAX {
         let forgotten = existing.history.peek().map_or(0, |message| message.content.as_str().len());

@@ -116,14 +116,14 @@ pub(crate) fn apply(room: &mut Room, leave: &Leave, entry: &Entry) -> Vec<Effect
 pub(crate) struct Parting {
     /// The payloads of the unavailable presence.
     pub presence: Fragment,
-    /// `xml:lang` of that presence.
+    /// The `xml:lang` of the unavailable presence.
     pub lang: Option<CompactString>,
     /// The `id` of the client's unavailable presence, if a single session leaves by sending one.
     pub id: Option<CompactString>,
     /// Whether the room still awaits its first configuration. Such a room is destroyed when its last occupant leaves, and that
     /// occupant is told so (§10.1.3).
     pub never_opened: bool,
-    /// The status codes for the sessions that leave.
+    /// The status codes in the unavailable presence that the leaving sessions receive.
     pub own: Vec<StatusCode>,
     /// The status codes for the other occupants. They are used only if the occupant's last session leaves.
     pub others: Vec<StatusCode>,
@@ -199,7 +199,7 @@ pub(crate) fn depart(existing: &mut Existing, shown: Shown) -> Vec<Effect> {
     depart_told(existing, shown.clone(), shown)
 }
 
-/// Does the same as [`depart`], but shows `own` to the occupant itself and `shown` to the others.
+/// Removes an occupant with all its sessions. Those sessions get the unavailable presence `own`; other occupants get `shown`.
 fn depart_told(existing: &mut Existing, own: Shown, shown: Shown) -> Vec<Effect> {
     let occupant = shown.occupant.clone();
     let role: Role = occupant.role;

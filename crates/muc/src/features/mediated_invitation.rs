@@ -1,4 +1,4 @@
-//! §7.8.2, invitations that an occupant sends through the room, and §7.9, those that continue a one-to-one chat.
+//! Invitations that an occupant sends through the room (§7.8.2), including those that continue a one-to-one chat (§7.9).
 
 use compact_str::CompactString;
 use conclave_xmpp::stanza::ID_BYTES_MAX;
@@ -135,7 +135,7 @@ fn message(
     let password = existing.config.secret.as_deref().map(|secret| user("password").with_text(secret));
     let because = if reason.is_empty() { String::new() } else { format!(" ({reason})") };
     let body = format!("{from} invited you to the room {jid}{because}");
-    // XEP-0249 §2.
+    // The same invitation in the form of a direct invitation (XEP-0249 §2).
     let direct = Element::new("x", ns::CONFERENCE)
         .with("jid", jid)
         .with_some("password", existing.config.secret.as_deref())

@@ -22,7 +22,7 @@ pub struct RoomTombstone {
     pub until: Timestamp,
     /// An alternate room, where the conversation continues.
     pub alternate: Option<BareJid>,
-    /// The reason that the owner gave.
+    /// The reason that was given for destroying the room.
     pub reason: Option<String>,
     /// The destroyed room's archive, if the owners chose to keep it. If an operator recreates the room, the new room inherits
     /// this archive.
@@ -64,7 +64,7 @@ impl Room {
         self.tombstone.as_ref()
     }
 
-    /// The archive that a room would inherit if it were created here at `now`; `None` once the room tombstone has expired.
+    /// The archive that a room created at this address at `now` would inherit; `None` once the room tombstone has expired.
     pub(crate) fn kept_archive(&self, now: Timestamp) -> Option<KeptArchive> {
         self.tombstone.as_deref().filter(|tombstone| now < tombstone.until)?.kept
     }

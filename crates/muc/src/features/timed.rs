@@ -23,7 +23,7 @@ use crate::status::StatusCode;
 /// The maximum duration of a timed ban or mute, in seconds: a year. A longer one may as well be permanent.
 const SECONDS_MAX: u64 = 366 * 86_400;
 
-/// The maximum number of timed mutes per room. The whole list is stored again whenever one is added.
+/// The maximum number of timed mutes per room. It is limited because each new mute rewrites the room's whole stored list.
 const MUTED_MAX: usize = 500;
 
 /// The timed mute of an account.
@@ -84,14 +84,14 @@ fn had_voice(existing: &Existing, nick: &Nick) -> bool {
     existing.muted.get(jid).is_some_and(|muted| muted.had_voice) || speaks()
 }
 
-/// The other nicks under which the same account has a voice.
+/// The other nicks of the account that uses `nick`. Only nicks with voice are returned.
 fn other_voices(existing: &Existing, nick: &Nick) -> Vec<Nick> {
     let Some(muted) = existing.occupants.get(nick) else { return Vec::new() };
     let others = existing.occupants.values().filter(|other| other.jid == muted.jid && other.nick != *nick);
     others.filter(|other| other.role > Role::Visitor).map(|other| other.nick.clone()).collect()
 }
 
-/// Returns `role`, except that a participant under a timed mute is a visitor.
+/// Returns `Visitor` if `role` is `Participant` and `jid` is under a timed mute. Otherwise returns `role`.
 pub(crate) fn role_of(existing: &Existing, jid: &BareJid, role: Role) -> Role {
     if role == Role::Participant && existing.muted.contains_key(jid) { Role::Visitor } else { role }
 }
@@ -101,7 +101,7 @@ pub(crate) fn ban_end(existing: &Existing, jid: &BareJid) -> Option<Expiry> {
     existing.affiliate_of(jid)?.until
 }
 
-/// The `<ends/>` element for lists.
+/// The `<ends/>` element, which shows in a list item when a timed ban or mute expires.
 pub(crate) fn element(end: Timestamp) -> Element {
     Element::new("ends", ns::MODERATION).with("at", &end.to_string())
 }

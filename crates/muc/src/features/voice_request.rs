@@ -1,4 +1,4 @@
-//! §7.13, a visitor asks for voice, and §8.6, a moderator gives it.
+//! Voice requests: a visitor asks for voice (§7.13), and a moderator grants it (§8.6).
 
 use std::sync::Arc;
 
@@ -49,7 +49,7 @@ fn check_role(form: &DataForm) -> Result<(), FormError> {
     }
 }
 
-/// Sends each moderator the form by which it can approve the request.
+/// Handles a visitor's voice request: sends each moderator a form for approving it.
 fn ask(
     room: &Room,
     existing: &Existing,

@@ -26,7 +26,7 @@ pub(super) struct PreferredHomes(Mutex<Option<Reckoned>>);
 type Reckoned = (Arc<Meta>, BTreeMap<u16, u32>);
 
 impl PreferredHomes {
-    /// The preferred home of a shard. Recomputes the cache only if nodes or placements have changed.
+    /// The node that meta prefers as the home of `shard`. The result is cached until the nodes or the shard placement change.
     fn of(&self, meta: &Arc<Meta>, shard: u16) -> Option<u32> {
         let mut last = self.0.locked();
         match &mut *last {
@@ -93,7 +93,7 @@ pub(super) async fn hand_over(inner: &Arc<Inner>) {
 }
 
 async fn transfer(inner: &Inner, group: &Group, to: u32) {
-    // The semaphore is never closed.
+    // `acquire` cannot fail, because the semaphore is never closed.
     let Ok(_turn) = inner.transfers.acquire().await else { return };
     if !matches!(group.leader().now(), Leader::Us(_)) {
         return;
@@ -104,7 +104,7 @@ async fn transfer(inner: &Inner, group: &Group, to: u32) {
     }
 }
 
-/// The node that should lead after this one: the node that meta prefers, or else the node with the longest log.
+/// Picks the next leader among the voters that could lead now: the one that meta prefers, or else the one with the longest log.
 fn successor(inner: &Inner, meta: &Arc<Meta>, group: &Group, shard: Option<u16>) -> Option<u32> {
     let able = able(inner, meta, group);
     let preferred = shard.and_then(|shard| inner.preferred_homes.of(meta, shard)).filter(|node| able.contains(node));

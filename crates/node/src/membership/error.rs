@@ -66,7 +66,7 @@ pub enum IdentityError {
 pub enum JoinError {
     #[error("invalid join token ({0}); copy the whole line that `conclave cluster invite` printed")]
     Token(String),
-    /// The identity could not be written, or the directory already has data.
+    /// The node's identity could not be written, or its data directory already contains data.
     #[error(transparent)]
     Identity(IdentityError),
 }
@@ -95,7 +95,7 @@ pub enum MetaError {
     )]
     Late {
         limit: Duration,
-        /// Why the last attempt failed.
+        /// Why the last attempt to send the request to meta failed.
         why: String,
     },
     #[error("this node is shutting down")]

@@ -36,12 +36,12 @@ mod wire {
 /// The size limit of a gRPC message. The largest one is the first batch for a new standby, which has all sessions of the node.
 const MESSAGE_BYTES_MAX: usize = 1024 * 1024 * 1024;
 
-/// What is withheld from clients until the standby confirms it.
+/// What the node withholds from its clients until the standby confirms that it has a copy.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Mode {
     /// Nothing is withheld, because no other node is alive to be the standby.
     Alone,
-    /// Stanzas and acknowledgements are withheld. This is the normal mode.
+    /// The normal mode: stanzas and acknowledgements go to the client only after the standby has confirmed them.
     Withholding,
     /// The standby is late, so stanzas go out unmirrored, and only acknowledgements are withheld. If this node crashes, a client
     /// that received unmirrored stanzas cannot resume.
@@ -54,7 +54,7 @@ pub struct JournalWriter {
     /// Edges hold the read lock while they deliver a frame. Making a journal batch takes the write lock, so a batch has either
     /// all stanzas of a frame or none.
     moment: RwLock<()>,
-    /// By shard, the index of the last log entry that the edge has delivered.
+    /// For each shard, the index of the last log entry that this node's edge has delivered to the sessions.
     positions: Vec<AtomicU64>,
     touched: Mutex<Vec<Arc<SessionHandle>>>,
     sessions: AtomicUsize,
@@ -65,9 +65,9 @@ pub struct JournalWriter {
     /// confirmed.
     made: AtomicU64,
     confirmed: watch::Sender<u64>,
-    /// Since when a batch has been waiting for a standby's confirmation; `None` if none is waiting.
+    /// When a journal batch began to wait for the standby's confirmation; `None` if no batch is waiting.
     waits_since: Mutex<Option<Instant>>,
-    /// Cancelled when replication must stop.
+    /// Cancelled when replication to the standby must stop.
     closed: CancellationToken,
 }
 
@@ -122,7 +122,7 @@ impl JournalWriter {
         }
     }
 
-    /// Waits until a standby has all changes so far, or no other node is alive.
+    /// Waits until a standby has confirmed all journal changes made so far, or until no other node is alive.
     pub async fn flush(&self) {
         let (next, mut confirmed) = (self.made.load(Ordering::SeqCst) + 1, self.confirmed.subscribe());
         self.hurry();

@@ -106,7 +106,8 @@ impl OpenSession {
         self.requests.hub().service().feature_level >= journal::SINCE_LEVEL
     }
 
-    /// Lets the client resume the session at any node within `seconds`, if the feature level allows that.
+    /// Starts mirroring the session to the standby, so that its client can resume it at any node within `seconds`. Does nothing
+    /// if the cluster's feature level is too low.
     pub async fn start_mirroring(&self, seconds: u32, acks: Arc<AckCounter>) {
         let (hub, handle) = (self.requests.hub(), self.handle());
         if !self.can_be_kept() {
@@ -132,7 +133,7 @@ impl OpenSession {
         self.requests.handle()
     }
 
-    /// Ends the session, and waits until the home has unbound it, so that the account can bind another one.
+    /// Ends the session and waits until the home has unbound it. It then no longer counts towards the account's session limit.
     pub async fn give_way(self) {
         binding::unbind(self.requests.hub(), self.handle()).await;
     }
@@ -164,7 +165,7 @@ impl Drop for OpenSession {
         if self.is_stopped() {
             return self.requests.hub().sessions.forget(self.handle());
         }
-        // Without a runtime the process is exiting.
+        // If there is no tokio runtime, the process is exiting, so skip ending the session.
         let Ok(runtime) = Handle::try_current() else { return };
         runtime.spawn(end(self.requests.take()));
     }

@@ -18,7 +18,7 @@ pub struct Posted {
     pub(crate) _turn: Option<Arc<dyn Any + Send + Sync>>,
 }
 
-/// Queues a letter that no request waits for.
+/// Queues a letter whose delivery no request waits for. Drops the letter if the queue is full.
 pub(super) fn post(queue: &mpsc::Sender<Posted>, letter: Letter) {
     if let Err(refused) = queue.try_send(Posted { letter, id: None, _turn: None }) {
         warn!(

@@ -9,14 +9,14 @@ use tokio_util::sync::CancellationToken;
 use crate::GroupId;
 use crate::node::held;
 
-/// One lock for each group.
+/// One lock for each Raft group, so that only one task at a time starts or stops the group.
 #[derive(Default)]
 pub(crate) struct Turns(Mutex<BTreeMap<GroupId, Arc<Turn>>>);
 
 #[derive(Default)]
 struct Turn {
     lock: Arc<tokio::sync::Mutex<()>>,
-    /// Interrupts the start that is in progress.
+    /// Cancelling this token interrupts the task that is starting the group.
     starting: Mutex<CancellationToken>,
 }
 
@@ -28,7 +28,7 @@ pub(crate) struct Mine {
 }
 
 impl Turns {
-    /// Locks the group in order to start it.
+    /// Takes the group's lock, so that the caller can start the group.
     pub async fn start(&self, group: GroupId) -> Mine {
         let turn = self.of(group);
         let lock = turn.lock.clone().lock_owned().await;
@@ -37,7 +37,7 @@ impl Turns {
         Mine { interrupted, _lock: lock }
     }
 
-    /// Locks the group in order to stop it, and interrupts a start that is in progress.
+    /// Takes the group's lock, so that the caller can stop the group. Interrupts any task that is still starting the group.
     pub async fn stop(&self, group: GroupId) -> Mine {
         let turn = self.of(group);
         held(&turn.starting).cancel();

@@ -15,10 +15,10 @@ use super::output::Plan;
 use super::replay::{Loaded, Replay, read_file};
 use super::{FRAME_BYTES_MAX, LogSettings, recovery};
 
-/// A report of the discarded data.
+/// A report of the corrupt log data that was discarded.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Report {
-    /// One sentence for each loss. Empty if the log was intact, in which case nothing was changed.
+    /// One sentence for each discarded part of the log. Empty if the log was intact and was left unchanged.
     pub lost: Vec<String>,
 }
 

@@ -7,11 +7,11 @@ use super::span::Span;
 /// One change to the log. A segment frame holds a sequence of ops.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Op {
-    /// Adds entries after the group's last one.
+    /// Appends `entries` to the group's log. `first` is the log index of the first new entry.
     Append { group: u32, first: u64, entries: Vec<Bytes> },
     /// Stores existing entries again at the end of the log, so that their old segment can be removed.
     Copy { group: u32, first: u64, entries: Vec<Bytes> },
-    /// Drops the entries from this index on.
+    /// Drops the group's entries from the index `from` on.
     Truncate { group: u32, from: u64 },
     /// Drops the entries up to and including `upto`. `note` is the caller's metadata about entry `upto`.
     Purge { group: u32, upto: u64, note: Bytes },
@@ -24,7 +24,7 @@ pub(super) enum Op {
     Span { group: u32, span: Span },
 }
 
-/// The offset of the first entry within an encoded [`Op::Append`] or [`Op::Copy`].
+/// The offset of the first entry in an encoded [`Op::Append`] or [`Op::Copy`]: after the op type, group, first index and count.
 pub(super) const ENTRIES_AT: u32 = 1 + 4 + 8 + 4;
 
 /// The size of an entry's header: its length and its checksum.
@@ -142,7 +142,7 @@ fn write_head(kind: u8, group: u32, number: u64, to: &mut Vec<u8>) {
     to.extend_from_slice(&number.to_le_bytes());
 }
 
-/// The size limits keep every length far below `u32::MAX`.
+/// Appends `length` as a `u32`. The cast is safe, because the log's size limits keep every length far below `u32::MAX`.
 fn write_length(length: usize, to: &mut Vec<u8>) {
     to.extend_from_slice(&(length as u32).to_le_bytes());
 }

@@ -19,7 +19,7 @@ pub(super) const CHUNK_BYTES_MAX: usize = 4096;
 
 const ID_BYTES: usize = 20;
 const CRC_BYTES: usize = 4;
-/// The header of the first chunk: checksum, digest, key length (2 bytes) and value length (4 bytes).
+/// The header size of a key-value pair's first chunk: checksum, digest, key length (2 bytes) and value length (4 bytes).
 const FIRST_HEAD_BYTES: usize = CRC_BYTES + StateHash::BYTES + 6;
 const FIRST_BODY_MAX: usize = CHUNK_BYTES_MAX - FIRST_HEAD_BYTES;
 const REST_BODY_MAX: usize = CHUNK_BYTES_MAX - CRC_BYTES;
@@ -28,7 +28,7 @@ const TAG: u8 = b'r';
 const PREFIX_BYTES: usize = 9;
 const CHUNK_KEY_BYTES: usize = PREFIX_BYTES + ID_BYTES + 4;
 
-/// The key prefix of all chunks of a group.
+/// The prefix of the storage keys under which a group's key-value pairs are stored in chunks.
 pub(super) fn group_prefix(group: u32) -> [u8; 5] {
     let [a, b, c, d] = group.to_be_bytes();
     [TAG, a, b, c, d]
@@ -93,7 +93,7 @@ pub(super) fn encode(place: PairLocation, digest: StateHash, key: &[u8], value: 
     (0..).zip(chunks).map(|(number, bytes)| (place.chunk_key(number), seal(&place.chunk_key(number), bytes))).collect()
 }
 
-/// The header of a pair's first chunk.
+/// The header of the first chunk of a key-value pair. The state store splits long pairs into chunks.
 pub(super) struct First {
     pub(super) digest: StateHash,
     key_bytes: usize,
@@ -118,7 +118,7 @@ impl First {
         Ok((first, body))
     }
 
-    /// The number of chunks of the pair.
+    /// How many chunks the key-value pair is stored in.
     pub(super) fn chunks(&self) -> u32 {
         1 + (self.body_bytes().saturating_sub(FIRST_BODY_MAX)).div_ceil(REST_BODY_MAX) as u32
     }
@@ -137,7 +137,7 @@ pub(super) struct Assembly {
 struct Begun {
     place: PairLocation,
     first: First,
-    /// The expected number of the next chunk.
+    /// The sequence number that the next chunk of this key-value pair must have.
     next: u32,
     body: BytesMut,
 }
@@ -171,7 +171,7 @@ impl Assembly {
         finish(&begun, (key, value)).map(Some)
     }
 
-    /// Call this after the last chunk. Fails if a pair is incomplete.
+    /// Call this after the last chunk. Fails if a key-value pair still lacks some of its chunks.
     pub(super) fn end(self) -> Result<(), String> {
         self.begun.map_or(Ok(()), |begun| Err(format!("chunk {} of a record is missing", begun.next)))
     }
@@ -199,7 +199,7 @@ pub(super) fn seal(place: &[u8], bytes: &[u8]) -> Vec<u8> {
     sealed
 }
 
-/// The reverse of [`seal`].
+/// Verifies and strips the checksum that [`seal`] has prefixed. `place` is the storage key under which `sealed` was found.
 pub(super) fn unseal<'a>(place: &[u8], sealed: &'a [u8]) -> Result<&'a [u8], String> {
     let (crc, bytes) = sealed.split_first_chunk::<CRC_BYTES>().ok_or("a record has no checksum")?;
     if u32::from_be_bytes(*crc) == checksum(place, bytes) { Ok(bytes) } else { Err("checksum mismatch in a record".to_owned()) }

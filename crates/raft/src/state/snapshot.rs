@@ -1,4 +1,4 @@
-//! A snapshot: all of a group's state at one index, in one file that can be sent.
+//! Snapshot files. Each holds a Raft group's whole state at one log index, and can be sent to a peer.
 
 use std::fs::{File, OpenOptions};
 use std::io;
@@ -34,9 +34,9 @@ pub(crate) struct SnapshotFile {
     pub(crate) index: u64,
     /// Opaque metadata that the caller saved with the snapshot.
     pub(crate) note: Bytes,
-    /// Bytes in the file.
+    /// The size of the snapshot file, in bytes.
     pub(crate) size: u64,
-    /// The number of pairs.
+    /// The number of key-value pairs in the snapshot.
     pub(crate) count: u64,
     pub(crate) hash: StateHash,
     name: String,
@@ -71,7 +71,7 @@ impl SnapshotFile {
         Ok(SnapshotFile::of(path, Arc::new(file), subject, whole))
     }
 
-    /// Opens a received file and verifies all of it. As with any snapshot, dropping the last clone deletes the file.
+    /// Opens a received snapshot file and verifies all of it. Dropping the last clone of the result deletes the file.
     pub fn open(path: &Path) -> Result<SnapshotFile, StateError> {
         let file = File::open(path).map_err(StateError::io(path, "open"))?;
         let file = Arc::new(file);
@@ -87,7 +87,7 @@ impl SnapshotFile {
         SnapshotFile { path, group, index, note, size, count, hash, name, kept }
     }
 
-    /// The unique name by which a transfer is resumed: group, index, and 16 random hexadecimal digits.
+    /// The snapshot's unique name: group, index, and 16 random hexadecimal digits. An interrupted transfer resumes by this name.
     pub fn name(&self) -> &str {
         &self.name
     }
@@ -100,7 +100,7 @@ impl SnapshotFile {
         Ok(chunk.freeze())
     }
 
-    /// Reads all pairs and verifies the file again. If it is corrupt, the last item is an error.
+    /// Reads the snapshot's key-value pairs, and verifies the file again. If the file is corrupt, the last item is an error.
     pub fn pairs(&self) -> impl Iterator<Item = Result<Pair, StateError>> + use<> {
         let (pairs, error) = match Pairs::open(&self.path, &self.kept.file) {
             Ok((_, pairs)) => (Some(pairs), None),
@@ -118,7 +118,7 @@ pub(super) fn verify(path: &Path, file: &Arc<File>) -> Result<(Subject, Whole), 
     Ok((subject, whole))
 }
 
-/// The open file of a snapshot, which stays readable after it is unlinked.
+/// An open handle to a snapshot's file. The handle stays readable even after the file is unlinked.
 #[derive(Debug)]
 struct Kept {
     file: Arc<File>,
@@ -141,7 +141,7 @@ pub(super) struct Name {
 }
 
 impl Name {
-    /// Accepts only the exact form in which a [`Name`] is displayed.
+    /// Parses a snapshot's name. Returns `None` unless `text` has exactly the form in which a [`Name`] is displayed.
     pub(super) fn parse(text: &str) -> Option<Name> {
         let mut parts = text.splitn(3, '-');
         let (group, index, random) = (parts.next()?, parts.next()?, parts.next()?);

@@ -19,7 +19,7 @@ use super::local::Local;
 use super::peer::Peer;
 use super::socket::{End, Socket, connect, is_broken};
 
-/// An established connection. `ended` reports its end, and dropping this value closes it.
+/// An established connection to a peer. Dropping this value closes it. `ended` resolves when the connection ends.
 pub(super) struct Connection {
     pub met: Remembered,
     pub sender: SendRequest<Body>,

@@ -18,7 +18,7 @@ use crate::NodeId;
 /// check the peer.
 const EVENTS_MAX: usize = 16;
 
-/// A notification from the listener to a peer's dialler.
+/// A notification from this node's listener to the task that maintains the outgoing connection to a peer.
 #[derive(Debug)]
 pub(super) enum Event {
     /// The peer has connected to us, so it is probably reachable.
@@ -60,12 +60,12 @@ pub(super) struct Peer {
     /// Fallback addresses to which the peer may have moved.
     pub hints: Mutex<Vec<String>>,
     pub standing: watch::Sender<PeerCondition>,
-    /// Limits the calls to the peer that await a reply.
+    /// Limits how many calls to the peer can await a reply at the same time.
     pub calls: Arc<Semaphore>,
-    /// Limits the bytes of long messages that we are sending to the peer or fetching from it.
+    /// Limits the total bytes in flight to or from the peer. Only messages of at least `long_bytes_min` bytes count.
     pub long_bytes: Arc<Semaphore>,
     events: mpsc::Sender<Event>,
-    /// Closes the peer's inbound connection.
+    /// Cancelling this token closes the connection that the peer has opened to this node.
     inbound: Mutex<Option<CancellationToken>>,
 }
 
@@ -157,7 +157,7 @@ impl Peer {
         named
     }
 
-    /// Forgets the peer's source address if it is `place`, where a connection attempt just failed.
+    /// Call when a connection attempt to `place` has failed. If the peer last connected from there, forgets that address.
     pub fn is_not_at(&self, place: SocketAddr) {
         self.standing.send_if_modified(|standing| {
             standing.came_from = standing.came_from.filter(|from| *from != place.ip());
@@ -169,7 +169,7 @@ impl Peer {
         self.standing.borrow().dead.is_some()
     }
 
-    /// Whether the peer is proven dead. Waits up to `within` for a proof while the connection is up or being checked.
+    /// Whether the peer is proven dead. Waits up to `within` for the proof, but only while the link is `Up` or `Checking`.
     pub async fn dies(&self, within: Duration) -> bool {
         let mut standing = self.standing.subscribe();
         let known =
@@ -209,9 +209,9 @@ pub struct PeerStatus {
 pub enum PeerState {
     /// The connection is up.
     Connected,
-    /// A connection is being made, for the first time or because one has just broken.
+    /// This node is connecting to the peer, either for the first time or because the previous connection has just broken.
     Connecting,
-    /// One side rejected the other. The string says which side, why, and what to do.
+    /// This node or the peer rejected the connection. The string says which of them, why, and what the operator can do.
     Refused(String),
     /// The peer cannot be reached, for the given reason. It may still be alive.
     Unreachable(String),

@@ -1,4 +1,4 @@
-//! One request to the local node, and its errors.
+//! Sends one admin request from the command line to the local node, and defines the errors of commands.
 
 use std::io::{self, Write};
 
@@ -37,7 +37,7 @@ pub fn connect(node: &WhichNode) -> Result<AdminClient, CliError> {
     Ok(AdminClient::connect(&node.directory()?)?)
 }
 
-/// Sends one request on a new connection, because the node closes idle ones.
+/// Sends one admin request. Each request gets a new connection, because the node closes idle connections.
 pub fn obtain(node: &WhichNode, request: &AdminRequest) -> Result<AdminResponse, CliError> {
     connect(node)?.obtain(request)
 }
@@ -49,7 +49,7 @@ pub fn obey(node: &WhichNode, request: &AdminRequest, out: &mut impl Write) -> R
 }
 
 impl AdminClient {
-    /// Like `ask`, but returns a refusal as an error.
+    /// Sends a request and returns the node's response. If the node refuses the request, returns an error.
     pub fn obtain(&mut self, ask: &AdminRequest) -> Result<AdminResponse, CliError> {
         match self.ask(ask)? {
             AdminResponse::Refused { text, .. } => Err(CliError::Refused(text)),

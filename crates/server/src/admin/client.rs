@@ -11,14 +11,14 @@ use crate::cli::terminal;
 /// The timeout for one response. It is long because the node may be busy hashing passwords for several administrators.
 const ANSWER_MAX: Duration = Duration::from_secs(30);
 
-/// A connection to a node.
+/// A connection to a node's admin socket.
 #[derive(Debug)]
 pub struct AdminClient {
     stream: BufReader<UnixStream>,
     path: PathBuf,
 }
 
-/// Why there is no response. Each error names the socket or its directory.
+/// Why an admin request got no response. Each error names the admin socket or its directory.
 #[derive(Debug, thiserror::Error)]
 pub enum ClientError {
     #[error(
@@ -40,7 +40,7 @@ pub enum ClientError {
 }
 
 impl AdminClient {
-    /// Connects to the node that has this directory.
+    /// Connects to the admin socket of the node whose data directory is `directory`.
     pub fn connect(directory: &Path) -> Result<AdminClient, ClientError> {
         let path = socket(directory);
         let connected = UnixStream::connect(&path).and_then(|stream| {

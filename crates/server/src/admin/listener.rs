@@ -40,14 +40,14 @@ pub fn bind(path: &Path) -> io::Result<(UnixListener, SocketFile)> {
     Ok((socket.listen(CONNECTIONS_MAX as u32)?, file))
 }
 
-/// The socket's file. It is removed when this is dropped.
+/// The admin socket's file. Dropping this value removes the file.
 pub struct SocketFile {
     path: PathBuf,
     inode: u64,
 }
 
 impl SocketFile {
-    /// Whether the file is still this socket. Another process that starts with the same directory may have replaced it.
+    /// Whether the file at `path` is still this process's socket. Another process on the same directory may have replaced it.
     pub fn is_in_place(&self) -> bool {
         std::fs::metadata(&self.path).is_ok_and(|file| file.ino() == self.inode)
     }
@@ -56,7 +56,7 @@ impl SocketFile {
 impl Drop for SocketFile {
     fn drop(&mut self) {
         if self.is_in_place() {
-            // If this fails, the next start replaces the file.
+            // Ignore a failure to remove the socket file: the node replaces a stale one at its next start.
             let _ = std::fs::remove_file(&self.path);
         }
     }
@@ -111,7 +111,7 @@ async fn converse(stream: UnixStream, node: &Node) -> io::Result<()> {
         };
         let answer = match serde_json::from_slice(&asked) {
             Ok(AdminRequest::Backup) => return backup::send(stream, node).await,
-            // No timeout here, because a change must not be cancelled half done.
+            // The request runs without a timeout, because cancelling it could leave a change half done.
             Ok(ask) => {
                 let change = ask.change();
                 let answer = ask.answer(node).await;

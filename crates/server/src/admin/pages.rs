@@ -1,4 +1,4 @@
-//! Splits lists into pages that fit a response.
+//! Splits long lists into pages, so that each page fits into one response on the admin socket.
 
 use serde::Serialize;
 
@@ -6,7 +6,7 @@ use super::operations::sessions::SessionLine;
 use super::rooms::{AffiliationLine, IdleRoomLine, ModerationLine, OccupantLine, RoomRow, UserRoomLine};
 use super::{ANSWER_BYTES_MAX, AdminResponse};
 
-/// The size limit of all rows of a page. The rest of the response is short.
+/// The maximum total size of a page's rows. Half the response limit leaves ample space for the response's other fields.
 const ROWS_BYTES_MAX: usize = ANSWER_BYTES_MAX / 2;
 
 /// An item of a list that comes in pages.

@@ -1,4 +1,4 @@
-//! A node for tests that has only an administration socket.
+//! A fake node for tests. It consists only of an admin socket.
 
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::net::UnixListener;
@@ -7,7 +7,7 @@ use std::pin::Pin;
 
 use super::{AdminRequest, AdminResponse, socket};
 
-/// Answers one connection after the other, for as long as the test's process runs.
+/// Serves an admin socket in `dir`, one connection at a time, until the test process exits. `answer` makes each response.
 pub(crate) fn serve(dir: &Path, answer: impl Fn(AdminRequest) -> Pin<Box<dyn Future<Output = AdminResponse>>> + Send + 'static) {
     let listener = UnixListener::bind(socket(dir)).unwrap();
     std::thread::spawn(move || {

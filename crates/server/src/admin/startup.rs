@@ -40,7 +40,7 @@ impl fmt::Display for Starting {
 pub struct Early {
     pub settings: Arc<Settings>,
     pub health: Arc<Health>,
-    /// The monitoring addresses.
+    /// The addresses of the node's HTTP listeners for monitoring.
     pub http: Vec<SocketAddr>,
     /// Cancelled when the node shuts down.
     pub ended: CancellationToken,
@@ -57,7 +57,7 @@ pub async fn bind(path: &Path) -> Option<(UnixListener, SocketFile)> {
 }
 
 impl Early {
-    /// Answers commands until this future is dropped.
+    /// Answers requests on the admin socket during startup, until this future is dropped.
     pub async fn serve(self, socket: Option<&UnixListener>) -> Infallible {
         match socket {
             Some(socket) => listener::accept(socket, |stream| self.clone().answer_once(stream)).await,

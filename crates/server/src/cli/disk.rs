@@ -21,7 +21,7 @@ pub struct DiskArgs {
     pub node: WhichNode,
 }
 
-/// Prints what uses the disk.
+/// Prints how much disk space each part of the node's data uses.
 pub fn run(asked: &DiskArgs, out: &mut impl Write) -> Result<(), CliError> {
     let dir = asked.node.directory()?;
     let usage = DiskUsage::of(&dir, asked.rooms).map_err(|cause| {
@@ -61,7 +61,7 @@ fn for_people(usage: &DiskUsage) -> String {
     lines.join("\n") + "\n"
 }
 
-/// One unit for all figures, so that they can be compared at a glance.
+/// Formats a size in MB. All sizes use this one unit, so that they can be compared at a glance.
 fn megabytes(bytes: u64) -> String {
     format!("{:>11.1} MB", bytes as f64 / 1e6)
 }

@@ -12,7 +12,7 @@ use crate::admin::{AdminRequest, AdminResponse};
 use crate::cli::args::{AsJson, WhichNode};
 use crate::cli::{listing, terminal};
 
-/// A token as JSON.
+/// An API token, as the command's JSON output lists it.
 #[derive(Serialize)]
 struct Listed<'a> {
     #[serde(flatten)]

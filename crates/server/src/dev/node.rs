@@ -14,7 +14,7 @@ use super::{ADMIN, DOMAIN, DevError, LOG_QUIET, SERVICE_DOMAIN, create_directory
 use crate::admin::NodeStatus;
 use crate::cli::args::DevArgs;
 
-/// The limits that `dev` turns off, because tests send faster than people, from few accounts and one address.
+/// The limits that `conclave dev` turns off. Tests would hit them, because they send fast, from few accounts and one address.
 const UNLIMITED: [&str; 7] = [
     "session_stanzas_per_second",
     "room_messages_per_second",
@@ -102,19 +102,19 @@ impl Launcher {
 }
 
 impl Node {
-    /// The process id, until the process is reaped.
+    /// The id of the node's process; `None` once the process has been reaped.
     pub(super) fn pid(&self) -> Option<u32> {
         self.process.id()
     }
 
-    /// Waits until the node has joined its cluster and responds. Returns its addresses.
+    /// Waits until the node has joined its cluster and responds. Returns the node's status, including its addresses.
     pub(super) async fn ready(&mut self) -> Result<NodeStatus, DevError> {
         let (dir, pid) = (self.dir.clone(), self.pid());
         let responds = async {
             loop {
                 match probe::status(&dir).await {
                     Ok(status) if Some(status.pid) == pid => return status,
-                    // The node does not listen yet, or an earlier process still owns the socket.
+                    // The node is not listening yet, or an earlier process still owns the admin socket.
                     Ok(_) | Err(_) => sleep(POLL_INTERVAL).await,
                 }
             }
@@ -125,7 +125,7 @@ impl Node {
         }
     }
 
-    /// Waits until the process exits.
+    /// Waits until the node's process exits, and returns the error that reports the exit.
     pub(super) async fn exited(&mut self) -> DevError {
         match self.process.wait().await {
             Ok(status) => DevError::Ended(self.number, status),
@@ -133,7 +133,7 @@ impl Node {
         }
     }
 
-    /// Lets the node log only errors from now on. A failure only means more log lines, and is ignored.
+    /// Tells the node to log only errors from now on. A failure to do so is ignored, because it only causes more log lines.
     pub(super) async fn silence(&self) {
         let _ = timeout(SILENCE_MAX, probe::set_log(&self.dir, LOG_QUIET)).await;
     }
@@ -163,7 +163,7 @@ pub(super) fn write_settings(place: &NodeLayout, dev: &DevArgs, certificates: &C
 }
 
 fn settings_text(place: &NodeLayout, dev: &DevArgs, certificates: &CertificateFiles) -> String {
-    // A JSON string is also a TOML string, except for a few control characters.
+    // Quote paths for TOML with the JSON encoder. The two string syntaxes differ only in a few control characters.
     let text = |path: &Path| serde_json::Value::from(path.to_string_lossy().into_owned()).to_string();
     let mut settings = String::new();
     let mut set = |key: &str, value: String| {

@@ -18,7 +18,7 @@ pub(crate) fn check() -> Result<(), String> {
     settings.certificate.as_ref().map(Tls::load).transpose().map(drop).map_err(|error| error.to_string())
 }
 
-/// Runs the same program with the same arguments. Returns only if that fails.
+/// Replaces this process with a new run of the same program, with the same arguments. Returns only if that fails.
 pub(super) fn exec() -> io::Error {
     // Prefer the executable's path, because it becomes the process name. If the file was replaced, `current_exe` returns a path
     // that does not exist. Then use /proc to run the old binary, because a restart must not upgrade the node.

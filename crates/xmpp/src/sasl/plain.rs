@@ -1,4 +1,4 @@
-//! PLAIN (RFC 4616): the password itself, inside TLS.
+//! The SASL mechanism PLAIN (RFC 4616). The client sends the password itself, protected only by TLS.
 
 use subtle::{Choice, ConstantTimeEq};
 
@@ -8,9 +8,9 @@ use super::{Account, SaslStep};
 
 /// The state of one PLAIN exchange.
 pub(crate) enum Plain {
-    /// Waits for the client's only message.
+    /// The server waits for the client's message with the user name and password.
     Start,
-    /// Waits for the account's credentials.
+    /// The server has the client's password, and waits for the lookup of the account's credentials.
     LookedUp { account: Account, password: String },
     /// The exchange has ended.
     Over,
@@ -45,7 +45,7 @@ impl Plain {
     }
 }
 
-/// `[authzid] NUL authcid NUL passwd`.
+/// Splits a PLAIN message, `[authzid] NUL authcid NUL passwd`, into its three parts.
 fn parts(message: &str) -> Result<(&str, &str, &str), Failure> {
     let parts: Vec<&str> = message.split('\0').collect();
     match parts[..] {

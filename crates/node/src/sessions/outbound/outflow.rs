@@ -41,13 +41,13 @@ impl Outflow {
         self.framed.push_back((outbound.queue().backlog.progress().1, framed));
     }
 
-    /// Starts counting stanzas from 0, for stream management. Elements that are already queued precede all counted stanzas.
+    /// Starts counting stanzas from 0 (XEP-0198). Elements that are already queued are written before the first counted stanza.
     pub fn begin_counting(&mut self, outbound: &Outbound) {
         outbound.queue().backlog.begin_counting();
         self.framed.iter_mut().for_each(|(before, _)| *before = 0);
     }
 
-    /// Call when the client has sent an acknowledgement.
+    /// Records that the client has sent an acknowledgement (XEP-0198).
     pub fn answered(&mut self) {
         self.awaits_answer = false;
     }
@@ -69,11 +69,11 @@ impl Outflow {
         true
     }
 
-    /// Takes the next batch to write. Whatever does not fit stays queued.
+    /// Takes the next batch of stanzas and other elements to write to the client. What does not fit into the batch stays queued.
     pub fn batch(&mut self, outbound: &Outbound, to: &Bytes, framing: Framing) -> WriteBatch {
         let mut queue = outbound.queue();
         let mut batch = WriteBatch::new();
-        // Whether the batch has a stanza that bounces if it is never acknowledged.
+        // Becomes true if the batch has a stanza that would bounce to its sender without the client's acknowledgement.
         let mut is_urgent = false;
         while !batch.is_full() && queue.given.is_none() {
             if self.framed.front().is_some_and(|(before, _)| *before <= queue.backlog.progress().0) {

@@ -34,7 +34,7 @@ const BYTES_PER_MS: usize = 1000;
 /// How long a stopping node waits for its standby to acknowledge the last journal batch.
 const LAST_BATCH_MAX: Duration = Duration::from_millis(500);
 
-/// Migrates all sessions that can continue on another node, and closes the journal.
+/// Migrates all sessions that can continue on another node, and then stops sending the journal to the standby.
 pub(crate) async fn migrate(hub: &Hub) {
     let journal = &hub.journal;
     if journal.is_empty() || journal.mode() == Mode::Alone {
@@ -75,7 +75,7 @@ async fn move_to_targets(hub: &Hub) -> bool {
 /// Asks the node `target` to resume the sessions in `share`. Returns `None` if the node refuses or times out.
 pub(super) async fn offer(peers: &Peers, target: u32, share: &[Arc<SessionHandle>]) -> Option<()> {
     let (mut client, asked) = (peers.client(target).ok()?, Instant::now());
-    // A dummy call. Any answer, even an error, shows that the target node is alive, and measures the round trip.
+    // This call is only a ping, to measure the round trip. Any answer, even an error, shows that the target node is alive.
     let _ = timeout(MIGRATION_CALL_MAX, client.count(wire::Ended::default())).await.ok()?;
     let left = || share.iter().filter(|handle| !handle.is_ended());
     let transfer = Duration::from_millis((left().map(|handle| bytes(handle)).sum::<usize>() / BYTES_PER_MS) as u64);

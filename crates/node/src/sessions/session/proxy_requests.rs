@@ -39,7 +39,7 @@ pub(crate) async fn ask_once_as(
     let mut session = OpenSession::of(hub, handle.clone(), &CancellationToken::new());
     let answered = session.requests.ask(shard, ask).await.await;
     answered.map_err(|_| Unanswered::NodeEnds)?;
-    // The queue has the whole reply by now, because the home answers a request only after all stanzas that it caused.
+    // The session's queue now holds the whole reply: the home sends a request's stanzas before it reports the request as done.
     let mut sent = Vec::new();
     session.outflow.batch(handle.outbound(), &handle.to, Framing::Stream).write(&mut sent).await?;
     Ok(sent)

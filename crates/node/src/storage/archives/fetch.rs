@@ -77,7 +77,7 @@ impl Archives {
 
     /// Fetches missing and damaged segments, for as long as the node runs.
     pub async fn fetch_missing(self, cluster: Cluster, alarms: Alarms) {
-        // When to retry a shard, and the backoff if that attempt fails too.
+        // For each shard whose fetch has failed: the time of the next attempt, and the backoff if that attempt fails too.
         let mut pauses: BTreeMap<u16, (Instant, Duration)> = BTreeMap::new();
         loop {
             sleep(LOOK).await;
@@ -124,8 +124,8 @@ impl Archives {
         false
     }
 
-    /// Fetches segments from one peer, the newest first. Skips those that are here, so that a retry continues where the last
-    /// attempt failed.
+    /// Fetches a shard's missing or damaged archive segments from one peer, the newest first. Skips the segments that this node
+    /// already has, so that a retry continues where the last attempt failed.
     async fn fetch(&self, shard: u16, lack: &Lack, channel: Channel, whole: &mut BTreeSet<String>) -> Result<(), String> {
         // The size limit must fit a chunk of `PIECE_BYTES` plus its encoding overhead.
         let mut peer = ArchivesClient::new(channel).max_decoding_message_size(2 * PIECE_BYTES);
@@ -155,7 +155,7 @@ impl Archives {
     }
 }
 
-/// The text of the alarm; `None` unless repeated attempts have failed to repair some archive.
+/// The text of the `ArchiveDamaged` alarm. It is `Some` only after repeated attempts to repair an archive have failed.
 fn alarm(lacks: &[(u16, Lack)], pauses: &BTreeMap<u16, (Instant, Duration)>) -> Option<String> {
     let is_unhealed = |(shard, lack): &&(u16, Lack)| {
         let pause_min = if lack.damaged.is_empty() { PAUSE_MAX } else { PAUSE_OF_ALARM };
@@ -201,7 +201,7 @@ fn check_all_came(has: &wire::ListReply, lack: &Lack, whole: &BTreeSet<String>) 
 
 pub(super) struct Unreceived {
     pub why: String,
-    /// Whether the peer's copy is damaged or missing too, so that a retry is useless.
+    /// Whether the peer's copy of the segment is damaged or missing. If so, retrying at that peer is useless.
     pub is_damaged: bool,
 }
 
@@ -230,7 +230,7 @@ pub(super) async fn receive(
             let refused =
                 |status: Status| Unreceived { why: status.message().to_owned(), is_damaged: status.code() == Code::NotFound };
             let mut bytes = piece.map_err(refused)?.into_inner().bytes;
-            // The newest segment may have grown since the peer listed it.
+            // Ignore bytes beyond the size that the peer listed: its newest segment may have grown since then.
             bytes.truncate(usize::try_from(segment.bytes - offset).unwrap_or(usize::MAX));
             if bytes.is_empty() {
                 let why = format!("{} is truncated at byte {offset}; expected {} bytes", segment.name, segment.bytes);
@@ -244,7 +244,7 @@ pub(super) async fn receive(
         }
         Ok(())
     };
-    // If the deletion fails, the next copy overwrites the file.
+    // Delete the partial file after an error. If the deletion fails, the next download overwrites the file.
     received.await.inspect_err(|_| drop(std::fs::remove_file(path)))
 }
 

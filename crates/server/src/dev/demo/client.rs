@@ -1,4 +1,4 @@
-//! A client of the demo, with an account of `conclave dev`. It waits for stanzas as long as its connection lives.
+//! An XMPP client for the demo. It logs in to an account of `conclave dev`, and waits for stanzas until its connection ends.
 
 use std::io;
 use std::net::SocketAddr;
@@ -16,7 +16,7 @@ const PATIENCE: Duration = Duration::from_secs(3600);
 /// A client that is logged in.
 pub struct DemoClient(Connection);
 
-/// Why a client cannot chat.
+/// Why a demo client has failed.
 #[derive(Debug, thiserror::Error)]
 pub enum ClientFailure {
     #[error("the connection failed: {0}")]
@@ -25,7 +25,7 @@ pub enum ClientFailure {
     Closed,
     #[error("the server sent an invalid XMPP stream: {0}")]
     Strange(String),
-    /// A retry may succeed.
+    /// The server refused a request of the client. A retry may succeed.
     #[error("the server refused the request: {0}")]
     Refused(String),
 }

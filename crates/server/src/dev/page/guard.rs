@@ -6,7 +6,7 @@ use hyper::HeaderMap;
 use hyper::header::{AUTHORIZATION, HOST};
 use subtle::ConstantTimeEq;
 
-/// 144 random bits, which are 24 characters of base64.
+/// The size of the secret in the web page's URL: 144 random bits, or 24 characters of base64.
 const SECRET_BYTES: usize = 18;
 
 pub(super) struct Guard {
@@ -25,7 +25,7 @@ impl Guard {
         format!("http://127.0.0.1:{}/#{}", self.port, self.secret)
     }
 
-    /// Rejects DNS rebinding, in which another site points its own name at 127.0.0.1.
+    /// Whether the `Host` header is acceptable. This check stops DNS rebinding, where another site points its name at 127.0.0.1.
     pub(super) fn accepts_host(&self, headers: &HeaderMap) -> bool {
         let host = headers.get(HOST).and_then(|host| host.to_str().ok()?.rsplit_once(':'));
         host.is_some_and(|(name, port)| {

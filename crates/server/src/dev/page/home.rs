@@ -19,7 +19,7 @@ const WAIT_MAX: Duration = Duration::from_millis(500);
 /// The timeout for looking up the home. It expires only if the queried node is frozen, because the node's own timeout is shorter.
 const LOOKUP_MAX: Duration = Duration::from_secs(6);
 
-/// The least time between two lookups.
+/// The minimum time between two lookups of the room's home.
 const LOOKUP_INTERVAL: Duration = Duration::from_millis(50);
 
 pub(super) struct Home {
@@ -28,7 +28,7 @@ pub(super) struct Home {
 }
 
 impl Home {
-    /// Spawns the task that does the lookups.
+    /// Spawns the task that looks up the home of the room that the web page shows.
     pub(super) fn watch(views: watch::Receiver<Vec<NodeView>>, shutdown: CancellationToken) -> Home {
         let (wanted, (results, found)) = (Arc::new(Notify::new()), watch::channel(None));
         tokio::spawn(shutdown.run_until_cancelled_owned(look_up(views, wanted.clone(), results)));

@@ -1,4 +1,4 @@
-//! Bodies of requests.
+//! Reads the bodies of HTTP API requests.
 
 use std::time::Duration;
 
@@ -22,7 +22,7 @@ const BODY_MAX: Duration = Duration::from_secs(10);
 /// How much of a rejected body is read and discarded. Some clients read the response only after sending the whole body.
 const UNREAD_BYTES_MAX: usize = 1024 * 1024;
 
-/// Reads a JSON text.
+/// Reads a request's body and parses it as JSON.
 pub async fn read(headers: &HeaderMap, body: &mut Body) -> Result<Value, Problem> {
     let kind = headers.get(CONTENT_TYPE).and_then(|kind| kind.to_str().ok()).unwrap_or_default();
     if !kind.split(';').next().unwrap_or_default().trim().eq_ignore_ascii_case("application/json") {

@@ -15,13 +15,13 @@ use super::validate::CallArgs;
 use super::work::Work;
 use crate::admin::operations::{accounts, affiliations, cluster, messages, occupants, rooms, sessions};
 
-/// The maximum page size, equal to that of the admin socket.
+/// The maximum number of items in a page. The admin socket has the same limit.
 const LIMIT_MAX: usize = crate::admin::LIST_MAX;
 
 /// The default page size.
 const LIMIT_DEFAULT: usize = 100;
 
-/// An endpoint.
+/// An endpoint of the HTTP API.
 pub struct Call {
     /// The OpenAPI operation id.
     pub id: &'static str,
@@ -34,7 +34,7 @@ pub struct Call {
     pub right: ApiRight,
     fields: Vec<CallField>,
     pub gives: Gives,
-    /// The error statuses of this call, besides the common ones that `openapi.rs` adds.
+    /// The HTTP error statuses of this endpoint, besides the common ones that `openapi.rs` adds.
     pub fails: &'static [u16],
     work: Box<dyn Fn(Value) -> serde_json::Result<Work> + Send + Sync>,
 }
@@ -56,7 +56,7 @@ pub enum Verb {
     Delete,
 }
 
-/// The response on success.
+/// What an endpoint of the HTTP API returns on success.
 pub enum Gives {
     /// Status 204, without a body.
     Nothing,
@@ -83,7 +83,7 @@ pub fn all() -> impl Iterator<Item = &'static Call> {
     ALL.iter()
 }
 
-/// The `limit` parameter. No request struct has it, because the HTTP API truncates pages itself.
+/// Describes the `limit` parameter. It is not a field of any admin request, because the HTTP API shortens the pages itself.
 fn limit_field() -> CallField {
     let description = format!("The maximum number of items in the page; default {LIMIT_DEFAULT}");
     let schema = json!({"type": "integer", "minimum": 1, "maximum": LIMIT_MAX, "description": description});
@@ -143,7 +143,7 @@ impl Call {
         Call { gives: Gives::Made { schema: schema_of::<T>(), example }, fails: &[409, 422], ..self }
     }
 
-    /// Responds with a page: rows of `T` in the field `name`, and the cursor. `example` is one row.
+    /// Declares that the endpoint returns a page: rows of `T` in the JSON field `name`, and a cursor. `example` is one row.
     pub fn lists<T: JsonSchema>(self, name: &str, example: Value) -> Call {
         let mut rows = schema_of::<Vec<T>>();
         rows["description"] = format!("One page of {name}").into();
@@ -176,7 +176,7 @@ impl Call {
         (self.work)(fields.filter_map(|field| Some((field.key.as_str(), arguments.get(&field.name)?.clone()))).collect())
     }
 
-    /// The arguments that may be logged, as in `room="garden"`.
+    /// Formats those arguments that may appear in the node's log, for example `room="garden"`.
     pub fn loggable(&self, arguments: &CallArgs) -> String {
         let logged = self.fields.iter().filter(|field| field.is_logged);
         logged.filter_map(|field| Some(format!("{}={}", field.name, arguments.get(&field.name)?))).collect::<Vec<_>>().join(" ")

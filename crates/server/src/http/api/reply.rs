@@ -1,4 +1,4 @@
-//! Converts the responses of operations to HTTP responses.
+//! Converts the node's responses to admin requests into HTTP responses.
 
 use std::collections::BTreeMap;
 
@@ -78,7 +78,7 @@ pub struct RoomDetails {
     options: BTreeMap<String, Vec<String>>,
 }
 
-/// A response before it is written.
+/// A response of the HTTP API, before it is serialized.
 #[derive(Debug)]
 pub struct Reply {
     pub status: StatusCode,
@@ -96,7 +96,7 @@ impl Reply {
         Reply { status: StatusCode::NO_CONTENT, body: None, ..Reply::json(Value::Null) }
     }
 
-    /// The response. It must not be cached, because it can contain names and messages.
+    /// Builds the HTTP response. The response must not be cached, because it can contain users' names and messages.
     pub fn response(self) -> Response<Body> {
         let text = self.body.map(|body| format!("{body}\n")).unwrap_or_default();
         let has_text = !text.is_empty();
@@ -116,7 +116,7 @@ impl Reply {
     }
 }
 
-/// The reply to a call that the node has answered. `limit` is the page size.
+/// Converts the node's response to an admin request into the HTTP reply. `limit` is the maximum number of items in a page.
 pub fn reply(answer: AdminResponse, gives: &Gives, limit: usize) -> Result<Reply, Problem> {
     match answer {
         AdminResponse::Refused { reason, text } => Err(Problem::refused(reason, text)),
@@ -151,7 +151,7 @@ pub fn shorten<T: Row>(rows: &mut Vec<T>, more: bool, limit: usize) -> Option<St
     rows.last().filter(|_| more).map(|row| row.key().to_owned())
 }
 
-/// The reply to a successful change or creation.
+/// The reply to a successful change or creation. `among` is the collection in the `Location` URL, such as `rooms`.
 fn done(among: &str, jid: &str, created: impl Serialize, gives: &Gives) -> Reply {
     match gives {
         Gives::Made { .. } => Reply {
@@ -163,7 +163,7 @@ fn done(among: &str, jid: &str, created: impl Serialize, gives: &Gives) -> Reply
     }
 }
 
-/// A room with its options.
+/// Builds the reply that describes one room and its configuration options.
 pub fn room(shown: RoomShown, options: Vec<OptionLine>) -> Result<Reply, Problem> {
     let RoomShown { room, shard, home, epoch, exists, home_answered } = shown;
     let Some(row) = exists else {

@@ -9,10 +9,10 @@ use super::percent::Texts;
 use super::problem::{Problem, Wrong};
 use super::schema::type_of;
 
-/// The maximum number of errors about the body in one response.
+/// The maximum number of validation errors that one response lists for a request's body.
 const WRONG_MAX: usize = 10;
 
-/// The valid arguments of a call, by their names in the HTTP API. A null counts as absent.
+/// The validated arguments of an HTTP API request, by name. An argument whose value is JSON `null` counts as absent.
 pub type CallArgs = Map<String, Value>;
 
 pub fn arguments(call: &Call, path: Texts, query: Vec<(String, String)>, body: Option<Value>) -> Result<CallArgs, Problem> {
@@ -41,7 +41,7 @@ pub fn arguments(call: &Call, path: Texts, query: Vec<(String, String)>, body: O
     if wrong.is_empty() { Ok(values) } else { Err(Problem::of_fields(wrong)) }
 }
 
-/// Adds the valid fields to `values`, and returns the errors.
+/// Validates a request's JSON `body`. Adds its valid fields to `values`, and returns the validation errors.
 fn check_body(call: &Call, body: &Value, values: &mut CallArgs) -> Vec<Wrong> {
     let Value::Object(body) = body else { return vec![Wrong::body("", "must be a JSON object, as in {\"name\": …}")] };
     let mut wrong = Vec::new();
@@ -68,7 +68,7 @@ fn check_body(call: &Call, body: &Value, values: &mut CallArgs) -> Vec<Wrong> {
     wrong
 }
 
-/// Validates a value that is not an object. Returns it in the form that the admin socket takes.
+/// Validates a JSON value other than an object against `schema`. Returns the value in the form that admin requests use.
 pub fn check(schema: &Value, value: &Value) -> Result<Value, String> {
     match (type_of(schema), value) {
         ("string", Value::String(text)) => check_text(schema, text).map(|()| value.clone()),
@@ -126,7 +126,7 @@ fn names(call: &Call, place: CallPart) -> String {
     call.fields(place).map(|field| field.name.as_str()).collect::<Vec<_>>().join(", ")
 }
 
-/// A name as a part of a JSON pointer (RFC 6901 §3).
+/// Escapes a field name for use in a JSON pointer (RFC 6901 §3).
 fn escaped(name: &str) -> String {
     name.replace('~', "~0").replace('/', "~1")
 }
