@@ -7,7 +7,7 @@ use conclave_xmpp::{Iq, Stanza, StanzaError};
 
 use crate::{AccountData, AccountIq, AccountOutcome};
 
-/// All features.
+/// All kinds of IQ that the home of an account answers from the account's stored data.
 pub const FEATURES: &[AccountFeature] = &[vcard::FEATURE];
 
 /// A kind of IQ that the home of an account answers.
@@ -25,7 +25,7 @@ pub struct AccountFeature {
 }
 
 impl AccountFeature {
-    /// The stanza as an IQ, if it is a request of this feature.
+    /// Returns the stanza as an IQ if it is a get or set with this feature's payload element.
     pub fn request<'a>(&self, stanza: &'a Stanza) -> Option<&'a Iq> {
         let Stanza::Iq(iq) = stanza else { return None };
         self.handles(iq).then_some(iq)

@@ -18,13 +18,13 @@ impl RoomsOfSession {
         }
     }
 
-    /// The rooms.
+    /// The rooms in which the session has a seat.
     pub fn iter(&self) -> impl Iterator<Item = &BareJid> {
         self.0.iter()
     }
 
-    /// Checks a join against the limit. `undecided` is the number of joins in flight, which count as successful. A `max` of 0
-    /// means no limit.
+    /// Refuses a join that would put the session into more than `max` rooms; 0 means no limit. `undecided` is the number of joins
+    /// in flight. They are counted as if they had succeeded.
     pub fn admit(&self, room: &BareJid, undecided: usize, max: usize) -> Result<(), StanzaError> {
         if max == 0 || self.0.len() + undecided < max || self.0.contains(room) {
             return Ok(());

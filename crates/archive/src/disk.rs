@@ -155,7 +155,7 @@ fn punch_hole(_: &fs::File, _: u64, _: u64) -> bool {
     false
 }
 
-/// Appends a chunk of a fetched segment to its local copy, which is `offset` bytes long. Blocks of zeros become holes.
+/// Appends a fetched chunk to the local copy of a segment. `offset` is the copy's current length. Blocks of zeros become holes.
 pub fn write_sparse(file: &fs::File, bytes: &[u8], offset: u64) -> io::Result<()> {
     file.set_len(offset + bytes.len() as u64)?;
     let blocks = bytes.chunks(BLOCK_BYTES as usize).zip((offset..).step_by(BLOCK_BYTES as usize));

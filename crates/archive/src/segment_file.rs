@@ -18,10 +18,10 @@ pub const HEADER_BYTES: usize = 16;
 
 const MAGIC: &[u8; 8] = b"archive\n";
 
-/// The format version. Later formats must keep this field's offset and the header's checksum.
+/// The format version in a segment's header. Later formats must keep the version's offset and the header's checksum.
 const VERSION: u32 = 1;
 
-/// The size of a scan's read buffer.
+/// The size of the buffer with which `Scan` reads a segment.
 const CHUNK_BYTES: usize = 256 << 10;
 
 pub fn header(first: u64) -> [u8; HEADER_BYTES] {
@@ -72,12 +72,12 @@ fn header_sum(header: &[u8; HEADER_BYTES], first: u64) -> u32 {
     sum.finalize()
 }
 
-/// A record in its stored form.
+/// An archive record, as `Scan` reads it from a segment file.
 pub struct Scanned {
     pub offset: u64,
     pub head: RecordHeader,
     pub head_bytes: [u8; HEAD_BYTES],
-    /// Zeros if the record was wiped.
+    /// The record's body; all zeros if the record was wiped.
     pub body: Vec<u8>,
 }
 
@@ -89,7 +89,7 @@ pub struct Scan {
     /// The offset of the next record.
     pub offset: u64,
     length: u64,
-    /// The position of the previous record; `None` at the start of the segment.
+    /// The previous record's log index, and its number within that log entry; `None` at the start of the segment.
     last: Option<Position>,
 }
 
@@ -106,7 +106,7 @@ impl Scan {
         Ok(scan)
     }
 
-    /// Starts at `offset`, which must be the start of a record.
+    /// Starts a scan at `offset`, where a record must begin. `first` is the log index of the segment's first record.
     pub fn starting_at(path: &Path, first: u64, offset: u64) -> io::Result<Self> {
         let mut file = fs::File::open(path).map_err(Damage::failed("open", path, 0))?;
         file.seek(SeekFrom::Start(offset)).map_err(Damage::failed("read", path, offset))?;

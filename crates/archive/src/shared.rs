@@ -1,4 +1,4 @@
-//! The state that the writer shares with the readers.
+//! The state that an archive's writer shares with its readers.
 
 use std::collections::{BTreeMap, HashMap};
 use std::path::{Path, PathBuf};
@@ -12,7 +12,8 @@ use crate::segment::ArchiveSegment;
 
 #[derive(Debug, Default)]
 pub struct SharedArchive {
-    /// Queries hold the read lock. The writer holds the write lock while it overwrites or removes data, but not to append.
+    /// Guards the segment files. Queries take the read lock. The writer takes the write lock to overwrite or remove data, but not
+    /// to append.
     pub files: RwLock<()>,
     view: RwLock<Arc<SegmentsSnapshot>>,
     damaged: Mutex<BTreeMap<PathBuf, Damage>>,
@@ -125,7 +126,7 @@ impl SharedArchive {
         self.lock_damaged().values().cloned().collect()
     }
 
-    /// Clears a file's damage, after the file was removed or repaired.
+    /// Removes `file` from the list of damaged files. Call this after the file was deleted or repaired.
     pub fn forget_damage(&self, file: &Path) {
         self.lock_damaged().remove(file);
     }
@@ -135,7 +136,7 @@ impl SharedArchive {
     }
 }
 
-/// Ignores poisoning: no code in this crate panics halfway through a change under a lock.
+/// Takes a read lock and ignores poisoning. That is safe, because this crate never panics halfway through changing locked data.
 pub fn reading<T>(lock: &RwLock<T>) -> RwLockReadGuard<'_, T> {
     lock.read().unwrap_or_else(PoisonError::into_inner)
 }

@@ -14,11 +14,11 @@ use crate::segment_file::Scan;
 use crate::shared::writing;
 use crate::{SegmentInfo, names};
 
-/// The file with the name of the segment that was verified last.
+/// The file in which the background scrub stores its progress: the name of the last verified segment.
 const VERIFIED: &str = "verified";
 
 impl Archive {
-    /// See [`ArchiveReader::segments`](crate::ArchiveReader::segments).
+    /// All segments without known damage, the oldest first.
     pub fn segments(&self) -> Vec<SegmentInfo> {
         self.reader().segments()
     }
@@ -58,7 +58,7 @@ impl Archive {
         }
         match &segment.index {
             Index::Stored(stored) if !stored.is_of(&live) => self.shared.mend(segment.first),
-            // The file has been replaced with an intact one.
+            // The segment was marked as damaged but now verifies, so its file was replaced. Reload the archive.
             Index::Lost { .. } => {
                 self.sync()?;
                 let shared = Arc::clone(&self.shared);

@@ -5,7 +5,7 @@
 
 use conclave_xmpp::Timestamp;
 
-/// Milliseconds by which two clocks may differ and still agree. Clocks that are synchronised at all are much closer.
+/// Two clocks agree if they differ by at most this many milliseconds. Synchronised clocks differ by far less.
 pub const TOLERANCE_MS: i64 = 30_000;
 
 /// The largest jump of the wall clock, in milliseconds, that a node trusts without confirmation by a peer or the operator. It
@@ -24,12 +24,12 @@ pub fn is_ahead(shard: Timestamp, now: Timestamp) -> bool {
     shard > now.plus(2 * TOLERANCE_MS.unsigned_abs())
 }
 
-/// One node's wall clock, and the time that the node uses.
+/// Tracks whether a node trusts its wall clock, and which time the node uses for timestamps.
 #[derive(Clone, Copy, Debug)]
 pub struct Clocks {
     /// The last trusted reading of the wall clock. It starts as the time that the node saved in its previous run.
     believed: i64,
-    /// How far the wall clock may be ahead of `believed` and still be trusted.
+    /// By how many milliseconds the wall clock may be ahead of its last trusted reading and still be trusted.
     ahead_max: i64,
     /// Whether the node trusts its wall clock now.
     believes: bool,
@@ -38,7 +38,7 @@ pub struct Clocks {
 }
 
 impl Clocks {
-    /// The state of a node that has just started. `saved` is the last time that it used before it stopped.
+    /// The state at startup. `wall` is the wall clock's reading. `saved` is the time that the node saved in its previous run.
     pub fn start(wall: i64, saved: Option<i64>) -> Clocks {
         let mut clocks = Clocks { believed: saved.unwrap_or(wall), ahead_max: DOWNTIME_MAX_MS, believes: false, used: None };
         clocks.read(wall, &[]);
@@ -50,12 +50,12 @@ impl Clocks {
         if self.believes { self.believed } else { self.used() }
     }
 
-    /// The time in use, from which log entries get their timestamps.
+    /// The time that this node uses for the timestamps of log entries.
     pub fn used(&self) -> i64 {
         self.used.unwrap_or(self.believed)
     }
 
-    /// Whether the wall clock has jumped, and neither another node nor the operator has confirmed it.
+    /// Whether the wall clock has jumped to a time that neither another node nor the operator has confirmed.
     pub fn has_jumped(&self) -> bool {
         !self.believes
     }
@@ -65,7 +65,7 @@ impl Clocks {
         (self.believed, self.ahead_max, self.believes) = (wall, STEP_MAX_MS, true);
     }
 
-    /// Compares the wall clock with the times that peers have reported. `members` is the number of nodes in the cluster.
+    /// Chooses the time to use, from this node's `wall` clock and the peers' times in `others`. `members` is the cluster's size.
     pub fn compare(&mut self, wall: i64, others: &[i64], members: usize) {
         self.read(wall, others);
         let own = self.opinion();
@@ -91,7 +91,7 @@ impl Clocks {
     }
 }
 
-/// Whether two clocks agree.
+/// Whether two clocks differ by at most `TOLERANCE_MS`.
 pub fn agree(one: i64, other: i64) -> bool {
     one.abs_diff(other) <= TOLERANCE_MS.unsigned_abs()
 }

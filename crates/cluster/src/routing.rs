@@ -24,9 +24,9 @@ pub enum StanzaOrigin<'a> {
 /// What routing needs to know about the server. `service`, `now` and `random` are functions because they cost a lock or a system
 /// call, and a stanza to a room needs none of them.
 pub struct RoutingContext<'a> {
-    /// The domain of the accounts.
+    /// The XMPP domain of the local accounts.
     pub domain: &'a BareJid,
-    /// The domain of the rooms.
+    /// The domain of the MUC service.
     pub service_domain: &'a BareJid,
     /// Returns the current settings of the service.
     pub service: &'a dyn Fn() -> Arc<Service>,
@@ -49,7 +49,7 @@ pub enum Destination {
     Account(AccountIq),
     /// Broadcast the sender's presence to the sessions of its account.
     Broadcast {
-        /// A presence without `to`.
+        /// The presence to broadcast. It has no `to`.
         presence: Presence,
         /// The sender's new priority; `None` if the sender becomes unavailable.
         priority: Option<i8>,
@@ -105,7 +105,7 @@ fn account_at(to: Option<&Jid>, sender: &FullJid, context: &RoutingContext) -> O
     (to.local().is_some() && to.resource().is_none() && to.domain() == context.domain.domain()).then(|| to.to_bare())
 }
 
-/// RFC 6120 §10.3: a stanza without `to` is for the sender's account. So is an IQ to its bare JID.
+/// Routes a stanza for the sender's own account: one without `to` (RFC 6120 §10.3), or an IQ to the sender's bare JID.
 fn to_own_account(sender: &FullJid, stanza: Stanza) -> Destination {
     match stanza {
         Stanza::Presence(presence) => {
@@ -122,7 +122,7 @@ fn to_own_account(sender: &FullJid, stanza: Stanza) -> Destination {
     }
 }
 
-/// A stanza to the domain of the rooms itself.
+/// Routes a stanza that is addressed to the MUC service itself, not to a room.
 fn to_service(sender: &FullJid, stanza: Stanza, context: &RoutingContext) -> Destination {
     let (service, account) = ((context.service)(), sender.to_bare());
     // A name for a new room. It has 128 random bits, so no room has had it before.

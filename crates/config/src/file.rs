@@ -1,4 +1,4 @@
-//! The TOML file.
+//! Reads the TOML settings file.
 
 use std::ops::Range;
 use std::path::Path;
@@ -12,7 +12,7 @@ use super::key::Key;
 use super::parser::Kind;
 use super::value::{Given, Value};
 
-/// The tables that a file may have.
+/// The TOML tables that a settings file may contain.
 const TABLES: &[&str] = &["limits"];
 
 /// Reads the settings in the file. Unknown keys and invalid TOML add errors to `complaints`. Returns `Err` if the file cannot be
@@ -60,7 +60,7 @@ impl File<'_> {
         self.given.push(Given { key, value: self.beside_the_file(key, to_value(value.get_ref())), place });
     }
 
-    /// A relative path in the file is relative to the file's directory, not to the working directory.
+    /// Resolves a relative path in the settings file against that file's directory, not against the working directory.
     fn beside_the_file(&self, key: &Key, value: Value) -> Value {
         match (key.parser.kind, self.path.parent(), value) {
             (Kind::Path, Some(directory), Value::Text(text)) if !text.is_empty() => {
@@ -114,8 +114,8 @@ fn to_value(value: &DeValue<'_>) -> Value {
     }
 }
 
-/// Turns a number into decimal digits, because TOML has hexadecimal, octal and binary numbers, too. A number that does not fit
-/// stays as it is, and is refused as too large.
+/// Converts a TOML integer to decimal; TOML also allows hexadecimal, octal and binary. If the integer overflows `i128`, its
+/// digits are returned unchanged, and are later refused as too large.
 fn decimal(digits: &str, radix: u32) -> String {
     i128::from_str_radix(digits, radix).map_or_else(|_| digits.to_owned(), |number| number.to_string())
 }

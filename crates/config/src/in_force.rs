@@ -10,7 +10,7 @@ use super::key::Key;
 pub struct InForce {
     /// The setting's name, as written in a settings file.
     pub name: &'static str,
-    /// The items of a list are separated by spaces. Empty if the setting has no value.
+    /// The setting's value as text; empty if it has none. If the value is a list, spaces separate its items.
     pub value: String,
     /// Where the value comes from, such as "default" or "flag --log".
     pub source: String,

@@ -62,16 +62,16 @@ fn everywhere(port: u16) -> SocketAddr {
 /// The addresses on which a node listens. A configured port 0 is replaced by the port that the system chose.
 #[derive(Clone, serde::Serialize, serde::Deserialize, PartialEq, Eq, Debug)]
 pub struct Addresses {
-    /// With STARTTLS.
+    /// The listening addresses for clients that use STARTTLS.
     pub c2s: Vec<SocketAddr>,
     /// For clients that use direct TLS (XEP-0368).
     pub c2s_tls: Vec<SocketAddr>,
     /// For clients that use WebSocket. Nodes of earlier versions omit this field.
     #[serde(default)]
     pub websocket: Vec<SocketAddr>,
-    /// Metrics and health.
+    /// The listening addresses for metrics and health checks.
     pub http: Vec<SocketAddr>,
-    /// For other nodes.
+    /// The listening address for connections from other nodes.
     pub peer: Option<SocketAddr>,
 }
 
@@ -81,7 +81,7 @@ pub struct WebSocket {
     pub addresses: Vec<SocketAddr>,
     /// The URL that host-meta advertises (XEP-0156). `None`: it is derived from the request's Host header.
     pub url: Option<String>,
-    /// The origins of the pages that may connect; empty for all.
+    /// The HTTP origins from which browsers may open a WebSocket. An empty list allows all origins.
     pub origins: Vec<String>,
     /// Whether a proxy terminates TLS, so that the node serves plain HTTP.
     pub is_behind_proxy: bool,
@@ -105,7 +105,7 @@ pub struct Entering {
     /// A file with one cluster secret on each line. The node uses the first secret itself, and accepts any of them from other
     /// nodes.
     pub secret_file: PathBuf,
-    /// The address on which the node accepts joining nodes. `None`: the default one.
+    /// The address on which this node accepts nodes that join the cluster. `None` means `[::]:7401`.
     pub listen: Option<SocketAddr>,
     /// The name of the only cluster that the node may join. With `None`, the node may join any cluster, or create one.
     pub cluster: Option<String>,
@@ -114,16 +114,16 @@ pub struct Entering {
 }
 
 impl Entering {
-    /// Where the node accepts joining nodes.
+    /// The address on which this node accepts nodes that join the cluster.
     pub fn address(&self) -> SocketAddr {
         self.listen.unwrap_or(everywhere(ENTER_PORT))
     }
 }
 
-/// Two PEM files.
+/// The paths of a TLS certificate chain and its private key, both in PEM format.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct CertificateFiles {
-    /// The node's certificate, then the intermediate CA certificates.
+    /// A PEM file with the node's certificate, followed by the intermediate CA certificates.
     pub certificate: PathBuf,
     pub key: PathBuf,
 }
@@ -142,7 +142,7 @@ pub enum PlainWithoutTls {
 pub enum AdminsInRooms {
     #[default]
     Owners,
-    /// No special rights.
+    /// Service admins have no special rights in rooms.
     Anyone,
 }
 
@@ -158,7 +158,7 @@ pub enum WhoMay {
 pub enum LogFormat {
     #[default]
     Human,
-    /// One JSON object a line, for machines.
+    /// Each log line is one JSON object.
     Json,
 }
 

@@ -27,11 +27,11 @@ pub struct Entry {
     pub time: Timestamp,
     /// The stanza that asked for the change; `None` if the service itself made it.
     pub origin: Option<Origin>,
-    /// Whether the room records `time` as its last use. False in entries from before feature level 3.
+    /// Whether the room stores `time` as the time when it was last used. False in entries from before feature level 3.
     pub notes_use: bool,
     /// Whether messages are added to the room's archive. False in entries from before feature level 4.
     pub archives: bool,
-    /// The change itself.
+    /// The change to apply to the room.
     pub change: Change,
 }
 
@@ -45,15 +45,15 @@ impl Entry {
 /// The stanza that asked for a change.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Origin {
-    /// The session that sent it.
+    /// The session that sent the stanza.
     pub session: Session,
     /// The node incarnation that held the session's connection.
     pub attachment: Attachment,
-    /// The number of this request among all requests of the session.
+    /// The request's sequence number within its session.
     pub number: u64,
     /// The lowest request number that the session was still waiting for when it sent this request.
     pub floor: u64,
-    /// The `id` of the IQ, if the stanza is one. The session gets the result once the change is committed.
+    /// If the stanza is an IQ, its `id`. The session gets the IQ result once the change is committed.
     pub iq: Option<CompactString>,
     /// If the stanza is a presence, its `id`. The room copies the id into the self-presence, so that the client can match the
     /// reply to its request.
@@ -67,11 +67,11 @@ pub enum Change {
     Join(Join),
     /// XEP-0488: an unaffiliated user joins with an invite token, and becomes a member. Since feature level 4.
     Admit(Box<Admission>),
-    /// XEP-0488: the invite tokens of the room change. Since feature level 4.
+    /// XEP-0488: the room issues or revokes an invite token. Since feature level 4.
     Token(TokenChange),
     /// §7.8.2: the room remembers or forgets who invited whom. Since feature level 6.
     Invite(Invitations),
-    /// §7.14: a session leaves, or the room removes it because a stanza to it bounced.
+    /// §7.14: a session leaves the room, or is removed because a stanza to the session bounced.
     Leave(Leave),
     /// §7.7: a session changes its presence.
     Presence(Seat),
@@ -88,14 +88,14 @@ pub enum Change {
     TrimHistory(Timestamp),
     /// §8.1: an occupant sets the subject.
     Subject {
-        /// The message that sets it.
+        /// The message that sets the subject.
         said: Said,
         /// The subject's text, for service discovery.
         text: String,
     },
     /// §7.5: an occupant sends a private message to another. This changes nothing in the room.
     Private(Private),
-    /// §8, §9: roles and affiliations change. The items are applied atomically.
+    /// §8, §9: an admin request changes roles and affiliations. All its items are applied atomically.
     Moderate(Moderation),
     /// §9, §10: an admin request that sets affiliations to their current values. Nothing changes, and the sender only gets the IQ
     /// result. Since feature level 6.
@@ -106,17 +106,17 @@ pub enum Change {
     Unmute(Unmute),
     /// §7.10: an account reserves a nick.
     Register {
-        /// The account.
+        /// The account that reserves the nick.
         jid: BareJid,
-        /// The nick.
+        /// The nick to reserve.
         nick: Nick,
-        /// The affiliation that the account has afterwards.
+        /// The account's affiliation after the registration.
         affiliation: Affiliation,
     },
     /// §7.10: an admin or owner gives up its reserved nick. A member's unregistration is logged as [`Change::Moderate`] instead,
     /// because the member also loses its affiliation.
     Unregister {
-        /// The account.
+        /// The account that gives up its reserved nick.
         jid: BareJid,
     },
     /// The service creates a room that is unlocked from the start. Since feature level 3.
@@ -127,7 +127,7 @@ pub enum Change {
     Destroy(Destruction),
     /// XEP-0486: sets the room's vCard, or removes it with `None`. Since feature level 4.
     VCard(Option<Arc<VCard>>),
-    /// XEP-0317: an admin changes the hats, or who wears them. Since feature level 4.
+    /// XEP-0317: an admin changes which hats the room has, or who wears them. Since feature level 4.
     Hat(HatChange),
     /// A node incarnation has ended, and its connections are gone. Its sessions keep their seats, and no occupant is notified.
     Detach {
@@ -136,30 +136,30 @@ pub enum Change {
     },
     /// A session has reconnected, or has moved to another node. No occupant is notified.
     Reattach {
-        /// The session.
+        /// The session that has reconnected, or has moved to another node.
         session: Session,
         /// The node incarnation that now holds the session's connection.
         attachment: Attachment,
     },
-    /// A session has been detached for too long and leaves. This does nothing if the session has come back or left in the
-    /// meantime.
+    /// A detached session's grace period has expired, so the room removes the session. This does nothing if the session has come
+    /// back or left in the meantime.
     Expire {
-        /// The session.
+        /// The detached session whose grace period has expired.
         session: Session,
         /// The log index of the entry that detached the session.
         since: u64,
     },
     /// Stanzas for a node incarnation were lost and cannot be resent. That node's sessions are removed with status 333.
     Lost {
-        /// The incarnation that missed the stanzas.
+        /// The node incarnation whose sessions have missed stanzas and are removed.
         attachment: Attachment,
     },
 }
 
-/// A session enters (§7.2).
+/// A session joins a room (§7.2).
 #[derive(Clone, PartialEq, Debug)]
 pub struct Join {
-    /// The session, with its presence.
+    /// The joining session, with its presence.
     pub seat: Seat,
     /// The nick under which the room admits the session.
     pub nick: Nick,
@@ -169,15 +169,15 @@ pub struct Join {
     pub renamed: bool,
     /// If the join takes over an existing seat under the same nick, that seat's full JID. `None` if the join adds a new seat.
     pub replaces: Option<FullJid>,
-    /// The part of the history that the client wants.
+    /// The limits that the client set on the discussion history it receives.
     pub history: HistoryWish,
     /// The versions of the room's presence and affiliation lists that the client has cached. Since feature level 4.
     pub known: NamedVersions,
-    /// Present if this join creates the room.
+    /// The new room's initial data, if this join creates the room.
     pub creation: Option<Box<Creation>>,
 }
 
-/// A new room (§10.1).
+/// The initial data of a room that a join creates (§10.1).
 #[derive(Clone, PartialEq, Debug)]
 pub struct Creation {
     /// The configuration that the room starts with.
@@ -193,25 +193,25 @@ pub struct Creation {
     pub notes_creator: bool,
 }
 
-/// §7.2.13: the part of the history that a client wants. Relative times are already resolved.
+/// §7.2.13: the limits in a joining client's `<history/>`. A `seconds` limit is already converted to an absolute time.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct HistoryWish {
-    /// At most this many characters of XML.
+    /// The maximum number of XML characters of history to send (`maxchars`).
     pub chars: Option<u64>,
-    /// At most this many messages.
+    /// The maximum number of history messages to send (`maxstanzas`).
     pub stanzas: Option<u64>,
     /// The client wants no history message from before this time.
     pub since: Option<Timestamp>,
 }
 
-/// A session leaves (§7.14), or the room removes it because a stanza to it bounced.
+/// A session leaves the room (§7.14), or is removed because a stanza to the session bounced.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Leave {
-    /// The session.
+    /// The session that leaves the room.
     pub session: Session,
     /// The content of the session's unavailable presence.
     pub presence: Fragment,
-    /// `xml:lang` of that presence.
+    /// The `xml:lang` of the session's unavailable presence.
     pub lang: Option<CompactString>,
     /// Whether the room removes the session because a stanza to it bounced (status 333).
     pub failed: bool,
@@ -220,7 +220,7 @@ pub struct Leave {
 /// A session changes its nick (§7.6).
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Rename {
-    /// The session, with its presence.
+    /// The session that changes its nick, with its presence.
     pub seat: Seat,
     /// The old nick.
     pub from: Nick,
@@ -235,15 +235,15 @@ pub struct Rename {
 pub struct Said {
     /// The nick of the sender.
     pub nick: Nick,
-    /// The sender's id for the message. The room preserves it.
+    /// The `id` attribute that the sender gave the message. The room preserves it.
     pub id: Option<CompactString>,
-    /// `xml:lang`.
+    /// The `xml:lang` of the message.
     pub lang: Option<CompactString>,
-    /// The content, without elements that only a room may send.
+    /// The child elements of the message, except those that only a room may send.
     pub content: Fragment,
     /// Whether the room stores the message in its archive and its history.
     pub historic: bool,
-    /// Whether the content has its own `<delay/>` (§7.9). The room then adds none.
+    /// Whether the message already contains a `<delay/>` from its sender (§7.9). The room then adds none.
     pub dated: bool,
     /// Whether the stanza id includes a keyed hash, which makes it unguessable. False at feature level 1, where the id is only
     /// the log index, so that two clusters issue the same ids.
@@ -265,35 +265,35 @@ pub struct Said {
 pub struct Retraction {
     /// The stanza id of the retracted message.
     pub id: CompactString,
-    /// The nick of the moderator.
+    /// The nick of the moderator who retracts the message.
     pub by: Nick,
-    /// The reason that the moderator gave.
+    /// The moderator's reason for the retraction.
     pub reason: Option<String>,
     /// The retracted message and its corrections, as far as the home found them. Since feature level 6.
     pub revisions: Vec<Retracted>,
 }
 
-/// The fields of a retracted message that its tombstone keeps.
+/// The fields of a retracted message that are kept in the placeholder that replaces it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Retracted {
-    /// The stanza id that the room assigned.
+    /// The stanza id that the room gave the retracted message.
     pub stanza_id: CompactString,
     /// The nick under which the message was sent; `None` if the room itself sent it, or if the sender is unknown.
     pub nick: Option<Nick>,
     /// The occupant id of the retracted message's sender.
     pub occupant_id: Option<Arc<str>>,
-    /// The id that the sender assigned.
+    /// The `id` attribute that the sender gave the retracted message.
     pub id: Option<CompactString>,
 }
 
-/// A new configuration (§10.2).
+/// A change of a room's configuration (§10.2), with its consequences for the occupants.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Configuration {
-    /// The complete configuration.
+    /// The room's complete new configuration.
     pub config: Box<RoomConfig>,
     /// The occupants that the new configuration removes.
     pub removed: Vec<Nick>,
-    /// The occupants whose role changes as a result, each with its new role.
+    /// The occupants whose role the new configuration changes, each with its new role.
     pub roles: Vec<(Nick, Role)>,
     /// The affiliation changes that result from the owner and admin lists in the configuration form. They are applied before the
     /// configuration. Since feature level 4.
@@ -307,7 +307,7 @@ pub struct Destruction {
     pub alternate: Option<BareJid>,
     /// The password of the alternate room.
     pub password: Option<String>,
-    /// The reason that the owner gave.
+    /// The owner's reason for destroying the room.
     pub reason: Option<String>,
     /// When the room tombstone expires. `None` if there is no tombstone, for example because the room was temporary. Since
     /// feature level 4.
@@ -321,20 +321,20 @@ pub struct Private {
     pub from: Nick,
     /// The nick of the receiver.
     pub to: Nick,
-    /// `chat`, `normal` or `headline`.
+    /// The message's `type`: `chat`, `normal` or `headline`.
     pub kind: MessageKind,
-    /// The sender's id for the message. The room preserves it.
+    /// The `id` attribute that the sender gave the message. The room preserves it.
     pub id: Option<CompactString>,
-    /// `xml:lang`.
+    /// The `xml:lang` of the message.
     pub lang: Option<CompactString>,
-    /// The content, without elements that only a room may send.
+    /// The child elements of the message, except those that only a room may send.
     pub content: Fragment,
 }
 
 /// A room that the service creates fully configured, so that it is never locked.
 #[derive(Clone, PartialEq, Debug)]
 pub struct WholeRoom {
-    /// Its configuration.
+    /// The new room's configuration.
     pub config: RoomConfig,
     /// The key from which the room derives occupant ids.
     pub occupant_key: [u8; 32],
@@ -349,7 +349,7 @@ pub struct WholeRoom {
 pub struct Announcement {
     /// The message id that the author assigned. The room remembers recent ids, and does not broadcast a retry with the same id.
     pub id: Option<CompactString>,
-    /// The content.
+    /// The child elements of the message.
     pub content: Fragment,
 }
 
@@ -358,13 +358,13 @@ pub struct Announcement {
 pub struct Invited {
     /// Identifies the mediated invitation within the room. A new invitation gets a higher number than all stored ones.
     pub number: u64,
-    /// The account that invited.
+    /// The account that sent the invitation.
     pub inviter: BareJid,
     /// The inviter's nick at the time of the invitation.
     pub nick: Nick,
     /// The account that was invited.
     pub invitee: BareJid,
-    /// When it expires.
+    /// When the room's record of this invitation expires.
     pub until: Timestamp,
 }
 
@@ -373,9 +373,9 @@ pub struct Invited {
 pub struct Invitations {
     /// The memberships that the new invitations grant in a members-only room.
     pub memberships: Option<Moderation>,
-    /// The new invitations.
+    /// The mediated invitations that the room starts to store.
     pub remembered: Vec<Invited>,
-    /// The numbers of the invitations to forget, after the new ones are added.
+    /// The stored invitations to delete, identified by `Invited::number`. They are deleted after `remembered` is added.
     pub forgotten: Vec<u64>,
 }
 
@@ -386,9 +386,9 @@ pub struct InviteToken {
     pub token: CompactString,
     /// The account that issued the invite token.
     pub creator: BareJid,
-    /// When it expires.
+    /// When the invite token expires.
     pub until: Timestamp,
-    /// The number of remaining uses; `None` means unlimited.
+    /// How many more times the invite token may be used; `None` means unlimited.
     pub left: Option<u32>,
 }
 
@@ -404,10 +404,10 @@ pub enum TokenChange {
 /// A session joins with an invite token.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Admission {
-    /// The token.
+    /// The invite token that the joining user presented.
     pub token: CompactString,
-    /// The membership that the token grants.
+    /// The affiliation change that makes the joining user a member.
     pub membership: Item,
-    /// The join itself.
+    /// The join that the invite token permits.
     pub join: Join,
 }

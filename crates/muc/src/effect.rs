@@ -13,16 +13,16 @@ use crate::occupant::{Occupant, Seat};
 use crate::role::Role;
 use crate::status::StatusCode;
 
-/// One consequence of a change. Effects are sent in their order.
+/// One consequence of a change to a room. Effects must be delivered in the order in which the room returned them.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Effect {
     /// The room's seats change. The code that delivers effects tracks them in [`crate::seats::Seats`].
     Seat(SeatChange),
-    /// A stanza is sent.
+    /// Send a stanza to an audience.
     Send {
-        /// The receivers.
+        /// The recipients of the stanza.
         to: Audience,
-        /// The content.
+        /// The data from which the stanza is encoded.
         what: What,
     },
 }
@@ -32,11 +32,11 @@ pub enum Effect {
 pub enum SeatChange {
     /// A session takes a seat under a nick. Also emitted when a seated session changes its nick or moves to another node.
     Taken {
-        /// The session.
+        /// The session that takes the seat.
         session: Session,
         /// The node incarnation that holds the session's connection.
         attachment: Attachment,
-        /// The nick.
+        /// The session's nick in the room.
         nick: Nick,
         /// Whether the session has a moderator's view, which includes real JIDs.
         moderator: bool,
@@ -64,11 +64,11 @@ pub enum Audience {
     Occupant(Nick),
     /// This session, whether it has a seat or not.
     Session(Session),
-    /// The listed sessions, except those without a seat.
+    /// Those of the listed sessions that have a seat in the room.
     Sessions(Arc<[Session]>),
     /// A subset of another audience, selected by whether a session uses presence versioning (XEP-0436).
     Part {
-        /// The whole audience.
+        /// The audience from which the subset is taken.
         of: Box<Audience>,
         /// `true` selects the sessions that use presence versioning (XEP-0436), `false` the others.
         versioned: bool,
@@ -82,27 +82,27 @@ pub enum View {
     Plain,
     /// A viewer who sees real JIDs: a moderator, or any occupant of a non-anonymous room.
     RealJids,
-    /// The occupant itself.
+    /// The viewer is the occupant whose presence the stanza shows.
     Own,
 }
 
 /// The content of a stanza to be sent.
 #[derive(Clone, PartialEq, Debug)]
 pub enum What {
-    /// The presence of an occupant that is in the room or leaves it.
+    /// The presence of a current or leaving occupant.
     Presence(Box<Shown>),
     /// The presence of an affiliated user who is not in the room. It is sent if the `presencebroadcast` option includes the role
     /// `none`.
     Absent {
-        /// The room.
+        /// The room that sends the presence.
         room: BareJid,
         /// The affiliated user.
         jid: BareJid,
-        /// Its occupant id (XEP-0421).
+        /// The absent user's occupant id (XEP-0421).
         id: Arc<str>,
-        /// Its affiliation.
+        /// The absent user's affiliation.
         affiliation: Affiliation,
-        /// Its reserved nick.
+        /// The absent user's reserved nick, if any.
         nick: Option<Nick>,
     },
     /// A `Presence` or an `Absent` that also carries the versions of the room's presence and affiliation lists (XEP-0436,
@@ -110,52 +110,52 @@ pub enum What {
     Versioned(Box<What>, NamedVersions),
     /// A groupchat message, live or as history.
     Message {
-        /// The message.
+        /// The groupchat message to send.
         message: Arc<GroupchatMessage>,
         /// Whether the message is replayed as history or as the subject, and so needs a `<delay/>`.
         delayed: bool,
     },
-    /// The subject, as a newcomer gets it.
+    /// The room's current subject, as sent to a joining session.
     Subject {
-        /// The room.
+        /// The room whose subject is sent.
         room: BareJid,
         /// The message that set the subject; `None` if there is no subject yet.
         set: Option<Arc<GroupchatMessage>>,
     },
     /// A private message.
     Private {
-        /// The room.
+        /// The room that relays the private message.
         room: BareJid,
-        /// The message.
+        /// The private message to relay.
         private: Box<Private>,
         /// The occupant id of the sender (XEP-0421).
         occupant_id: Arc<str>,
     },
     /// Announces a change of affiliation for an account that is not in the room.
     Notice {
-        /// The room.
+        /// The room in which the affiliation has changed.
         room: BareJid,
-        /// The account, or the whole domain.
+        /// The account or domain whose affiliation has changed.
         jid: BareJid,
-        /// Its new affiliation.
+        /// The new affiliation of `jid`.
         affiliation: Affiliation,
         /// Status 301 (banned) or 321 (removed by an affiliation change), if one applies.
         status: Option<StatusCode>,
-        /// The reason, if one was given.
+        /// The reason for the affiliation change, if one was given.
         reason: Option<String>,
     },
-    /// Status codes about the room itself, in a message to all.
+    /// A message to all occupants, with status codes about the room itself.
     Codes {
-        /// The room.
+        /// The room that sends the status codes.
         room: BareJid,
-        /// The status codes.
+        /// The status codes to send, such as 104 (configuration changed).
         codes: Vec<StatusCode>,
     },
-    /// The result of an IQ whose change is committed.
+    /// An empty IQ result. It confirms that the requested change is committed.
     Result {
-        /// The room.
+        /// The room that sends the IQ result.
         room: BareJid,
-        /// The id of the IQ.
+        /// The `id` of the IQ request that is answered.
         id: CompactString,
     },
     /// An already encoded stanza that is the same in every view, such as a reply or a relayed IQ.
@@ -165,9 +165,9 @@ pub enum What {
 /// An occupant's presence, with all the data needed to encode any view of it.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Shown {
-    /// The room.
+    /// The room that sends the presence.
     pub room: BareJid,
-    /// The occupant as it is, or as it was before it left.
+    /// The occupant whose presence this is. If the occupant has left, this is its last state.
     pub occupant: Arc<Occupant>,
     /// The `id` of the client's presence that caused this stanza. It is included only in the copy sent back to that client.
     pub id: Option<CompactString>,
@@ -185,36 +185,36 @@ pub struct Shown {
     pub codes: Vec<StatusCode>,
     /// The user who caused this presence, for example the moderator in a kick.
     pub actor: Option<Actor>,
-    /// The reason that the actor gave.
+    /// The `<reason/>` that `actor` gave, for example for a kick.
     pub reason: Option<String>,
-    /// The element `hats` (XEP-0317), if the occupant wears one.
+    /// The `<hats/>` element (XEP-0317); `None` if the occupant wears no hat.
     pub hats: Option<Fragment>,
-    /// The new nick of an occupant that changes it (status 303).
+    /// The occupant's new nick, if the presence announces a nick change (status 303).
     pub new_nick: Option<Nick>,
-    /// Present if the occupant leaves because the room is destroyed.
+    /// The data for `<destroy/>`, if the occupant leaves because the room is destroyed.
     pub destroyed: Option<Box<Destruction>>,
 }
 
 /// A groupchat message, as the room keeps it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct GroupchatMessage {
-    /// The room.
+    /// The room in which the message was sent.
     pub room: BareJid,
-    /// The nick that the sender had at that time; `None` if the room itself sent the message.
+    /// The sender's nick at the time of sending; `None` if the room itself sent the message.
     pub nick: Option<Nick>,
     /// The occupant id of the sender (XEP-0421), if an occupant sent the message.
     pub occupant_id: Option<Arc<str>>,
-    /// The id that the sender assigned.
+    /// The `id` attribute that the sender gave the message.
     pub id: Option<CompactString>,
     /// The room's id for the message (XEP-0359). It derives from the log index.
     pub stanza_id: CompactString,
-    /// `xml:lang`.
+    /// The `xml:lang` of the message.
     pub lang: Option<CompactString>,
-    /// The content.
+    /// The child elements of the message.
     pub content: Fragment,
     /// When the room accepted the message.
     pub time: Timestamp,
-    /// Whether the content has its own `<delay/>` (§7.9).
+    /// Whether the message already contains a `<delay/>` from its sender (§7.9).
     pub dated: bool,
 }
 
@@ -232,7 +232,7 @@ impl SeatChange {
 }
 
 impl Effect {
-    /// Sends something to one session.
+    /// An effect that sends the stanza `what` to one session.
     pub fn to_session(session: &Session, what: What) -> Effect {
         Effect::Send { to: Audience::Session(session.clone()), what }
     }

@@ -22,7 +22,7 @@ impl What {
         matches!(self, What::Presence(_) | What::Absent { .. } | What::Versioned(..))
     }
 
-    /// The nick of the occupant that the stanza shows. The sessions of this nick get the view [`View::Own`].
+    /// The nick of the occupant whose presence this stanza is, if any. The sessions of that nick get [`View::Own`].
     pub fn shown_nick(&self) -> Option<&Nick> {
         match self {
             What::Presence(shown) => Some(&shown.occupant.nick),
@@ -116,7 +116,7 @@ fn reason_element(reason: &str) -> Element {
     Element::new("reason", ns::MUC_USER).with_text(reason)
 }
 
-/// The occupant id (XEP-0421).
+/// Builds the `<occupant-id/>` element (XEP-0421).
 pub(crate) fn occupant_id(id: &str) -> Element {
     Element::new("occupant-id", ns::OCCUPANT_ID).with("id", id)
 }
@@ -156,7 +156,8 @@ fn presence(shown: &Shown, versions: NamedVersions, view: View) -> Encoded {
     shown.hats.iter().fold(writer, StanzaWriter::fragment).finish()
 }
 
-/// The `<x/>` of a presence: versions, status codes, `<destroy/>`, items, and status 110 last.
+/// Builds the `<x/>` of a presence. Its children are, in order: the versions of the presence and affiliation lists, the status
+/// codes, `<destroy/>`, the `<item/>` elements, and status 110.
 fn user_element(shown: &Shown, versions: NamedVersions, view: View) -> Element {
     let own = view == View::Own;
     user()

@@ -50,12 +50,12 @@ pub enum Outcome {
     Send(Vec<Effect>),
     /// Send a voice request to the moderators, unless its sender has exceeded the rate limit.
     AskModerators {
-        /// The occupant id of the sender.
+        /// The occupant id of the occupant who requests voice.
         by: Arc<str>,
-        /// The stanzas to the moderators. They change nothing in the room.
+        /// The stanzas that pass the voice request to the moderators. They change nothing in the room.
         effects: Vec<Effect>,
     },
-    /// Send letters to accounts. If `first` is set, log it, and send the letters once it is committed.
+    /// Send letters to accounts. If `first` holds a change, log that change and wait for its commit before sending.
     Letters {
         /// A change to commit before the letters are sent. For example, an invitation may make the invitee a member of the room.
         first: Option<Change>,
@@ -66,16 +66,16 @@ pub enum Outcome {
     Ask(Box<RelayedIq>),
     /// Relay the reply to an IQ between occupants back to the session that sent the request.
     Answered {
-        /// The session that answers.
+        /// The session that received the IQ request and now replies.
         asked: Session,
         /// The IQ's `id` as the answering session received it: the original id, with a prefix that the room added.
         id: String,
-        /// The session that asked.
+        /// The session that sent the IQ request.
         asker: Session,
         /// The reply, encoded for `asker`.
         answer: Encoded,
     },
-    /// Run the query with [`crate::archive::answer`], and send the resulting stanzas to the session.
+    /// Run this archive query with [`crate::archive::answer`], and send the resulting stanzas to the requesting session.
     Archive(Box<Query>),
     /// The request retracts a message. Find that message's corrections with [`crate::archive::look_up`], put them into the
     /// request's `revisions`, and call `decide` again. The session's later requests must wait until then.
@@ -298,7 +298,7 @@ impl Room {
         Some(Effect::to_session(&origin.session, What::Result { room: self.jid.clone(), id }))
     }
 
-    /// Like [`Room::result`], with a payload.
+    /// The IQ result with `payload` for the request that caused `entry`; `None` if the request was not an IQ.
     pub(crate) fn result_with(&self, entry: &Entry, payload: &Element) -> Option<Effect> {
         let origin = entry.origin.as_ref()?;
         let head = StanzaWriter::new(StanzaName::Iq).attribute("from", self.jid.as_str()).attribute("id", origin.iq.as_deref()?);
@@ -312,8 +312,8 @@ impl Room {
         }
     }
 
-    /// The room, if this session may know that it exists. To everyone but its owners, a locked room appears not to exist
-    /// (§10.1.1).
+    /// The room's state, if `session` may know that the room exists. A locked room appears not to exist to everyone but its
+    /// owners (§10.1.1).
     pub(crate) fn visible_to(&self, session: &Session, context: &Context) -> Result<&Existing, Refusal> {
         let existing = self.existing.as_deref().ok_or_else(|| Refusal::no_room("§6.4: there is no such room"))?;
         if existing.is_locked(context) && existing.authority(&session.jid.to_bare(), &context.service) != Affiliation::Owner {
@@ -322,7 +322,7 @@ impl Room {
         Ok(existing)
     }
 
-    /// Refuses a session that must not learn that the room exists. Occupants always pass.
+    /// Fails if the room does not exist, or is locked and therefore hidden from `session`. A room is never hidden from occupants.
     pub(crate) fn check_visible_to(&self, session: &Session, context: &Context) -> Result<(), Refusal> {
         match self.occupant_of(session) {
             Some(_) => Ok(()),
@@ -350,7 +350,7 @@ impl Room {
         })
     }
 
-    /// The room, and the occupant that this session belongs to.
+    /// The room's state and the occupant that `session` belongs to; `None` if the session is not in the room.
     pub(crate) fn occupant_of(&self, session: &Session) -> Option<(&Existing, &Arc<Occupant>)> {
         let existing = self.existing.as_deref()?;
         let occupant = existing.occupants.get(existing.sessions.get(&session.jid)?)?;
@@ -358,7 +358,7 @@ impl Room {
         (occupant.seat(&session.jid)?.session.id == session.id).then_some((existing, occupant))
     }
 
-    /// As [`Room::occupant_of`], or the refusal for a session that is not in the room.
+    /// The room's state and the occupant that `session` belongs to. Returns a refusal if the session is not in the room.
     pub(crate) fn must_be_occupant(&self, session: &Session) -> Result<(&Existing, &Arc<Occupant>), Refusal> {
         match &self.existing {
             None => Err(Refusal::no_room("§6.4: there is no such room")),

@@ -57,22 +57,22 @@ impl<H> Seats<H> {
         }
     }
 
-    /// Whether no session has a seat here.
+    /// Whether no session has a seat.
     pub fn is_empty(&self) -> bool {
         self.seated.is_empty()
     }
 
-    /// The handle of the session that has a seat here under this full JID.
+    /// The caller's handle (`H`) for the seated session with this full JID, whatever its session id.
     pub fn find(&self, jid: &FullJid) -> Option<&H> {
         self.seated.get(jid).map(|place| &place.handle)
     }
 
-    /// The handle of this session, if it has a seat here.
+    /// The caller's handle (`H`) for `session`; `None` if the session has no seat.
     pub fn get(&self, session: &Session) -> Option<&H> {
         self.place(session).map(|place| &place.handle)
     }
 
-    /// All sessions that have a seat here, each with its nick and its handle.
+    /// All seated sessions, each with its nick and the caller's handle (`H`) for it.
     pub fn sitting(&self) -> impl Iterator<Item = (Session, &Nick, &H)> {
         self.seated.iter().map(|(jid, place)| (Session { jid: jid.clone(), id: place.id }, &place.nick, &place.handle))
     }

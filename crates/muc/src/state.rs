@@ -27,11 +27,11 @@ use crate::room::{Generations, Room};
 /// as the nick of each session.
 #[derive(Clone, Debug)]
 pub struct RoomState {
-    /// Its address.
+    /// The room's address.
     pub jid: BareJid,
-    /// The configuration that its owners chose.
+    /// The room's configuration.
     pub config: Arc<RoomConfig>,
-    /// The creation time, while the room has its initial lock; `None` once the lock is cleared.
+    /// When the room was created, if it is still locked awaiting its first configuration; otherwise `None`.
     pub locked: Option<Timestamp>,
     /// When the room unlocks automatically if no owner configures it; `None` in rooms created at feature level 1.
     pub locked_until: Option<Timestamp>,
@@ -43,18 +43,18 @@ pub struct RoomState {
     pub occupants: RedBlackTreeMapSync<Nick, Arc<Occupant>>,
     /// The current subject.
     pub subject: Option<Subject>,
-    /// The messages that newcomers are shown, the oldest first.
+    /// The discussion history that joining sessions receive, oldest message first.
     pub history: QueueSync<Arc<GroupchatMessage>>,
     /// The ids of the latest messages that operators sent in the room's name, oldest first. A request that repeats one of these
     /// ids is a retry.
     pub announced: QueueSync<CompactString>,
     /// When the room was last used, accurate to an hour; `None` if it has not been used since the cluster reached feature level 3.
     pub used: Option<Timestamp>,
-    /// The id of the archive, which is the log index of its first message; `None` if nothing was archived yet.
+    /// The id of the room's archive: the log index of the first archived message. `None` if nothing was archived yet.
     pub archive: Option<u64>,
     /// The invite tokens, the oldest first (XEP-0488).
     pub invite_tokens: Arc<Vec<InviteToken>>,
-    /// The invitations that the room remembers, to route declines (§7.8.2).
+    /// The mediated invitations that occupants have sent. The room keeps them to route a decline to the inviter (§7.8.2).
     pub invitations: Remembered,
     /// When the room was created; `None` in rooms from before feature level 4.
     pub created: Option<Timestamp>,
@@ -71,7 +71,7 @@ pub struct RoomState {
     pub muted: RedBlackTreeMapSync<BareJid, Muted>,
     /// The moderation log, oldest first.
     pub moderated: QueueSync<Arc<Moderated>>,
-    /// The version state of the affiliation and presence lists; `None` until a client requests versioning.
+    /// The versions and recent changes of the room's affiliation and presence lists; `None` until a client requests versioning.
     pub versions: Option<Arc<Versions>>,
 }
 
@@ -168,9 +168,9 @@ pub(crate) struct Existing {
     pub sessions: RedBlackTreeMapSync<FullJid, Nick>,
     pub subject: Option<Subject>,
     pub history: QueueSync<Arc<GroupchatMessage>>,
-    /// Bytes of content of all messages in `history`.
+    /// The total size in bytes of the message contents in `history`.
     pub history_bytes: usize,
-    /// The creation time, while the room has its initial lock; `None` once the lock is cleared (§10.1.1).
+    /// When the room was created, if it is still locked awaiting its first configuration (§10.1.1); otherwise `None`.
     pub locked: Option<Timestamp>,
     /// When the room unlocks automatically if no owner configures it; `None` in rooms created at feature level 1.
     pub locked_until: Option<Timestamp>,
@@ -179,11 +179,11 @@ pub(crate) struct Existing {
     pub announced: QueueSync<CompactString>,
     /// When the room was last used, accurate to an hour; `None` if it has not been used since the cluster reached feature level 3.
     pub used: Option<Timestamp>,
-    /// The id of the archive, which is the log index of its first message; `None` if nothing was archived yet.
+    /// The id of the room's archive: the log index of the first archived message. `None` if nothing was archived yet.
     pub archive: Option<u64>,
     /// The invite tokens, the oldest first (XEP-0488).
     pub invite_tokens: Arc<Vec<InviteToken>>,
-    /// The invitations that the room remembers, to route declines (§7.8.2).
+    /// The mediated invitations that occupants have sent. The room keeps them to route a decline to the inviter (§7.8.2).
     pub invitations: Remembered,
     /// When the room was created; `None` in rooms from before feature level 4.
     pub created: Option<Timestamp>,
@@ -197,7 +197,7 @@ pub(crate) struct Existing {
     pub muted: RedBlackTreeMapSync<BareJid, Muted>,
     /// The moderation log, oldest first.
     pub moderated: QueueSync<Arc<Moderated>>,
-    /// The version state of the affiliation and presence lists; `None` until a client requests versioning.
+    /// The versions and recent changes of the room's affiliation and presence lists; `None` until a client requests versioning.
     pub versions: Option<Arc<Versions>>,
     /// A copy of the account generations in [`Room`], from which occupant ids are derived. It is not stored with the room's
     /// state.

@@ -6,17 +6,17 @@ use conclave_xmpp::{Element, ns};
 #[derive(Clone, Copy, PartialEq, Eq, Debug, PartialOrd, Ord)]
 #[repr(u16)]
 pub enum StatusCode {
-    /// Everybody can see your full JID.
+    /// Tells a joining user that all occupants can see that user's full JID.
     RealJidsForAll = 100,
-    /// The room now shows affiliates who are not in it.
+    /// The room now shows affiliated users who have not joined.
     AbsentShown = 102,
-    /// The room no longer shows affiliates who are not in it.
+    /// The room no longer shows affiliated users who have not joined.
     AbsentHidden = 103,
     /// The configuration changed.
     Configured = 104,
-    /// This presence is your own.
+    /// The presence refers to its recipient (self-presence).
     Own = 110,
-    /// Messages are logged publicly, or archived from now on.
+    /// The room's messages are logged publicly, or the room has started to archive them.
     Logging = 170,
     /// Messages are no longer logged publicly, or no longer archived.
     NoLogging = 171,
@@ -24,9 +24,9 @@ pub enum StatusCode {
     NonAnonymous = 172,
     /// Only moderators see full JIDs from now on.
     SemiAnonymous = 173,
-    /// You have created the room.
+    /// The recipient's join has created the room.
     Created = 201,
-    /// The service has chosen or changed your nick.
+    /// The service has chosen or changed the recipient's nick.
     NickAssigned = 210,
     /// The occupant is banned.
     Banned = 301,

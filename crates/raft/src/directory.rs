@@ -23,7 +23,7 @@ fn named(path: &Path) -> PathBuf {
 /// The size and free space of a file system.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Volume {
-    /// The total size in bytes.
+    /// The total size of the file system, in bytes.
     pub size: u64,
     /// The bytes that an unprivileged process can still use.
     pub free: u64,
@@ -37,7 +37,7 @@ impl Volume {
         if size == 0 { Err(io::Error::other("the file system does not report its size")) } else { Ok(Volume { size, free }) }
     }
 
-    /// The free bytes, or `u64::MAX` if they cannot be measured.
+    /// The free bytes on the file system that holds `dir`; `u64::MAX` if they cannot be measured.
     pub fn free_at(dir: &Path) -> u64 {
         Volume::of(dir).map_or(u64::MAX, |volume| volume.free)
     }
@@ -46,7 +46,7 @@ impl Volume {
 /// The bytes kept free for a checkpoint and a small log segment. The process exits if it cannot write those.
 const FREE_MIN: u64 = 2 * 1024 * 1024;
 
-/// Fails if writing `bytes` would leave too little space for the log and checkpoints. Call it before writing an optional file.
+/// Fails if writing `bytes` would leave too little space for the log and checkpoints. Call this before any non-essential write.
 pub fn check_room(dir: &Path, bytes: u64) -> io::Result<()> {
     let (free, needed) = (Volume::free_at(dir), bytes.saturating_add(FREE_MIN));
     if free < needed {

@@ -48,7 +48,7 @@ impl RaftNode {
         Self::open_with(settings, listener, Routes::default())
     }
 
-    /// As [`RaftNode::open`], with gRPC services of your own on the same connections.
+    /// Opens the node like [`RaftNode::open`], and also serves the caller's gRPC `services` on the peer connections.
     pub fn open_with(settings: RaftSettings, listener: TcpListener, services: Routes) -> Later<'static, Result<Self, OpenError>> {
         Box::pin(async move {
             let to_open = settings.clone();
@@ -79,7 +79,7 @@ impl RaftNode {
         self.0.id
     }
 
-    /// The number of starts on this data directory, including the current one.
+    /// How many times a node has started on this data directory, including the current start.
     pub fn incarnation(&self) -> u64 {
         self.0.disk.life.incarnation
     }
@@ -115,12 +115,12 @@ impl RaftNode {
         self.0.transport.strangers()
     }
 
-    /// The connection to a peer, for services of your own.
+    /// The gRPC channel to a peer, for calling the services that the peer passed to `open_with`.
     pub fn channel(&self, peer: NodeId) -> Option<Channel> {
         self.0.transport.channel(peer)
     }
 
-    /// Figures of the log of all groups, for metrics.
+    /// Statistics of the Raft log that all groups share, for metrics.
     pub fn log_stats(&self) -> LogStats {
         self.0.disk.log.stats()
     }
@@ -159,12 +159,12 @@ impl RaftNode {
         })
     }
 
-    /// The group, if it runs here.
+    /// A handle to the group; `None` if no replica of it runs on this node.
     pub fn group(&self, group: GroupId) -> Option<Group> {
         self.0.replicas.get(group).map(Group)
     }
 
-    /// Stops this node's replica. Its data stay.
+    /// Stops this node's replica of `group`, and keeps the replica's data on disk.
     pub fn stop(&self, group: GroupId) -> Later<'_, ()> {
         Box::pin(async move {
             let mine = self.0.turns.stop(group).await;
@@ -178,8 +178,8 @@ impl RaftNode {
         }
     }
 
-    /// Stops this node's replica and deletes its data, except the vote. Call it after the node was removed from the group. The
-    /// node may later rejoin as a learner.
+    /// Stops this node's replica of `group`, and deletes all its data except the Raft vote. Call this after the node was removed
+    /// from the group. The node may later rejoin as a learner.
     pub fn forget(&self, group: GroupId) -> Later<'_, ()> {
         Box::pin(async move {
             let mine = self.0.turns.stop(group).await;
@@ -194,7 +194,7 @@ impl RaftNode {
         reason(&self.0.failure).await
     }
 
-    /// Stops all groups, then closes the connections and the disk. It transfers no leadership: do that first, for each group.
+    /// Stops all groups, then closes the connections and the storage. The caller should transfer each group's leadership first.
     pub fn shutdown(&self) -> Later<'_, ()> {
         Box::pin(async move {
             self.0.stop.cancel();
@@ -211,7 +211,7 @@ impl RaftNode {
         while let Some(death) = self.0.stop.run_until_cancelled(deaths.recv()).await {
             match death {
                 Ok(death) => self.on_death(&death),
-                // The channel overflowed. Election timeouts cover the peer failures that were dropped.
+                // The channel overflowed and dropped reports of dead peers. Election timeouts still detect a dead leader.
                 Err(RecvError::Lagged(missed)) => {
                     tracing::warn!(missed, "missed some peer failure notifications; falling back to election timeouts")
                 }
@@ -248,7 +248,7 @@ impl std::fmt::Debug for RaftNode {
     }
 }
 
-/// Waits until `failure` has a reason, and returns it.
+/// Waits until a fatal failure is published in `failure`, and returns its reason.
 pub(crate) async fn reason(failure: &watch::Sender<Option<String>>) -> String {
     // The wait cannot fail, because the sender outlives it.
     failure.subscribe().wait_for(Option::is_some).await.ok().and_then(|reason| reason.clone()).unwrap_or_default()

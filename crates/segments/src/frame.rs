@@ -26,7 +26,7 @@ pub enum FrameKind {
     Last = 3,
     /// Records that all earlier disk frames are synced. The next disk frame overwrites this one and reuses its number.
     Seal = 4,
-    /// A kind that a newer version wrote. This version never writes it.
+    /// Any kind of disk frame that only a newer version of the program knows. This version never writes this value.
     Unknown = u32::MAX,
 }
 
@@ -39,7 +39,7 @@ pub struct Binding(crc32fast::Hasher);
 pub struct DiskFrame {
     pub number: u64,
     pub kind: FrameKind,
-    /// The byte range of the body within the segment.
+    /// The byte range of the disk frame's body within the segment.
     pub body: Range<usize>,
     /// The offset at which the next disk frame begins.
     pub end: usize,
@@ -61,7 +61,7 @@ impl Binding {
     }
 }
 
-/// Clears the buffer and reserves space for the header. The caller then appends the body and calls [`finish`].
+/// Starts a disk frame: clears `buffer` and reserves space for the header. Append the body next, then call [`finish`].
 pub fn begin(buffer: &mut Vec<u8>) {
     buffer.clear();
     buffer.resize(HEAD_BYTES, 0);

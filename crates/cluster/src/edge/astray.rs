@@ -1,5 +1,5 @@
-//! The recovery of an edge that has permanently missed frames (it is *astray*). Its occupants cannot know what they missed, so
-//! the home removes them all. Each of them is notified once.
+//! Recovers an edge that is astray, that is, has permanently missed frames. The occupants on that edge cannot know which stanzas
+//! they missed, so the home removes them from their rooms. Each occupant is notified once.
 
 use std::collections::BTreeMap;
 
@@ -37,7 +37,7 @@ impl<H: Clone> Astray<H> {
         Astray { life: 0, believed: BTreeMap::new(), vacated: Vec::new() }
     }
 
-    /// Records the number of the incarnation with which the edge has subscribed.
+    /// Records `life`, the incarnation number that this node had when the edge subscribed to the home.
     pub fn note_subscription(&mut self, life: u32) {
         self.life = life;
     }

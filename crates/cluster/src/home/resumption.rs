@@ -17,7 +17,7 @@ use crate::shard::repeats::Holder;
 use crate::shard::{Shard, resumption};
 
 impl Home {
-    /// Whether a request comes from a node that no longer holds its session.
+    /// Whether the requesting session has moved away from the node that sent the request.
     pub(super) fn has_moved_away(&self, shard: &Shard, Asking { request, at }: Asking<'_>) -> bool {
         let may_move = self.settings.feature_level >= journal::SINCE_LEVEL && !planted::is(Bug::FormerNodeHeard);
         if !may_move || matches!(request.ask, RequestKind::Resume(_)) {
@@ -29,7 +29,7 @@ impl Home {
         node.is_some_and(|node| node != at.node())
     }
 
-    /// Moves a session to the requesting node, unless this is a retry and it is already there. The answer carries the stanzas
+    /// Moves a resumed session to the requesting node. A retried request does not move it again. The answer carries the stanzas
     /// that the session has missed.
     pub(super) fn resume(&mut self, shard: &Shard, resume: Resume, asking: Asking<'_>, out: &mut Vec<HomeOutput>) {
         let Asking { request, at } = asking;

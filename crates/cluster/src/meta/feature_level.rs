@@ -6,7 +6,7 @@
 
 use super::{Meta, MetaChange, MetaRefusal, NodeEntry};
 
-/// The level of a cluster whose level was never raised.
+/// The lowest feature level. A cluster has it until its level is first raised.
 pub const FEATURE_LEVEL_FIRST: u32 = 1;
 
 /// The highest feature level that this version supports. The first release (0.1.0) had level 1.
@@ -15,7 +15,7 @@ pub const FEATURE_LEVEL_FIRST: u32 = 1;
 pub const FEATURE_LEVEL: u32 = 8;
 
 impl Meta {
-    /// The cluster's level, which all nodes support. Nodes write only records of this level or lower.
+    /// The cluster's feature level. All nodes support it, and none writes a record that needs a higher level.
     pub fn feature_level(&self) -> u32 {
         self.feature_level.max(FEATURE_LEVEL_FIRST)
     }
@@ -30,7 +30,7 @@ impl Meta {
         if all > self.feature_level() { all } else { any.max(self.feature_level()) }
     }
 
-    /// Whether all nodes support a level, even if the cluster has not been raised to it yet.
+    /// Whether all registered nodes support feature level `level`. The cluster's own level may still be lower.
     pub fn all_speak(&self, level: u32) -> bool {
         self.came().all(|(_, entry)| entry.speaks() >= level)
     }
@@ -48,7 +48,7 @@ impl Meta {
         if nodes.is_empty() { Ok(vec![MetaChange::FeatureLevel(to)]) } else { Err(MetaRefusal::Behind { nodes, level: to }) }
     }
 
-    /// Refuses a node whose version cannot read everything that this cluster may have written.
+    /// Refuses a node whose highest feature level, `speaks`, is below the cluster's. That node could not read all records.
     pub(super) fn check_feature_level(&self, node: u32, speaks: u32) -> Result<(), MetaRefusal> {
         let level = self.feature_level();
         if speaks >= level { Ok(()) } else { Err(MetaRefusal::Behind { nodes: vec![node], level }) }
@@ -62,7 +62,7 @@ impl Meta {
 }
 
 impl NodeEntry {
-    /// The highest feature level that the node supports: the first level if it reported none, and 0 if it has never registered.
+    /// The highest feature level that the node supports. It is 1 if the node reported none, and 0 if the node never registered.
     pub fn speaks(&self) -> u32 {
         if self.incarnation == 0 { 0 } else { self.feature_level.max(FEATURE_LEVEL_FIRST) }
     }

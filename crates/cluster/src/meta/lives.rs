@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::incarnation::Incarnation;
 use crate::planted::{self, Bug};
 
-/// The newest incarnation of every node, and whether it lives.
+/// The newest incarnation of every node, and whether that incarnation is still live.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Lives {
     nodes: BTreeMap<u32, (u32, bool)>,
@@ -13,14 +13,14 @@ pub struct Lives {
 }
 
 impl Lives {
-    /// Takes the newest incarnation of each node, with `true` if it is live. `last_node` is the highest node id ever assigned.
+    /// `newest` has each node's newest incarnation, paired with whether it is live. `last_node` is the highest node id assigned.
     pub fn new(newest: impl IntoIterator<Item = (Incarnation, bool)>, last_node: u32) -> Lives {
         let newest = newest.into_iter();
         let nodes = newest.map(|(incarnation, lives)| (incarnation.node, (incarnation.number, lives))).collect();
         Lives { nodes, last_node }
     }
 
-    /// Whether an incarnation lives.
+    /// Whether `incarnation` is its node's newest one and has not ended.
     pub fn contains(&self, incarnation: Incarnation) -> bool {
         self.nodes.get(&incarnation.node) == Some(&(incarnation.number, true))
     }
@@ -42,7 +42,7 @@ impl Lives {
         lived.map(|(node, (number, _))| Incarnation { node: *node, number: *number }).filter(|life| self.has_ended(*life))
     }
 
-    /// The nodes that live.
+    /// The ids of the nodes that have a live incarnation.
     pub fn nodes(&self) -> impl Iterator<Item = u32> {
         self.nodes.iter().filter(|(_, (_, lives))| *lives).map(|(node, _)| *node)
     }

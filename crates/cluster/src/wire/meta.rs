@@ -16,13 +16,13 @@ mod proto {
     include!(concat!(env!("OUT_DIR"), "/conclave.meta.v1.rs"));
 }
 
-/// Encodes an entry for the log.
+/// Encodes `changes` as one entry of meta's log.
 pub fn encode_entry(changes: &[MetaChange]) -> Vec<u8> {
     let changes = changes.iter().map(|change| proto::Change { change: Some(encode_change(change)) }).collect();
     proto::Entry { changes }.encode_to_vec()
 }
 
-/// Reads an entry from the log.
+/// Decodes an entry of meta's log.
 pub fn decode_entry(bytes: &[u8]) -> Decoded<Vec<MetaChange>> {
     let entry = proto::Entry::decode(bytes).map_err(Undecodable::garbled)?;
     entry.changes.into_iter().map(|change| decode_change(change.change.ok_or_else(|| Undecodable::lacks("a change"))?)).collect()
@@ -293,7 +293,7 @@ pub fn encode_request(request: &MetaRequest) -> Vec<u8> {
     proto::Request { request: Some(request) }.encode_to_vec()
 }
 
-/// Reads a request that a node sent.
+/// Decodes a request that a node sent to the leader of meta.
 pub fn decode_request(bytes: &[u8]) -> Decoded<MetaRequest> {
     use proto::request::Request as From;
     let request = proto::Request::decode(bytes).map_err(Undecodable::garbled)?;
@@ -351,7 +351,7 @@ pub fn decode_request(bytes: &[u8]) -> Decoded<MetaRequest> {
 fn encode_account(request: &AccountRequest) -> proto::AccountRequest {
     let change = match request {
         AccountRequest::Add(jid, credentials) | AccountRequest::SetPassword(jid, credentials) => {
-            // The leader chooses the generation.
+            // Generation 0 is a placeholder: meta's leader chooses the account's real generation.
             AccountChange::Put(jid.clone(), Account { credentials: credentials.clone().into(), generation: 0 })
         }
         AccountRequest::Delete(jid) => AccountChange::Delete(jid.clone()),
@@ -415,7 +415,7 @@ fn encode_refusal(refusal: &MetaRefusal) -> proto::refusal::Refusal {
     }
 }
 
-/// Reads the outcome of a request.
+/// Decodes the response of meta's leader to a request.
 pub fn decode_outcome(bytes: &[u8]) -> Decoded<Result<MetaDone, MetaRefusal>> {
     use proto::outcome::Outcome as From;
     let outcome = proto::Outcome::decode(bytes).map_err(Undecodable::garbled)?;

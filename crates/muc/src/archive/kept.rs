@@ -12,13 +12,13 @@ use crate::role::Role;
 /// fetches missing records from a peer also learns which messages to wipe.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Archived {
-    /// A message is added.
+    /// A message is added to the archive.
     Kept(ArchivedMessage),
-    /// A message is wiped.
+    /// A retracted message is wiped from the archive, and a placeholder replaces it.
     Retracted(Tombstone),
     /// The room has ceased to exist, and all its archived messages are wiped.
     Ended {
-        /// The id of the archive.
+        /// The id of the ended room's archive.
         archive: u64,
         /// The log index of the entry that ended the room.
         index: u64,
@@ -30,13 +30,13 @@ pub enum Archived {
 /// A message of a room's archive.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ArchivedMessage {
-    /// The id of the archive. A room that is created again under the same name gets a new one.
+    /// The id of the room's archive. A room that is created again under the same name gets a new archive id.
     pub archive: u64,
     /// The log index of the message. It is unique within the archive.
     pub index: u64,
-    /// The message.
+    /// The archived groupchat message.
     pub message: Arc<GroupchatMessage>,
-    /// `None` if the room itself sent the message, or if the sender is no longer known.
+    /// The message's sender; `None` if the room itself sent the message, or if the sender is no longer known.
     pub sender: Option<Sender>,
 }
 
@@ -55,10 +55,10 @@ pub struct Sender {
     pub shown: bool,
 }
 
-/// Replaces a retracted message in the archive.
+/// The archive record that replaces a retracted message.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Tombstone {
-    /// The id of the archive.
+    /// The id of the archive that holds the retracted message.
     pub archive: u64,
     /// The log index of the retraction.
     pub index: u64,

@@ -16,7 +16,7 @@ use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
 use crate::status::StatusCode;
 
-/// All items of a request must fit into one log entry.
+/// The maximum number of `<item/>` elements in an admin request. They must all fit into one log entry.
 const ITEMS: Limit = Limit::items("the request", 200, "items");
 /// Limits the traffic that one request causes: each item broadcasts the occupant's presence, and may resend all other presences
 /// to that occupant. A legitimate request needs at most three items per occupant: role, account affiliation and domain
@@ -34,7 +34,7 @@ const AFFILIATES_RESERVE: usize = 200;
 /// The maximum total bytes of the JIDs, nicks and reasons in a room's affiliations. A reply that lists the affiliations must fit
 /// into a session's queue.
 const AFFILIATES_BYTES_MAX: usize = 2 * 1024 * 1024;
-/// The part of [`AFFILIATES_BYTES_MAX`] that only admins and owners can fill.
+/// Of the [`AFFILIATES_BYTES_MAX`] bytes for a room's affiliations, this many are reserved for changes by admins and owners.
 const AFFILIATES_BYTES_RESERVE: usize = 128 * 1024;
 
 /// The feature level from which nodes can read [`Change::Reaffirm`].
@@ -46,7 +46,7 @@ pub(crate) struct Asker<'a> {
     pub jid: BareJid,
     pub authority: Affiliation,
     pub occupant: Option<&'a Occupant>,
-    /// Whether this is the service itself. It moderates without being in the room.
+    /// Whether the request comes from the MUC service itself. The service acts as a moderator without joining the room.
     pub is_the_service: bool,
     /// The service's settings, which say whether service admins have owner rights in the room.
     pub service: &'a Service,
@@ -91,7 +91,7 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     }))
 }
 
-/// The items of a request that passed all checks.
+/// The `<item/>` elements of an admin request, after they have passed all checks.
 struct Judged {
     /// The admin items that the room applies and announces, that is, all except those in `repeated`.
     news: Moderation,
@@ -99,7 +99,7 @@ struct Judged {
     repeated: Vec<Item>,
 }
 
-/// The refusal of a set of items.
+/// Why an admin IQ set is refused, and which of its items are at fault.
 struct RefusedSet<'a> {
     why: Refusal,
     /// The offending items; empty if the request as a whole is refused.
@@ -107,7 +107,7 @@ struct RefusedSet<'a> {
 }
 
 impl RefusedSet<'_> {
-    /// §8.4: the error says which items are at fault.
+    /// Converts this to a `Refusal` whose error stanza echoes the offending items (§8.4).
     fn repeating_items(self) -> Refusal {
         if self.items.is_empty() {
             return self.why;
@@ -176,7 +176,7 @@ fn count_occupants(item: &Item, counts: &mut BTreeMap<Nick, usize>) -> Result<()
     Ok(())
 }
 
-/// Checks the rules that apply to the result of the whole request: the size limits, and that an owner remains.
+/// Checks the room as it would be after the whole request: its affiliations must fit their limits, and an owner must remain.
 fn check_whole(before: &Room, after: &Room) -> Result<(), Refusal> {
     let (before, after) = (before.existing.as_deref(), after.existing.as_deref());
     let size = |room: Option<&Existing>| room.map_or(0, |existing| existing.affiliates.size());
@@ -248,8 +248,8 @@ pub(crate) fn nick(item: &Element) -> Result<Option<Nick>, Refusal> {
     item.attribute("nick").map(Nick::parse).transpose().map_err(super::nickname::refusal)
 }
 
-/// The list that an IQ get asks for. A client can page through a list of affiliates with `set` (XEP-0059), to limit the stanza
-/// size.
+/// Builds the role or affiliation list that an admin IQ get requests. `set` is the XEP-0059 element with which a client can page
+/// through an affiliation list, to limit the stanza size.
 fn list(existing: &Existing, asker: &Asker, items: &[&Element], set: Option<&Element>) -> Result<Element, Refusal> {
     let [item] = items else { return Err(bad_item("a list request must have exactly one item")) };
     let listed = match (item.attribute("role"), item.attribute("affiliation")) {

@@ -14,24 +14,24 @@ use crate::request::{Context, RoomIq};
 use crate::room::{Existing, Outcome, Room, answer};
 use crate::status::StatusCode;
 
-/// The feature level from which nodes can read vCards of rooms.
+/// The lowest feature level that supports room vCards.
 pub(crate) const SINCE: u32 = 4;
 
 /// The maximum total size of the pictures in one vCard. Every replica keeps them in memory while the room exists. In base64, this
 /// size still fits into the default stanza size limit.
 const PICTURES_BYTES_MAX: usize = 128 * 1024;
 
-/// The maximum number of pictures in a vCard. They are one image in different formats, and every disco#info reply lists their
-/// hashes.
+/// The maximum number of pictures in a vCard. A vCard may hold the same avatar in several formats, and every disco#info reply
+/// lists the hash of each.
 const PICTURES_MAX: usize = 5;
 
-/// The maximum bytes of a vCard without its pictures: names, descriptions and addresses.
+/// The maximum size of a vCard's text, such as names, descriptions and addresses. Pictures do not count.
 const TEXT_BYTES_MAX: usize = 8 * 1024;
 
 /// The vCard of a room.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct VCard {
-    /// The element `vCard`.
+    /// The serialised `<vCard/>` element.
     pub content: Fragment,
     /// The SHA-1 of each picture in the vCard, in hexadecimal digits.
     pub hashes: Vec<String>,
@@ -109,7 +109,7 @@ pub(crate) fn apply(room: &mut Room, vcard: &Option<Arc<VCard>>, entry: &Entry) 
 }
 
 impl Existing {
-    /// The hash of the room's first picture. Any others are the same image in different formats.
+    /// The hash of the first picture in the room's vCard. Any further pictures are the same image in other formats.
     pub(crate) fn avatar(&self) -> Option<&str> {
         self.vcard.as_ref()?.hashes.first().map(String::as_str)
     }

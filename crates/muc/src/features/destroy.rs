@@ -46,7 +46,7 @@ pub(crate) fn shown(leaving: Shown, destruction: &Destruction) -> Shown {
     Shown { destroyed: Some(Box::new(destruction.clone())), affiliation: Affiliation::None, ..leaving }
 }
 
-/// Each occupant gets only its own unavailable presence, not those of the others.
+/// Destroys the room. Each occupant gets only its own unavailable presence, not those of the other occupants.
 pub(crate) fn apply(room: &mut Room, destruction: &Destruction) -> Vec<Effect> {
     let jid = room.jid().clone();
     let Some(existing) = room.existing.take() else { return Vec::new() };

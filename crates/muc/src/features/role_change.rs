@@ -22,7 +22,7 @@ pub(crate) fn decide(existing: &Existing, asker: &Asker, item: &Element, role: R
         return Err(Refusal::forbidden("§8: only moderators may change roles"));
     }
     let target = existing.occupants.get(&nick).ok_or_else(|| Refusal::item_not_found("§8: no occupant has that nickname"))?;
-    // §9.8: a submitted list may repeat roles that have not changed.
+    // Skip the rank check if the role stays the same and has no end time: a submitted list may repeat unchanged roles (§9.8).
     if role != target.role || timed::has_end(item) {
         check_rank(existing, asker, target, role)?;
     }
@@ -48,7 +48,7 @@ fn check_rank(existing: &Existing, asker: &Asker, target: &Occupant, role: Role)
     Ok(())
 }
 
-/// The list of all occupants with a role. Moderators may read it, and so may admins and owners who are not in the room.
+/// Lists the occupants that have `role`. Moderators may read the list. Admins and owners may read it even without joining.
 pub(crate) fn list(existing: &Existing, asker: &Asker, role: Role) -> Result<Vec<Element>, Refusal> {
     if asker.role() != Role::Moderator && asker.authority < Affiliation::Admin {
         return Err(Refusal::forbidden("§8.5: only moderators may read role lists"));
@@ -87,7 +87,7 @@ pub(crate) fn apply(
     effects
 }
 
-/// Stores the occupant with another role.
+/// Changes the occupant's role in the room's state, and returns the updated occupant.
 fn with_role(existing: &mut Existing, occupant: &Occupant, role: Role) -> Arc<Occupant> {
     let changed = Arc::new(Occupant { role, ..occupant.clone() });
     existing.occupants.insert_mut(changed.nick.clone(), changed.clone());

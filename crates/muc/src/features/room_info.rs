@@ -91,7 +91,8 @@ fn text(var: &str, value: &str) -> Field {
     Field::new(FieldKind::TextSingle, var, value)
 }
 
-/// The configured contacts that are still owners. A former owner or a deleted account is no longer responsible for the room.
+/// The form field with the room's configured contacts. It lists only current owners, because a former owner or a deleted account
+/// is no longer responsible for the room.
 fn contacts(existing: &Existing) -> Option<Field> {
     let owns = |jid: &&BareJid| existing.affiliation(jid) == Affiliation::Owner;
     let owners: Vec<String> = existing.config.contacts.iter().filter(owns).map(BareJid::to_string).collect();
@@ -103,7 +104,7 @@ fn contacts(existing: &Existing) -> Option<Field> {
 /// anonymous users cannot join them.
 fn web_chat(room: &Room, existing: &Existing, context: &Context) -> Option<Field> {
     let template = Some(&context.service.web_chat).filter(|template| !template.is_empty() && existing.config.is_open_to_all())?;
-    // RFC 3986 §3: an @ may stand in paths, queries and fragments.
+    // `@` needs no percent-encoding: RFC 3986 §3 allows it in paths, queries and fragments.
     let url = template.replace("{room}", &percent::encoded(room.jid().as_str(), b"@"));
     Some(text("muc#roominfo_webchat_url", &url).label("This room in a browser"))
 }

@@ -58,7 +58,7 @@ async fn start(inner: &Arc<Inner>, shard: u16) -> Result<(), GroupStartError> {
     if inner.raft.group(group_of(shard)).is_some() {
         return Ok(());
     }
-    // Only the node that meta names as the `maker` creates the group.
+    // Meta chooses one node, the `maker`, to create the shard's Raft group. The other nodes only start their replicas.
     let meta = inner.meta();
     let new = meta.placement(shard).filter(|placement| placement.maker == Some(inner.node) && placement.voters.is_empty());
     let (group, applied) = start_group(&inner.raft, group_of(shard), new.map(|new| &new.target[..])).await?;
@@ -68,7 +68,7 @@ async fn start(inner: &Arc<Inner>, shard: u16) -> Result<(), GroupStartError> {
     Ok(())
 }
 
-/// Starts the local replica of a group. With `voters`, it creates the group first.
+/// Starts the local replica of a Raft group. If `voters` is `Some`, first creates the group with those voters.
 pub(super) async fn start_group(
     raft: &RaftNode,
     id: GroupId,
@@ -85,7 +85,7 @@ pub(super) async fn start_group(
     raft.start(id).await
 }
 
-/// Stops a replica and deletes its data, if the group has removed it.
+/// Stops the local replica of `group` and deletes its data, if the leader confirms that this node is no longer a member.
 async fn leave(inner: &Inner, group: GroupId) {
     if !let_go(inner, group).await {
         return;

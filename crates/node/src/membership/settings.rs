@@ -15,10 +15,11 @@ const NODE_SILENT_MS: &str = "node_silent_ms";
 pub struct ClusterSettings {
     /// The node's data directory. This module owns `identity/` and `raft/` in it.
     pub dir: PathBuf,
-    /// The address on which to listen for other nodes. `None`: the address in the node's identity, or else any free loopback
-    /// port, which is enough for a single node.
+    /// The address on which to listen for other nodes. With `None`, the node uses the address stored in its data directory. If
+    /// none is stored, it uses any free loopback port; that is enough for a single node.
     pub peer_listen: Option<SocketAddr>,
-    /// The address (`host:port`) at which other nodes reach this one. `None`: derived from the identity or the listening address.
+    /// The address (`host:port`) at which other nodes reach this one. With `None`, the node uses the address stored in its data
+    /// directory, or its listening address.
     pub peer_advertise: Option<String>,
     /// How this node forms or joins a cluster through seeds. `None` if it uses no seeds: it then joins with a token from `cluster
     /// invite`, or creates a new cluster.
@@ -35,8 +36,8 @@ pub struct ClusterSettings {
     pub http: Option<String>,
     /// How many entries before its last checkpoint each group keeps in the log.
     pub log_entries_kept: u64,
-    /// This node's values of the cluster-wide settings. A new cluster adopts them. Afterwards only the domains matter: they must
-    /// match the cluster's.
+    /// This node's own values for the cluster-wide settings. A new cluster adopts them. An existing cluster ignores them, except
+    /// that the XMPP domains must match the cluster's.
     pub service: ServiceSettings,
     pub timing: ClusterTiming,
 }
@@ -77,20 +78,20 @@ impl Default for ClusterTiming {
 }
 
 impl ClusterTiming {
-    /// Overrides `silent_max` with the cluster-wide setting, if that is set.
+    /// Overrides `silent_max` with the cluster-wide setting `node_silent_ms`, if that setting has a value.
     pub(super) fn by(self, service: &ServiceSettings) -> ClusterTiming {
         let said = service.get(NODE_SILENT_MS).and_then(|text| check_service_setting(NODE_SILENT_MS, text).ok()?.parse().ok());
         ClusterTiming { silent_max: said.map_or(self.silent_max, Duration::from_millis), ..self }
     }
 
-    /// The interval between heartbeats. A node counts as silent when it has missed five.
+    /// The interval between a node's heartbeats to meta. Five missed heartbeats add up to the timeout `silent_max`.
     pub(super) fn alive_interval(self) -> Duration {
         self.silent_max / 5
     }
 }
 
 impl ClusterSettings {
-    /// `addresses` are the addresses on which the node listens.
+    /// Builds the cluster settings from the node's `settings` and the `addresses` on which it listens.
     pub fn of(settings: &Settings, addresses: &Addresses) -> ClusterSettings {
         let clients = addresses.c2s.iter().chain(&addresses.c2s_tls).map(ToString::to_string).collect();
         ClusterSettings {

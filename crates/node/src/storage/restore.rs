@@ -24,16 +24,16 @@ use crate::storage::backup::{
     ArchiveChunk, BackupError, BackupHeader, BackupReader, BackupSection, Contents, GroupHeader, name_of,
 };
 
-/// The subdirectory in which the files are built.
+/// The subdirectory of the data directory in which a restore builds its files, before it moves them into place.
 const UNFINISHED: &str = "restoring";
 
-/// The subdirectory with the log and the state of all groups.
+/// The subdirectory of the data directory that holds the Raft log and the state store.
 const RAFT: &str = "raft";
 
 /// The subdirectory of `UNFINISHED` in which the node's identity is built.
 const NODE: &str = "node";
 
-/// A new file system has this directory in its root, so it does not count as data.
+/// A new file system has this directory in its root. A data directory that contains nothing else counts as empty.
 const OF_THE_SYSTEM: &str = "lost+found";
 
 /// A node that was restored from a backup, and has not started yet.
@@ -45,10 +45,10 @@ pub struct Restored {
     pub contents: Contents,
 }
 
-/// Why a restore failed. The directory is unchanged.
+/// Why a restore failed. A failed restore leaves the data directory unchanged.
 #[derive(Debug, thiserror::Error)]
 pub enum RestoreError {
-    /// A restore never overwrites existing data.
+    /// The data directory is not empty. The fields are its path and the name of a file in it. A restore never overwrites data.
     #[error("{} is not empty: it has {:?}. Restoring needs an empty directory", .0.display(), .1)]
     NotEmpty(PathBuf, String),
     #[error("could not {0} {path}: {2}", path = .1.display())]
@@ -61,7 +61,7 @@ pub enum RestoreError {
     Open(#[from] OpenError),
     #[error(transparent)]
     Identity(#[from] IdentityError),
-    /// The cluster has run out of node numbers.
+    /// Meta has no unused node id left for the restored node.
     #[error("{0}")]
     Meta(#[from] MetaRefusal),
 }
@@ -141,7 +141,7 @@ fn fill(
     Ok(Restored { node, cluster, authority, head, contents })
 }
 
-/// Appends records to their shard's archive. Opens that archive at the shard's first chunk.
+/// Appends a chunk of records from the backup to its shard's archive. The shard's first chunk opens the archive.
 fn append(archive: &mut Option<(GroupId, Archive)>, into: &Path, archived: &ArchiveChunk) -> Result<(), RestoreError> {
     if archive.as_ref().is_none_or(|(group, _)| *group != archived.group) {
         end(archive.take(), archived.group)?;
@@ -206,7 +206,7 @@ fn is_of_a_waiting_node(path: &Path) -> bool {
     fs::symlink_metadata(path).is_ok_and(|found| found.file_type().is_socket()) || path.ends_with(archives::DIR) && is_empty()
 }
 
-/// The directory under construction. It is removed when this is dropped.
+/// A guard for the temporary directory in which a restore builds its files. Dropping the guard removes that directory.
 struct Unfinished {
     dir: PathBuf,
     was_there: bool,
@@ -239,7 +239,7 @@ impl Unfinished {
 
 impl Drop for Unfinished {
     fn drop(&mut self) {
-        // The next attempt removes any leftovers.
+        // Ignore a failure: the next restore removes any leftovers.
         let _ = fs::remove_dir_all(self.path());
         if !self.was_there {
             // Remove the data directory that a failed restore has created. After a successful restore it is not empty, so

@@ -15,7 +15,7 @@ use crate::{GroupRefusal, NodeId, Timing};
 /// The maximum number of queued barriers; further callers wait for a free slot.
 const WAITING_MAX: usize = 4096;
 
-/// A barrier that no majority confirms within this time is refused.
+/// The timeout for a majority to confirm a barrier. After it, the barrier fails.
 const ROUND_MAX: Duration = Duration::from_secs(5);
 
 type Asked = oneshot::Sender<Result<u64, GroupRefusal>>;
@@ -24,7 +24,7 @@ type Asked = oneshot::Sender<Result<u64, GroupRefusal>>;
 pub(crate) struct Barrier(mpsc::Sender<Asked>);
 
 impl Barrier {
-    /// Starts the task; it ends with the last handle.
+    /// Spawns the task that confirms barriers. The task ends when the returned `Barrier` is dropped.
     pub fn start(raft: Raft, leases: Arc<Mutex<Leases>>, timing: Timing) -> Self {
         let (asked, mut waiting) = mpsc::channel::<Asked>(WAITING_MAX);
         tokio::spawn(async move {
@@ -52,7 +52,7 @@ impl Barrier {
 }
 
 async fn round(raft: &Raft, timing: Timing) -> Result<u64, GroupRefusal> {
-    // A follower gets one heartbeat at a time, so this round's heartbeat may have to wait for an earlier one.
+    // The timeout allows for two heartbeats: a follower gets one at a time, so ours may have to wait for an earlier one.
     let read_index = LinearizerOption::from(ReadPolicy::ReadIndex).with_wait_timeout(2 * timing.election_min);
     match tokio::time::timeout(ROUND_MAX, raft.ensure_linearizable(read_index)).await {
         Ok(Ok(read)) => Ok(read.index()),

@@ -12,7 +12,7 @@ use super::output::Output;
 use super::replay::{Replay, Tail};
 use crate::directory;
 
-/// A log that is ready to be written to.
+/// A Raft log that has been recovered or created, and is ready for writing.
 pub(super) struct Recovered {
     pub index: Index,
     pub output: Output,

@@ -18,10 +18,10 @@ const CACHE_BYTES: u64 = 16 * 1024 * 1024;
 /// How long to wait for an exiting process to release the database's lock.
 const HELD_MAX: Duration = Duration::from_secs(3);
 
-/// An open database. No other process can open it meanwhile.
+/// An open sled database. While it is open, no other process can open it.
 pub(super) struct Database {
     path: PathBuf,
-    /// `None` only during `drop`.
+    /// The sled handle; `None` only during `drop`.
     sled: Option<sled::Db>,
     /// Our own handle to sled's data file, to sync it: sled's flush does not wait for the disk.
     file: File,
@@ -167,7 +167,7 @@ struct Alarm {
 }
 
 impl Alarm {
-    /// Starts watching the database that uses `settings`. Call it before opening the database, because opening writes too.
+    /// Starts a thread that watches sled for write failures. Call this before opening the database, because opening also writes.
     fn raise(path: &Path, settings: sled::Config) -> Result<Self, StateError> {
         let (raised, end) = mpsc::channel();
         let watched = path.to_owned();

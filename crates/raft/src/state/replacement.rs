@@ -12,7 +12,7 @@ use super::{Pair, StateError, StateHash, check_lengths};
 /// The new state is written in batches of about this size. A batch exceeds it by at most one key-value pair.
 const PIECE_BYTES: usize = 1024 * 1024;
 
-/// See [`super::StateStore::replace`].
+/// Replaces a group's whole stored state with `pairs`. Implements [`super::StateStore::replace`].
 pub(super) fn replace(
     shared: &Shared,
     group: u32,
@@ -42,7 +42,7 @@ pub(super) fn replace(
     Ok(hash)
 }
 
-/// See [`super::StateStore::forget`].
+/// Deletes a group's stored state. Implements [`super::StateStore::forget`].
 pub(super) fn forget(shared: &Shared, group: u32) -> Result<(), StateError> {
     let old = shared.live("delete a group from", |writer| {
         shared.queue.drop_group(group);

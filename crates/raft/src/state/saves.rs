@@ -47,7 +47,7 @@ impl Saves {
         Ok(Some((Saves { path, file }, count)))
     }
 
-    /// Creates the file atomically, with a count of 0.
+    /// Creates the file `state.saves` atomically. Its count of database writes starts at 0.
     pub(super) fn create(dir: &Path) -> Result<Saves, StateError> {
         let path = path(dir);
         create(dir, &path).map_err(StateError::io(&path, "create"))
@@ -60,7 +60,7 @@ impl Saves {
     }
 }
 
-/// Fails if a newer version wrote the file. Changes nothing.
+/// Fails if the file `state.saves` has a newer format than this program can read. Writes nothing.
 pub(super) fn check_format(dir: &Path) -> Result<(), StateError> {
     let path = path(dir);
     let file = File::open(&path).map_err(StateError::io(&path, "open"))?;

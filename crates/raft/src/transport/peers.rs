@@ -10,7 +10,7 @@ use super::local::Local;
 use super::peer::Peer;
 use crate::NodeId;
 
-/// All peers, each with the task that keeps our connection to it up.
+/// The table of all peers. Each peer has a task that keeps this node connected to it.
 pub(super) struct Peers {
     local: Arc<Local>,
     table: RwLock<Table>,
@@ -42,7 +42,8 @@ impl Peers {
         }
     }
 
-    /// Disconnects peers that are no longer listed, and reconnects to those whose address has changed.
+    /// Replaces the peer table. Disconnects peers that are no longer listed, and reconnects to those whose address has changed.
+    /// `last` is the highest node id assigned so far.
     pub fn replace(&self, peers: BTreeMap<NodeId, String>, last: Option<NodeId>) {
         let mut table = self.table.write().unwrap_or_else(PoisonError::into_inner);
         table.last = last;

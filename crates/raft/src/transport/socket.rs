@@ -1,4 +1,4 @@
-//! A TCP connection that reports at once how it ended, and that a cancellation token can close.
+//! A wrapper for a TCP connection. It reports immediately how the connection ended, and a cancellation token can close it.
 
 use std::io;
 use std::net::SocketAddr;
@@ -19,11 +19,11 @@ use super::TransportLimits;
 pub(super) enum End {
     /// The other side closed or reset the connection (EOF, RST), so its process may be dead.
     Broken,
-    /// The connection failed in another way, which says nothing about the other process.
+    /// The connection failed with an error other than EOF or a reset. This does not show whether the peer's process is alive.
     Failed(String),
     /// This node closed the connection through its `CancellationToken`.
     Cut,
-    /// The socket's owner dropped it.
+    /// This node dropped the `Socket`.
     Closed,
 }
 
@@ -60,7 +60,7 @@ impl Socket {
         self.ended(if is_broken(error) { End::Broken } else { End::Failed(error.to_string()) });
     }
 
-    /// Fails once the connection's token is cancelled.
+    /// Fails if this node has closed the connection through its cancellation token.
     fn poll_cut(&mut self, context: &mut Context<'_>) -> io::Result<()> {
         if self.cut.as_mut().poll(context).is_pending() {
             return Ok(());

@@ -1,4 +1,4 @@
-//! `conclave health`: what `/healthz` says, for supervisors that can only run a program.
+//! `conclave health` reports the result of `/healthz`, for supervisors that can run a program but cannot send HTTP requests.
 
 #[cfg(test)]
 mod tests;
@@ -22,10 +22,10 @@ const ASK_MAX: Duration = Duration::from_secs(1);
 /// check.
 const ANSWER_MAX: Duration = Duration::from_secs(3);
 
-/// The size limit of the response, whose body is a line or two.
+/// The maximum size of the HTTP response from `/healthz`. A normal body has only a line or two.
 const ANSWER_BYTES_MAX: usize = 16 * 1024;
 
-/// Why the node does not count as alive.
+/// Why `conclave health` failed.
 #[derive(Debug, thiserror::Error)]
 pub enum HealthError {
     /// The node's monitoring address cannot be determined.
@@ -39,7 +39,7 @@ pub enum HealthError {
     Unhealthy(String),
 }
 
-/// Fails if the node is not alive.
+/// Runs `conclave health`. Fails unless the node's `/healthz` reports that the node is healthy.
 pub fn run(node: &WhichNode) -> Result<(), HealthError> {
     let address = match where_it_says(node) {
         Ok(addresses) => *addresses.first().ok_or(HealthError::Silent)?,
@@ -76,7 +76,7 @@ fn where_it_says(node: &WhichNode) -> Result<Vec<SocketAddr>, CliError> {
 fn where_its_settings_say(node: &WhichNode) -> Option<SocketAddr> {
     let config = node.config.clone().or_else(|| env::var_os(variable_of("config")).map(Into::into));
     let settings = Settings::load(config.as_deref(), env::vars_os(), &SettingFlags::default()).ok()?;
-    // With port 0, the settings do not tell the real port.
+    // Skip addresses with port 0: the system chose their real port, so the settings do not contain it.
     settings.http.into_iter().find(|address| address.port() != 0)
 }
 

@@ -26,7 +26,8 @@ impl Connection {
         let mut bound = OpenSession::bind(hub, &account, self.generation, resource, shutdown).await;
 
         if let Err(NotBound::TooMany) = bound {
-            // Ends the oldest parked session and retries, so that broken connections cannot lock an account out.
+            // The account is at its session limit. End its oldest parked session and retry, so that broken connections cannot
+            // lock the account out.
             let sessions: Vec<u64> = hub.sessions.of(&account).iter().map(|handle| handle.session.id).collect();
             if let Some(parked) = parking.take_oldest(&sessions).await {
                 parked.end().give_way().await;

@@ -24,7 +24,7 @@ impl OpenElements {
         Ok(())
     }
 
-    /// Pops the innermost element. Fails if the end tag's `name` does not match it.
+    /// Pops the innermost element. Fails if its name differs from the end tag's `name`. `item` holds the stanza's bytes.
     pub fn close(&mut self, item: &[u8], name: &str) -> Result<(), Fault> {
         match self.names.pop() {
             Some(open) if item[open.clone()] == *name.as_bytes() => Ok(()),

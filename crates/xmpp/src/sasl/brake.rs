@@ -39,9 +39,9 @@ const FAMILIAR_FOR: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 /// A login attempt whose password was checked. The client does not know the result yet.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Attempt {
-    /// The claimed account, which may not exist. `None` if the name is invalid.
+    /// The account that the client tries to log in to. It need not exist. `None` if the user name is invalid.
     pub account: Option<BareJid>,
-    /// Whether the account exists and has this password.
+    /// Whether the account exists and the client's password is correct.
     pub is_right: bool,
 }
 
@@ -49,7 +49,7 @@ pub struct Attempt {
 /// client's address.
 #[derive(Default)]
 pub struct Brake {
-    /// How long one failure takes to drain from a bucket; zero if there is no limit.
+    /// How long one failed login takes to drain from a leaky bucket; zero if logins are not rate-limited.
     interval: Duration,
     by_source: Buckets,
     by_account: Buckets,
@@ -65,8 +65,8 @@ impl Brake {
         Brake { interval: MINUTE.checked_div(failures_per_minute).unwrap_or_default(), ..Brake::default() }
     }
 
-    /// Returns `Ok` and counts the attempt if the client may get the result now. Otherwise returns a delay, after which the
-    /// caller asks [`Brake::admit_delayed`].
+    /// Decides whether the client may learn the result of its login now. If so, counts the attempt and returns `Ok`. Otherwise
+    /// returns a delay: wait that long, then call [`Brake::admit_delayed`].
     pub fn admit(&mut self, source: Option<LoginSource>, attempt: &Attempt, now: Duration) -> Result<(), Duration> {
         let account = attempt.account.as_ref();
         let has_spare_try = self.has_spare_try(source, account, now);

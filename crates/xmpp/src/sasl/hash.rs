@@ -11,7 +11,7 @@ pub(crate) enum Hash {
 }
 
 impl Hash {
-    /// `H(data)`.
+    /// SCRAM's `H(data)`: the hash of `data`.
     pub(crate) fn digest(self, data: &[u8]) -> Vec<u8> {
         match self {
             Hash::Sha1 => Sha1::digest(data).to_vec(),
@@ -19,7 +19,7 @@ impl Hash {
         }
     }
 
-    /// `HMAC(key, data)`.
+    /// SCRAM's `HMAC(key, data)`, with this hash function.
     pub(crate) fn hmac(self, key: &[u8], data: &[u8]) -> Vec<u8> {
         match self {
             Hash::Sha1 => mac::<Hmac<Sha1>>(key, data),
@@ -27,7 +27,7 @@ impl Hash {
         }
     }
 
-    /// `Hi(password, salt, iterations)`: one block of PBKDF2.
+    /// SCRAM's `Hi(password, salt, iterations)`: one block of PBKDF2.
     pub(crate) fn salted_password(self, password: &[u8], salt: &[u8], iterations: u32) -> Vec<u8> {
         let mut key = vec![0; self.len()];
         match self {

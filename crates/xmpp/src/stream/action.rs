@@ -21,13 +21,13 @@ pub enum Action {
     StartTls,
     /// Look up the account's credentials, then call [`Stream::credentials`].
     LookUp {
-        /// The account may not exist.
+        /// The account that the client tries to log in to. It need not exist.
         account: BareJid,
     },
     /// Ask the login rate limiter whether the client may be told if its login succeeded, then call [`Stream::admitted`]. Only a
     /// stream made with [`Stream::with_brake`] emits this action.
     Admit(Attempt),
-    /// The client has logged in. The limits for authenticated clients now apply.
+    /// The client has logged in. From now on, apply the limits that are configured for authenticated clients.
     Authenticated {
         /// The authenticated account.
         account: BareJid,
@@ -39,11 +39,12 @@ pub enum Action {
     },
     /// Route this stanza. Its `from` is the session's JID.
     Stanza(Stanza),
-    /// The client sent an invalid stanza under stream management. Count it as handled, and queue its error reply like any stanza.
+    /// The client sent an invalid stanza while XEP-0198 is enabled. Count the stanza as handled, and queue this error reply, if
+    /// any, like any other stanza.
     Refused(Option<Encoded>),
     /// Handle a step of stream management (XEP-0198).
     Manage(Managing),
-    /// XEP-0352: whether the client is in active use.
+    /// The client reports that it is active (`true`) or inactive (`false`), as in XEP-0352.
     Active(bool),
     /// The client has closed its stream. Commit the end of its session, then call [`Stream::close`].
     Closing,

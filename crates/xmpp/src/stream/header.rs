@@ -15,13 +15,13 @@ use crate::web_socket::Framing;
 /// The language of the server's own messages.
 const OUR_LANG: &str = "en";
 
-/// The stream's language is limited like a stanza's, because stanzas inherit it.
+/// The length limit of the stream header's `xml:lang`. It equals the limit for stanzas, because they inherit the attribute.
 const LANG: Limit = Limit::bytes("xml:lang", LANG_BYTES_MAX);
 
 /// The attributes that the stream keeps from a valid header.
 #[derive(Debug)]
 pub(super) struct Greeting {
-    /// The JID that the client claims. The server's header echoes it in `to`.
+    /// The `from` of the client's stream header. The server's header echoes it in `to`.
     pub(super) from: Option<BareJid>,
     /// The `xml:lang` that the client's stanzas inherit.
     pub(super) lang: Option<CompactString>,

@@ -1,4 +1,4 @@
-//! The encoding of the answers in a frame.
+//! Encodes and decodes the home's answers to requests, as frames carry them to the edges.
 
 use conclave_xmpp::{BareJid, Encoded, Fragment, StanzaName, Timestamp};
 

@@ -27,7 +27,7 @@ const RESERVED_MAX: Duration = Duration::from_millis(1500);
 const SHORT_BYTES_MAX: usize = 4096;
 
 impl Outbound {
-    /// Whether the queue is over half full. It then refuses stanzas that can bounce.
+    /// Whether the session's outbound queue is over half full. A crowded queue refuses stanzas that can bounce to their sender.
     pub fn is_crowded(&self) -> bool {
         !self.queue().unread().is_within(self.share(1, 2))
     }

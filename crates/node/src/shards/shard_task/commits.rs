@@ -8,11 +8,11 @@ use tracing::error;
 use super::ShardTask;
 use crate::planted::{self, Bug};
 
-/// How many Raft steps the task applies in a row before it handles other events.
+/// How many queued `Step`s, such as committed entries, the shard's task applies in a row before it handles other events.
 const STEPS_AT_ONCE: usize = 256;
 
 impl ShardTask {
-    /// Applies `first`, and up to `STEPS_AT_ONCE` further steps that are already waiting.
+    /// Applies the Raft group's step `first`, then up to `STEPS_AT_ONCE` more steps that are already queued in `applied`.
     pub(super) fn apply_committed(&mut self, first: Step, applied: &mut Applied) {
         self.step(first);
         std::iter::from_fn(|| applied.try_next()).take(STEPS_AT_ONCE).for_each(|step| self.step(step));

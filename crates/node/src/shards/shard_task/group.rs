@@ -1,4 +1,4 @@
-//! The requests of a shard's task to its Raft group.
+//! The calls that a shard's task makes to its Raft group, such as proposals and barriers.
 
 use std::collections::VecDeque;
 use std::future::{Future, pending};
@@ -15,11 +15,11 @@ use tracing::debug;
 
 use crate::ticks;
 
-/// The pause before a failed barrier is reported, so that the driver does not retry in a busy loop.
+/// The pause before a failed barrier is reported, so that the `ReplicaDriver` does not retry in a busy loop.
 const BARRIER_PAUSE: Duration = Duration::from_millis(50);
 
-/// The queue of proposals for a shard's log, in order. The shard's own task submits them, because another task would have to be
-/// woken for each message.
+/// The proposals that wait for a shard's log, in order. The shard's task submits them itself, to avoid waking a second task for
+/// each message.
 pub(super) struct Proposals {
     group: Group,
     waiting: VecDeque<(Leadership, Bytes)>,

@@ -19,7 +19,7 @@ const BOUNDS_MICROS: [u64; 16] = [
 #[derive(Clone, Default, Debug)]
 pub struct Histogram(Arc<Counts>);
 
-/// The last bucket counts the durations above all bounds.
+/// A histogram's counters. Each of `BOUNDS_MICROS` has a bucket, and one more bucket counts all longer durations.
 #[derive(Default, Debug)]
 struct Counts {
     buckets: [AtomicU64; BOUNDS_MICROS.len() + 1],
@@ -28,7 +28,7 @@ struct Counts {
 
 impl Histogram {
     pub fn observe(&self, took: Duration) {
-        // 64 bits of microseconds last for more than 500,000 years.
+        // The cast is safe: 64 bits of microseconds cover more than 500,000 years.
         let micros = took.as_micros() as u64;
         let bucket = BOUNDS_MICROS.partition_point(|bound| *bound < micros);
         self.0.buckets[bucket].fetch_add(1, Ordering::Relaxed);

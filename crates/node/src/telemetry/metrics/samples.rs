@@ -1,4 +1,4 @@
-//! Metrics that are sampled at each scrape: single gauges, the figures of each shard, and those of the Raft log.
+//! Metrics that are sampled at each scrape: standalone gauges, per-shard statistics, and Raft log statistics.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -14,20 +14,20 @@ use prometheus_client::registry::Unit;
 
 use crate::locks::Locked;
 
-/// One shard, as this node sees it at one moment.
+/// The metrics of one shard, as sampled on this node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct ShardFigures {
-    /// The number of the shard; `None` for the meta group.
+    /// The shard's id; `None` for the meta group.
     pub shard: Option<u16>,
     /// The shard's leader as this node knows it; `None` if no leader is known.
     pub leader: Option<u32>,
     /// Whether this node is the shard's home: it leads, and its `Activate` entry is committed.
     pub is_home: bool,
-    /// The index of the entry with which the home began to serve; `None` if there is no such entry, or no local replica.
+    /// The shard's epoch; `None` if no home has been activated yet, or if this node has no replica.
     pub epoch: Option<u64>,
-    /// The index of the last entry applied here; `None` if there is no such entry, or no local replica.
+    /// The index of the last entry that the local replica applied; `None` if it applied none, or if this node has no replica.
     pub applied: Option<u64>,
-    /// The index of the last entry known here to be committed; `None` if there is no such entry, or no local replica.
+    /// The commit index of the local replica; `None` if it knows of no committed entry, or if this node has no replica.
     pub committed: Option<u64>,
     /// The number of rooms in the local replica.
     pub rooms: u64,
@@ -75,7 +75,7 @@ impl Samples {
             let mut family = encoder.encode_descriptor(&name, &format!("{help}."), None, MetricType::Gauge)?;
             for shard in &shards {
                 let Some(value) = value(shard) else { continue };
-                // An index of a log stays below 2^63.
+                // The cast is safe: the largest values are log indexes, which stay below 2^63.
                 ConstGauge::new(value as i64).encode(family.encode_family(&[("shard", shard.name())])?)?;
             }
         }
@@ -88,7 +88,7 @@ impl Samples {
             let (name, help) = (format!("log_{name}"), format!("{help}."));
             metric.encode(encoder.encode_descriptor(&name, &help, unit.as_ref(), metric.metric_type())?)
         };
-        // No disk has 2^63 bytes.
+        // The cast is safe: no disk has 2^63 bytes.
         let gauge = |value: u64| ConstGauge::new(value as i64);
         encode("disk", "Size of all segments of the Raft log", Some(Unit::Bytes), &gauge(stats.disk_bytes))?;
         encode("segments", "Segment files of the Raft log", None, &gauge(stats.segments))?;
@@ -105,7 +105,7 @@ impl Collector for Samples {
         for (name, SampledGauge(help, unit, sample)) in self.gauges.locked().iter() {
             let encoder = encoder.encode_descriptor(name, &format!("{help}."), unit.as_ref(), MetricType::Gauge)?;
             if let Some(value) = sample() {
-                // Neither a disk's size nor a timestamp reaches 2^63.
+                // The cast is safe: the largest values are disk sizes and timestamps, which stay below 2^63.
                 ConstGauge::new(value as i64).encode(encoder)?;
             }
         }

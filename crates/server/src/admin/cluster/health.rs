@@ -5,7 +5,7 @@ use super::{ClusterHealth, ClusterStatus, GroupLine, NodeLine, NodeStands, named
 /// How many entries a replica may lag before the status reports it: a few seconds of traffic on a busy shard.
 const BEHIND_MAX: u64 = 10_000;
 
-/// The replication factor. A smaller cluster has one voter on each node.
+/// The number of voters in a Raft group. In a cluster with fewer nodes, every node votes.
 const VOTERS: usize = 3;
 
 impl ClusterStatus {
@@ -67,7 +67,7 @@ impl ClusterStatus {
         }
     }
 
-    /// What is wrong with a node, and what to do about it.
+    /// A message that tells the operator what is wrong with a node and how to fix it; `None` if there is nothing to report.
     fn against(&self, line: &NodeLine) -> Option<String> {
         let node = line.node;
         Some(match line.stands {

@@ -15,7 +15,7 @@ use super::{NODE_ENDED, News, note};
 pub(super) struct Ended(Mutex<BTreeMap<u32, Instant>>);
 
 impl Ended {
-    /// When a node last went down, if that happened since this node started.
+    /// When `node` last went down; `None` if it has not gone down since the local node started.
     pub fn of(&self, node: u32) -> Option<Instant> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).get(&node).copied()
     }
@@ -82,7 +82,7 @@ fn news(before: &BTreeMap<u32, NodeEntry>, after: &BTreeMap<u32, NodeEntry>) -> 
     all
 }
 
-/// The event for a new incarnation of a node.
+/// The name and the text of the event that reports a node's new incarnation.
 fn arrival(node: u32, entry: &NodeEntry) -> (&'static str, String) {
     match entry.incarnation {
         1 => ("node_joined", format!("node {node} has joined the cluster, with version {}", entry.version)),

@@ -89,7 +89,7 @@ pub(crate) fn calls() -> Vec<Call> {
             "room say",
             "Send a message from the room to all occupants",
         ),
-        // This needs the right `rooms`, because an invitation can grant access to a members-only room.
+        // Inviting requires `ApiRight::Rooms`, because an invitation can grant access to a members-only room.
         Call::new(Verb::Post, "/rooms/{room}/invitations", ApiRight::Rooms, AdminRequest::RoomInvite).named(
             "invite",
             "room invite",

@@ -41,7 +41,7 @@ fn span(seconds: u64) -> String {
     }
 }
 
-/// Uses decimal units: 1 GB is 1000 MB.
+/// Formats a byte count in decimal units: 1 GB is 1000 MB.
 fn bytes(bytes: u64) -> String {
     let units = [("TB", 1_000_000_000_000), ("GB", 1_000_000_000), ("MB", 1_000_000)];
     match units.into_iter().find(|(_, size)| bytes >= *size) {

@@ -1,4 +1,4 @@
-//! The HTML file and its content security policy.
+//! The HTML of the page that `conclave dev` serves, and the page's content security policy.
 
 use std::sync::LazyLock;
 

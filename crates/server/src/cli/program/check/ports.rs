@@ -1,4 +1,4 @@
-//! The addresses that the node would listen on. Each is bound for a moment.
+//! Checks that the node could listen on its configured addresses, by binding each one briefly.
 
 use std::io;
 use std::net::{Ipv6Addr, SocketAddr};
@@ -47,7 +47,7 @@ pub(super) fn check(
     Ok(())
 }
 
-/// Each address with the name of its setting.
+/// All addresses on which the node would listen, each with the name of the setting that configures it.
 fn addresses(settings: &Settings, member: Option<&Member>) -> Vec<(&'static str, SocketAddr)> {
     let peer = settings.peer_listen.or_else(|| listener_for(known_as(settings, member)?));
     let enter = settings.entering.as_ref().map(|entering| entering.address());
@@ -78,7 +78,7 @@ fn listener_for(peer: &str) -> Option<SocketAddr> {
     peer.parse().ok().or_else(everywhere)
 }
 
-/// Whether other nodes could connect to this one.
+/// Adds an error or a warning to `findings` if the settings would keep other nodes from connecting to this one.
 fn reachable(settings: &Settings, member: Option<&Member>, findings: &mut Findings) {
     match (settings.peer_listen, &settings.peer_advertise, known_as(settings, member)) {
         (Some(address), None, None) if address.ip().is_unspecified() => {
