@@ -9,9 +9,9 @@ use crate::shared::SegmentsSnapshot;
 /// The range of a room's or account's records that is within the limits on age and count.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RecordExtent {
-    /// The position of the newest record outside the limits; `None` if all records are within them.
+    /// The `(index, part)` of the newest record that the age limit or the count limit excludes; `None` if they exclude none.
     pub after: Option<(u64, u32)>,
-    /// How many records are within the limits. `None` if a gap or damage may hide some.
+    /// How many records are within the age and count limits; `None` if missing or damaged segments make that uncertain.
     pub count: Option<u64>,
 }
 

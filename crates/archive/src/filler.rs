@@ -20,7 +20,7 @@ use crate::shared::{SegmentsSnapshot, writing};
 /// The `owner` of a filler record that replaces evicted records. Those may have belonged to any room or account.
 pub const NOBODY: u64 = 0;
 
-/// A disk writes a sector atomically.
+/// The size of a disk sector, the unit that a disk writes atomically.
 const SECTOR_BYTES: u64 = 512;
 
 /// A planned filler: one wiped record that replaces all records from `offset` to `end`, by overwriting the first header.
@@ -34,7 +34,7 @@ pub(crate) struct Filler {
 /// Groups adjacent records into runs. One `Filler` replaces each run. Records must be added in offset order.
 #[derive(Debug, Default)]
 pub(crate) struct Runs {
-    /// Each filler, with the number of records that it spans.
+    /// Each planned `Filler`, with the number of adjacent records that it replaces.
     runs: Vec<(Filler, u64)>,
     /// The offset and header of the record added last. No `Filler` may cover it: it may be the segment's last record, which tells
     /// up to which log index the segment reaches.
@@ -50,7 +50,7 @@ impl Runs {
                 run.end = end;
                 *count += 1;
             }
-            // A filler cannot start at a header that spans two sectors: a power loss could tear it.
+            // Start no `Filler` at a record header that spans two sectors: a power loss could tear the rewrite of that header.
             _ if offset % SECTOR_BYTES + HEAD_BYTES as u64 > SECTOR_BYTES => {}
             _ => self.runs.push((Filler { offset, head, end }, 1)),
         }

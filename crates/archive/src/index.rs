@@ -8,7 +8,7 @@ use std::io;
 
 use crate::Position;
 
-/// A record's offset, and the fields by which a query filters before it reads the record.
+/// An entry of a segment's index: a record's file offset, and the fields that a query can filter on without reading the record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct IndexEntry {
     pub index: u64,
@@ -23,7 +23,7 @@ impl IndexEntry {
     }
 }
 
-/// The bounds, the size and the hash of a segment's records.
+/// A summary of a segment's records: their range of positions and times, their size and their hash.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct SegmentSummary {
     pub first: Position,

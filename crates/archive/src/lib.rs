@@ -64,16 +64,16 @@ type Position = (u64, u32);
 /// One message, or any other item that the caller archives.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Record {
-    /// The index of the log entry. `(index, part)` increases strictly from record to record.
+    /// The index of the log entry that produced this record. `(index, part)` increases strictly from record to record.
     pub index: u64,
     pub part: u32,
     pub time_ms: u64,
     /// The room or account that the record belongs to. [`NOBODY`] means that the record only fills the place of evicted records.
     pub owner: u64,
     pub kind: u8,
-    /// Defined by the caller, for example the hash in the record's public id.
+    /// A value that the archive's caller chooses, for example the hash in a message's stanza id.
     pub id_hash: u64,
-    /// Empty if the record was wiped.
+    /// The record's content; empty if it was wiped (erased on disk).
     pub body: Vec<u8>,
 }
 
@@ -81,13 +81,13 @@ pub struct Record {
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct RecordQuery {
     pub owner: u64,
-    /// Only records after this position.
+    /// Matches only records whose `(index, part)` is greater than this.
     pub after: Option<(u64, u32)>,
-    /// Only records before this position.
+    /// Matches only records whose `(index, part)` is less than this.
     pub before: Option<(u64, u32)>,
-    /// Only records of this time or later.
+    /// Matches only records dated at or after this time.
     pub start_ms: Option<u64>,
-    /// Only records of this time or earlier.
+    /// Matches only records dated at or before this time.
     pub end_ms: Option<u64>,
     /// Whether to return the last matching records instead of the first.
     pub backwards: bool,
@@ -98,11 +98,11 @@ pub struct RecordQuery {
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct RecordPage {
     pub records: Vec<Record>,
-    /// Whether the query has no more records in its direction.
+    /// Whether this is the last page in the direction of the query.
     pub complete: bool,
 }
 
-/// The description of a segment that replicas compare. Segments with equal names and hashes have equal records.
+/// Describes a segment, so that replicas can compare their archives. Segments with equal names and hashes have equal records.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SegmentInfo {
     /// The segment's file name.

@@ -13,7 +13,7 @@ use crate::record::{HEAD_BYTES, RecordHeader};
 use crate::shared::{reading, writing};
 use crate::{Position, Record, RecordQuery, SegmentInfo, names};
 
-/// How many bytes of a body are read together with its header. Most messages are shorter.
+/// How many bytes of a record's body are read together with its header. Most messages fit, and so need only one read.
 const FIRST_READ_BYTES: usize = 1024;
 
 #[derive(Debug)]
@@ -34,7 +34,7 @@ pub enum Index {
     Lost { damage: Damage, last: u64 },
 }
 
-/// The index entries that match a query in one segment, in the query's direction.
+/// The entries of one segment's index that match a query: oldest first, or newest first for a backward query.
 #[derive(Default)]
 pub struct Selected {
     pub entries: Vec<IndexEntry>,

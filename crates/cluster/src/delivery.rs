@@ -22,24 +22,24 @@ use crate::wire::delivery::encode_frame;
 /// A frame with encoded stanzas. The edge applies it to its seats, and sends the stanzas to its sessions.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct EncodedFrame {
-    /// As in [`Frame`].
+    /// The log index of the frame's entry; `None` for answers and stanzas that are not logged.
     pub index: Option<u64>,
-    /// As in [`Frame`].
+    /// When the home decided the frame's entry; zero if the frame has no log entry.
     pub time: Timestamp,
-    /// The events in rooms, in the order of sending.
+    /// Pairs of a room and its events, in the order in which the edge must send them.
     pub sections: Vec<(BareJid, Vec<RoomEvent>)>,
-    /// Stanzas and notices for single sessions, outside of rooms.
+    /// Stanzas and notifications that go directly to one session, not through a room.
     pub direct: Vec<Direct>,
-    /// The answers to requests.
+    /// The home's answers to the requests of sessions.
     pub answers: Vec<Answer>,
-    /// As in [`Frame`].
+    /// The incarnation whose seats are all removed by this frame's entry, because its edge is astray.
     pub unseated: Option<Incarnation>,
 }
 
 /// A frame for several edges. It is encoded once if all edges get the same bytes.
 #[derive(Debug)]
 pub struct SharedFrame {
-    /// The frame itself.
+    /// The frame, with its stanzas encoded as XML.
     pub encoded: EncodedFrame,
     bytes: OnceLock<Bytes>,
 }
@@ -84,13 +84,13 @@ impl PartialEq for SharedFrame {
 pub enum RoomEvent {
     /// A change of the room's seats.
     Seat(SeatChange),
-    /// A stanza is sent.
+    /// The room sends a stanza.
     Send {
-        /// The receivers.
+        /// The sessions that receive the stanza.
         to: Audience,
         /// The nick that the stanza is about. The sessions of that nick get the view [`View::Own`].
         shown_nick: Option<Nick>,
-        /// The stanza in the views of its receivers.
+        /// The stanza, encoded once for each view that a receiver needs.
         views: Views,
         /// The receiver's node, if the stanza is for one session only.
         only: Option<u32>,
@@ -115,7 +115,7 @@ impl Views {
         }
     }
 
-    /// The stanza, if it has a single receiver. The home has then encoded only that receiver's view.
+    /// Returns the first encoded view. Use it for a stanza with one receiver, for which the home encodes only one view.
     pub fn single(&self) -> Option<&Encoded> {
         match self {
             Views::Same(encoded) => Some(encoded),
@@ -134,7 +134,7 @@ impl Views {
 }
 
 impl EncodedFrame {
-    /// Encodes a frame.
+    /// Encodes the stanzas of `frame` as XML.
     pub fn of(frame: &Frame) -> EncodedFrame {
         let sections = frame.sections.iter().map(|section| (section.room.clone(), section.effects.iter().map(part).collect()));
         EncodedFrame {
@@ -154,7 +154,7 @@ impl EncodedFrame {
         self.index.is_some() && (!self.direct.is_empty() || self.sections.iter().any(|(_, parts)| parts.iter().any(whisper)))
     }
 
-    /// Whether all edges get the same bytes.
+    /// Whether this frame serializes to the same bytes for every edge.
     pub fn is_for_all(&self) -> bool {
         let single = |part: &RoomEvent| matches!(part, RoomEvent::Send { only: Some(_), .. });
         !self.sections.iter().any(|(_, parts)| parts.iter().any(single))

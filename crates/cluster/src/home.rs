@@ -134,7 +134,7 @@ pub struct Home {
     /// Archive queries in progress, as session id and request number.
     reading: BTreeSet<(u64, u64)>,
     lookups: Lookups,
-    /// When the home next looks for expired history messages, in monotonic milliseconds.
+    /// When the home next checks the rooms' histories for expired messages, in monotonic milliseconds.
     next_trim: u64,
     grace: Grace,
     /// Bound sessions whose node's incarnation has ended, in the order in which their grace periods began.
@@ -142,7 +142,7 @@ pub struct Home {
     /// The new holder of each session that an uncommitted entry moves to another node, by session id.
     moving: BTreeMap<u64, Holder>,
     endings: Endings,
-    /// The time of the next entry.
+    /// The wall-clock timestamp for the next log entry.
     time: Timestamp,
     /// The shard clock for the next entry. This clock is monotonic across homes.
     clock: ClockTime,
@@ -153,13 +153,13 @@ pub struct Home {
     /// For each attachment whose incarnation has ended, the last log index that its node acknowledged. After detaching the node's
     /// sessions, the home uses this index to decide which stanzas to bounce.
     last_heard: BTreeMap<Attachment, Option<u64>>,
-    /// When this activation began to serve.
+    /// The wall-clock time at which the home began to serve requests in this activation.
     served_since: Timestamp,
     /// The astray edges for which the removal of occupants is proposed but not yet committed.
     losing: BTreeSet<Incarnation>,
     /// Nodes that were declared dead but may be alive. Replicas keep their frames during the grace period, in case they return.
     absent: Absent,
-    /// The last entry that each node has acknowledged.
+    /// By node id: the log index up to which that node's edge has acknowledged its frames.
     acknowledged: BTreeMap<u32, u64>,
     answered: UnloggedAnswers,
     deleted_accounts: DeletedAccounts,
@@ -213,12 +213,12 @@ impl Home {
         home
     }
 
-    /// Uses these settings from now on.
+    /// Replaces the home's settings.
     pub fn set(&mut self, settings: HomeSettings) {
         self.settings = settings;
     }
 
-    /// The epoch, once the home serves.
+    /// The epoch of this activation; `None` until its `Activate` entry is committed.
     pub fn epoch(&self) -> Option<u64> {
         self.epoch
     }
@@ -233,7 +233,7 @@ impl Home {
         std::mem::take(&mut self.refused)
     }
 
-    /// The number of entries in flight.
+    /// The number of entries that are proposed but not yet committed.
     pub fn in_flight(&self) -> usize {
         self.ahead.len()
     }
@@ -290,7 +290,7 @@ impl Home {
             return self.done(asking, out);
         }
         if matches!(request.ask, RequestKind::Room(..) | RequestKind::LeaveRooms(_) | RequestKind::Resume(_)) {
-            // These requests show that the session is no longer parked: it has reconnected, ended or moved.
+            // A request of these kinds shows that the session is no longer parked: it reconnected, ended or changed nodes.
             self.parked.remove(&session);
         }
         match &request.ask {
@@ -325,7 +325,7 @@ impl Home {
         }
     }
 
-    /// Answers a request without carrying it out, because a later one of the same session makes it superfluous.
+    /// Answers a request as done without executing it. This is for a request that a later one of its session has superseded.
     pub fn superseded(&mut self, from: Incarnation, request: &Request, out: &mut Vec<HomeOutput>) {
         if self.epoch.is_some() {
             self.done(Asking { request, at: from.attachment() }, out);
@@ -413,7 +413,7 @@ impl Home {
         self.settle(settled, out);
     }
 
-    /// Records that a node has all its frames up to `index`.
+    /// Records that the edge on `node` has received all its frames up to the log index `index`.
     pub fn acknowledged(&mut self, node: u32, index: u64) {
         self.acknowledged.insert(node, index);
     }
@@ -453,7 +453,7 @@ impl Home {
             && self.presences.is_empty()
     }
 
-    /// Handles the result of the barrier that the home requested.
+    /// Handles the result of a barrier. `passed` is true if a majority confirmed that this replica still leads.
     pub fn barrier_ended(&mut self, shard: &Shard, passed: bool, out: &mut Vec<HomeOutput>) {
         self.barrier.ended(passed);
         self.release(shard, out);

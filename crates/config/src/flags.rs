@@ -12,7 +12,7 @@ use super::value::{Given, Value};
 /// The settings that were given as flags.
 #[derive(Clone, Debug, Default)]
 pub struct SettingFlags {
-    /// Each key with its value. Commas join the values of a repeated flag.
+    /// Pairs of a setting's key and its value. The values of a repeated flag are joined with commas.
     flags: Vec<(&'static str, String)>,
 }
 

@@ -14,7 +14,7 @@ pub fn service_keys() -> impl Iterator<Item = &'static str> {
     Key::all().filter(|key| key.is_of_the_service()).map(|key| key.name)
 }
 
-/// This setting never changes after the cluster is created.
+/// The key of the setting for the number of shards. That number never changes after the cluster is created.
 const SHARDS: &str = "shards";
 
 impl Settings {

@@ -11,7 +11,7 @@ use crate::room::Room;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct AffiliateIndex {
     pub owners: usize,
-    /// An upper bound on the size of all JIDs, nicks and reasons, in bytes of escaped XML.
+    /// An upper bound on the total size of the JIDs, nicks and reasons in the room's affiliations, in bytes of escaped XML.
     pub bytes: usize,
     /// The timed bans, ordered by expiry.
     pub ban_ends: RedBlackTreeSetSync<(ClockTime, BareJid)>,
@@ -44,7 +44,7 @@ fn bytes(jid: &BareJid, affiliate: &Affiliate) -> usize {
 }
 
 impl Room {
-    /// The accounts and domains whose affiliation, nick or reason the last entry changed. May contain duplicates.
+    /// The JIDs for which the last applied entry changed the affiliation, its reason or the reserved nick. JIDs may repeat.
     pub fn reaffiliated(&self) -> impl Iterator<Item = &BareJid> {
         self.existing.iter().flat_map(|existing| &existing.index.changed)
     }

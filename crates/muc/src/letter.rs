@@ -8,10 +8,10 @@ pub(crate) const LETTERS_MAX: usize = 20;
 /// A message from the room to an account. The account's shard delivers it, so it is not ordered with the room's other stanzas.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Letter {
-    /// The room, which is the sender.
+    /// The room that sends the letter.
     pub room: BareJid,
-    /// The message. Its `to` is the receiver.
+    /// The message to deliver. Its `to` attribute names the recipient.
     pub message: Message,
-    /// The error to send if `message` reaches no session. Its `to` is the user to notify.
+    /// The error stanza to send if `message` reaches no session. The error is already addressed to the user to notify.
     pub undelivered: Option<Message>,
 }

@@ -11,15 +11,15 @@ use crate::role::Role;
 /// A session that is in the room.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Seat {
-    /// The session.
+    /// The session that holds this seat.
     pub session: Session,
     /// The node incarnation that holds the session's connection, or held it last.
     pub attachment: Attachment,
-    /// The index of the entry that detached the session; `None` while it has its connection.
+    /// The index of the log entry that detached this seat; `None` if the seat is not detached.
     pub detached: Option<u64>,
-    /// The content of its last presence: `show`, `status`, capabilities and so on.
+    /// The content of the session's last presence: `show`, `status`, capabilities and so on.
     pub presence: Fragment,
-    /// `xml:lang` of that presence.
+    /// The `xml:lang` attribute of the session's last presence.
     pub lang: Option<CompactString>,
     /// Whether the session requested affiliation or presence versioning when it joined. Since feature level 4.
     pub follows: Follows,
@@ -28,7 +28,7 @@ pub struct Seat {
 /// A session that has lost its connection and may come back.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Detached {
-    /// The session.
+    /// The session that lost its connection.
     pub session: Session,
     /// The node incarnation that held the session's connection.
     pub attachment: Attachment,
@@ -39,35 +39,35 @@ pub struct Detached {
 /// A person in the room, under one nick.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Occupant {
-    /// The nick.
+    /// The occupant's nick in the room.
     pub nick: Nick,
     /// The account that the nick belongs to.
     pub jid: BareJid,
-    /// Its role, which decides what it may do.
+    /// The occupant's role in the room.
     pub role: Role,
     /// The occupant id (XEP-0421). An account has the same one in this room under every nick.
     pub id: Arc<str>,
-    /// Its sessions; never empty. The session that last changed its presence is at the end.
+    /// One seat for each of the occupant's sessions; never empty. The session that last changed its presence is at the end.
     pub seats: Vec<Seat>,
 }
 
 impl Occupant {
-    /// The presence that others see, and its language. It comes from the session that last changed its presence.
+    /// The occupant's presence as others see it, and its `xml:lang`. Both come from the session that last changed its presence.
     pub fn presence(&self) -> (Fragment, Option<CompactString>) {
         self.seats.last().map(|seat| (seat.presence.clone(), seat.lang.clone())).unwrap_or_default()
     }
 
-    /// The full JIDs of its sessions.
+    /// The full JIDs of the occupant's sessions.
     pub fn jids(&self) -> impl Iterator<Item = &FullJid> {
         self.seats.iter().map(|seat| &seat.session.jid)
     }
 
-    /// The seat of a session.
+    /// This occupant's seat for the session with the full JID `jid`.
     pub fn seat(&self, jid: &FullJid) -> Option<&Seat> {
         self.seats.iter().find(|seat| seat.session.jid == *jid)
     }
 
-    /// This occupant with the seat of a session added, or replaced.
+    /// A copy of this occupant with `seat` added. `seat` replaces any seat with the same full JID.
     pub fn with_seat(&self, seat: Seat) -> Occupant {
         let mut occupant = self.without(&seat.session.jid);
         occupant.seats.push(seat);

@@ -18,7 +18,7 @@ pub struct Seated {
 }
 
 impl Room {
-    /// The occupants as they are now.
+    /// Takes a snapshot of the room's current occupants.
     pub fn seated(&self) -> Seated {
         let Some(existing) = self.existing.as_deref() else { return Seated::default() };
         let (occupants, sessions) = (existing.occupants.clone(), existing.sessions.clone());

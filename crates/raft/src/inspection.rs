@@ -13,7 +13,7 @@ use crate::settings::Sizes;
 use crate::state::StateHash;
 use crate::{GroupId, NodeId, OpenError, formats};
 
-/// The data that a node stores for one group.
+/// The log entries and the checkpoint that a node stores for one Raft group.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Inspected {
     /// The id of the group.

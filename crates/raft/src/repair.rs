@@ -14,12 +14,12 @@ use crate::settings::Sizes;
 use crate::state::{self, StateError, StateStore};
 use crate::{GroupId, OpenError, formats};
 
-/// A report of the discarded data, for the operator.
+/// A report for the operator of the data that a repair discarded.
 #[derive(Debug)]
 pub struct Loss {
-    /// One sentence for each loss; empty if nothing was corrupt.
+    /// One sentence for each piece of discarded data; empty if nothing was corrupt.
     pub lost: Vec<String>,
-    /// Where the damaged files are kept.
+    /// The directory in which the repair saved the damaged log files; `None` if it saved none.
     pub copy: Option<PathBuf>,
 }
 

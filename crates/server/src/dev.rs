@@ -39,7 +39,7 @@ const SERVICE_DOMAIN: &str = "conference.localhost";
 /// The room that the web page of `conclave dev` joins, and that the startup banner suggests.
 const ROOM: &str = "garden";
 
-/// The accounts that every start creates. The last one is a service admin.
+/// The accounts that `conclave dev` creates at every start. The last one is a service admin.
 const ACCOUNTS: [&str; 4] = ["user", "user2", "user3", ADMIN];
 const ADMIN: &str = "admin";
 const PASSWORD: &str = "password";
@@ -58,7 +58,7 @@ struct Nodes {
     places: Vec<NodeLayout>,
     /// The child processes that have not exited.
     running: Vec<Node>,
-    /// The addresses of the nodes, including those that have exited.
+    /// The content of `nodes.json`: the process id and addresses of each node, even of a node that has exited.
     lines: Vec<DevNodeLine>,
     _lock: File,
 }
@@ -76,7 +76,7 @@ pub async fn run(dev: DevArgs, log: Option<String>) -> Result<(), DevError> {
     };
     let (supervisor, control) = Supervisor::new(&nodes);
     let page = Page::start(dev.port, control).await.map_err(DevError::Page)?;
-    // The cluster keeps running if standard output is closed.
+    // Ignore a write error, so that the cluster keeps running if standard output is closed.
     let _ = io::Write::write_all(&mut io::stdout(), banner::of(&nodes.lines, &page.url).as_bytes());
     let last_exit = tokio::select! {
         _ = &mut signalled => None,
@@ -113,7 +113,7 @@ impl Nodes {
         Ok(Nodes { dir, launcher, places, running, lines, _lock: lock })
     }
 
-    /// Waits until a child process exits, and reaps it. Returns the number of its node, and how it exited. Cancel-safe.
+    /// Waits until a node's process exits, and reaps it. Returns the node's id, and how the process exited. Cancel-safe.
     async fn next_exit(&mut self) -> (usize, DevError) {
         if self.running.is_empty() {
             return std::future::pending().await;

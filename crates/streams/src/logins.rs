@@ -20,7 +20,7 @@ const MINUTE: Duration = Duration::from_secs(60);
 /// address from using up `LINES_MAX`.
 const LINES_PER_ADDRESS_MAX: u32 = 30;
 
-/// The most log lines a minute about failed logins in total, so that a botnet cannot fill the disk.
+/// The maximum number of log lines per minute about failed logins, over all addresses. It keeps a botnet from filling the disk.
 const LINES_MAX: u32 = 1200;
 
 pub struct Logins {
@@ -39,7 +39,7 @@ impl Logins {
         Logins { metrics, began: Instant::now(), brake, lines: Mutex::default(), delayed, not_logged }
     }
 
-    /// Waits for the login delay. Returns whether the client may learn the result of its attempt.
+    /// Delays a login attempt if needed, to slow password guessing. Returns false if the client must not learn the result.
     pub(crate) async fn admit(&self, client: RemoteEnd, attempt: &Attempt) -> bool {
         let source = client.address().map(LoginSource::of);
         let at_once = self.brake.locked().admit(source, attempt, self.began.elapsed());
@@ -66,7 +66,7 @@ impl Logins {
         }
         match client.address() {
             Some(address) => info!(name: "login_failed", %address, account, "login failed"),
-            // The field is `proxy`, not `address`, so that fail2ban does not ban the proxy and lock out all its clients.
+            // Log the proxy's IP as `proxy`: fail2ban bans the IP in `address`, and that would lock out all the proxy's clients.
             None => info!(name: "login_failed", proxy = %client.peer(), account, "login failed"),
         }
     }

@@ -80,7 +80,7 @@ fn text(header: &[u8]) -> Result<HeaderProgress, NoHeader> {
     client.map(|client| HeaderProgress::Client(Some(client))).ok_or(NoHeader("an address or a port is invalid"))
 }
 
-/// Returns the client's address and port. The load balancer's are unused, but must be valid too.
+/// Parses the client's address and port. The load balancer's address and port (`balancer`, `other`) are only validated.
 fn addresses<A: FromStr + Into<IpAddr>>(client: &str, balancer: &str, port: &str, other: &str) -> Option<SocketAddr> {
     balancer.parse::<A>().ok()?;
     number(other)?;
@@ -109,7 +109,7 @@ fn binary(header: &[u8]) -> Result<HeaderProgress, NoHeader> {
     if rest.len() < length {
         return Ok(HeaderProgress::Lacks(length - rest.len()));
     }
-    // A health check by the load balancer has no addresses, or meaningless ones.
+    // The `LOCAL` command marks the load balancer's own connection, such as a health check. Its addresses are meaningless.
     if is_local {
         return Ok(HeaderProgress::Client(None));
     }

@@ -30,9 +30,9 @@ pub const ALPN: &[u8] = b"xmpp-client";
 /// The acceptors for STARTTLS and for direct TLS. They share one certificate.
 #[derive(Clone)]
 pub struct Tls {
-    /// For STARTTLS (RFC 6120 §5).
+    /// The TLS acceptor for STARTTLS (RFC 6120 §5).
     pub starttls: Acceptor,
-    /// For direct TLS (XEP-0368). If a client offers ALPN protocols, XMPP must be among them.
+    /// The acceptor for direct TLS (XEP-0368). If a client offers ALPN protocols, `xmpp-client` must be among them.
     pub direct: Acceptor,
     leaf: CertificateDer<'static>,
 }
@@ -58,7 +58,7 @@ pub enum TlsError {
     UnusableCertificate(PathBuf, rustls::Error),
     #[error("the private key in {} does not match the certificate in {}", .0.key.display(), .0.certificate.display())]
     KeyOfAnother(CertificateFiles),
-    /// The number is the certificate's position in the chain, counted from 1.
+    /// The private key matches a certificate other than the chain's first. The `usize` is that certificate's position, from 1.
     #[error(
         "the chain in {0} is in the wrong order: the private key belongs to certificate {1}; put that one first, and each \
          issuer after the certificate that it signed"
@@ -68,7 +68,7 @@ pub enum TlsError {
 
 fn pem_flaw(cause: &pem::Error) -> String {
     match cause {
-        // The library's own message is not used, because it quotes the line, which may contain a whole private key.
+        // Do not use the PEM parser's error message: it quotes the malformed line, which may contain a whole private key.
         pem::Error::IllegalSectionStart { .. } => "a BEGIN line must end with five dashes and a line break".to_owned(),
         pem::Error::MissingSectionEnd { .. } => "an END line is missing; check whether the file is truncated".to_owned(),
         cause => cause.to_string(),

@@ -39,7 +39,7 @@ use scanner::{ScanContext, Scanner, Token, TokenKind};
 pub struct Parser {
     limits: ParserLimits,
     buffer: Buffer,
-    /// Bytes consumed since the parser began.
+    /// The total number of bytes that the parser has consumed.
     consumed: usize,
     phase: Phase,
     scanner: Scanner,
@@ -49,38 +49,38 @@ pub struct Parser {
     stream_name: CompactString,
 }
 
-/// A complete part of the stream.
+/// What the parser yields: the stream header, a complete top-level element, or the stream's closing tag.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum XmlEvent {
-    /// `<stream:stream …>`
+    /// The stream header, `<stream:stream …>`.
     StreamOpen(StreamHeader),
-    /// A child of the stream element: a stanza, or a step of the negotiation.
+    /// A child of the stream element: a stanza, or a negotiation element such as `<auth/>`.
     Element(Element),
-    /// `</stream:stream>`
+    /// The stream's closing tag, `</stream:stream>`.
     StreamClose,
 }
 
 /// The stream element's attributes (RFC 6120 §4.7), unescaped. The parser requires none of them.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct StreamHeader {
-    /// The receiver.
+    /// The stream header's `to` attribute.
     pub to: Option<String>,
-    /// The sender.
+    /// The stream header's `from` attribute.
     pub from: Option<String>,
     /// The XMPP version, normally `1.0`. The parser does not check it.
     pub version: Option<String>,
-    /// `xml:lang`.
+    /// The stream header's `xml:lang` attribute.
     pub lang: Option<String>,
-    /// The stream's id, from a server.
+    /// The stream header's `id` attribute, which a server sets.
     pub id: Option<String>,
-    /// The namespace of stanzas: `jabber:client` from a client. Empty if none is declared. The parser does not check it.
+    /// The header's `xmlns`, normally `jabber:client`; empty if the header has none. The parser does not check it.
     pub default_namespace: String,
 }
 
 enum Phase {
-    /// Expects the stream header.
+    /// The parser expects the stream header.
     Prolog,
-    /// Expects a child of the stream, or the closing tag.
+    /// The parser expects a child of the stream element, or the stream's closing tag.
     Stream,
     /// The stream is closed, and further input is dropped (RFC 6120 §4.4).
     Closed,
@@ -92,7 +92,7 @@ enum Found {
     /// Nothing ends here: the current stanza or header needs more tokens.
     Piece,
     Header(StreamHeader),
-    /// The end of a child of the stream.
+    /// The token completes a child of the stream element, such as a stanza.
     Stanza,
     Close,
 }
@@ -161,8 +161,8 @@ impl Parser {
         }
     }
 
-    /// Expects a new stream on the same connection (RFC 6120 §4.3.3), starting at the unconsumed bytes. Does not reset the byte
-    /// count, and does not clear an error.
+    /// Makes the parser expect a new stream header at the next unconsumed byte (RFC 6120 §4.3.3). Bytes already consumed still
+    /// count towards `stream_bytes_max`, and a parser that has failed stays failed.
     pub fn restart(&mut self) {
         if !matches!(self.phase, Phase::Failed(_)) {
             self.phase = Phase::Prolog;
@@ -183,7 +183,7 @@ impl Parser {
         self.room().0
     }
 
-    /// Replaces the limits. Bytes already consumed still count towards the stream's limit.
+    /// Replaces the parser's limits. Bytes already consumed still count towards `stream_bytes_max`.
     pub fn set_limits(&mut self, limits: ParserLimits) {
         self.limits = limits;
     }
@@ -212,7 +212,7 @@ impl Parser {
         }
     }
 
-    /// Discards white space keepalives between stanzas (RFC 6120 §4.6.1). They still count towards the stream's limit.
+    /// Discards white space keepalives between stanzas (RFC 6120 §4.6.1). They still count towards `stream_bytes_max`.
     fn skip_blanks(&mut self) {
         let item = self.buffer.unread();
         let blanks = blanks_len(&item[..item.len().min(self.stream_room())]);
@@ -327,16 +327,16 @@ pub struct ParserLimits {
     pub stanza_bytes_max: usize,
     /// The maximum nesting depth; the stanza itself counts as 1. This bounds the recursion over the tree.
     pub depth_max: usize,
-    /// The most attributes of one element, including namespace declarations. The check for duplicates is quadratic.
+    /// The maximum number of attributes and namespace declarations on one element. It bounds the quadratic check for duplicates.
     pub attributes_max: usize,
-    /// The most namespace declarations in scope at once, including the header's. Prefix lookup is linear in their number.
-    /// [`NAMESPACES_MAX`] is enough for clients.
+    /// The maximum number of namespace declarations in scope at once, including the stream header's. It bounds the linear search
+    /// for a prefix. [`NAMESPACES_MAX`] is enough for clients.
     pub namespaces_max: usize,
-    /// The most bytes that the parser consumes in total; `None` for no limit. This bounds what a client can send before login.
+    /// The maximum number of bytes that the parser consumes in total, if any. It bounds what a client can send before login.
     pub stream_bytes_max: Option<usize>,
 }
 
-/// The most namespace declarations that a client may have in scope at once. Real stanzas need fewer than ten.
+/// The maximum number of namespace declarations that a client may have in scope at once. Real stanzas need fewer than ten.
 pub const NAMESPACES_MAX: usize = 128;
 
 /// Limits the total length of the namespace URIs in a stanza, as a multiple of `stanza_bytes_max`. A URI counts once for each

@@ -22,7 +22,7 @@ pub struct Page<'a, T> {
 pub struct PageRequest {
     /// Where the page lies in the list.
     pub place: PageAnchor,
-    /// The most items on the page.
+    /// The maximum number of items on the page.
     pub max: usize,
 }
 
@@ -31,9 +31,9 @@ pub struct PageRequest {
 pub enum PageAnchor {
     /// The page begins at this zero-based index.
     Index(usize),
-    /// The page begins after this key.
+    /// The page begins after the item with this key.
     After(String),
-    /// The page ends before this key.
+    /// The page ends before the item with this key.
     Before(String),
     /// The page ends with the list's last item.
     Last,
@@ -57,7 +57,7 @@ impl PageRequest {
         Ok(PageRequest { place, max: wanted.unwrap_or(max).min(max) })
     }
 
-    /// The part of `list` that is on the page. `list` is sorted by `key`.
+    /// The range of indexes in `list` that the requested page covers. `list` must be sorted by `key`.
     pub fn range<T>(&self, list: &[T], key: impl Fn(&T) -> Cow<'_, str>) -> Range<usize> {
         let forwards = |start: usize| start.min(list.len())..start.saturating_add(self.max).min(list.len());
         let backwards = |end: usize| end.saturating_sub(self.max)..end;

@@ -8,7 +8,7 @@ use crate::FullJid;
 pub struct Attachment(pub u64);
 
 impl Attachment {
-    /// The node that has the connection.
+    /// The id of the node that has the session's connection.
     pub fn node(self) -> u32 {
         // The cast loses nothing, because only 32 bits remain after the shift.
         (self.0 >> 32) as u32
@@ -18,8 +18,8 @@ impl Attachment {
 /// One binding of a full JID. Binding the same JID again creates a new session with a different `id`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Session {
-    /// The full JID.
+    /// The full JID that the session has bound.
     pub jid: FullJid,
-    /// Unique among all sessions, past and present.
+    /// The session's id. It is unique among all sessions, past and present.
     pub id: u64,
 }

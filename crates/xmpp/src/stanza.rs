@@ -34,16 +34,16 @@ pub struct Head {
     pub from: Option<Jid>,
     /// The id that the sender chose.
     pub id: Option<CompactString>,
-    /// `xml:lang`.
+    /// The stanza's `xml:lang` attribute.
     pub lang: Option<CompactString>,
 }
 
-/// `<message/>`.
+/// A `<message/>` stanza.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Message {
-    /// Addresses and id.
+    /// The message's `to`, `from`, `id` and `xml:lang` attributes.
     pub head: Head,
-    /// `type`.
+    /// The message's `type` attribute.
     pub kind: MessageKind,
     /// The child elements.
     pub payloads: Vec<Element>,
@@ -74,12 +74,12 @@ impl MessageKind {
     }
 }
 
-/// `<presence/>`.
+/// A `<presence/>` stanza.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Presence {
-    /// Addresses and id.
+    /// The presence's `to`, `from`, `id` and `xml:lang` attributes.
     pub head: Head,
-    /// `type`.
+    /// The presence's `type` attribute.
     pub kind: PresenceKind,
     /// The child elements.
     pub payloads: Vec<Element>,
@@ -89,7 +89,7 @@ pub struct Presence {
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 #[allow(missing_docs)]
 pub enum PresenceKind {
-    /// No `type`.
+    /// The presence has no `type` attribute.
     #[default]
     Available,
     Unavailable,
@@ -117,12 +117,12 @@ impl PresenceKind {
     }
 }
 
-/// `<iq/>`.
+/// An `<iq/>` stanza.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Iq {
-    /// Addresses and id; an IQ always has an id.
+    /// The IQ's `to`, `from`, `id` and `xml:lang` attributes. An IQ always has an `id`.
     pub head: Head,
-    /// `type`.
+    /// The IQ's `type` attribute.
     pub kind: IqKind,
     /// The child elements: exactly one in a request.
     pub payloads: Vec<Element>,
@@ -139,7 +139,7 @@ pub enum IqKind {
 }
 
 impl IqKind {
-    /// The value of `type`.
+    /// The value of the IQ's `type` attribute.
     pub fn as_str(self) -> &'static str {
         match self {
             IqKind::Get => "get",
@@ -156,7 +156,7 @@ impl Iq {
         matches!(self.kind, IqKind::Get | IqKind::Set)
     }
 
-    /// The first child element, which is the only one in a request.
+    /// The IQ's first child element. A request has exactly one.
     pub fn payload(&self) -> Option<&Element> {
         self.payloads.first()
     }
@@ -172,7 +172,7 @@ pub enum Stanza {
 }
 
 impl Stanza {
-    /// The kind of stanza.
+    /// The stanza's element name: `message`, `presence` or `iq`.
     pub fn name(&self) -> StanzaName {
         match self {
             Stanza::Message(_) => StanzaName::Message,
@@ -181,7 +181,7 @@ impl Stanza {
         }
     }
 
-    /// Addresses and id.
+    /// The stanza's `to`, `from`, `id` and `xml:lang` attributes.
     pub fn head(&self) -> &Head {
         match self {
             Stanza::Message(Message { head, .. }) | Stanza::Presence(Presence { head, .. }) | Stanza::Iq(Iq { head, .. }) => head,
@@ -197,7 +197,7 @@ impl Stanza {
         }
     }
 
-    /// The value of `type`.
+    /// The value of the stanza's `type` attribute; `None` for a normal message or an available presence.
     pub fn kind(&self) -> Option<&'static str> {
         match self {
             Stanza::Message(message) => message.kind.as_str(),
@@ -229,7 +229,7 @@ impl Stanza {
         self.relayed_from(sender.as_str())
     }
 
-    /// Like `relayed`, but the sender may be a bare JID.
+    /// Serializes the stanza for its recipient, with `sender` as its `from`. `sender` may be a bare or a full JID.
     pub fn relayed_from(&self, sender: &str) -> Encoded {
         let head = self.head();
         let writer = StanzaWriter::new(self.name())
@@ -257,7 +257,7 @@ impl Presence {
 }
 
 impl Iq {
-    /// The result for this request. Its `from` is the request's `to`.
+    /// Builds the IQ result for this request. The result's `from` is the request's `to`.
     pub fn result(&self, payload: Option<&Element>) -> Encoded {
         match payload {
             Some(payload) => self.result_head().element(payload).finish(),
@@ -265,7 +265,7 @@ impl Iq {
         }
     }
 
-    /// Like `result`, for a payload that is already serialized.
+    /// Builds the IQ result for this request, from a payload that is already serialized.
     pub fn result_of(&self, payload: &Fragment) -> Encoded {
         self.result_head().fragment(payload).finish()
     }

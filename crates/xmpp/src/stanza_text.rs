@@ -5,7 +5,7 @@ use crate::jid::{FullJid, Jid};
 use crate::parser::{Parser, ParserLimits, XmlEvent};
 use crate::stanza::{Stanza, StanzaFault};
 
-/// The stream header that the parser gets before a stanza, so that the namespaces are those of a client's stream.
+/// A client's stream header. The parser reads it before a standalone stanza, so that the stream's namespaces are in scope.
 const HEADER: &[u8] = b"<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' version='1.0'>";
 
 /// The parser limits for stanzas from other nodes. Every stanza that was accepted from a client must pass, even if serializing it

@@ -27,7 +27,7 @@ pub(crate) fn find<'a>(content: &'a str, name: &str, namespace: &str) -> Option<
 }
 
 impl Fragment {
-    /// The first element of this name and namespace, with its attributes and without its content.
+    /// The fragment's first top-level element with this name and namespace. The result has the attributes, but no content.
     pub fn start_tag(&self, name: &str, namespace: &str) -> Option<Element> {
         stanza_text::element(format!("<{}/>", find(self.as_str(), name, namespace)?).as_bytes()).ok()
     }

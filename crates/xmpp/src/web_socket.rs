@@ -18,10 +18,10 @@ const CLOSE: u8 = 8;
 const PING: u8 = 9;
 const PONG: u8 = 10;
 
-/// The maximum payload of a control frame (RFC 6455 §5.5). It is also the largest length that fits in a frame's second byte.
+/// The maximum payload of a WebSocket control frame (RFC 6455 §5.5). Longer data frames need an extended length field.
 const SHORT_BYTES_MAX: u8 = 125;
 
-/// Why the server closes a connection (RFC 6455 §7.4.1; 1013 is from the IANA registry).
+/// The status code of a WebSocket close frame (RFC 6455 §7.4.1; 1013 is from the IANA registry).
 #[derive(Clone, Copy)]
 enum Status {
     Normal = 1000,
@@ -38,14 +38,14 @@ enum Status {
 /// How the elements of a stream are delimited.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Framing {
-    /// The elements are children of one long stream element (RFC 6120).
+    /// XMPP over TCP: all elements are children of one `<stream:stream>` element (RFC 6120).
     Stream,
     /// Each element is a WebSocket message (RFC 7395).
     Web,
 }
 
 impl Framing {
-    /// Frames one serialized element for the client.
+    /// Wraps a serialized element in a WebSocket frame if the connection uses WebSocket. Otherwise returns it unchanged.
     pub fn element(self, element: Vec<u8>) -> Vec<u8> {
         match self {
             Framing::Stream => element,
@@ -81,7 +81,7 @@ fn frame(opcode: u8, length: usize, first: &[&[u8]]) -> Vec<u8> {
     frame
 }
 
-/// A ping frame, which replaces the white space keepalive (RFC 7395 §3.8).
+/// Builds a WebSocket ping frame. On WebSocket, pings replace white space keepalives (RFC 7395 §3.8).
 pub fn ping() -> Vec<u8> {
     frame(PING, 0, &[])
 }
@@ -96,7 +96,7 @@ pub fn accept(key: &str) -> Option<String> {
     Some(STANDARD.encode(Sha1::digest(format!("{key}258EAFA5-E914-47DA-95CA-C5AB0DC85B11"))))
 }
 
-/// A complete message or control frame from the client.
+/// A complete WebSocket message or control frame from the client.
 #[derive(PartialEq, Eq, Debug)]
 pub(crate) enum Received {
     Text(Vec<u8>),
@@ -110,11 +110,11 @@ pub(crate) struct Frames {
     buffer: Vec<u8>,
     /// Where the next WebSocket frame begins in the buffer.
     at: usize,
-    /// The fragments of a message that is not finished.
+    /// The payload received so far of a fragmented WebSocket message; `None` between messages.
     message: Option<Vec<u8>>,
-    /// How many received bytes were not XML, and so do not count towards the parser's limits.
+    /// How many received bytes were WebSocket overhead rather than XML. The XML parser's limits do not count them.
     pub overhead: usize,
-    /// The status code for the close frame, set by the first error.
+    /// The status code for the WebSocket close frame. The first error sets it.
     status: Option<Status>,
 }
 
@@ -128,10 +128,10 @@ impl Frames {
         self.buffer.len() - self.at
     }
 
-    /// Chooses the close frame's status code for this stream error, unless an earlier error has set one.
+    /// Chooses the WebSocket close status for this stream error, unless an earlier error has set one.
     pub fn note_error(&mut self, error: &StreamError) {
         self.status.get_or_insert(match error.condition {
-            // The client has done nothing wrong.
+            // These errors are not the client's fault, so the WebSocket closes with the normal status.
             StreamCondition::Conflict | StreamCondition::ConnectionTimeout => Status::Normal,
             StreamCondition::SystemShutdown => Status::GoingAway,
             StreamCondition::UnsupportedEncoding => Status::InvalidPayload,
@@ -142,13 +142,13 @@ impl Frames {
         });
     }
 
-    /// The close frame, which is the last frame that the server sends.
+    /// Builds the WebSocket close frame. The server sends nothing after it.
     pub fn close(&self) -> Vec<u8> {
         frame(CLOSE, 2, &[&(self.status.unwrap_or(Status::Normal) as u16).to_be_bytes()])
     }
 
-    /// The next message or control frame; `None` if more bytes are needed. Rejects an oversized message by its frame header,
-    /// before buffering its payload.
+    /// Returns the next WebSocket message or control frame; `None` if more bytes are needed. A message longer than `bytes_max` is
+    /// rejected as soon as a header announces that length, before the payload is buffered.
     pub fn next(&mut self, bytes_max: usize) -> Result<Option<Received>, StreamError> {
         while let Some((first, payload)) = self.next_frame(bytes_max)? {
             match first & !FINAL {
@@ -164,7 +164,7 @@ impl Frames {
             }
         }
         if self.unread() == 0 {
-            // An idle connection holds no buffer.
+            // Free the buffer, so that an idle connection uses no memory for it.
             (self.buffer, self.at) = (Vec::new(), 0);
         }
         Ok(None)
@@ -199,7 +199,7 @@ impl Frames {
         Ok(Some((first, payload)))
     }
 
-    /// Validates the first two bytes of a frame (RFC 6455 §5.1, §5.2, §5.4, §5.5; RFC 7395 §3.2).
+    /// Validates the first two bytes of a WebSocket frame (RFC 6455 §5.1, §5.2, §5.4, §5.5; RFC 7395 §3.2).
     fn check(&self, first: u8, second: u8) -> Result<(), &'static str> {
         match (first & !FINAL, self.message.is_some()) {
             _ if second & MASKED == 0 => Err("client frames must be masked"),
@@ -239,7 +239,7 @@ pub(crate) mod tests {
         Ok(all)
     }
 
-    /// RFC 6455 §1.3 and §5.7.
+    /// The examples come from RFC 6455 §1.3 and §5.7.
     #[test]
     fn the_examples_of_the_standard_hold() {
         assert_eq!(accept("dGhlIHNhbXBsZSBub25jZQ==").as_deref(), Some("s3pPLMBiTxaQ9kYGzzhZRbK+xOo="));

@@ -5,7 +5,7 @@ use conclave_xmpp::{Condition, Element, Encoded, ErrorKind, Fragment, Iq, IqKind
 use super::AccountFeature;
 use crate::{AccountData, AccountIq, AccountOutcome, DataChange};
 
-/// Gets and sets of `<vCard/>`.
+/// The handler for IQ `get` and `set` requests with a `<vCard/>` payload.
 pub const FEATURE: AccountFeature = AccountFeature { element: "vCard", namespace: ns::VCARD, since_level: 4, check, decide };
 
 /// The maximum size of a vCard as XML. Every replica of the account's shard keeps the vCard in memory. A picture of 95 KiB fits;
@@ -60,7 +60,7 @@ fn show(stored: Option<&Fragment>, request: &AccountIq) -> Result<Encoded, Stanz
         }
         Some(vcard) => Ok(get.result_of(vcard)),
         None if request.is_from_owner() => Ok(get.result(Some(&empty()))),
-        // §3.3: the reply must not reveal whether the account exists.
+        // XEP-0054 §3.3: the reply must not reveal whether the account exists.
         None => Err(StanzaError::new(Condition::ServiceUnavailable).text("there is no vCard at this address")),
     }
 }

@@ -17,10 +17,10 @@ pub fn crowded() -> StanzaError {
     StanzaError::wait("too many stanzas are queued for you; read them, then try again")
 }
 
-/// The reply in a frame.
+/// Identifies the stanzas of a frame that reply to a session's request, and says whether to deliver them.
 #[derive(Clone, Copy)]
 pub(super) struct Reply {
-    /// The id of the session that asked.
+    /// The id of the session that made the request.
     asker: u64,
     is_logged: bool,
     /// Whether to deliver the reply. It is `false` if the session has already been sent an error instead.
@@ -28,7 +28,7 @@ pub(super) struct Reply {
 }
 
 impl Reply {
-    /// The stanza of a room event, if it is an IQ result or error for the requester.
+    /// Returns the stanza in `part` if it is an IQ result or error for the session that made the request.
     pub fn in_room<'a>(&self, part: &'a RoomEvent) -> Option<&'a Encoded> {
         let RoomEvent::Send { to: Audience::Session(session), views, .. } = part else { return None };
         views.single().filter(|stanza| session.id == self.asker && stanza.name == StanzaName::Iq)
@@ -51,7 +51,7 @@ impl Reply {
 }
 
 impl<H: Clone> Edge<H> {
-    /// Decides whether the requester gets the reply in a frame. If an error replaces the reply, sends the error.
+    /// Decides whether to deliver the reply in `frame` to the requesting session. May send that session an error instead.
     pub(super) fn judge_reply(&self, frame: &EncodedFrame, sessions: &impl Sessions<Handle = H>) -> Option<Reply> {
         let answer = frame.answers.first().filter(|answer| answer.verdict == Verdict::Done)?;
         let reply = Reply { asker: answer.session, is_logged: frame.index.is_some(), is_wanted: true };

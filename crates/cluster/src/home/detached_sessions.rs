@@ -21,7 +21,7 @@ pub(super) struct DetachedSession {
 }
 
 impl Home {
-    /// Starts the grace period of each detached session in `sessions`.
+    /// Starts the grace period of each detached session. `had` is the last log index that their node acknowledged, if known.
     pub(super) fn await_clients<'a>(&mut self, sessions: impl Iterator<Item = &'a BoundSession>, had: Option<u64>, now: u64) {
         for bound in sessions.filter(|bound| bound.is_detached()) {
             self.absent.gone(bound.attachment.node());

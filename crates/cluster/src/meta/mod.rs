@@ -57,7 +57,7 @@ pub struct Meta {
     pub(crate) cluster: String,
     pub(crate) shards: u16,
     pub(crate) wait_for: u32,
-    /// 0 if the level was never raised.
+    /// The cluster's feature level; 0 if it was never raised.
     pub(crate) feature_level: u32,
     pub(crate) authority: Option<Authority>,
     /// The highest node id ever assigned.
@@ -90,24 +90,24 @@ pub struct Authority {
 /// The nodes on which a shard is placed.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Placement {
-    /// The nodes that should have its replicas, ascending.
+    /// The ids of the nodes that should have a replica of the shard, ascending.
     pub target: Vec<u32>,
-    /// The voters of its group, ascending, as last reported by the group's leader; empty until the group is created.
+    /// The ids of the shard's Raft voters, ascending, as its leader last reported them; empty until the Raft group is created.
     pub voters: Vec<u32>,
-    /// The node that must create the group; `None` once it is created.
+    /// The node that must create the shard's Raft group; `None` once the group exists.
     pub maker: Option<u32>,
 }
 
-/// A decision, as the log holds it.
+/// A change of meta's state, as recorded in meta's log.
 #[derive(Clone, PartialEq, Debug)]
 pub enum MetaChange {
     /// Creates the cluster. This is the first change, and occurs once.
     Begin {
-        /// Its name.
+        /// The cluster's name.
         cluster: String,
         /// The number of shards, which never changes.
         shards: u16,
-        /// Shards are placed when this many nodes are registered.
+        /// How many nodes must be registered before meta places the shards on nodes.
         wait_for: u32,
         /// The cluster's CA.
         authority: Authority,
@@ -116,21 +116,21 @@ pub enum MetaChange {
     Node(u32, NodeEntry),
     /// Removes a node. Its id is never reused.
     Forget(u32),
-    /// These nodes should vote in the meta group from now on, ascending.
+    /// Sets the ids of the nodes that should vote in the meta group. The ids are in ascending order.
     MetaVoters(Vec<u32>),
-    /// A shard has this placement from now on.
+    /// Sets the placement of the shard with this id.
     Place(u16, Placement),
     /// Raises the feature level. All nodes support the new level, and may now write the records that it introduced.
     FeatureLevel(u32),
     /// A change of the accounts.
     Account(AccountChange),
-    /// These settings of the service have new values from now on. The others stay.
+    /// Sets the listed service settings. Settings that are not listed keep their values.
     Service(ServiceSettings),
     /// An account was deleted, or more shards have removed a deleted account from their rooms. Since feature level 2.
     Deletion(BareJid, Deletion),
     /// Sets the API token of this name; `None` deletes it. Since feature level 3.
     ApiToken(String, Option<ApiToken>),
-    /// A backup was made at this time, in seconds since 1970. Since feature level 3.
+    /// Records the time of the latest backup, in seconds since 1970. Since feature level 3.
     BackedUp(u64),
 }
 
@@ -155,7 +155,7 @@ impl Meta {
         self.authority.as_ref()
     }
 
-    /// All nodes.
+    /// All nodes of the cluster, by id.
     pub fn nodes(&self) -> &BTreeMap<u32, NodeEntry> {
         &self.nodes
     }
@@ -176,18 +176,18 @@ impl Meta {
         incarnation.number != 0 && entry.is_some_and(|entry| entry.incarnation == incarnation.number && entry.lives)
     }
 
-    /// The liveness of all incarnations, in the form that homes use.
+    /// The newest incarnation of each node, and whether it is alive. Homes use this view of meta.
     pub fn incarnations(&self) -> Lives {
         let newest = self.nodes.iter().map(|(node, entry)| Incarnation { node: *node, number: entry.incarnation });
         Lives::new(newest.map(|incarnation| (incarnation, self.is_current(incarnation))), self.last_node)
     }
 
-    /// Whether `other` has the same live incarnations and deleted accounts. Replicas depend on nothing else in meta.
+    /// Whether `other` has the same live incarnations and deleted accounts. A shard's replica needs only these parts of meta.
     pub fn has_lives_of(&self, other: &Meta) -> bool {
         self.incarnations() == other.incarnations() && self.deleted_accounts == other.deleted_accounts
     }
 
-    /// Whether `other` has the same nodes, meta voters and placements. Group leaders depend on nothing else in meta.
+    /// Whether `other` has the same nodes, meta voters and placements. Leaders of Raft groups need only these parts of meta.
     pub fn has_places_of(&self, other: &Meta) -> bool {
         (&self.nodes, &self.meta_voters, &self.placements) == (&other.nodes, &other.meta_voters, &other.placements)
     }
@@ -202,7 +202,7 @@ impl Meta {
         self.placements.get(&shard)
     }
 
-    /// Applies a change. All rules are in `decide`.
+    /// Applies a change without validating it, because `decide` has already done that.
     pub fn apply(&mut self, change: &MetaChange) {
         match change {
             MetaChange::Begin { cluster, shards, wait_for, authority } => {

@@ -8,7 +8,7 @@ use sha2::{Digest, Sha256};
 
 use super::{Meta, MetaChange, Placement};
 
-/// The number of replicas of a group, if the cluster has enough nodes. The group survives the loss of any one.
+/// The number of replicas of a Raft group, if the cluster has enough nodes. The group survives the loss of one replica.
 pub const REPLICAS: usize = 3;
 
 impl Meta {
@@ -38,7 +38,7 @@ impl Meta {
     /// The nodes that should vote in the meta group, ascending: three, or all if there are fewer. They change only when nodes
     /// join or are removed. A voter keeps its vote while it is down.
     pub fn meta_voters(&self) -> Vec<u32> {
-        // A log from an old version may not record the voters.
+        // Old versions of Conclave did not log meta's voters. If none are recorded, compute them from the nodes.
         if self.meta_voters.is_empty() { self.best_meta_voters() } else { self.meta_voters.clone() }
     }
 
@@ -98,7 +98,7 @@ impl Targets {
         lacking.min_by_key(|(node, load)| (**load, Reverse(weight(shard, **node)))).map(|(node, _)| *node)
     }
 
-    /// Moves one replica from the fullest node to the emptiest. Returns false if there is nothing to move.
+    /// Moves one replica from the node with the most replicas to the node with the fewest. Returns whether it moved one.
     fn even_out(&mut self) -> bool {
         let Some((&full, &most)) = self.load.iter().max_by_key(|(_, load)| **load) else { return false };
         let Some((&empty, &least)) = self.load.iter().min_by_key(|(_, load)| **load) else { return false };

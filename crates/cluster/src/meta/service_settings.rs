@@ -17,7 +17,7 @@ impl Meta {
         &self.service
     }
 
-    /// Refuses a node that serves other domains.
+    /// Refuses a node whose `domain` or `service_domain` differs from the cluster's. `said` holds that node's settings.
     pub(super) fn check_service(&self, node: u32, said: &ServiceSettings) -> Result<(), MetaRefusal> {
         let differs = |key: &&str| said.get(*key).zip(self.service.get(*key)).filter(|(theirs, ours)| theirs != ours);
         match LASTING.iter().find_map(|key| Some((key, differs(key)?))) {

@@ -1,4 +1,4 @@
-//! A node whose disk is lost comes back as a new node, at the address of the old one.
+//! Detects that a new node has replaced an old one at the same address, as happens when a node loses its disk.
 
 use super::{Meta, NodeEntry, NodeState};
 

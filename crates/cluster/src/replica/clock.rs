@@ -14,9 +14,9 @@ const CATCHING_UP_MS: u64 = 60_000;
 #[derive(Debug, Default)]
 pub(super) struct Clock {
     time: ClockTime,
-    /// The first and the latest reading of the node's monotonic clock.
+    /// The first and the latest value of `now` (monotonic milliseconds) passed to `at`; `None` before the first call.
     looked: Option<(u64, u64)>,
-    /// Whether the replica knows how old the newest entry is.
+    /// Whether `time` is known to be current. False after startup, when `time` may come from an old, replayed entry.
     is_set: bool,
 }
 

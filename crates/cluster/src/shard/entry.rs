@@ -6,7 +6,7 @@ use conclave_xmpp::{Attachment, BareJid, Session, Timestamp};
 
 use crate::incarnation::Incarnation;
 
-/// One entry, as the home decided it.
+/// One entry of a shard's log. It records a decision of the home.
 #[derive(Clone, PartialEq, Debug)]
 pub struct ShardEntry {
     /// When the home decided this entry. Times never decrease along the log, except at an `Activate` with `rewinds` set.
@@ -19,7 +19,7 @@ pub struct ShardEntry {
     /// The entry's sequence number within its epoch, from 1. Replicas skip the entry if the previous number is missing, because
     /// each decision builds on the one before. Unused in an `Activate`.
     pub number: u64,
-    /// All edges have the frames of entries up to this index.
+    /// The log index up to which all edges have acknowledged their frames.
     pub acknowledged: u64,
     /// Whether rooms record the entry's time as their time of last use. Since feature level 3.
     pub notes_use: bool,
@@ -28,7 +28,7 @@ pub struct ShardEntry {
     /// Whether sessions are resumable on other nodes. If so, replicas keep frames for replay, and request numbers for duplicate
     /// detection, for longer. Since feature level 5.
     pub resumes: bool,
-    /// The change.
+    /// The change that this entry makes to the shard.
     pub change: ShardChange,
 }
 
@@ -37,7 +37,7 @@ pub struct ShardEntry {
 pub enum ShardChange {
     /// A home begins its activation. The index of this entry becomes the epoch.
     Activate {
-        /// The home.
+        /// The incarnation of the node that becomes the home.
         home: Incarnation,
         /// Distinguishes this activation from others of the same incarnation.
         activation: u64,
@@ -47,17 +47,17 @@ pub enum ShardChange {
     },
     /// One change of one room.
     Room {
-        /// The room.
+        /// The JID of the room that changes.
         room: BareJid,
         /// The request that led to the change.
         origin: Option<Origin>,
-        /// The change.
+        /// The change to apply to the room.
         change: Change,
     },
     /// An incarnation has ended, or is about to end. Its seats in rooms are detached, and its bound sessions are gone
     /// unless they can be resumed.
     Ended(Attachment),
-    /// An edge has missed frames that no replica has any more. Its occupants are removed and notified.
+    /// The edge of this attachment is astray. Its occupants are removed from their rooms and notified.
     Lost(Attachment),
     /// A node that was wrongly declared dead continues as a new incarnation, with all its sessions.
     Moved {
@@ -68,18 +68,18 @@ pub enum ShardChange {
     },
     /// A session moves to another node, with its seats and its resource. Since feature level 5.
     Resumed {
-        /// The session.
+        /// The session that moves to another node.
         session: Session,
-        /// Its new attachment.
+        /// The attachment of the node to which the session moves.
         attachment: Attachment,
         /// How many times the session has moved to another node, including this time.
         moves: u32,
     },
-    /// A stanza between users. It changes nothing. It is logged so that it arrives exactly once.
+    /// A user-to-user stanza. It changes no state, and is logged only so that it arrives exactly once.
     User {
         /// The request that sent the stanza.
         origin: Origin,
-        /// The sessions that receive it.
+        /// The sessions that receive the stanza.
         to: Vec<Session>,
         /// The complete stanza, as XML.
         stanza: Vec<u8>,
@@ -88,7 +88,7 @@ pub enum ShardChange {
     Session {
         /// The request that led to the change.
         origin: Option<Origin>,
-        /// The change.
+        /// The change to apply to the account's bound sessions.
         change: SessionChange,
     },
 }

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use crate::delivery::frame::Frame;
 use crate::planted::{self, Bug};
 
-/// The maximum number of frames. At 200 messages a second, they cover almost a minute and a half.
+/// The maximum number of frames in a ring. At 200 messages a second, a full ring covers about 80 seconds.
 const FRAMES_MAX: usize = 16_384;
 
-/// The maximum total memory of the frames, in bytes.
+/// The maximum total memory of the frames in a ring, in bytes.
 const WEIGHT_MAX: usize = 8 * 1024 * 1024;
 
 /// The ring keeps this many frames even if all edges have acknowledged them. This is a safety margin for an edge whose connection
@@ -21,7 +21,7 @@ const FRAMES_MIN: usize = 256;
 /// frames that the holder has acknowledged.
 pub const JOURNAL_LAG_MS: u64 = 5_000;
 
-/// Frames in the order of their entries, without gaps after `floor`.
+/// A shard's newest frames, in log order. No frame after the log index `floor` is missing.
 #[derive(Debug, Default)]
 pub struct Ring {
     frames: VecDeque<Arc<Frame>>,
@@ -31,7 +31,7 @@ pub struct Ring {
 }
 
 impl Ring {
-    /// An empty ring, for the frames of entries after this index.
+    /// Creates an empty ring that will hold the frames of the entries after the log index `floor`.
     pub fn starting_after(floor: u64) -> Ring {
         Ring { floor, ..Ring::default() }
     }
@@ -57,7 +57,7 @@ impl Ring {
         }
     }
 
-    /// All frames after an index; `None` if some of them are gone.
+    /// The frames of all entries after `index`; `None` if the ring does not reach back that far.
     pub fn after(&self, index: u64) -> Option<impl Iterator<Item = &Arc<Frame>> + Clone> {
         if index < self.floor && !planted::is(Bug::RingTooShort) {
             return None;
@@ -65,7 +65,7 @@ impl Ring {
         Some(self.frames.range(self.frames.partition_point(|frame| frame.index <= Some(index))..))
     }
 
-    /// The frames after an index that concern a node; `None` if some of them are gone.
+    /// The frames for `node` of all entries after `index`; `None` if the ring does not reach back that far.
     pub fn since(&self, index: u64, node: u32) -> Option<impl Iterator<Item = &Arc<Frame>>> {
         Some(self.after(index)?.filter(move |frame| frame.concerns(node)))
     }

@@ -1,4 +1,4 @@
-//! A shard as records of the state store: all of them, or only those that have changed since the last checkpoint.
+//! Converts a shard's state to records of the state store: either the whole state, or the changes since the last checkpoint.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +11,7 @@ use crate::shard::ring::Ring;
 use crate::shard::{Shard, stored_room, stored_sessions};
 use crate::wire::{self, Undecodable};
 
-/// A record of the store: its key and its value.
+/// A record of the state store: its key and its value.
 pub type StoredPair = (Vec<u8>, Vec<u8>);
 
 /// A changed record: its key, and its new value or `None` if it was deleted.
@@ -27,12 +27,12 @@ const REPEATS: &[u8] = b"repeat/";
 /// Tracks what has changed since the last checkpoint.
 #[derive(Debug, Default)]
 pub struct Dirty {
-    /// The changed rooms, as they were at the checkpoint; `None` for a room that was not stored.
+    /// The rooms that changed since the last checkpoint, each with its state at that checkpoint; `None` if it was not stored.
     rooms: BTreeMap<BareJid, Option<Room>>,
     /// By room: the JIDs whose affiliation has changed since the checkpoint. Rooms that were created or destroyed since then are
     /// not listed.
     affiliates: BTreeMap<BareJid, BTreeSet<BareJid>>,
-    /// All bound sessions, as they were at the checkpoint.
+    /// All bound sessions, as they were at the last checkpoint.
     sessions: BoundSessions,
     /// The ids of the sessions whose logged request numbers have changed since the checkpoint. Those numbers serve to detect
     /// retries.
@@ -40,7 +40,7 @@ pub struct Dirty {
 }
 
 impl Dirty {
-    /// Notes that a room is about to change.
+    /// Call this before changing `room`. On the first change since the last checkpoint, it saves the room's old state.
     pub(crate) fn room(&mut self, jid: &BareJid, room: &Room) {
         let is_stored = !room.is_absent() || room.tombstone().is_some();
         if !self.rooms.contains_key(jid) {

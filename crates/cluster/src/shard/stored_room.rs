@@ -61,14 +61,14 @@ pub(crate) fn changes_among(
     difference.changes
 }
 
-/// All records of a room.
+/// All state store records of a room, as pairs of key and value.
 pub fn records(room: &Room) -> Vec<(Vec<u8>, Vec<u8>)> {
     let mut records: Vec<_> = changes(None, Some(room)).into_iter().filter_map(|(key, value)| Some((key, value?))).collect();
     records.retain(|(key, _)| !(planted::is(Bug::SnapshotWithoutOccupancy) && is_of_occupant(key)));
     records
 }
 
-/// Reads all rooms of a shard from its records, in any order. Other records are skipped.
+/// Decodes all rooms from a shard's key-value records. The records may come in any order; those not about rooms are skipped.
 pub fn read<'a>(records: impl Iterator<Item = (&'a [u8], &'a [u8])>) -> Result<BTreeMap<BareJid, Room>, Undecodable> {
     let mut rooms: BTreeMap<&[u8], Parts> = BTreeMap::new();
     for (key, value) in records {
@@ -246,7 +246,7 @@ fn split(rest: &[u8]) -> Option<(&[u8], &[u8])> {
     Some((&rest[..end], &rest[end + 1..]))
 }
 
-/// The records of one room that were read so far.
+/// Collects the state store records of one room while a shard is loaded.
 #[derive(Default)]
 struct Parts<'a> {
     head: Option<&'a [u8]>,
@@ -254,12 +254,12 @@ struct Parts<'a> {
     subject: Option<&'a [u8]>,
     affiliates: Vec<(BareJid, Arc<Affiliate>)>,
     occupants: Vec<(Nick, Arc<Occupant>)>,
-    /// By stanza id.
+    /// The encoded messages of the room's history, by stanza id.
     history: BTreeMap<&'a [u8], &'a [u8]>,
     vcard: Option<VCard>,
     versions: Option<Versions>,
     hats: Vec<(String, Arc<Hat>)>,
-    /// By id.
+    /// The room's recorded moderation actions, by their ids.
     moderated: BTreeMap<&'a [u8], Arc<Moderated>>,
     invitations: Remembered,
 }

@@ -1,4 +1,4 @@
-//! Changes of accounts as bytes (`proto/accounts.proto`). The generated types never leave this file.
+//! The protobuf encoding of account changes (`proto/accounts.proto`). Only this file uses the generated types.
 
 use std::fmt;
 
@@ -51,7 +51,7 @@ pub fn encode_change(change: &AccountChange) -> Vec<u8> {
     proto::Change { change: Some(change) }.encode_to_vec()
 }
 
-/// Reads a change from the log or the state.
+/// Decodes an account change that was read from the log or the state store.
 pub fn decode_change(bytes: &[u8]) -> Decoded<AccountChange> {
     use proto::change::Change as From;
     let change = proto::Change::decode(bytes).map_err(malformed)?.change.ok_or_else(|| lacks("a known change type"))?;

@@ -2,12 +2,12 @@
 
 use conclave_xmpp::BareJid;
 
-/// A change of the hats, or of who wears them.
+/// A change of a room's hats (XEP-0317), or of which accounts wear them.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct HatChange {
     /// The command that caused the change; `None` if the deletion of an account caused it.
     pub execution: Option<Execution>,
-    /// The change itself.
+    /// What happens to the room's hats.
     pub step: HatStep,
 }
 
@@ -16,44 +16,44 @@ pub struct HatChange {
 pub struct Execution {
     /// The command's `node` attribute.
     pub node: String,
-    /// The `sessionid` of the execution, chosen by the client or else by the room.
+    /// The command's `sessionid` attribute. The room chooses one if the client sent none.
     pub session_id: String,
 }
 
-/// What happens to the hats.
+/// One operation on a room's hats (XEP-0317).
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum HatStep {
     /// Creates a hat, or updates the title and hue of the hat with this URI.
     Create {
-        /// The URI.
+        /// The URI that identifies the hat.
         uri: String,
-        /// The title.
+        /// The hat's display name.
         title: String,
-        /// The hue, as an angle in degrees.
+        /// The hue of the hat's colour, as an angle in degrees.
         hue: Option<String>,
     },
     /// Deletes a hat, and removes it from all its wearers.
     Destroy {
-        /// The URI.
+        /// The URI of the hat to delete.
         uri: String,
     },
-    /// An account wears a hat from now on.
+    /// Gives a hat to an account.
     Assign {
-        /// The account.
+        /// The account that gets the hat.
         jid: BareJid,
         /// The URI of the hat.
         uri: String,
     },
-    /// An account no longer wears a hat.
+    /// Removes one hat from an account.
     Unassign {
-        /// The account.
+        /// The account that loses the hat.
         jid: BareJid,
         /// The URI of the hat.
         uri: String,
     },
-    /// An account no longer wears any hat.
+    /// Removes all hats from an account.
     Forget {
-        /// The account.
+        /// The account that loses its hats.
         jid: BareJid,
     },
 }

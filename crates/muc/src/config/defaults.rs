@@ -5,7 +5,7 @@ use conclave_xmpp::{BareJid, DataForm, Field, FieldKind, FormError, FormKind, ns
 use super::{RoomConfig, fully_named, short_name};
 use crate::request::Service;
 
-/// The fields that can have no default, each with the reason.
+/// The room options for which the operator cannot set a default, as pairs of option names and the reason.
 const WITHOUT_DEFAULT: [(&[&str], &str); 2] = [
     (&["roomname", "roomdesc", "contactjid"], "it describes a single room"),
     (&["roomsecret", "passwordprotectedroom"], "a creator would not know the password of its own room"),

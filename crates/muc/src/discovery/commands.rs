@@ -22,18 +22,18 @@ const ROOMS_MAX: usize = 100;
 /// The account that runs a command, and the service that it runs on.
 #[derive(Debug)]
 pub struct CommandCaller<'a> {
-    /// The account.
+    /// The account that runs the command.
     pub account: &'a BareJid,
     /// The settings of the service.
     pub service: &'a Service,
-    /// The domain of the rooms.
+    /// The domain of the MUC service.
     pub domain: &'a BareJid,
 }
 
 /// What the node must do to execute a command.
 #[derive(Debug)]
 pub struct CommandPlan {
-    /// The node sends these requests on the caller's behalf, one at a time. It stops when [`check_answer`] fails.
+    /// The requests that the node sends to rooms for the admin, one at a time. The node stops when [`check_answer`] fails.
     pub requests: RoomRequests,
     /// The reply to the client if all requests succeed.
     pub result: Encoded,
@@ -111,7 +111,7 @@ impl CommandCaller<'_> {
         }
     }
 
-    /// §2.2: the list has only the commands that the account may run.
+    /// The disco items for the commands that the account may run (XEP-0050 §2.2).
     fn items(&self) -> Vec<Element> {
         let item = Element::new("item", ns::DISCO_ITEMS).with("jid", self.domain.as_str());
         let offered = COMMANDS.iter().filter(|_| self.service.is_run_by(self.account));

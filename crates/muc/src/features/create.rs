@@ -1,5 +1,5 @@
-//! §10.1, creating a room: an account that joins a nonexistent room creates it and becomes its owner. The room is locked until
-//! the owner configures it or the lock times out.
+//! Creating a room (XEP-0045 §10.1): an account that joins a nonexistent room creates it and becomes its owner. The room is
+//! locked until the owner configures it or the lock times out.
 
 use std::sync::Arc;
 
@@ -72,8 +72,8 @@ fn occupant_key(room: &Room, context: &Context) -> [u8; 32] {
     room.kept_archive(context.now).map_or_else(new, |kept| kept.occupant_key)
 }
 
-/// Decides the service's request to create a room atomically, with its configuration and affiliations. The affiliations are
-/// checked against an empty draft of the room.
+/// Decides a request from the service itself to create a room with its configuration and affiliations in one log entry. The
+/// affiliations are validated against a temporary, empty room.
 pub(crate) fn decide_whole(room: &Room, asked: &Element, request: &RoomRequest, context: &Context) -> Result<Outcome, Refusal> {
     by_service::check_level(context)?;
     if !room.is_absent() {
@@ -99,7 +99,7 @@ pub(crate) fn decide_whole(room: &Room, asked: &Element, request: &RoomRequest, 
     Ok(Outcome::Log(Change::Create(Box::new(WholeRoom { config, occupant_key, items, notes_time: true }))))
 }
 
-/// Returns no effects, because the new room has no occupants to notify.
+/// Creates a room with its configuration and affiliations. Returns no effects, because the room has no occupants to notify.
 pub(crate) fn apply_whole(room: &mut Room, whole: &WholeRoom, entry: &Entry) -> Vec<Effect> {
     let created = whole.notes_time.then_some(entry.time);
     room.existing = Some(Box::new(Existing { created, ..empty(&whole.config, whole.occupant_key) }));
@@ -112,7 +112,7 @@ fn empty(config: &RoomConfig, occupant_key: [u8; 32]) -> Existing {
     Existing { config: Arc::new(config.clone()), occupant_key, ..Existing::default() }
 }
 
-/// The new room: locked, with one owner.
+/// Builds the state of a newly created room: it is locked, and its creator is the only owner.
 pub(crate) fn open(creation: &Creation, seat: &Seat, entry: &Entry) -> Existing {
     let owner = Affiliate { affiliation: Affiliation::Owner, nick: None, reason: None, until: None };
     let mut existing = Existing {

@@ -1,4 +1,4 @@
-//! §6.4-6.6 and §7.12, service discovery: what a client can learn about a room without joining it.
+//! Service discovery (XEP-0045 §6.4-6.6 and §7.12): what a client can learn about a room without joining it.
 
 use conclave_xmpp::{Element, Iq, IqKind, ns, result_set};
 
@@ -12,7 +12,7 @@ use crate::room::{Existing, Outcome, Room};
 /// §7.12: the disco node that returns the client's own reserved nick.
 const OWN_NICK: &str = "x-roomuser-item";
 
-/// The maximum number of occupants on a page, which must fit into one stanza.
+/// The maximum number of occupants on one page of a disco#items result. A page must fit into one stanza.
 const PAGE_OCCUPANTS_MAX: usize = 200;
 
 const OCCUPANTS_VAR: &str = "muc#roomconfig_showoccupants";
@@ -103,7 +103,7 @@ fn of_room(iq: &RoomIq) -> Element {
         .with_child(room_info::form(room, existing, Viewer::of(room, existing, request, context), context).to_element())
 }
 
-/// The features of every room.
+/// The disco features that every room advertises.
 const SERVED: [&str; 11] = [
     ns::MUC,
     ns::DISCO_INFO,
@@ -118,7 +118,7 @@ const SERVED: [&str; 11] = [
     ns::STANZA_ID,
 ];
 
-/// The features that need feature level 4; empty below that level.
+/// The disco features that rooms advertise from feature level 4 on; empty if the cluster is below that level.
 fn since_level_4(service: &Service) -> &'static [&'static str] {
     const ALL: [&str; 10] = [
         ns::RETRACT,

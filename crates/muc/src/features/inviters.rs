@@ -29,10 +29,10 @@ const LASTS_MS: u64 = 7 * 24 * 3_600_000;
 /// logs no second entry.
 const REPEAT_MS: u64 = 3_600_000;
 
-/// The invitations of a room, keyed by number and therefore oldest first.
+/// The invitations that a room has recorded, keyed by their sequence number, so the oldest comes first.
 pub type Remembered = RedBlackTreeMapSync<u64, Arc<Invited>>;
 
-/// The invitations that have not expired, the oldest first.
+/// The room's unexpired invitations, oldest first.
 pub(crate) fn valid(existing: &Existing, now: Timestamp) -> impl Iterator<Item = &Invited> {
     existing.invitations.values().map(Arc::as_ref).filter(move |invited| now < invited.until)
 }
@@ -69,7 +69,7 @@ pub(crate) fn decide(
 /// invitations loses its oldest first. So an account cannot push out the invitations of an account that has fewer.
 fn evicted(all: Vec<&Invited>) -> Vec<u64> {
     let mut counts: BTreeMap<&BareJid, usize> = BTreeMap::new();
-    // An invitation's rank is its position among its inviter's invitations, newest first.
+    // Rank each inviter's invitations separately: the newest gets rank 1, the one before it rank 2, and so on.
     let mut ranked = Vec::new();
     for invited in all.into_iter().rev() {
         let count = counts.entry(&invited.inviter).or_default();
@@ -81,7 +81,7 @@ fn evicted(all: Vec<&Invited>) -> Vec<u64> {
     ranked.into_iter().skip(REMEMBERED_MAX).map(|(_, number)| number).collect()
 }
 
-/// The change that forgets all invitations by and for a deleted account; `None` if there are none.
+/// The change that removes the room's invitations from or to a deleted account; `None` if there are none.
 pub(crate) fn forgetting(existing: &Existing, account: &BareJid) -> Option<Change> {
     let concerned = existing.invitations.values().filter(|invited| invited.inviter == *account || invited.invitee == *account);
     let forgotten: Vec<u64> = concerned.map(|invited| invited.number).collect();

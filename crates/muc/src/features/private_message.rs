@@ -1,4 +1,4 @@
-//! §7.5, private messages to one occupant.
+//! Private messages to one occupant (XEP-0045 §7.5).
 
 use conclave_xmpp::{
     BareJid, Condition, Element, Encoded, ErrorKind, Field, FieldKind, Message as MessageStanza, Nick, StanzaError, StanzaName,

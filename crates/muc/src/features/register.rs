@@ -1,4 +1,4 @@
-//! §7.10, registering with a room: an account that has an affiliation reserves a nick.
+//! Registering with a room (XEP-0045 §7.10): an account that has an affiliation reserves a nick.
 
 use conclave_xmpp::{BareJid, Condition, DataForm, Element, Field, FieldKind, FormError, FormKind, IqKind, Nick, ns};
 

@@ -8,18 +8,18 @@ use rcgen::{
 /// A CA with its key. The certificates that it issues need not expire: nodes refuse a peer that was removed from the cluster,
 /// even if the peer's certificate is valid.
 pub(crate) struct Authority {
-    /// In PEM.
+    /// The CA's certificate, in PEM.
     pub certificate: String,
-    /// In PEM.
+    /// The CA's private key, in PEM.
     pub key: String,
     issuer: Issuer<'static, KeyPair>,
 }
 
 /// A node's certificate and private key. The certificate proves the node's id to its peers.
 pub(crate) struct Certified {
-    /// In PEM.
+    /// The node's certificate, in PEM.
     pub certificate: String,
-    /// In PEM.
+    /// The node's private key, in PEM.
     pub key: String,
 }
 

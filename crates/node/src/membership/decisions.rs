@@ -20,9 +20,9 @@ pub(super) enum Outcome {
     /// The leader decided the request. A replica of meta reflects the outcome once it has applied `applied` entries, as the
     /// leader already has.
     Judged { applied: u64, outcome: Result<MetaDone, MetaRefusal> },
-    /// The node is not the leader, and has done nothing. Holds the leader, if the node knows it.
+    /// The asked node does not lead meta, and has done nothing. The value is the leader's id, if that node knows it.
     NotLeader(Option<NodeId>),
-    /// The request may or may not be executed.
+    /// It is unknown whether the request takes effect. The string says why.
     Unknown(String),
 }
 
@@ -37,7 +37,7 @@ pub(super) async fn decide(inner: &Inner, request: &MetaRequest) -> Outcome {
     if let Err(outcome) = settle(inner, &mut settled, leadership).await {
         return outcome;
     }
-    // Until this proposal completes, an entry may be in flight that `meta` does not show yet.
+    // If this proposal fails or is cancelled, its entry may still commit. `None` makes the next request wait for that entry.
     *settled = None;
     let outcome = propose(inner, leadership, request).await;
     if matches!(outcome, Outcome::Judged { .. }) {
@@ -52,7 +52,7 @@ async fn settle(inner: &Inner, settled: &mut Option<Leadership>, leadership: Lea
         return Ok(());
     }
     inner.meta_group.read_barrier().await.map_err(refused)?;
-    // The leader's log has every entry that can still be committed. Indexes start at 0, so `last + 1` is the number of entries.
+    // Wait until the whole log is applied: no entry outside it can commit. Indexes start at 0, so it has `last + 1` entries.
     let logged = inner.meta_group.status().last.map_or(0, |last| last + 1);
     applied(inner, logged).await?;
     *settled = Some(leadership);
@@ -108,7 +108,7 @@ fn refused(refusal: GroupRefusal) -> Outcome {
     }
 }
 
-/// Waits until this node has applied `count` entries.
+/// Waits until this node has applied the first `count` entries of meta's log.
 async fn applied(inner: &Inner, count: u64) -> Result<(), Outcome> {
     let mut applied = inner.applied.clone();
     match timeout(APPLY_MAX, applied.wait_for(|applied| *applied >= count)).await {

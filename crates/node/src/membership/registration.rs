@@ -1,4 +1,4 @@
-//! How this node registers with meta, and how it invites other nodes.
+//! How this node registers with meta, and how it invites other nodes to join the cluster.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,7 +15,7 @@ use super::identity::{NodeRecord, StoredIdentity};
 use super::requests::{ask, decided};
 use super::{ASK_MAX, Cluster, Inner, JoinToken, OnWait};
 
-/// The reason that a removed node logs before it exits.
+/// The message that a node logs before it exits because it was removed from the cluster.
 const REMOVED: &str = "this node was removed from its cluster; you can shut it down and delete its directory";
 
 /// Whether `reason` says that the node stops because it was removed from the cluster. Such a stop is not a failure.
@@ -23,10 +23,10 @@ pub fn says_removed(reason: &str) -> bool {
     reason.contains("was removed")
 }
 
-/// The timeout of one attempt to register. Between attempts the node reports what it waits for.
+/// The timeout of one attempt to register this node with meta. Between attempts the node reports what it waits for.
 const ATTEMPT_MAX: Duration = Duration::from_secs(3);
 
-/// Describes what an unregistered node waits for: a majority, and the peers that it cannot reach.
+/// Tells the operator what this node waits for before it is registered. The text lists the peers that are not connected.
 pub(super) fn awaited(raft: &conclave_raft::RaftNode) -> String {
     let away = raft.peers().into_iter().filter(|peer| peer.state != PeerState::Connected);
     let away: Vec<String> = away.map(|peer| format!("node {} at {}", peer.node.0, peer.address)).collect();

@@ -93,7 +93,7 @@ async fn open(
     raft.set_peers(peers, None);
     let founding = identity::founding(&settings.dir)?;
     waits(registration::awaited(&raft));
-    // The first node creates the meta group; its leader adds the other nodes later.
+    // The cluster's first node creates the meta group as its only voter. Meta's leader adds the other nodes later.
     let voters = founding.is_some().then_some(&[FIRST][..]);
     // If this node has lost its state of meta, `start_group` fetches it from a peer and may wait forever. So also watch for a
     // failure of Raft.
@@ -166,7 +166,7 @@ async fn new_identity(settings: &ClusterSettings, new: Newcomer, waits: OnWait<'
     Ok(identity::load(&settings.dir)?.ok_or_else(|| IdentityError::Orphaned(settings.dir.clone()))?)
 }
 
-/// The address on which to listen for peers: `peer_listen`, or else the address in the identity, or else any loopback port.
+/// The address on which to listen for peers. In order of preference: `peer_listen`, the address in `identity`, a loopback port.
 fn asked_for(settings: &ClusterSettings, identity: &StoredIdentity) -> SocketAddr {
     let told = identity.record.address.as_deref().and_then(|address| match address.parse() {
         Ok(address) => Some(address),
@@ -184,7 +184,7 @@ fn advertised(settings: &ClusterSettings, identity: &StoredIdentity, listening: 
     said.or(found).ok_or(ClusterError::Advertise(listening))
 }
 
-/// The folder that has the log and the state of all groups.
+/// The directory that holds the log and the state store of all Raft groups.
 pub fn raft_dir(dir: &Path) -> PathBuf {
     dir.join("raft")
 }

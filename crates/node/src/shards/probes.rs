@@ -35,14 +35,14 @@ const INTERVAL: Duration = Duration::from_secs(1);
 /// The timeout of a probe. It also bounds the measurement error of a peer's clock.
 const ANSWER_MAX: Duration = Duration::from_secs(2);
 
-/// How long a node may rely on a peer's report. By then the next probe is answered or has timed out.
+/// How long a peer's reply to a probe stays valid. Within this time, the next probe is answered or times out.
 pub const REPORT_AGE_MAX: Duration = INTERVAL.saturating_add(ANSWER_MAX);
 
 /// A round trip to a peer counts as slow above this many milliseconds, and repeated slow ones raise an alarm. Above 400 ms, a
 /// lease would expire before the peer could renew it.
 const ROUND_TRIP_MAX_MS: i64 = 350;
 
-/// This many slow probes in a row indicate a slow link rather than a busy moment.
+/// After this many slow probes in a row, the link to the peer counts as slow, not just briefly busy.
 const SLOW_PROBES: u32 = 10;
 
 #[derive(Clone)]
@@ -66,7 +66,7 @@ struct Report {
 }
 
 impl Probes {
-    /// Checks the wall clock against the time that the node has saved in `dir`.
+    /// Creates the state for probes. Also checks the system clock against the last time that the node saved in `dir`.
     pub fn new(dir: &Path, alarms: Alarms, replicas: Arc<Replicas>) -> Probes {
         let (full, compared) = (watch::Sender::default(), watch::Sender::default());
         Probes(Arc::new(Probing { alarms, replicas, time: Time::start(dir), full, compared }))
@@ -136,7 +136,7 @@ fn slow_peer(reports: &BTreeMap<u32, Report>) -> Option<u32> {
     reports.iter().find(|(_, report)| report.slow >= SLOW_PROBES).map(|(node, _)| *node)
 }
 
-/// The other nodes that have ever run.
+/// The ids of the cluster's other nodes, except those that have never started.
 fn peers(cluster: &Cluster) -> Vec<u32> {
     let (me, meta) = (cluster.me().borrow().node, cluster.meta().borrow().clone());
     meta.nodes().iter().filter(|(node, entry)| **node != me && entry.incarnation != 0).map(|(node, _)| *node).collect()
@@ -154,7 +154,7 @@ async fn probe(cluster: &Cluster, node: u32) -> (u32, Option<Report>) {
     let sent = ticks::monotonic_ms();
     let reply = timeout(ANSWER_MAX, async { client(cluster, node)?.report(wire::ReportRequest {}).await.ok() }).await;
     let round_trip = ticks::monotonic_ms() - sent;
-    // If this process was frozen, a reply can be late without the timeout having fired. Such a reply is discarded.
+    // Discard a reply that took longer than `ANSWER_MAX`. If this process was suspended, `timeout` may have let it pass.
     let reply = reply.ok().flatten().filter(|_| u128::from(round_trip.unsigned_abs()) <= ANSWER_MAX.as_millis());
     let report = reply.map(Response::into_inner).map(|wire::ReportReply { time_ms, disk_full }| Report {
         offset: time_ms.saturating_sub(sent + round_trip / 2),

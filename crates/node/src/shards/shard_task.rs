@@ -71,9 +71,9 @@ pub struct ShardContext {
     pub replicas: Arc<Replicas>,
     pub me: watch::Receiver<Incarnation>,
     pub meta: watch::Receiver<Arc<Meta>>,
-    /// Like `meta`, but updated only when the live incarnations or the deleted accounts change.
+    /// A watch of meta that fires only when the live incarnations or the deleted accounts change.
     pub lives: watch::Receiver<Arc<Meta>>,
-    /// The queue of the bounce task, for stanzas between users that were not delivered.
+    /// The queue of the task that returns undelivered user-to-user stanzas to their senders.
     pub bounces: mpsc::Sender<Bounce>,
     pub letters: mpsc::Sender<letters::Posted>,
     pub cleared: mpsc::Sender<Cleared>,
@@ -139,7 +139,7 @@ struct ShardTask {
     leadership: Option<Leadership>,
     streams: EdgeStreams,
     barrier: Option<BarrierRound>,
-    /// When the entries in flight were proposed.
+    /// The time at which each uncommitted entry was proposed, oldest first.
     proposed_at: VecDeque<Instant>,
     /// Bounces that wait for space in the bounce queue. They come in bursts: when a node crashes, all stanzas sent to it bounce.
     bounced: VecDeque<Bounce>,
@@ -153,7 +153,7 @@ struct ShardTask {
 const TICK: Duration = Duration::from_millis(driver::TICK);
 const REST: Duration = Duration::from_millis(driver::REST);
 
-/// The interval for expiring old messages and verifying an archive. Each round verifies one file of 32 MiB, so 5 GB take a week.
+/// How often a replica expires old messages and verifies one archive segment (32 MiB). Verifying 5 GB thus takes a week.
 const TEND: Duration = Duration::from_secs(60 * 60);
 
 impl ShardTask {
@@ -365,8 +365,8 @@ impl ShardTask {
         );
     }
 
-    /// Reads the archives in another task. If the replica stops meanwhile, the result is dropped, and the edge asks the next
-    /// home.
+    /// Runs the archive read `read` in another task, and sends its result to this shard's task. If the replica has stopped by
+    /// then, the result is dropped, and the edge retries its request at the next home.
     fn when_done(&self, read: impl Future<Output = ToShard> + Send + 'static) {
         let (replicas, shard) = (self.shared.replicas.clone(), self.shard);
         tokio::spawn(async move {

@@ -43,12 +43,12 @@ pub(crate) use wipe::repeat_wipes;
 
 pub const DIR: &str = "archive";
 
-/// The directory of a shard's archive, below the data directory `node`.
+/// The directory of a shard's archive. `node` is the node's data directory.
 pub(crate) fn archive_dir(node: &Path, shard: u16) -> PathBuf {
     node.join(DIR).join(shard.to_string())
 }
 
-/// The limit on concurrent queries, over all shards. More would only compete for the same disk.
+/// The maximum number of concurrent archive queries on this node. More would only compete for the same disk.
 const READING_MAX: usize = 8;
 
 /// After a message, the writer thread sleeps this long to batch further messages, because a wake-up costs as much as a write. Any
@@ -64,7 +64,7 @@ pub struct Archives {
     jobs: Sender<Job>,
     writer: Thread,
     reading: Arc<Semaphore>,
-    /// Lookups for retractions have separate permits, so that archive queries cannot delay a moderator.
+    /// Permits for the archive reads that message retractions need. Queries use other permits, so they cannot delay a moderator.
     looking_up: Arc<Semaphore>,
     /// Held while a segment is fetched for a backup, so that only one is fetched at a time.
     copying: Arc<Mutex<()>>,
@@ -72,7 +72,7 @@ pub struct Archives {
     disk_reserve: Arc<AtomicU64>,
 }
 
-/// Work for the writer thread.
+/// A job for the archive writer thread.
 enum Job {
     /// Appends the records of committed entries. The writer batches these jobs.
     Keep { shard: u16, records: Vec<Record>, names: Vec<Named> },
@@ -90,7 +90,7 @@ pub(crate) struct Found {
 
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Lack {
-    /// The records up to this log index are missing; `None` if there is no gap.
+    /// The log index up to which the archive lacks records; `None` if it lacks none.
     pub upto: Option<u64>,
     /// The names of the damaged segments.
     pub damaged: Vec<String>,
@@ -128,7 +128,7 @@ impl Archives {
         self.run(move |files| files.begin(shard, archived));
     }
 
-    /// Archives the changes of an entry. The log replays entries after a restart; the archive ignores those duplicates.
+    /// Queues what a log entry adds to the shard's archive. The archive ignores duplicates from a log replay after a restart.
     pub fn keep(&self, shard: u16, archived: &[Archived]) {
         self.give(Job::Keep { shard, records: records_of(archived), names: names::of_changes(archived) });
     }
@@ -222,12 +222,12 @@ impl Archives {
     }
 
     fn give(&self, job: Job) {
-        // The thread outlives all handles.
+        // Sending cannot fail, because the writer thread runs until the last `Archives` handle is dropped.
         let _ = self.jobs.send(job);
     }
 }
 
-/// Aborts the process if the writer thread panics, because checkpoints depend on that thread.
+/// A guard that aborts the process if the archive writer thread panics. Otherwise checkpoints would wait for it forever.
 struct Vital;
 
 impl Drop for Vital {

@@ -11,7 +11,7 @@ use prost::Message as _;
 use super::types::{Entry, LeaderId, LogId, Membership, Payload, Proposal, SnapshotMeta, StoredMembership, Types, Vote};
 use crate::wire;
 
-/// An invalid record, received from a peer or read from disk.
+/// The error for an invalid protobuf record, received from a peer or read from disk.
 #[derive(Debug, thiserror::Error)]
 #[error("{record}: {reason}")]
 pub(crate) struct Malformed {
@@ -81,7 +81,7 @@ fn read_stored_membership(stored: Option<&wire::StoredMembership>) -> Result<Sto
     Ok(StoredMembership::new(stored.id.as_ref().map(read_log_id), membership))
 }
 
-// ---- the log ----
+// ---- log entries ----
 
 /// Encodes an entry as the log stores it.
 pub(crate) fn encode_entry(entry: &Entry) -> Bytes {
@@ -150,7 +150,7 @@ pub(crate) fn alone_at(purged: Bytes, node: crate::NodeId) -> Result<Bytes, Malf
     Ok(encode_applied(&SnapshotMeta { last_log_id: Some(id), last_membership }))
 }
 
-/// Encodes an artificial log id at `index` with term 0. A restored or repaired group continues after it.
+/// Encodes an artificial log id with term 0 and this index. The log of a restored or repaired group continues after that id.
 pub(crate) fn beginning_at(index: u64) -> Bytes {
     encode_log_id(&LogId::new(LeaderId { term: 0, node_id: 0 }, index))
 }
@@ -160,7 +160,7 @@ pub(crate) fn position(note: Bytes) -> Result<Option<(u64, u64)>, Malformed> {
     Ok(decode_applied(note)?.last_log_id.map(|id| (id.leader_id.term, id.index)))
 }
 
-// ---- calls ----
+// ---- Raft RPCs ----
 
 pub(crate) fn write_append(group: u32, request: &AppendEntriesRequest<Types>) -> wire::AppendRequest {
     wire::AppendRequest {

@@ -19,16 +19,16 @@ use crate::wire::{self, to_follower::Word, to_leader::Answer};
 /// pulses on the stream, and keeps a stalled group from blocking the appends of other groups.
 const APPEND_BYTES_MAX: usize = 64 * 1024;
 
-/// The bytes added to each append's size, so that the byte limit also bounds the number of appends.
+/// Each append counts this many extra bytes towards `APPEND_BYTES_MAX`, so that the limit also bounds the number of appends.
 const APPEND_BYTES_MIN: usize = 128;
 
-/// The maximum number of unanswered pulses on one stream. More would not help a peer that lags this much.
+/// The maximum number of unanswered pulses on one stream. Further pulses would not help a peer that is so far behind.
 const PULSES_MAX: usize = 8;
 
 /// The maximum number of unanswered messages on one stream.
 pub(super) const WORDS_MAX: usize = APPEND_BYTES_MAX / APPEND_BYTES_MIN + PULSES_MAX;
 
-/// The pause before retrying a peer whose older version does not support the stream.
+/// How long to wait before trying again to open a stream to a peer whose version is too old to support it.
 const OLDER_PAUSE: Duration = Duration::from_secs(2);
 
 /// This node's streams, one to each peer.
@@ -110,7 +110,7 @@ impl Stream {
         receiver
     }
 
-    /// Opens the stream, and passes each reply to its waiting caller until the stream ends.
+    /// Opens the stream to a peer. Until the stream ends, passes each reply to the caller that waits for it.
     async fn listen(
         &self,
         transport: &Transport,

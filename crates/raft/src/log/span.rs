@@ -1,4 +1,4 @@
-//! The range of indexes that a group has in the log.
+//! The range of entry indexes that the log holds for one Raft group.
 
 use bytes::Bytes;
 use thiserror::Error;
@@ -52,7 +52,7 @@ impl Span {
         Ok(())
     }
 
-    /// Returns whether any entry was dropped.
+    /// Drops the entries at index `from` and above. Returns whether there were any.
     pub fn truncate(&mut self, from: u64) -> bool {
         if from >= self.next || self.is_empty() {
             return false;
@@ -64,7 +64,7 @@ impl Span {
         true
     }
 
-    /// Returns whether the purge point advanced. It never moves back.
+    /// Drops the entries up to `upto`; returns false if they were already purged. `note` is the caller's metadata about `upto`.
     pub fn purge(&mut self, upto: u64, note: Bytes) -> Result<bool, Gap> {
         if self.purged.as_ref().is_some_and(|(purged, _)| upto <= *purged) {
             return Ok(false);

@@ -115,7 +115,7 @@ fn account(state: &mut State, ops: &[&Op], written: &Written) {
     state.count_frame(ops.iter().map(|op| op.entries()).sum());
     for (op, offset) in ops.iter().zip(&written.offsets) {
         if let Err(gap) = state.index.apply(op, written.segment, *offset) {
-            // Each op was validated when it was queued.
+            // `apply` cannot fail, because each operation was validated when it was queued.
             unreachable!("group {}: {gap}", op.group());
         }
     }
@@ -130,7 +130,7 @@ pub(super) fn or_stop<T>(result: Result<T, impl Into<LogError>>) -> T {
     }
 }
 
-/// Exits the process if the writer stops unexpectedly: otherwise no write would ever be acknowledged again.
+/// A guard that exits the process if the log's writer thread panics. Otherwise all later writes would wait forever.
 struct Watch(Arc<Shared>);
 
 impl Drop for Watch {

@@ -30,7 +30,7 @@ pub struct Channel {
 }
 
 impl Channel {
-    /// `origin` is the peer's name, as in its certificate.
+    /// Creates a channel to `peer`. `origin` is the DNS name in the peer's certificate.
     pub(super) fn new(peer: Arc<Peer>, origin: Authority, wait_max: Duration) -> Self {
         Self { peer, origin, wait_max }
     }

@@ -39,7 +39,7 @@ pub(super) struct Dialler {
     address: watch::Receiver<String>,
     /// The address of the last successful connection, and the random id of the peer process that answered.
     reached: Option<(SocketAddr, [u8; 16])>,
-    /// The backoff before the next attempt, without jitter.
+    /// The backoff before the next connection attempt, without jitter.
     pause: Duration,
 }
 
@@ -86,7 +86,7 @@ impl Dialler {
         made
     }
 
-    /// Tries every address that the name resolves to, and the address from which the peer last connected.
+    /// Resolves `address` (`host:port`) and dials the results. Also tries the IP address from which the peer last connected.
     async fn dial_name(&mut self, address: &str) -> Result<Connection, Failure> {
         let lookup = timeout(self.local.limits.connect_max, tokio::net::lookup_host(address)).await;
         let (named, reason) = match lookup {
@@ -110,7 +110,7 @@ impl Dialler {
         Err(last)
     }
 
-    /// Makes one connection attempt, and publishes the connection on success.
+    /// Makes one connection attempt. On success, stores the connection in `self.peer`, so that calls can use it.
     async fn reach(&mut self, address: SocketAddr) -> Result<Connection, Failure> {
         let connection = connection::open(&self.local, &self.peer, address).await?;
         self.reached = Some((address, connection.met.life));
@@ -266,12 +266,12 @@ impl Dialler {
 /// Adds jitter: returns between 50% and 100% of `pause`, so that the nodes do not all reconnect at once.
 fn varied(pause: Duration) -> Duration {
     let mut byte = [0];
-    // If this fails there is no jitter, which is harmless.
+    // If no random byte is available, the pause has no jitter. That is harmless.
     let _ = getrandom::fill(&mut byte);
     pause / 2 + pause / 2 * u32::from(byte[0]) / 255
 }
 
-/// The process of a peer is gone.
+/// A notification that a peer's process has died.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Death {
     pub node: NodeId,

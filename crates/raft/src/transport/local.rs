@@ -1,4 +1,4 @@
-//! What all connections of this node have in common.
+//! The state that all of this node's connections to its peers share.
 
 use std::sync::Arc;
 
@@ -33,7 +33,7 @@ pub(super) struct Local {
     pub unfit: watch::Sender<Option<String>>,
     /// The last node that was rejected as unknown despite a valid certificate. It may have just joined the cluster.
     pub strangers: watch::Sender<Option<NodeId>>,
-    /// Ends every connection.
+    /// Cancelling this token ends every connection to a peer.
     pub stop: CancellationToken,
     /// The tasks that `stop` ends, tracked so that shutdown can wait for them.
     pub tasks: TaskTracker,

@@ -16,7 +16,7 @@ use crate::run::health::PAUSE_MAX;
 /// How often the cluster status is polled while a Raft group has no confirmed leader.
 const LOOK_AGAIN: Duration = Duration::from_millis(100);
 
-/// The number of recent failovers in the status. `conclave cluster events` lists the others.
+/// How many recent failovers the cluster status lists. `conclave cluster events` lists older ones too.
 const FAILOVERS_SHOWN: usize = 3;
 
 #[tonic::async_trait]
@@ -67,7 +67,7 @@ async fn cluster_status(node: &Node) -> ClusterStatus {
     }
 }
 
-/// Adds what only operators need: recent failovers, warnings, and the nodes that can be stopped.
+/// Adds the details for operators to `status`: recent failovers, warnings, and the nodes that can be stopped.
 fn complete(mut status: ClusterStatus, node: &Node, events: &[NodeEvent]) -> ClusterStatus {
     let last_backup = node.cluster.meta().borrow().last_backup();
     status.look_ahead(ticks::wall_clock().0 / 1000, last_backup);
@@ -75,7 +75,7 @@ fn complete(mut status: ClusterStatus, node: &Node, events: &[NodeEvent]) -> Clu
     status
 }
 
-/// The current cluster status, and the newest events, at most `events` from each node.
+/// Returns the current cluster status and the nodes' newest events. The parameter `events` limits the events per node.
 pub async fn overview(node: &Node, events: usize) -> (ClusterStatus, Vec<NodeEvent>) {
     let (status, events) = tokio::join!(cluster_status_now(node), events::gather(node, events));
     (complete(status, node, &events), events)

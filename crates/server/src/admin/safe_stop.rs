@@ -146,7 +146,7 @@ impl ClusterStatus {
         self.health != ClusterHealth::Unavailable && self.faults().len() <= usize::from(two_serve)
     }
 
-    /// How many serving, up-to-date voters a group would have without `node`.
+    /// Counts the voters of `group`, other than `node`, that are serving and up to date.
     fn left_without(&self, node: u32, group: &GroupLine) -> usize {
         let is_behind = |voter: u32| group.behind.iter().any(|behind| behind.node == voter && behind.entries > LAG_MAX);
         let serves = |voter: u32| self.nodes.iter().any(|line| line.node == voter && line.stands == NodeStands::Serving);
@@ -158,7 +158,7 @@ impl ClusterStatus {
         self.groups.iter().any(|group| group.shard.is_none() && group.is_led())
     }
 
-    /// The largest lag of a node in any group, in entries.
+    /// How many log entries `node` is behind, in the Raft group in which it lags most.
     pub fn lag_of(&self, node: u32) -> u64 {
         let behind = self.groups.iter().flat_map(|group| &group.behind).filter(|behind| behind.node == node);
         behind.map(|behind| behind.entries).max().unwrap_or(0)

@@ -81,7 +81,7 @@ pub fn run(asked: &Backup, out: &mut impl Write) -> Result<(), CliError> {
     }
 }
 
-/// Whether the name stands for standard input or output.
+/// Whether `file` is `-`, which stands for standard input or output.
 fn is_standard(file: &Path) -> bool {
     file.as_os_str() == "-"
 }
@@ -94,7 +94,7 @@ fn open(file: &Path) -> Result<Box<dyn Read>, CliError> {
     Ok(Box::new(BufReader::new(opened)))
 }
 
-/// The name of an input file in messages.
+/// The name of an input file in messages to the operator.
 fn name_of(file: &Path) -> String {
     if is_standard(file) { "standard input".to_owned() } else { file.display().to_string() }
 }

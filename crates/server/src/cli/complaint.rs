@@ -5,7 +5,7 @@ use std::io::{self, Write};
 
 use crate::cli::terminal;
 
-/// Writes a message. A failure is ignored, because there is no other place to report it.
+/// Writes a message to standard error. A write error is ignored, because there is no other place to report it.
 pub(crate) fn complain(what: &dyn Display) {
     let _ = write_line(&mut io::stderr(), what);
 }

@@ -13,7 +13,7 @@ use crate::admin::NodeStatus;
 #[derive(Serialize, Debug)]
 pub struct DevNodeLine {
     pub node: usize,
-    /// The id of the last process that served as this node.
+    /// The id of the node's most recent process.
     pub pid: u32,
     /// The address for clients, with STARTTLS or in plaintext.
     pub c2s: Option<SocketAddr>,
@@ -23,7 +23,7 @@ pub struct DevNodeLine {
     pub http: Option<SocketAddr>,
     /// The URL for WebSocket clients. The same port accepts `wss`.
     pub websocket: Option<String>,
-    /// The address for other nodes.
+    /// The address on which the node listens for other nodes.
     pub peer: Option<SocketAddr>,
 }
 
@@ -42,7 +42,7 @@ impl DevNodeLine {
     }
 }
 
-/// Replaces the file atomically, so that a reader never sees a partial one.
+/// Replaces `nodes.json` atomically, so that other programs never read a partial file.
 pub(super) fn write(dir: &Path, nodes: &[DevNodeLine]) -> Result<(), DevError> {
     let (path, new) = (path(dir), dir.join("nodes.json.new"));
     let failed = |cause| DevError::File(path.clone(), cause);
@@ -52,7 +52,7 @@ pub(super) fn write(dir: &Path, nodes: &[DevNodeLine]) -> Result<(), DevError> {
     std::fs::rename(&new, &path).map_err(failed)
 }
 
-/// Removes the file, if it exists.
+/// Removes `nodes.json`, if it exists.
 pub(super) fn remove(dir: &Path) -> Result<(), DevError> {
     match std::fs::remove_file(path(dir)) {
         Err(cause) if cause.kind() != io::ErrorKind::NotFound => Err(DevError::File(path(dir), cause)),

@@ -32,7 +32,7 @@ use crate::http::{answer, html, text};
 use guard::Guard;
 use home::Home;
 
-/// The running listener. Dropping this stops it.
+/// The HTTP server for the web page of `conclave dev`. Dropping this value stops the server.
 pub(super) struct Page {
     /// The page's URL for the browser. It includes the secret that authorises the page's requests.
     pub url: String,
@@ -52,7 +52,7 @@ enum Route {
 }
 
 impl Page {
-    /// `first_port` is the value of `--port`.
+    /// Starts serving the web page. Its port is derived from `first_port`, the value of `conclave dev --port`.
     pub(super) async fn start(first_port: u16, control: Control) -> io::Result<Page> {
         let listener = bind(first_port).await?;
         let guard = Guard::new(listener.local_addr()?.port());

@@ -1,4 +1,4 @@
-//! Requests to a node's admin socket. Unlike the blocking client they can be cancelled, so a frozen node holds no thread.
+//! Async requests to a node's admin socket. Unlike blocking requests they can be cancelled, so a hung node blocks no thread.
 
 use std::io;
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! Bytes that were pushed and not yet consumed.
+//! The parser's input buffer: bytes that were received but not yet consumed.
 
 /// The capacity that an empty buffer keeps, so that an occasional short stanza needs no allocation.
 const KEPT_BYTES_MAX: usize = 256;

@@ -1,6 +1,6 @@
 //! Channel binding, which ties a login to its TLS connection (RFC 5929, RFC 9266).
 
-/// The data of each type of channel binding that a TLS connection offers. The default offers none.
+/// The channel binding data of a TLS connection, with one field per binding type. In the `Default` value, all are `None`.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct ChannelBinding {
     /// `tls-exporter` (RFC 9266 §2): 32 bytes unique to this connection. Even a stolen certificate key cannot forge them.

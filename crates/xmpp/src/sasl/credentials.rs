@@ -8,7 +8,7 @@ use subtle::ConstantTimeEq;
 use super::hash::Hash;
 use crate::jid::BareJid;
 
-/// The fewest iterations that may be stored (RFC 7677 §4).
+/// The minimum PBKDF2 iteration count of stored credentials (RFC 7677 §4).
 pub const ITERATIONS_MIN: u32 = 4096;
 
 /// The iterations that new accounts get.
@@ -27,20 +27,20 @@ pub const SALT_BYTES: usize = 16;
 pub struct Credentials {
     /// Random but public: SCRAM sends it to any client that names the account. Usually [`SALT_BYTES`] long.
     pub salt: Vec<u8>,
-    /// Rounds of PBKDF2.
+    /// The PBKDF2 iteration count.
     pub iterations: u32,
-    /// For SCRAM-SHA-1: 20 bytes each.
+    /// The keys for SCRAM-SHA-1. Each is 20 bytes long.
     pub sha1: ScramKeys,
     /// The keys for SCRAM-SHA-256, which also verify PLAIN logins. Each key has 32 bytes.
     pub sha256: ScramKeys,
 }
 
-/// The two keys of RFC 5802 §3.
+/// SCRAM's `StoredKey` and `ServerKey` (RFC 5802 §3).
 #[derive(Clone, PartialEq, Eq)]
 pub struct ScramKeys {
     /// `H(ClientKey)`. It can verify a client's proof, but cannot create one.
     pub stored_key: Vec<u8>,
-    /// Signs the server's final message.
+    /// The key with which the server signs its final SCRAM message.
     pub server_key: Vec<u8>,
 }
 
@@ -53,12 +53,12 @@ pub enum CredentialsError {
     EmptyPassword,
     /// The salt is empty.
     EmptySalt,
-    /// Fewer iterations than [`ITERATIONS_MIN`].
+    /// The PBKDF2 iteration count is below [`ITERATIONS_MIN`].
     TooFewIterations(u32),
 }
 
 impl Credentials {
-    /// Derives the keys for both hashes. The running time is proportional to `iterations`.
+    /// Derives the SCRAM keys for SHA-1 and SHA-256. The running time is proportional to `iterations`.
     pub fn derive(password: &str, salt: &[u8], iterations: u32) -> Result<Credentials, CredentialsError> {
         if salt.is_empty() {
             return Err(CredentialsError::EmptySalt);
@@ -103,7 +103,7 @@ impl ScramKeys {
 /// Generates fake credentials for unknown accounts, so that their logins look like those of real accounts.
 #[derive(Clone, Copy)]
 pub struct Decoy {
-    /// Must survive restarts, because a changing salt would reveal that the account does not exist.
+    /// The key from which fake salts are derived. It must survive restarts: a changed salt would reveal that an account is fake.
     pub secret: [u8; 32],
     /// The PBKDF2 iterations that new accounts get.
     pub iterations: u32,

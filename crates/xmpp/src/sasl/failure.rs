@@ -3,12 +3,12 @@
 use crate::element::Element;
 use crate::ns;
 
-/// Content of a `<failure/>`.
+/// The content of a SASL `<failure/>` element.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Failure {
-    /// The defined condition.
+    /// The SASL error condition (RFC 6120 §6.5).
     pub condition: FailureCondition,
-    /// Explains the client's mistake. It never depends on whether the account exists.
+    /// A text that explains the client's mistake. The text never reveals whether the account exists.
     pub text: Option<&'static str>,
 }
 
@@ -25,7 +25,7 @@ pub enum FailureCondition {
     InvalidAuthzid,
     /// The server does not offer the mechanism.
     InvalidMechanism,
-    /// The message is malformed or out of order.
+    /// The client's SASL message is malformed or out of order.
     MalformedRequest,
     /// The name, the password or the channel binding is wrong.
     NotAuthorized,
@@ -34,7 +34,7 @@ pub enum FailureCondition {
 }
 
 impl FailureCondition {
-    /// The element's name.
+    /// The name of the condition's XML element.
     pub fn as_str(self) -> &'static str {
         match self {
             FailureCondition::Aborted => "aborted",
@@ -50,7 +50,7 @@ impl FailureCondition {
 }
 
 impl Failure {
-    /// The one failure for both a wrong name and a wrong password. It has no text, so it does not reveal which.
+    /// The failure for both an unknown user name and a wrong password. It has no text, so a client cannot tell the two apart.
     pub(crate) const REJECTED: Failure = Failure { condition: FailureCondition::NotAuthorized, text: None };
 
     pub(crate) fn malformed(text: &'static str) -> Failure {
@@ -61,7 +61,7 @@ impl Failure {
         Failure { condition, text: Some(text) }
     }
 
-    /// The `<failure/>`.
+    /// Builds the SASL `<failure/>` element.
     pub fn to_element(self) -> Element {
         let failure = Element::new("failure", ns::SASL).with_child(Element::new(self.condition.as_str(), ns::SASL));
         failure.with_children(self.text.map(|text| Element::new("text", ns::SASL).in_language("en").with_text(text)))

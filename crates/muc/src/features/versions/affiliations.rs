@@ -15,12 +15,12 @@ use crate::occupant::Occupant;
 use crate::refusal::{By, Refusal};
 use crate::room::Existing;
 
-/// The maximum number of items per message, because clients limit the size of a stanza.
+/// The maximum number of affiliation items in one message. Clients limit the size of a stanza.
 const MESSAGE_ITEMS_MAX: usize = 200;
 
 const LISTS: [Affiliation; 4] = [Affiliation::Outcast, Affiliation::Member, Affiliation::Admin, Affiliation::Owner];
 
-/// The versions of the affiliations in a room.
+/// The state from which a room computes the versions of its affiliation lists (XEP-0463).
 #[derive(Clone, PartialEq, Debug)]
 pub struct AffiliationVersions {
     /// The digests of the lists of outcasts, members, admins and owners.
@@ -32,13 +32,13 @@ pub struct AffiliationVersions {
 /// One change to the affiliation of an account or a domain.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Reaffiliated {
-    /// The account or the domain.
+    /// The account or domain whose affiliation changed.
     pub jid: BareJid,
     /// The JID's affiliation before this change.
     pub former: Affiliation,
 }
 
-/// For each of [`LISTS`], whether a client may read it.
+/// Which affiliation lists a client may read. The order is that of [`LISTS`]: outcasts, members, admins, owners.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Readable([bool; 4]);
 
@@ -68,7 +68,7 @@ impl AffiliationVersions {
         }
     }
 
-    /// Drops the oldest changes beyond the limit. Call this after [`news`], which needs all changes of the entry.
+    /// Keeps only the newest `CHANGES_MAX` changes. Call [`news`] first: it needs every change of the current log entry.
     pub(super) fn trim(&mut self) {
         while self.changes.len() > CHANGES_MAX {
             self.changes.dequeue_mut();
@@ -117,7 +117,7 @@ impl AffiliationVersions {
 }
 
 impl Readable {
-    /// The lists that an occupant may read, by the rules of XEP-0045 (§5.2.3); `None` if it may read no list.
+    /// The affiliation lists that an occupant may read (XEP-0045 §5.2.3); `None` if it may read none.
     fn to(existing: &Existing, occupant: &Occupant) -> Option<Readable> {
         let rank = existing.affiliation(&occupant.jid);
         let lists = LISTS.map(|list| affiliation_change::may_read(&existing.config, rank, occupant.role, list));
@@ -168,7 +168,7 @@ fn hash(key: &[u8; 32], jid: &BareJid, affiliation: Affiliation) -> u64 {
     if affiliation == Affiliation::None { 0 } else { ListVersion::of(key, &format!("{} {jid}", affiliation.as_str())).0 }
 }
 
-/// The version after one item has moved between two lists.
+/// Returns the list version that follows `version` when the affiliation of `jid` changes from `from` to `to`.
 fn step(existing: &Existing, version: ListVersion, jid: &BareJid, from: Affiliation, to: Affiliation) -> ListVersion {
     ListVersion(version.0 ^ hash(&existing.occupant_key, jid, from) ^ hash(&existing.occupant_key, jid, to))
 }

@@ -28,7 +28,7 @@ mod wire {
     include!(concat!(env!("OUT_DIR"), "/conclave.entering.v1.rs"));
 }
 
-/// Describes this node to others while it has no cluster.
+/// Builds the description that this node sends to other nodes before it has joined or created a cluster.
 pub(super) fn newcomer(settings: &ClusterSettings) -> Newcomer {
     let said = |key: &str| settings.service.get(key).cloned().unwrap_or_default();
     Newcomer {

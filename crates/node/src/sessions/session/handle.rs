@@ -1,4 +1,4 @@
-//! The shared side of a session: other tasks send stanzas to it, and tell it to end.
+//! The handle through which other tasks send stanzas to a session, or end it.
 
 mod admission;
 mod open_iqs;
@@ -28,12 +28,12 @@ use open_iqs::Awaited;
 pub struct SessionHandle {
     pub session: Session,
     pub generation: u64,
-    /// The JID, escaped for the `to` attribute.
+    /// The session's full JID, escaped for use as a `to` attribute.
     pub to: Bytes,
     /// The counter that numbers the session's requests. It is not used for requests whose number derives from a stanza's position
     /// in the stream.
     pub next_number: AtomicU64,
-    /// The session's request permits. Each unanswered request holds one.
+    /// Limits the session's unanswered requests: each holds one permit.
     pub unanswered: Arc<Semaphore>,
     standing: Mutex<BindingState>,
     rooms: Mutex<RoomsOfSession>,
@@ -42,7 +42,7 @@ pub struct SessionHandle {
     questions: Mutex<Questions>,
     awaited: Mutex<Awaited>,
     outbound: Outbound,
-    /// The session's journal state; set when the session enters this node's journal.
+    /// The state for mirroring the session to the standby; unset until this node adds the session to its journal.
     pub(super) kept: OnceLock<Box<Kept>>,
     /// The resource budget that all sessions of the account share on this node; set when `SessionTable` creates the session.
     pub(super) budget: OnceLock<Arc<Budget>>,
@@ -55,7 +55,7 @@ pub struct SessionHandle {
 pub struct BindingState {
     /// Whether the home was ever asked to bind the session.
     pub asked: bool,
-    /// True from when the home confirms the binding until the session ends.
+    /// Whether the account's home has confirmed the resource binding. Becomes false again when the session ends.
     pub bound: bool,
     /// The priority of the session's presence; `None` if the session is unavailable.
     pub priority: Option<i8>,
@@ -98,12 +98,12 @@ impl SessionHandle {
         }
     }
 
-    /// Queues a stanza. `shard` is `None` for a stanza from this node. If the queue overflows, the session is ended.
+    /// Queues a stanza for the client. `shard` is the stanza's source; `None` means this node. An overflow ends the session.
     pub fn push(self: &Arc<Self>, shard: Option<u16>, outgoing: Outgoing) {
         self.push_at(shard, outgoing, ticks::wall_clock());
     }
 
-    /// Like `push`, for a stanza that was sent at `time`.
+    /// Queues a stanza for the client as `push` does, but records `time` as the time at which it was sent.
     pub(crate) fn push_at(self: &Arc<Self>, shard: Option<u16>, outgoing: Outgoing, time: Timestamp) {
         match (self.outbound.push_in_steps(shard, outgoing, time), self.budget.get()) {
             (Err(Full), _) => self.end(EndCause::SlowReader),
@@ -143,12 +143,12 @@ impl SessionHandle {
         }
     }
 
-    /// `None` until the server ends the session.
+    /// Why the server ended the session; `None` if it has not done so.
     pub fn why_ended(&self) -> Option<EndCause> {
         self.end.get().copied()
     }
 
-    /// The metric label for the cause of the end; `None` unless the server has ended the session.
+    /// The metric label for why the server ended the session; `None` if it has not done so.
     pub fn end_label(&self) -> Option<SessionEnd> {
         self.why_ended().map(|cause| match cause {
             EndCause::Replaced | EndCause::Miscounted => SessionEnd::Replaced,

@@ -1,4 +1,4 @@
-//! The state of the writer thread: the open archives of all shards.
+//! The state of the archive writer thread: the open archives of all shards.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -74,7 +74,7 @@ impl Files {
             self.forget_before(shard, before);
         }
         let archive = self.of(shard).1;
-        // Only log the damage: `fetch_missing` repairs it from another node.
+        // Verify the next segment. Damage is only logged here, because `fetch_missing` repairs it from another node.
         match archive.next_to_verify().map(|name| archive.verify(&name)) {
             Some(Err(damage)) if archive.damaged().iter().any(|known| known.file == damage.file) => {
                 error!(name: "archive_damaged", shard, "an archive is damaged: {damage}");
@@ -124,7 +124,7 @@ impl Files {
         }
     }
 
-    /// The gaps and damaged segments of all archives.
+    /// Lists each shard whose archive has missing records or damaged segments, together with what it lacks.
     pub fn lacks(&self) -> Vec<(u16, Lack)> {
         let lack = |archive: &Archive| {
             let named = |damage: &Damage| Some(damage.file.file_name()?.to_str()?.to_owned());

@@ -35,13 +35,13 @@ mod wire {
     include!(concat!(env!("OUT_DIR"), "/conclave.backup.v1.rs"));
 }
 
-/// A backup begins with this.
+/// The first bytes of every backup file.
 const MAGIC: [u8; 16] = *b"conclave backup\n";
 
-/// The highest format that this version reads and writes.
+/// The highest backup format version that this program reads and writes.
 const FORMAT: u32 = 2;
 
-/// The format for clusters whose rooms have no archives. Versions from before archives can read it.
+/// The backup format version for clusters without room archives. Versions of Conclave that predate archives can read it.
 const FORMAT_WITHOUT_ARCHIVES: u32 = 1;
 
 /// The length of the SHA-256 checksum that ends each part of the backup file.
@@ -64,7 +64,7 @@ pub enum BackupError {
     Damaged {
         /// The name of the affected Raft group.
         place: String,
-        /// The check that failed.
+        /// Describes which integrity check of the backup failed.
         reason: String,
     },
     #[error("is truncated: it ends in {place}. Check that it was copied completely")]
@@ -76,12 +76,12 @@ pub enum BackupError {
     Failed(String),
     #[error("cannot be read: {0}")]
     Read(io::Error),
-    /// The restored directory cannot be written.
+    /// The data directory into which the backup is restored cannot be written.
     #[error("cannot be restored: {0}")]
     Open(#[from] OpenError),
 }
 
-/// The name of a group, for messages.
+/// The name of a Raft group in messages to the operator.
 pub fn name_of(group: GroupId) -> String {
     match group.0.checked_sub(1) {
         None => "the accounts and settings".to_owned(),

@@ -50,7 +50,7 @@ where
         let Some(left_out) = self.repeats.judge(event, Instant::now()) else { return Ok(()) };
         let mut line = String::new();
         self.format.format_event(context, Writer::new(&mut line), event)?;
-        // tracing names an unnamed event after its source location, and that name has a space.
+        // Omit the default names that `tracing` makes from an event's source location. Only those names contain a space.
         let name = Some(event.metadata().name()).filter(|name| !name.contains(' '));
         let add = if self.is_json { add_to_object } else { add_to_text };
         add(&mut line, name, NAMED.get(), left_out)?;

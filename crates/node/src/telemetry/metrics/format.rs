@@ -27,8 +27,8 @@ impl Format {
     }
 }
 
-/// A media range (RFC 9110 section 12.5.1) and its quality in thousandths; `None` for a version of OpenMetrics that this node
-/// does not write.
+/// Parses one media range of an Accept header (RFC 9110 section 12.5.1) into its media type and its `q` value times 1000. Returns
+/// `None` if it names a version of OpenMetrics that this node does not write.
 fn range(text: &str) -> Option<(String, u16)> {
     let mut parts = text.split(';').map(str::trim);
     let name = parts.next()?.to_ascii_lowercase();

@@ -79,7 +79,7 @@ impl SetLogLevel {
     }
 }
 
-/// A duration in the largest unit that divides it.
+/// Formats a duration in hours, minutes or seconds. Uses the largest unit that gives a whole number.
 fn words(seconds: u64) -> String {
     match seconds {
         seconds if seconds % 3600 == 0 => format!("{} h", seconds / 3600),

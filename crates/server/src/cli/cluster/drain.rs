@@ -17,7 +17,7 @@ use crate::admin::safe_stop::{CanStop, DrainWhenSafe, Linger};
 use crate::admin::{AdminRequest, AdminResponse};
 use crate::cli::args::WhichNode;
 
-/// The polling interval.
+/// The interval at which a CLI command polls the node while it waits for the cluster.
 pub(super) const AGAIN: Duration = Duration::from_secs(1);
 
 #[derive(Args, Debug)]

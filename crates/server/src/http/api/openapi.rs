@@ -1,4 +1,4 @@
-//! The OpenAPI 3.1 document, generated from the table of calls.
+//! The OpenAPI 3.1 document of the HTTP API, generated from the list of its endpoints.
 
 use hyper::StatusCode;
 use serde_json::{Map, Value, json};
@@ -13,7 +13,7 @@ NAME --may RIGHTS --days DAYS`. A request that fails with 503 can be retried.";
 
 const JSON: &str = "application/json";
 
-/// All error statuses.
+/// All HTTP error status codes that the API returns.
 const FAILURES: &[u16] = &[400, 401, 403, 404, 408, 409, 413, 415, 422, 431, 500, 503];
 
 pub fn document() -> Value {
@@ -70,7 +70,7 @@ fn body(call: &Call) -> Value {
 
 fn parameter(field: &CallField, place: &str) -> Value {
     let mut schema = field.schema.clone();
-    // A URL cannot express null.
+    // Remove `null` from the parameter's type, because a URL cannot express null.
     schema["type"] = type_of(&field.schema).into();
     let about = remove(&mut schema, "description");
     let mut parameter =

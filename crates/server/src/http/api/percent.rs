@@ -5,17 +5,17 @@ use std::borrow::Cow;
 
 use super::problem::{Problem, Wrong};
 
-/// The path parameters, by name.
+/// The parameters in a URL's path, as pairs of name and value.
 pub type Texts = Vec<(&'static str, String)>;
 
-/// The parameters of a path that the router has matched with `template`. The template lacks the prefix `/v1`.
+/// Decodes the parameters in the URL path `raw`. `template` is the route that matched, without the prefix `/v1`.
 pub fn path(template: &'static str, raw: &str) -> Result<Texts, Problem> {
     let segments = template.split('/').zip(raw.split('/').skip(1));
     let named = segments.filter_map(|(name, raw)| Some((name.strip_prefix('{')?.strip_suffix('}')?, raw)));
     named.map(|(name, raw)| Ok((name, decoded(raw).map_err(|wrong| parameter(name, wrong))?))).collect()
 }
 
-/// The query parameters, by name.
+/// Decodes a URL's query string into pairs of name and value.
 pub fn query(raw: Option<&str>) -> Result<Vec<(String, String)>, Problem> {
     let pairs = raw.unwrap_or_default().split('&').filter(|pair| !pair.is_empty());
     let text = |raw: &str| decoded(&raw.replace('+', " "));

@@ -12,25 +12,25 @@ use crate::http::BoardSnapshot;
 /// How many events of each node the status page shows. `conclave cluster events` shows more.
 const EVENTS_SHOWN: usize = 30;
 
-/// The body of `/status.json`: the fields of `conclave cluster status --json`, and some more.
+/// The body of `/status.json`: the fields of `conclave cluster status --json`, plus the fields below.
 #[derive(Serialize)]
 struct Overview {
     /// The domain of the accounts.
     domain: String,
-    /// The domain of the rooms.
+    /// The domain of the MUC service.
     service_domain: String,
     /// What this node waits for before it accepts clients; null if it does not wait.
     waits: Option<String>,
-    /// The newest events of all nodes, by time.
+    /// The recent cluster events of all nodes, sorted by time.
     events: Vec<NodeEvent>,
-    /// Null while this node waits for a majority.
+    /// The counts of accounts, sessions and rooms; `None` while this node waits for a majority of the cluster.
     totals: Option<Totals>,
-    /// `None` while this node waits for a majority.
+    /// The cluster status; `None` while this node waits for a majority of the cluster.
     #[serde(flatten)]
     status: Option<ClusterStatus>,
 }
 
-/// Cluster-wide counts. Sessions and rooms include only the nodes that answered.
+/// Cluster-wide counts. `sessions` and `rooms` cover only the nodes that answered the status query.
 #[derive(Serialize)]
 struct Totals {
     accounts: usize,
@@ -61,7 +61,7 @@ pub(super) async fn of(health: &Health, settings: &Settings) -> BoardSnapshot {
     BoardSnapshot { json: json.into(), can_stop }
 }
 
-/// Gives the same answer as `conclave cluster can-stop` for this node.
+/// Returns `Ok` if this node can be stopped safely, as `conclave cluster can-stop` decides it. Both variants hold a message.
 fn can_stop(status: Option<&ClusterStatus>, waits: Option<&str>) -> Result<String, String> {
     let Some(status) = status else {
         return Err(format!("cannot tell whether this node can be stopped: it waits {}", waits.unwrap_or("for its shutdown")));

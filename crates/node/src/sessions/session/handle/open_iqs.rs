@@ -10,11 +10,11 @@ use conclave_xmpp::{Iq, Jid};
 /// so querying all occupants of a large room does not reach the limit.
 const AWAITED_MAX: usize = 256;
 
-/// The unanswered IQs, oldest first. Each is stored as a hash of its receiver and its id, because both may be long.
+/// The session's unanswered IQs, oldest first. The `u64` is a hash of the IQ's `to` and `id`, because both may be long.
 #[derive(Debug, Default)]
 pub(crate) struct Awaited(VecDeque<(u64, Answer)>);
 
-/// Whether an incoming answer is the first that the client gets for its IQ.
+/// Says whether an incoming IQ reply is the client's first reply to that IQ, or follows a timeout error.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Answer {
     First,
@@ -40,7 +40,7 @@ impl Awaited {
         self.0.iter_mut().find(|awaited| **awaited == open).into_iter().for_each(|(_, answer)| *answer = Answer::Second);
     }
 
-    /// Removes the request that `answer` responds to; `None` if there is no such request.
+    /// Removes the IQ request that `answer` replies to, and returns its state; `None` if no such request is recorded.
     pub fn take(&mut self, answer: &Iq) -> Option<Answer> {
         let key = key(answer.head.from.as_ref(), answer);
         let at = self.0.iter().position(|(awaited, _)| *awaited == key).filter(|_| !answer.is_request())?;
