@@ -13,7 +13,7 @@ pub struct Damage {
     pub what: String,
 }
 
-/// The payload of this crate's [`io::Error`]s.
+/// The inner error of this crate's [`io::Error`]s: which file failed, and whether the failure is permanent.
 #[derive(Debug, Error)]
 #[error("{damage}")]
 struct Fault {
@@ -35,7 +35,7 @@ impl Damage {
         Fault::within(error).filter(|fault| fault.is_lasting).map(|fault| &fault.damage)
     }
 
-    /// Extracts the damage from a read error. A transient error is returned as `Err`.
+    /// Returns the permanent file damage that caused `error`. If `error` may be transient, returns it unchanged as `Err`.
     pub(crate) fn lasting(error: io::Error) -> io::Result<Self> {
         Self::within(&error).cloned().ok_or(error)
     }

@@ -32,7 +32,7 @@ impl Archive {
         Ok(archive)
     }
 
-    /// Loads all segments from the directory. The caller holds the `files` lock, unless no reader exists yet.
+    /// Loads all segments from the directory. If any `ArchiveReader` exists, the caller must hold the `files` lock.
     pub(crate) fn load(&mut self) -> io::Result<()> {
         self.layout += 1;
         let mut damaged = Vec::new();
@@ -67,7 +67,7 @@ impl Archive {
     /// Lists all segments that should exist, even if their files are lost. Each is given by the log index of its first record.
     fn expected(&self) -> io::Result<BTreeSet<u64>> {
         let mut firsts = names::list(&self.dir, names::SEGMENT)?;
-        // An index file is removed before its segment, so an index without a segment means that the segment was lost.
+        // The archive always deletes an index file before its segment. An index file on its own thus reveals a lost segment.
         firsts.extend(names::list(&self.dir, names::INDEX)?);
         let (open, bytes) = self.synced.open;
         firsts.extend((bytes > 0).then_some(open));
@@ -110,7 +110,7 @@ impl Archive {
         Ok(Some((Tail { segment, file, bytes, day }, last)))
     }
 
-    /// How many bytes of this segment are known to have been synced, and the last record within them.
+    /// For the segment that starts at log index `first`: how many bytes are known to be synced, and the last synced record.
     fn synced_of(&self, first: u64) -> (u64, Position) {
         let (open, bytes) = self.synced.open;
         let marked = self.synced.last.filter(|_| open == first).map_or((0, (0, 0)), |last| (bytes, last));

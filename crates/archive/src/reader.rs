@@ -1,4 +1,4 @@
-//! Queries, on any thread.
+//! Read access to an archive, from any thread.
 
 use std::io;
 use std::sync::Arc;
@@ -101,7 +101,7 @@ impl ArchiveReader {
         })
     }
 
-    /// Converts the error, and records permanent damage so that `Archive::damaged` reports it.
+    /// Converts an I/O error to a `Damage`. If the damage is permanent, also records it for `Archive::damaged`.
     fn name(&self, error: &io::Error) -> Damage {
         if let Some(damage) = Damage::within(error) {
             self.shared.note(damage.clone());

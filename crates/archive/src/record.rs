@@ -42,7 +42,7 @@ pub struct RecordHeader {
 }
 
 impl RecordHeader {
-    /// The caller has checked that the body is not longer than [`BODY_BYTES_MAX`].
+    /// Builds the header for `record`. The caller must have checked that the body is at most [`BODY_BYTES_MAX`] long.
     pub fn of(record: &Record) -> Self {
         let Record { index, part, time_ms, owner, kind, id_hash, ref body } = *record;
         let (length, body_sum) = (body.len() as u32, crc32fast::hash(body));
@@ -116,7 +116,7 @@ impl RecordHeader {
     }
 }
 
-/// The part of a header that is equal on all replicas.
+/// The bytes of a record's header that are equal on all replicas. Wiping the record's body does not change them.
 pub fn lasting(head: &[u8; HEAD_BYTES]) -> &[u8] {
     &head[LASTING_AT..]
 }

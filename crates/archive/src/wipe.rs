@@ -29,7 +29,7 @@ pub struct OwnerWipe {
     /// The segments still to be wiped, by their first log index. Each gets two passes. The first replaces each run of the owner's
     /// adjacent records with one placeholder (`Filler`). The second zeroes the bodies of the owner's remaining records.
     segments: VecDeque<u64>,
-    /// The last record that the current pass has handled; `None` at the start of a pass.
+    /// The last record handled in the current pass over a segment; `None` at the start of a pass.
     after: Option<Position>,
     /// The runs of adjacent records to wipe that the first pass over a segment has found; `None` in the second pass. The number
     /// is `Archive::layout` at the start of the pass. If that changes, the runs' offsets are stale and the pass restarts.
@@ -68,7 +68,7 @@ impl Archive {
         Ok(wipe.wiped)
     }
 
-    /// Starts a `wipe_owner` that runs in [slices](Self::wipe_slice), so that the writer can do other work in between.
+    /// Starts wiping the records of `owner`. The wipe runs in [slices](Self::wipe_slice), so the writer can do other work too.
     pub fn begin_wipe(&self, owner: u64, within: RangeInclusive<u64>) -> OwnerWipe {
         let segments = self.segments_within(within).iter().map(|segment| segment.first).collect();
         OwnerWipe { owner, segments, after: None, runs: Some((Runs::default(), self.layout)), wiped: 0 }
@@ -183,7 +183,7 @@ fn add_heads(segment: &ArchiveSegment, entries: &[IndexEntry], runs: &mut Runs) 
     Ok(())
 }
 
-/// A body that is still to be wiped.
+/// The location of a record body that is still to be wiped.
 struct Body {
     offset: u64,
     length: usize,

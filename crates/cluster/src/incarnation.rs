@@ -22,7 +22,7 @@ impl Incarnation {
 
     /// The incarnation that an attachment names.
     pub fn of(attachment: Attachment) -> Incarnation {
-        // Both halves are 32 bits wide.
+        // The high 32 bits are the node id, and the low 32 bits are the incarnation number.
         Incarnation { node: (attachment.0 >> 32) as u32, number: attachment.0 as u32 }
     }
 }

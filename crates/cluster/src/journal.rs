@@ -24,27 +24,27 @@ const MOVE_EVERY_MS: u64 = 1000;
 /// How many times a session may move between nodes in a burst, before `MOVE_EVERY_MS` applies.
 const MOVES_BURST: u64 = 20;
 
-/// The changes of a node's sessions since its last batch.
+/// One batch of the journal: how the holder's sessions have changed since the previous batch.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Batch {
     /// The batch's sequence number, which increases within one process.
     pub number: u64,
     /// By shard: the index of the last entry that the node's edge has delivered. Unchanged indexes are omitted.
     pub positions: BTreeMap<u16, u64>,
-    /// The sessions that have changed, by id; `None` if the node no longer has the session.
+    /// The id and the update of each session that has changed. The update is `None` if the node no longer has the session.
     pub pages: Vec<(u64, Option<SessionUpdate>)>,
 }
 
 /// The changes of one session.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct SessionUpdate {
-    /// The new header; `None` if it is unchanged.
+    /// The rarely changing part of the session's state; `None` if it is unchanged.
     pub header: Option<SnapshotHeader>,
-    /// Which stanzas from the client are handled.
+    /// Which of the client's stanzas the server has handled.
     pub handled: Handled,
-    /// The stanzas to its client.
+    /// The changes to the queue of stanzas for the session's client.
     pub backlog: Excerpt,
-    /// Its IQs to other occupants.
+    /// The changes to the set of unanswered IQs that the session has sent to other occupants.
     pub questions: questions::News,
 }
 
@@ -53,20 +53,20 @@ pub struct SessionUpdate {
 pub struct SessionSnapshot {
     /// The session's identity, and the shards that it uses.
     pub header: SnapshotHeader,
-    /// Which stanzas from the client are handled.
+    /// Which of the client's stanzas the server has handled.
     pub handled: Handled,
-    /// The stanzas to its client.
+    /// The stanzas that the session's client may not have received yet.
     pub backlog: Excerpt,
-    /// Its IQs to other occupants.
+    /// The unanswered IQs that the session has sent to other occupants.
     pub questions: Questions,
 }
 
 /// The part of a session's state that rarely changes.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct SnapshotHeader {
-    /// The generation of its account.
+    /// The generation of the session's account.
     pub generation: u64,
-    /// Its full JID.
+    /// The session's full JID.
     pub jid: FullJid,
     /// How many times the session has moved between nodes.
     pub moves: u32,
@@ -86,7 +86,7 @@ pub struct SnapshotHeader {
 /// Which stanzas from a client the server has handled.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Handled {
-    /// The number of stanzas before the first unhandled one.
+    /// How many of the client's stanzas come before the first one that the server has not handled yet.
     pub count: u64,
     /// The request numbers ([`numbers::of_stanza`]) of stanzas beyond `count` that are already handled. The client resends these
     /// stanzas, and they must not be executed twice.

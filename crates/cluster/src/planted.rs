@@ -20,15 +20,15 @@ pub(crate) use switch::is;
 
 switch::bugs! {
     pub enum Bug {
-        /// The home treats its proposals as committed.
+        /// The home treats its proposals as committed before Raft has committed them.
         AcknowledgeBeforeCommit = "acknowledge-before-commit",
         /// Replicas apply entries that were decided in a former epoch.
         EpochCheckOff = "epoch-check-off",
-        /// The home answers without a proof that it still is the home.
+        /// The home answers without a barrier, so it may no longer be the leader.
         BarrierOff = "barrier-off",
         /// Answers and refusals do not wait for entries that were proposed before them.
         RefusalOvertakes = "refusal-overtakes",
-        /// The home decides a retried request again, though it is in the log.
+        /// The home decides a retried request again, although the request is already in the log.
         DuplicateCheckOff = "duplicate-check-off",
         /// The home decides requests on the committed state, without the entries in flight.
         JudgedByCommitted = "judged-by-committed",
@@ -53,9 +53,9 @@ switch::bugs! {
         IncarnationIgnored = "incarnation-ignored",
         /// Sessions of nodes that died are not detached.
         GhostSweepOff = "ghost-sweep-off",
-        /// A snapshot has no occupants.
+        /// A shard's snapshot omits the occupants of its rooms.
         SnapshotWithoutOccupancy = "snapshot-without-occupancy",
-        /// A snapshot does not say which requests are in the log.
+        /// A shard's snapshot omits the request numbers by which the home detects retries of logged requests.
         SnapshotWithoutRepeats = "snapshot-without-repeats",
         /// A busy shard forgets a logged request's number too early, while the client can still resume at another node and retry
         /// it.
@@ -71,7 +71,7 @@ switch::bugs! {
     }
 }
 
-/// Every Nth frame is lost.
+/// With `Bug::FrameDropped`, edges lose one in this many frames.
 #[cfg(debug_assertions)]
 const FRAME_LOST_EVERY: usize = 97;
 

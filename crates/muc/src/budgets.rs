@@ -29,7 +29,7 @@ const ONE_IN: u64 = 4;
 /// The resource limits of one account. 0 means no limit.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Budgets {
-    /// The maximum number of existing rooms that the account has created.
+    /// The maximum number of rooms that the account may create. Rooms that no longer exist do not count.
     pub rooms_max: u64,
     /// The bytes per minute that the account may send to one node.
     pub bytes_per_minute: u64,
@@ -56,7 +56,7 @@ impl Add for Holdings {
     }
 }
 
-/// Each field saturates at zero.
+/// Subtracts field by field, saturating at zero.
 impl Sub for Holdings {
     type Output = Holdings;
 
@@ -106,7 +106,7 @@ impl Budgets {
         Err(StanzaError::wait(text))
     }
 
-    /// The bytes of the memory budget that remain for the account's queues; `None` means no limit.
+    /// The memory left for the account's outbound queues after its seats and affiliations are charged. `None` means no limit.
     pub fn queue_bytes_max(self, held: Holdings) -> Option<u64> {
         let share = self.memory_bytes_max / ONE_IN;
         (self.memory_bytes_max > 0)
@@ -159,7 +159,7 @@ impl Room {
         Holdings { rooms, ..self.growth_of_seat(&join.nick, &join.seat, join.replaces.as_ref()) }
     }
 
-    /// Clears the creator after its account was deleted, so that a new account with that name starts with a full budget.
+    /// Forgets who created the room. Call it when that account is deleted, so that a new account of that name is not charged.
     pub fn forget_creator(&mut self) {
         self.existing.iter_mut().for_each(|existing| existing.creator = None);
     }

@@ -19,7 +19,7 @@ pub enum ServiceReply {
     Rooms(Box<RoomQuery>),
 }
 
-/// The payload of an IQ result, or the query that will produce it.
+/// The service's answer to an IQ: either the payload of the result, or a query for the rooms that the result must list.
 enum Answer {
     Payload(Option<Element>),
     Rooms(RoomQuery),
@@ -95,7 +95,7 @@ fn info(contacts: &Contacts) -> Element {
         .with_children(contacts.to_element())
 }
 
-/// Builds the reply to a stanza for which [`reply`] returned `query`. `page` is the result of that query.
+/// Builds the IQ result that lists the rooms in `page`. `query` is what [`reply`] returned for `stanza`; `page` is its result.
 pub fn list(stanza: &Stanza, query: &RoomQuery, page: &RoomPage) -> Option<Encoded> {
     let Stanza::Iq(iq) = stanza else { return None };
     let asked = iq.payload()?;

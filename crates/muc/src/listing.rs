@@ -16,7 +16,7 @@ use crate::room::Room;
 /// One public room.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Listing {
-    /// The room.
+    /// The room's JID.
     pub jid: BareJid,
     /// The room's name, or its localpart if it has no name.
     pub name: String,
@@ -27,13 +27,13 @@ pub struct Listing {
 /// What a search shows of a room.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ListingDetails {
-    /// Its description.
+    /// The room's description.
     pub description: String,
-    /// Its language.
+    /// The room's language.
     pub lang: String,
-    /// The number of its occupants.
+    /// The number of occupants in the room.
     pub occupants: u32,
-    /// Whether everybody may enter, without a password.
+    /// Whether anyone may join the room without a password.
     pub open: bool,
     /// Whether all occupants see each other's real JIDs.
     pub non_anonymous: bool,
@@ -44,7 +44,7 @@ pub struct ListingDetails {
 pub struct RoomQuery {
     /// The search words, in lower case and in NFC. A room must match all of them.
     pub words: Vec<String>,
-    /// The parts of a room in which to search for the words.
+    /// Where to look for the search terms: in a room's name, description or JID.
     pub places: WordPlaces,
     /// The order of the rooms.
     pub order: RoomOrder,
@@ -55,20 +55,20 @@ pub struct RoomQuery {
 /// The parts of a room that a search looks at.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct WordPlaces {
-    /// In the name.
+    /// Whether to search the room's name.
     pub name: bool,
-    /// In the description.
+    /// Whether to search the room's description.
     pub description: bool,
-    /// In the address.
+    /// Whether to search the room's JID.
     pub address: bool,
 }
 
 /// The order of a list of rooms.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum RoomOrder {
-    /// By address.
+    /// Sorts rooms by their JIDs.
     Address,
-    /// By number of occupants, descending.
+    /// Sorts the rooms with the most occupants first.
     Occupants,
 }
 
@@ -106,15 +106,15 @@ const PAGE_ROOMS_MAX: usize = 100;
 /// because any shard could hold all preceding rooms. Paging with `after` or `before` has no such cost.
 const INDEX_MAX: usize = 2000;
 
-/// Each shard is asked for its expected share of a page plus this many standard deviations. With 16 shards, about three pages in
-/// a thousand then need more rooms from some shard.
+/// A page of the room list is merged from all shards. Each shard is first asked for its average share of the page's rooms, plus a
+/// margin of this many standard deviations. With 16 shards, only about 0.3% of pages then need more rooms from some shard.
 const SHARE_DEVIATIONS: usize = 4;
 
 /// The page of rooms that a client asks for.
 pub(crate) fn page_asked(set: Option<&Element>) -> Result<PageRequest, StanzaError> {
     let page = PageRequest::read(set, PAGE_ROOMS_MAX)?;
     if matches!(page.place, PageAnchor::Index(index) if index > INDEX_MAX) {
-        // XEP-0059 §2.6
+        // XEP-0059 §2.6: a service that does not support paging by index answers `feature-not-implemented`.
         let text =
             format!("the maximum index in a room list is {INDEX_MAX}; page with after and the last room that you received");
         return Err(StanzaError::new(Condition::FeatureNotImplemented).text(text));
@@ -164,7 +164,7 @@ impl RoomQuery {
         query
     }
 
-    /// Whether `joined`, the merge of `pages`, is complete: no shard omitted a room that belongs on it.
+    /// Whether the merged page `joined` is complete. It is not if the shards' `pages` may lack a room that belongs on it.
     pub fn has_enough(&self, pages: &[RoomPage], joined: &RoomPage) -> bool {
         let is_forwards = matches!(self.page.place, PageAnchor::Index(_) | PageAnchor::After(_));
         let is_full = joined.rooms.len() == self.page.max;

@@ -18,7 +18,7 @@ pub struct Summary {
 /// An account's affiliation and nicks in a room.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct AccountInRoom {
-    /// Its affiliation.
+    /// The account's affiliation with the room.
     pub affiliation: Affiliation,
     /// The nicks under which the account is in the room.
     pub nicks: Vec<Nick>,
@@ -51,7 +51,7 @@ impl Room {
         Summary { persistent: config.persistent, traits }
     }
 
-    /// The seat changes that rebuild the current seating in an empty [`crate::seats::Seats`].
+    /// The changes that, applied to an empty [`crate::seats::Seats`], reproduce all current seats of the room.
     pub fn seating(&self) -> Vec<SeatChange> {
         let Some(existing) = self.existing.as_deref() else { return Vec::new() };
         let mut changes = vec![SeatChange::RealJidsForAll(existing.config.non_anonymous)];

@@ -54,9 +54,9 @@ pub struct Node {
     /// Cancelled when the node is drained or stops. The listeners then close, the node ignores further client stanzas, and it
     /// soon ends the streams with `system-shutdown`.
     pub shutdown: CancellationToken,
-    /// Cancelled when the node stops, but not when it is only drained. This also stops HTTP and the administration socket.
+    /// Cancelled when the node stops, but not when it is only drained. The HTTP listeners and the admin socket then close.
     pub ended: CancellationToken,
-    /// Cancelled to make the node shut down and start again, which ends a drain.
+    /// Cancelling this token restarts the node. A drained node returns to service in this way.
     pub restart: CancellationToken,
     /// Tracks the client connections, so that a stopping node can wait briefly for them to close.
     pub connections: TaskTracker,

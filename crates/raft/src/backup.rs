@@ -12,7 +12,7 @@ use crate::{GroupId, Later, NodeId, RaftNode, consensus, recovery};
 /// timeouts (5 s each).
 const PATIENCE: Duration = Duration::from_secs(20);
 
-/// The pause after every node has failed to supply the state.
+/// The pause before a backup retries, after every node has failed to supply a group's state.
 const ROUND: Duration = Duration::from_millis(300);
 
 /// The state of a group at one log index, in a local file. Dropping this value deletes the file.
@@ -58,7 +58,7 @@ impl RaftNode {
         })
     }
 
-    /// Asks this node first, then the presumed leader, then the other peers.
+    /// Fetches the state of `group`. Tries this node first, then the presumed leader, then the other peers.
     async fn ask_all(&self, group: GroupId) -> Result<GroupState, String> {
         let (mut said, mut leader) = (Vec::new(), None);
         if let Some(replica) = self.0.replicas.get(group) {

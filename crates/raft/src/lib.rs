@@ -67,8 +67,8 @@ pub use state::StateHash;
 pub use steps::{AnswerSender, Applied, Frozen, KeyChange, Pair, Step};
 pub use transport::{Caller, Channel, Identity, PeerState, PeerStatus, Progress, TrackedChannel};
 
-/// A boxed future. Public functions return it instead of being `async`, so that the future is compiled only in this crate. Every
-/// crate that awaits an `async fn` compiles it again, along with all the openraft code that it reaches.
+/// A boxed future. Public functions return it instead of being `async`, so that their code is compiled only in this crate. An
+/// `async fn` would be compiled again in every crate that awaits it, along with all the openraft code that it calls.
 pub type Later<'a, T> = std::pin::Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
 /// The generated records and calls of `proto/raft.proto`. Only the codec and the transport see them.

@@ -30,7 +30,7 @@ pub enum GroupRefusal {
     TooLong {
         /// The proposal's size in bytes.
         bytes: usize,
-        /// The limit in bytes.
+        /// The maximum size of a proposal, in bytes.
         max: usize,
     },
     /// The group's membership does not allow the request; the string says why.

@@ -51,7 +51,7 @@ pub enum BadHeader {
     Damaged(&'static str),
     /// The header is intact, and belongs to another data directory.
     Foreign,
-    /// The header is intact, but has this newer format version.
+    /// The header is intact, but its format is too new for this program. Holds the header's format version.
     Newer(u32),
 }
 
@@ -147,7 +147,7 @@ fn check_version(header: &[u8; HEADER_BYTES]) -> Result<(), BadHeader> {
     }
 }
 
-/// Refuses the directory if any of its segments has a later format.
+/// Fails if any segment in `dir` has a newer format than this program can read.
 pub fn check_formats(dir: &Path) -> Result<(), SegmentError> {
     for number in list(dir)? {
         let (path, mut header) = (path(dir, number), [0; HEADER_BYTES]);

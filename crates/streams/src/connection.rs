@@ -48,7 +48,7 @@ pub use terms::{Entrance, LookUp, Terms};
 /// Timeout for writing the stream machine's own output, such as stream features and SASL replies.
 const WRITE_MAX: Duration = Duration::from_secs(10);
 
-/// A client's socket, in plaintext or with TLS. The latter is boxed, so that an idle plaintext connection stays small.
+/// A client's socket, in plaintext or with TLS. The TLS stream is boxed, so that an idle plaintext connection stays small.
 type Io = Either<TcpStream, Box<TlsStream<TcpStream>>>;
 
 pub async fn serve(tcp: TcpStream, client: impl Into<RemoteEnd>, terms: Arc<Terms>) {
@@ -259,7 +259,7 @@ impl Connection {
             if let Some(pause) = pause {
                 sleep_until(pause).await;
             }
-            // The read has priority, so that a client counts as silent only if no byte is waiting.
+            // Poll the read before the timers, so that a client whose bytes are waiting in the socket never counts as silent.
             tokio::select! {
                 biased;
                 read = read(&mut self.io, &mut self.stream, &mut self.actions) => read.map(Woken::Read),

@@ -10,7 +10,7 @@ use httparse::{EMPTY_HEADER, Request, Status};
 const PATH: &str = "/xmpp-websocket";
 const RELATION: &str = "urn:xmpp:alt-connections:websocket";
 
-/// The maximum size of a request. It is generous, because browsers send the cookies of the whole domain.
+/// The maximum size of an HTTP request's head. It is generous, because browsers send the cookies of the whole domain.
 const HEAD_BYTES_MAX: usize = 16 * 1024;
 
 /// The maximum number of header fields in a request. Each proxy adds some.
@@ -87,7 +87,7 @@ fn url_at_host(request: &Request, is_secure: bool) -> Option<String> {
     Some(format!("{}://{host}{PATH}", if is_secure { "wss" } else { "ws" }))
 }
 
-/// The discovery document. CORS lets pages of any origin read it (XEP-0156 §3).
+/// The `host-meta` document, which tells clients the WebSocket URL. CORS lets pages of any origin read it (XEP-0156 §3).
 fn host_meta(url: &str, is_json: bool) -> Response {
     let (kind, body) = if is_json {
         ("application/json", format!(r#"{{"links":[{{"rel":"{RELATION}","href":"{url}"}}]}}"#))

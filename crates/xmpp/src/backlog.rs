@@ -62,7 +62,7 @@ impl Outgoing {
 pub struct Amount {
     /// The number of stanzas.
     pub stanzas: usize,
-    /// Their total size on the wire.
+    /// The total size of the stanzas on the wire, in bytes.
     pub bytes: usize,
 }
 
@@ -97,7 +97,7 @@ pub struct Excerpt {
 }
 
 impl Excerpt {
-    /// Applies the changes in `next`, the excerpt that follows this one.
+    /// Updates this copy of a backlog with `next`, which holds the changes made since.
     pub fn apply(&mut self, next: Excerpt) {
         self.stanzas.extend(next.stanzas);
         self.times.extend(next.times);
@@ -114,7 +114,7 @@ impl Excerpt {
         next.held.into_iter().for_each(|presence| client_state::keep_newest(&mut self.held, presence));
     }
 
-    /// The stanzas with their times.
+    /// The stanzas, each with the time at which it was sent; zero if that time is unknown.
     pub fn dated(&self) -> impl Iterator<Item = (&Outgoing, Timestamp)> {
         self.stanzas.iter().zip(self.times.iter().copied().chain(std::iter::repeat(Timestamp::default())))
     }
@@ -125,7 +125,7 @@ impl Excerpt {
     }
 }
 
-/// The stanzas that a client may not have received yet. Numbering starts when stream management is enabled.
+/// The stanzas that a client may not have received yet. They are numbered from the moment that stream management is enabled.
 #[derive(Debug)]
 pub struct Backlog {
     stanzas: VecDeque<(Outgoing, Timestamp)>,
@@ -133,9 +133,9 @@ pub struct Backlog {
     last_capacity: u16,
     before: u64,
     written: u64,
-    /// The highest count that the client has acknowledged.
+    /// The highest stanza count (`h` of XEP-0198) that the client has acknowledged.
     acknowledged: u64,
-    /// Stanzas after this number must not be written yet.
+    /// Stanzas with a higher sequence number than this must not be written to the client yet.
     released: u64,
     /// For a session from another node: the number of the last stanza that may be written before the client has sent data to this
     /// node. `u64::MAX` means no limit. [`Backlog::of`] gives the reason.
@@ -261,12 +261,12 @@ impl Backlog {
         self.is_counted
     }
 
-    /// Makes stanzas that are queued from now on wait for `release`.
+    /// Withholds all stanzas that are queued from now on: they are not written to the client until `release` allows it.
     pub fn withhold(&mut self) {
         self.released = self.released.min(self.end());
     }
 
-    /// Allows the stanzas up to the number `end` to be written.
+    /// Allows the stanzas with sequence numbers up to `end` to be written to the client.
     pub fn release(&mut self, end: u64) {
         self.released = self.released.max(end);
     }
@@ -303,13 +303,13 @@ impl Backlog {
         Amount { stanzas: (self.written - self.before) as usize, bytes: self.written_bytes }
     }
 
-    /// How many stanzas have been written, and the number up to which they may be written.
+    /// Returns two sequence numbers: that of the last stanza written, and that of the last stanza that may be written now.
     pub fn progress(&self) -> (u64, u64) {
         (self.written, self.released.min(self.proven).min(self.end()))
     }
 
-    /// Takes the next stanza to write. Keeps at most `kept_max` written stanzas and discards older ones. The client then stays
-    /// connected, but cannot resume from before the discarded stanzas.
+    /// Takes the next stanza to write. The backlog keeps at most `kept_max` written stanzas for a resumption, and discards older
+    /// ones. Discarding does not disconnect the client, but a client that lacks a discarded stanza cannot resume.
     pub fn write_next(&mut self, kept_max: Amount) -> Option<Cow<'_, Outgoing>> {
         if self.written >= self.released.min(self.proven) {
             return None;
@@ -362,7 +362,7 @@ impl Backlog {
         Ok(())
     }
 
-    /// An excerpt of the entire backlog.
+    /// A full copy of the backlog.
     pub fn whole(&self) -> Excerpt {
         let held = self.held_back.iter().flat_map(|held_back| held_back.presences().to_vec()).collect();
         let (stanzas, times) = self.stanzas.iter().cloned().unzip();
@@ -393,7 +393,7 @@ impl Backlog {
     fn append(&mut self, outgoing: Outgoing, time: Timestamp) {
         self.waiting_bytes += outgoing.len_with(self.to_len);
         if self.stanzas.len() == IDLE_STANZAS_MAX {
-            // A busy room will probably fill the queue as far as last time. One allocation is much cheaper than repeated growth.
+            // The queue will probably grow as long as last time. Reserving that capacity at once is cheaper than repeated growth.
             self.stanzas.reserve(usize::from(std::mem::take(&mut self.last_capacity)).saturating_sub(IDLE_STANZAS_MAX));
         }
         self.stanzas.push_back((outgoing, time));

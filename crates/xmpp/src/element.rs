@@ -19,7 +19,7 @@ pub struct Element {
 /// An attribute; most have no namespace.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Attribute {
-    /// The local name.
+    /// The attribute's name, without a prefix.
     pub name: CompactString,
     /// The namespace of a prefixed attribute, such as `xml:lang`.
     pub namespace: Option<Cow<'static, str>>,
@@ -42,7 +42,7 @@ impl Element {
         Element { name: name.into(), namespace: ns::intern(namespace), attributes: Vec::new(), children: Vec::new() }
     }
 
-    /// The local name.
+    /// The element's name, without a prefix.
     pub fn name(&self) -> &str {
         &self.name
     }
@@ -67,7 +67,7 @@ impl Element {
         self.attributes.iter().find(|a| a.namespace.is_none() && a.name == name).map(|a| a.value.as_str())
     }
 
-    /// `xml:lang`.
+    /// The value of the element's `xml:lang` attribute.
     pub fn lang(&self) -> Option<&str> {
         self.attributes.iter().find(|a| a.namespace.as_deref() == Some(ns::XML) && a.name == "lang").map(|a| a.value.as_str())
     }
@@ -95,7 +95,7 @@ impl Element {
         self
     }
 
-    /// Like `with`, but does nothing if `value` is `None`.
+    /// Sets an attribute if `value` is `Some`, and returns the element.
     #[must_use]
     pub fn with_some(self, name: &str, value: Option<&str>) -> Element {
         match value {

@@ -22,12 +22,12 @@ enum Unit {
     Items(&'static str),
 }
 
-/// The error for a value that exceeds a limit. Its message names the value and the limit, but does not quote the value.
+/// The error for a value that exceeds a limit. The message says what is too long and gives the limit, but quotes no content.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct TooLong(Limit);
 
 impl Limit {
-    /// A limit in characters, for human text, so that all writing systems get the same length.
+    /// A limit in characters, for human text. A limit in bytes would allow less text in some writing systems than in others.
     pub const fn chars(what: &'static str, max: usize) -> Limit {
         Limit { what, max, unit: Unit::Chars }
     }
@@ -47,7 +47,7 @@ impl Limit {
         Limit { what, max, unit: Unit::Items(items) }
     }
 
-    /// The greatest length that passes.
+    /// The maximum allowed length.
     pub const fn max(self) -> usize {
         self.max
     }

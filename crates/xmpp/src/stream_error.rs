@@ -17,7 +17,7 @@ macro_rules! conditions {
             /// All conditions, in the order of the standard.
             pub const ALL: &[StreamCondition] = &[$(StreamCondition::$name,)*];
 
-            /// The element's name.
+            /// The name of the condition's XML element.
             pub fn as_str(self) -> &'static str {
                 match self {
                     $(StreamCondition::$name => $element,)*

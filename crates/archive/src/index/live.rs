@@ -13,7 +13,7 @@ use crate::segment_file::{HEADER_BYTES, Scan};
 #[derive(Debug, Clone)]
 pub struct Live {
     pub owners: BTreeMap<u64, Vec<IndexEntry>>,
-    /// The `hash` field is not set here; `summary()` computes it from `heads`.
+    /// The segment's summary, with its `hash` unset. `summary()` takes the hash from `heads`, a digest of the record headers.
     summary: SegmentSummary,
     heads: Sha256,
 }

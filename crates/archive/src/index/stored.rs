@@ -188,11 +188,11 @@ impl<'a> Rows<'a> {
         Ok(Owner { owner: long(row, 0), first: word(row, 8), count: word(row, 12) })
     }
 
-    /// Reads and verifies a row. Returns it without its checksum.
+    /// Reads a row of the index file, and verifies its checksum. Returns the row without the checksum.
     fn row(&mut self, offset: u64, length: usize, number: u64) -> io::Result<&[u8]> {
         let end = offset + length as u64;
         if offset < self.window_at || end > self.window_at + self.window.len() as u64 {
-            // Centre the window on the row, because queries page in both directions.
+            // Buffer the bytes both before and after the row, because queries page in both directions.
             self.window_at = offset.saturating_sub(WINDOW_BYTES as u64 / 2);
             self.window = self.file.read(self.window_at, WINDOW_BYTES)?;
         }

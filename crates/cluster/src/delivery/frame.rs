@@ -13,11 +13,11 @@ use crate::incarnation::Incarnation;
 /// frame encodes it.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct Frame {
-    /// The index of the entry; `None` for answers and stanzas that are not logged.
+    /// The log index of the frame's entry; `None` if the frame has only answers and stanzas that are not logged.
     pub index: Option<u64>,
     /// When the home decided the entry; zero if nothing is logged.
     pub time: Timestamp,
-    /// The events in rooms, in the order of sending.
+    /// The frame's effects, grouped by room, in the order in which the edge sends them.
     pub sections: Vec<Section>,
     /// Stanzas and notices for single sessions, outside of rooms.
     pub direct: Vec<Direct>,
@@ -35,21 +35,21 @@ pub struct Frame {
 /// The session that made a request, and its attachment.
 pub type Asker<'a> = (&'a Session, Attachment);
 
-/// The events in one room.
+/// The part of a frame that concerns one room.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Section {
-    /// The room.
+    /// The JID of the room in which the effects happen.
     pub room: BareJid,
     /// The effects, in the order of sending.
     pub effects: Vec<Routed>,
-    /// The seats before the effects; `None` if the effects change no seat.
+    /// The room's seats before `effects` are applied; `None` if no effect changes a seat.
     pub before: Option<Seated>,
 }
 
 /// An effect, with the routing information that was valid when its entry was applied.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Routed {
-    /// The effect.
+    /// The seat change to apply, or the stanza to deliver.
     pub effect: Effect,
     /// The views of the stanza that its receivers need.
     pub views: ViewSet,
@@ -62,9 +62,9 @@ pub struct Routed {
 pub enum Direct {
     /// A complete stanza, including its `to` attribute.
     Stanza {
-        /// The receiver.
+        /// The session that receives the stanza.
         session: Session,
-        /// The receiver's node.
+        /// The id of the node that has the receiving session.
         node: u32,
         /// The stanza's XML.
         bytes: Vec<u8>,
@@ -75,9 +75,9 @@ pub enum Direct {
     Ended(Session),
     /// The session has moved to another node.
     Moved {
-        /// The session.
+        /// The session that has moved to another node.
         session: Session,
-        /// How often it has moved.
+        /// How many times the session has moved between nodes.
         moves: u32,
     },
 }
@@ -100,8 +100,8 @@ impl Frame {
         Frame { index: Some(index), time, ..Frame::default() }
     }
 
-    /// Adds the effects of an entry in a room. Seat changes are applied to `seats`, which determine the receivers of each stanza.
-    /// `asker` is the session that requested the change; it can receive replies without a seat.
+    /// Adds the effects that an entry has in `room`, and applies their seat changes to `seats`. The receivers of each stanza are
+    /// looked up in `seats`. `asker` is the session that requested the change; it can receive replies without a seat.
     pub fn add(
         &mut self,
         room: BareJid,
@@ -165,7 +165,7 @@ impl Frame {
         self.concern(attachment);
     }
 
-    /// Adds the answer to the request that led to an entry.
+    /// Adds the answer `Done` for `origin`, the request that caused a log entry.
     pub fn answer_origin(&mut self, origin: &Origin) {
         self.answer(origin.session.id, origin.number, Verdict::Done, origin.attachment);
     }

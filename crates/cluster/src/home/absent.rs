@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 /// The nodes that were declared dead but may return, each with the end of its grace period in the home's monotonic milliseconds.
 #[derive(Debug, Default)]
 pub(super) struct Absent {
-    /// The deadline is `None` until the next tick sets it.
+    /// When the grace period of each dead node ends, by node id. A new entry is `None` until the next `tick` sets the time.
     until: BTreeMap<u32, Option<u64>>,
 }
 

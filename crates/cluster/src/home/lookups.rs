@@ -20,7 +20,7 @@ const LOOKUP_MS_MAX: u64 = 3_000;
 /// A search for a message that is being retracted, and for its corrections. The home's node runs it on the archive files.
 #[derive(Clone, PartialEq, Debug)]
 pub struct LookingUp {
-    /// What to look up.
+    /// Identifies the message to find in the archive.
     pub lookup: Box<Lookup>,
     session: u64,
     number: u64,

@@ -41,7 +41,7 @@ impl Home {
         self.done(asking, out);
     }
 
-    /// Redirects an IQ to a connected session of the same nick, if the room has chosen a parked one.
+    /// If the room has addressed an IQ to a parked session, readdresses it to a connected session with the same nick.
     pub(super) fn redirected(&self, shard: &Shard, (room, stanza): (&BareJid, &Stanza), chosen: &RelayedIq) -> Option<RelayedIq> {
         let Stanza::Iq(iq) = stanza else { return None };
         self.speculative_room(shard, room).redirected(iq, chosen, |session| self.parked.contains_key(&session.id))

@@ -10,27 +10,27 @@ use conclave_xmpp::{Attachment, BareJid, Encoded, FullJid, Session};
 /// The maximum number of unanswered IQs to one session in one room. If another arrives, the sender of the oldest gets an error.
 const OPEN_MAX: usize = 64;
 
-/// The open IQs, by room and addressee. Rooms and addressees without open IQs have no entry.
+/// The IQs between occupants that await a reply, by room and addressee. Empty entries are removed.
 #[derive(Debug, Default)]
 pub struct RelayedIqs {
     open: BTreeMap<BareJid, BTreeMap<FullJid, VecDeque<Question>>>,
 }
 
-/// An open IQ, with the number of the request that carried it.
+/// A relayed IQ that awaits its reply, with the sequence number of the request that carried it.
 #[derive(Debug)]
 struct Question {
     iq: RelayedIq,
     number: u64,
-    /// The attachment of the session that asked.
+    /// The attachment of the session that sent the IQ.
     at: Attachment,
 }
 
 /// A relayed IQ that was answered or has failed.
 #[derive(PartialEq, Debug)]
 pub struct Settled {
-    /// The session that asked.
+    /// The session that sent the IQ.
     pub asker: Session,
-    /// The attachment of that session.
+    /// The attachment of the session that sent the IQ.
     pub at: Attachment,
     /// The number of the request in which `asker` sent the IQ.
     pub number: u64,
@@ -75,7 +75,7 @@ impl RelayedIqs {
         rooms.iter().flat_map(|room| self.settle(room, |asked| is_there(room, asked))).collect()
     }
 
-    /// After a room has changed, fails the IQs to sessions that have left it or are detached.
+    /// Fails the unanswered IQs whose addressee has left `room` or is detached. `is_there` returns false for those sessions.
     pub fn changed(&mut self, room: &BareJid, is_there: impl Fn(&Session) -> bool) -> Vec<Settled> {
         self.settle(room, |asked| !is_there(asked))
     }
@@ -87,7 +87,7 @@ impl RelayedIqs {
         lost.map(unanswered).collect()
     }
 
-    /// Removes and returns the IQs to `asked` that match `is_so`.
+    /// Removes and returns the unanswered IQs that are addressed to `asked` and satisfy the predicate `is_so`.
     fn take(&mut self, room: &BareJid, asked: &FullJid, is_so: impl FnMut(&Question) -> bool) -> Vec<Question> {
         let Some(of_room) = self.open.get_mut(room) else { return Vec::new() };
         let Some(open) = of_room.get_mut(asked) else { return Vec::new() };

@@ -2,16 +2,16 @@
 
 use conclave_xmpp::{Condition, ErrorKind, StanzaError};
 
-/// The refusals since the node last collected the counts, by reason.
+/// How many requests the home has refused, by reason, since the node last collected these counts for its metrics.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct RefusalCounts {
-    /// The room or the service is at capacity.
+    /// Requests refused because the room or the service was at capacity.
     pub full: u64,
-    /// The room's rate limit is exceeded.
+    /// Requests refused because they exceeded the room's rate limit.
     pub pace: u64,
-    /// The stanza, or the entry that it would cause, is too large.
+    /// Requests refused because the stanza, or the log entry for it, was too large.
     pub size: u64,
-    /// The disk of a replica is full.
+    /// Requests refused because the disk of a replica was full.
     pub disk: u64,
 }
 

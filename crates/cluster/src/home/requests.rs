@@ -44,7 +44,7 @@ impl Home {
         match judged.decide(&conclave_muc::RoomRequest { revisions, ..request.as_room_request(at, stanza.clone()) }, &at_entry) {
             Ok(Outcome::Send(_)) if is_delivered => self.done(asking, out),
 
-            // A late retry: a later request of the session is already logged.
+            // This is a retry, and a newer request of the session is already logged. Executing it now would reorder the two.
             Ok(Outcome::Log(change) | Outcome::Letters { first: Some(change), .. }) if self.is_overtaken(shard, request) => {
                 self.decline(room, &change, stanza, asking, out);
             }
@@ -170,8 +170,8 @@ impl Home {
         self.done(asking, out);
     }
 
-    /// Sends a stanza to the receiver's currently bound sessions. It is logged, so it arrives exactly once even if connections
-    /// break. A bare chat state (such as "typing") is relayed without the log.
+    /// Sends a stanza to the currently bound sessions of `to`. The stanza goes through the log, so it arrives exactly once even
+    /// if connections break. A bare chat state (such as "typing") is relayed without the log.
     pub(super) fn ask_user(
         &mut self,
         shard: &Shard,
@@ -252,10 +252,10 @@ impl Home {
         }
     }
 
-    /// Asks the nodes of these sessions to end them. The sessions then leave their rooms and unbind in the usual way.
+    /// Tells the node of each of `sessions` to end that session. The session then leaves its rooms and unbinds by itself.
     pub(super) fn end_sessions(&mut self, shard: &Shard, sessions: &[Session], asking: Asking<'_>, out: &mut Vec<HomeOutput>) {
         let bound = sessions.iter().filter_map(|session| shard.sessions.get(session));
-        // A detached session has no node to ask, so the home unbinds it here.
+        // A detached session has no node that could end it, so the home unbinds it directly.
         for waiting in bound.clone().filter(|bound| bound.is_detached()) {
             let change = SessionChange::Unbound { session: waiting.session.clone() };
             self.change_sessions(shard, None, change, out);

@@ -18,7 +18,7 @@ use crate::delivery::request::Request;
 /// message that another session did read.
 const REMEMBERED_MAX: usize = 4096;
 
-/// The most recent private messages to shared nicks in all rooms of the shard, oldest first.
+/// The shard's most recent private messages to nicks that several sessions share, oldest first.
 #[derive(Debug, Default)]
 pub(super) struct SharedWhispers(VecDeque<Whisper>);
 
@@ -33,7 +33,7 @@ struct Whisper {
 #[derive(Debug)]
 struct Receiver {
     session: u64,
-    /// The number of the request by which the session has bounced the message.
+    /// If this session has bounced the private message: the sequence number of the request that carried the bounce.
     bounced_by: Option<u64>,
 }
 
@@ -73,8 +73,8 @@ impl SharedWhispers {
     }
 }
 
-/// The sender and id of the private message that `stanza` bounces. Only `service-unavailable` is a bounce; any other error comes
-/// from a client that received the message.
+/// If `stanza` is the bounce of a private message, returns that message's sender and id. Only `service-unavailable` counts as a
+/// bounce; any other error comes from a client that did receive the message.
 fn bounced(stanza: &Stanza) -> Option<(Nick, Option<&str>)> {
     let Stanza::Message(Message { kind: MessageKind::Error, head, payloads }) = stanza else { return None };
     let error = payloads.iter().find(|payload| payload.is("error", ns::CLIENT))?;

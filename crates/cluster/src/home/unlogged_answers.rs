@@ -11,11 +11,11 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 /// enough: an edge retries only right after it subscribes.
 const ANSWERS_MAX: usize = 4096;
 
-/// The answered requests of each edge, by node id.
+/// The requests that the home has answered without a log entry, by the node id of their edge.
 #[derive(Debug, Default)]
 pub struct UnloggedAnswers(BTreeMap<u32, Edge>);
 
-/// The answered requests of one edge, as session id and request number.
+/// The requests of one edge that the home has answered without a log entry, as pairs of session id and request number.
 #[derive(Debug, Default)]
 struct Edge {
     known: BTreeSet<(u64, u64)>,
@@ -36,7 +36,7 @@ impl UnloggedAnswers {
         }
     }
 
-    /// Whether the answer was sent on the node's current stream.
+    /// Whether the home has answered request `number` of `session` on its current stream to the edge on `node`.
     pub fn has(&self, node: u32, session: u64, number: u64) -> bool {
         self.0.get(&node).is_some_and(|edge| edge.known.contains(&(session, number)))
     }

@@ -14,7 +14,7 @@ pub type News = BTreeMap<u64, Option<Encoded>>;
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Questions {
     open: BTreeMap<u64, Encoded>,
-    /// The changes since the last journal update.
+    /// The changes to `open` that have not been sent to the standby yet.
     untold: News,
 }
 
@@ -33,20 +33,20 @@ impl Questions {
 
     /// Records that the reply to an IQ was sent to the session.
     pub fn settle(&mut self, number: u64) {
-        // If the standby never learned of the IQ, it need not learn of the reply.
+        // If the IQ is still in `untold`, the standby never learned of it, and need not be told that it was answered.
         if self.open.remove(&number).is_some() && self.untold.remove(&number).is_none() {
             self.untold.insert(number, None);
         }
     }
 
-    /// Closes all open IQs. Returns their errors, oldest first.
+    /// Gives up on all unanswered IQs. Returns the error reply that the client must get for each, oldest first.
     pub fn give_up(&mut self) -> Vec<Encoded> {
         let open = self.open.clone();
         open.keys().for_each(|number| self.settle(*number));
         open.into_values().collect()
     }
 
-    /// Takes the changes since the last call, or returns all open IQs if `is_whole`.
+    /// Takes the changes to the set of unanswered IQs since the last call. With `is_whole`, returns the entire set instead.
     pub fn news(&mut self, is_whole: bool) -> News {
         let untold = std::mem::take(&mut self.untold);
         if is_whole { self.open.iter().map(|(number, error)| (*number, Some(error.clone()))).collect() } else { untold }

@@ -9,9 +9,9 @@ use std::collections::BTreeMap;
 /// What a new node tells others about itself.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Newcomer {
-    /// A random id of this process, by which the node recognises itself among the seeds.
+    /// A random id of this process. If a seed replies with the same id, the node knows that it is that seed itself.
     pub id: Vec<u8>,
-    /// Where others will reach the node, `host:port`.
+    /// The address at which other nodes will reach this node, as `host:port`.
     pub peer: String,
     /// The seed addresses in the node's settings.
     pub seeds: Vec<String>,
@@ -53,7 +53,7 @@ pub enum FormationStep {
 /// A new node that looks for its cluster.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Forming {
-    /// The node itself.
+    /// What this node tells the seeds about itself.
     pub me: Newcomer,
     /// If set, the node joins only the cluster of this name, and never creates one.
     pub cluster: Option<String>,
@@ -99,7 +99,7 @@ impl Forming {
         Some(FormationStep::Enter(seed.clone()))
     }
 
-    /// Checks that this node may create the cluster, which requires every seed to be new. An error gives the reason to wait.
+    /// Checks that this node may create the cluster. For that, every seed must be a new node. `Err` says what to wait for.
     fn found(&self, answers: &BTreeMap<String, SeedReply>) -> Result<(), String> {
         if let Some(cluster) = &self.cluster {
             return Err(format!("for a member of the cluster {cluster}, which `cluster` names; no seed is a member"));

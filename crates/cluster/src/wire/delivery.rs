@@ -44,7 +44,7 @@ pub enum ToHome {
 /// The first message on an edge's stream.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Subscribe {
-    /// The shard.
+    /// The shard to which the edge subscribes.
     pub shard: u16,
     /// The number of the edge's incarnation.
     pub incarnation: u32,
@@ -63,11 +63,11 @@ pub struct Subscribe {
 /// A message from a replica to an edge.
 #[derive(Clone, PartialEq, Debug)]
 pub enum ToEdge {
-    /// A frame.
+    /// The next frame for the edge, with the index of the previous one.
     Frame {
         /// The index of the previous frame for this edge.
         previous: u64,
-        /// The frame.
+        /// The frame to deliver. Several edges may share it.
         frame: Arc<SharedFrame>,
     },
     /// The subscription is accepted.
@@ -164,7 +164,7 @@ impl ToEdge {
     }
 }
 
-/// Builds a `ToEdge` message from one edge's `previous` index and a frame that was encoded once for several edges.
+/// Encodes a `ToEdge::Frame`. `frame` is already encoded; `previous` is the index of the receiving edge's previous frame.
 fn with_previous(previous: u64, frame: &[u8]) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(frame.len() + 24);
     encode_key(1, WireType::Varint, &mut bytes);
@@ -275,7 +275,7 @@ fn encode_request(request: &Request) -> proto::Request {
         RequestKind::VCardOf(account) => To::VcardOf(account.to_string()),
         RequestKind::SetVCard(vcard) => To::SetVcard(card(vcard.as_ref())),
         RequestKind::RoomPage(query) => To::RoomPage(listings::encode_query(query)),
-        // No edge sends this; only the decoder produces it.
+        // No edge sends `Unreadable`; only the decoder produces it. The value here is just a placeholder.
         RequestKind::Unreadable => To::User(Default::default()),
         RequestKind::Rooms(room) => To::Rooms(room.as_ref().map(ToString::to_string).unwrap_or_default()),
         RequestKind::Search(Search::Of(account)) => To::RoomsOf(account.to_string()),
@@ -305,7 +305,7 @@ fn decode_request(request: proto::Request) -> Decoded<Request> {
     Ok(Request { session, generation: request.generation, number: request.number, floor: request.floor, ask })
 }
 
-/// Attachments are left at their default here. Edges do not send them; the home derives them from the connection.
+/// Decodes a request, with default values for its attachments. Edges send none; the home derives them from the connection.
 fn decode_ask(ask: proto::request::Ask, session: &Session) -> Decoded<RequestKind> {
     use proto::request::Ask as From;
     let at = Attachment::default();

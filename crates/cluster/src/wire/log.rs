@@ -74,7 +74,7 @@ pub fn encode(entry: &ShardEntry, level: u32) -> Vec<u8> {
     .encode_to_vec()
 }
 
-/// The change as replicas will decode it at this feature level: without the fields of later levels.
+/// Returns `change` as replicas will decode it from the log at feature level `level`. Fields of higher levels are dropped.
 pub(crate) fn as_logged(change: Change, level: u32) -> Change {
     if level >= FEATURE_LEVEL {
         return change;

@@ -27,7 +27,7 @@ pub(crate) fn field(existing: &Existing, now: Timestamp) -> Option<Field> {
     })
 }
 
-/// The average over the last day. If the history no longer covers a whole day, the period starts at its oldest message.
+/// The room's messages per hour over the last day. If the history is full and covers less than a day, uses that shorter period.
 fn per_hour(existing: &Existing, now: Timestamp) -> f64 {
     let day_ago = now.minus(COUNTED_MS);
     let oldest = existing.history.peek().filter(|_| history::is_full(existing));

@@ -21,8 +21,8 @@ use crate::room::{Existing, Outcome, Room};
 /// The feature level since which rooms have archives.
 pub const SINCE_LEVEL: u32 = 4;
 
-/// The default and the maximum page size, in messages. A screen shows a few dozen, while programs that copy a whole archive want
-/// large pages.
+/// The default and the maximum number of messages on a page of an archive query. The default suits a chat client's screen; the
+/// maximum suits programs that copy a whole archive.
 const PAGE_DEFAULT: usize = 50;
 const PAGE_MAX: usize = 250;
 
@@ -79,7 +79,7 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     Ok(Outcome::Send(stanzas.into_iter().map(|stanza| Effect::answer(&request.session, stanza)).collect()))
 }
 
-/// The fields of a query that take one value.
+/// The single-valued form fields of an archive query, each as its `var`, type and label.
 const FILTERS: [(&str, FieldKind, &str); 5] = [
     ("with", FieldKind::JidSingle, "Only messages from this sender"),
     ("start", FieldKind::TextSingle, "Not before this time"),
@@ -88,7 +88,7 @@ const FILTERS: [(&str, FieldKind, &str); 5] = [
     ("after-id", FieldKind::TextSingle, "Only after the message with this id"),
 ];
 
-/// The form with all fields that the archive knows. §4.1.5: `ids` is a list that takes any value (XEP-0122).
+/// The form that lists all filters of an archive query. XEP-0313 §4.1.5: `ids` is a list that takes any value (XEP-0122).
 fn offered() -> Element {
     let fields = FILTERS.map(|(var, kind, label)| Field::multi(kind, var, []).label(label));
     let form = fields.into_iter().fold(DataForm::new(FormKind::Form, ns::MAM), DataForm::field);
@@ -197,7 +197,7 @@ impl Room {
         self.existing.as_deref()?.archive
     }
 
-    /// Does the same as [`Room::apply`], and adds the changes of the archive to `archived`.
+    /// Applies `entry` with [`Room::apply`], and appends the resulting changes to the archive to `archived`.
     pub fn apply_and_archive(&mut self, entry: &Entry, archived: &mut Vec<Archived>) -> Vec<Effect> {
         let (archive, tombstones) = (self.archive(), retraction::tombstones(self, entry));
         let effects = self.apply(entry);
@@ -245,7 +245,7 @@ impl Room {
         kept
     }
 
-    /// Whether the room has archiving enabled and a history, but no archive yet.
+    /// Whether the room has no archive yet, although archiving is enabled and its history has messages.
     pub fn lacks_archive(&self) -> bool {
         let existing = self.existing.as_deref();
         existing.is_some_and(|existing| existing.archive.is_none() && existing.config.archiving && !existing.history.is_empty())

@@ -21,30 +21,30 @@ const KEPT_MAX: usize = 200;
 /// One moderation action.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Moderated {
-    /// Its sequence number in this room, starting at 1.
+    /// The action's sequence number in the room's moderation log, starting at 1.
     pub number: u64,
-    /// When it was decided.
+    /// When the room decided the moderation action.
     pub time: Timestamp,
     /// The moderator or admin who acted.
     pub actor: Actor,
-    /// The account or the domain that it concerns.
+    /// The account or domain whose role or affiliation changed.
     pub jid: BareJid,
     /// The nick of the occupant whose role changed.
     pub nick: Option<Nick>,
     /// The new role or affiliation.
     pub given: Granted,
-    /// The reason.
+    /// The reason that the moderator or admin gave.
     pub reason: Option<String>,
     /// When a timed ban or mute expires.
     pub until: Option<Timestamp>,
 }
 
-/// What the target of the action was given.
+/// The role or affiliation that a moderation action assigned.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Granted {
-    /// A role; `None` is a kick.
+    /// A new role. `Role::None` means that the occupant was kicked.
     Role(Role),
-    /// An affiliation; `Outcast` is a ban.
+    /// A new affiliation. `Affiliation::Outcast` means a ban.
     Affiliation(Affiliation),
 }
 
@@ -61,7 +61,7 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
 }
 
 impl Moderated {
-    /// The number as fixed-width hexadecimal, so that ids sort chronologically.
+    /// The action's id: its sequence number in fixed-width hexadecimal, so that ids sort chronologically.
     pub fn id(&self) -> String {
         format!("{:016x}", self.number)
     }
@@ -112,7 +112,7 @@ pub(crate) fn apply(room: &mut Room, moderation: &Moderation, entry: &Entry) -> 
     effects
 }
 
-/// The moderation log's record for an item; `None` if the item changes nothing, as is common in submitted lists (§9.8).
+/// The moderation log's record for `item`; `None` if `item` changes nothing. Clients often resubmit unchanged items (§9.8).
 fn news(existing: &Existing, item: &Item, begin: impl FnOnce(BareJid, Granted) -> Moderated) -> Option<Moderated> {
     match item {
         Item::Role { nick, role, reason, mute } => {

@@ -50,7 +50,7 @@ fn list(iq: &RoomIq) -> Result<Vec<Element>, Refusal> {
     Ok(lists?.into_iter().flatten().collect())
 }
 
-/// Refuses the request if older nodes could not read its log entry.
+/// Refuses the request if the cluster's feature level is too low: older nodes could not read the request's log entry.
 pub(crate) fn check_level(context: &Context) -> Result<(), Refusal> {
     context.check_level(SINCE)
 }

@@ -1,4 +1,4 @@
-//! §7.2.9, rooms that are full.
+//! XEP-0045 §7.2.9: the limit on the number of occupants in a room.
 
 use conclave_xmpp::{BareJid, Condition, ErrorKind, Field, FieldKind, Nick};
 

@@ -1,4 +1,4 @@
-//! §7.2.6, rooms for members only.
+//! XEP-0045 §7.2.6: members-only rooms.
 
 use std::sync::Arc;
 
@@ -87,7 +87,7 @@ pub(crate) fn strangers(existing: &Existing, config: &RoomConfig, service: &Serv
     existing.occupants.values().filter(stranger).map(|occupant| occupant.nick.clone()).collect()
 }
 
-/// Removes these occupants with status 322.
+/// Removes the occupants `nicks` from the room, with status 322 (the room has become members-only).
 pub(crate) fn remove(room: &BareJid, existing: &mut Existing, nicks: &[Nick]) -> Vec<Effect> {
     let leaving: Vec<_> = nicks.iter().filter_map(|nick| existing.occupants.get(nick)).cloned().collect();
     let remove = |occupant: &Arc<Occupant>| {

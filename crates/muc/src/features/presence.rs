@@ -1,4 +1,4 @@
-//! §7.7, the presence of an occupant, and the presences that each viewer may see (§7.2.2-7.2.4).
+//! XEP-0045 §7.7: changes of an occupant's presence. Also decides which presences each occupant may see (§7.2.2-7.2.4).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -69,7 +69,7 @@ pub(crate) const BROADCAST: ConfigField = ConfigField {
 pub(crate) fn decide(room: &Room, stanza: &Presence, request: &RoomRequest, context: &Context) -> Result<Outcome, Refusal> {
     let (existing, occupant) = room.must_be_occupant(&request.session)?;
     let nick: Nick = match addressed_nick(stanza.head.to.as_ref())? {
-        // As on the first join, the room may enforce the occupant's reserved nick.
+        // This presence is a rejoin. As on the first join, the room may enforce the occupant's reserved nick.
         Some(nick) if join::is_asked_for(stanza) => nickname::admitted(existing, &occupant.jid, &nick),
         Some(nick) => nickname::as_read(existing, &occupant.jid, &nick),
         None => occupant.nick.clone(),

@@ -31,8 +31,8 @@ pub(crate) fn fields(existing: &Existing, context: &Context) -> Vec<Field> {
     vec![field(ADMINS_VAR, "Admins of the room", Affiliation::Admin), field(OWNERS_VAR, "Owners of the room", Affiliation::Owner)]
 }
 
-/// The affiliation changes that turn the current lists into the submitted ones; `None` if the lists are equal. They are checked
-/// like the items of an admin request.
+/// The affiliation changes that make the room's owners and admins match the lists in `form`; `None` if they match already. The
+/// changes are checked like the items of a `muc#admin` request.
 pub(crate) fn decide(iq: &RoomIq, form: &DataForm) -> Result<Option<Moderation>, Refusal> {
     if iq.context.service.feature_level < SINCE {
         return Ok(None);

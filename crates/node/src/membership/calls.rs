@@ -32,7 +32,7 @@ pub(super) fn client(raft: &RaftNode, node: NodeId) -> Option<MetaClient<Channel
 pub(super) struct Service(Arc<OnceLock<Weak<Inner>>>);
 
 impl Service {
-    /// Answers calls for this node from now on.
+    /// Makes the service start answering gRPC calls, using the node state `inner`.
     pub fn open(&self, inner: &Arc<Inner>) {
         // Cannot fail: this is the only call of `set`, and it runs once.
         let _ = self.0.set(Arc::downgrade(inner));
@@ -50,7 +50,7 @@ impl wire::meta_server::Meta for Service {
         let caller = caller(&request)?;
         let request = codec::decode_request(&request.get_ref().request);
         let request = request.map_err(|cause| Status::invalid_argument(cause.to_string()))?;
-        // Only the node itself knows that it has started.
+        // `Register` announces that a node has started. Only that node can know this, so no other may send it.
         if matches!(&request, MetaRequest::Register { node, .. } if *node != caller) {
             return Err(Status::permission_denied("a node can register only itself"));
         }

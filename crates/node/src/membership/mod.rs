@@ -102,7 +102,7 @@ struct Inner {
     meta_group: Group,
     meta: watch::Receiver<Arc<Meta>>,
     places: watch::Receiver<Arc<Meta>>,
-    /// How many entries of meta's log are in `meta`.
+    /// How many entries of the meta group's log have been applied to the field `meta`.
     applied: watch::Receiver<u64>,
     me: watch::Sender<Incarnation>,
     failure: watch::Sender<Option<String>>,
@@ -118,7 +118,7 @@ struct Inner {
     /// Allows one leadership transfer at a time, because each pauses its group briefly.
     transfers: Semaphore,
     on_replica: OnReplica,
-    /// Unset until `guard_removals`; until then every replica may be removed.
+    /// Decides whether a shard's voter may be removed. Until `guard_removals` sets it, every removal is allowed.
     removal_guard: OnceLock<RemovalGuard>,
     stop: CancellationToken,
     tasks: TaskTracker,
@@ -212,7 +212,7 @@ impl Cluster {
         let mut failure = self.0.failure.subscribe();
         match failure.wait_for(Option::is_some).await.map(|reason| reason.clone()) {
             Ok(Some(reason)) => reason,
-            // `self` has the sender, so the channel does not close.
+            // Unreachable: `wait_for` yields only `Some`, and the channel cannot close while `self` holds its sender.
             Ok(None) | Err(_) => std::future::pending().await,
         }
     }
@@ -223,7 +223,7 @@ impl Inner {
         self.meta.borrow().clone()
     }
 
-    /// The node's timing, overridden by the current cluster-wide settings.
+    /// The timing settings in effect: the node's own, except where a cluster-wide setting overrides them.
     fn timing(&self) -> ClusterTiming {
         self.settings.timing.by(self.meta.borrow().service())
     }

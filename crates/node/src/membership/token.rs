@@ -1,5 +1,5 @@
-//! The join token: one line of text with the whole identity of an invited node. Anyone who has it can run that node, so it is as
-//! secret as a password. Only the first directory that uses the token becomes the node.
+//! The join token: one line of text with the whole identity of an invited node. Anyone who has the token can run that node, so it
+//! is as secret as a password. If several data directories use one token, only the first becomes the node.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -76,7 +76,7 @@ impl fmt::Display for JoinToken {
 
 impl fmt::Debug for JoinToken {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        // The key must not get into a log.
+        // Omit the token's private key, which must never be logged.
         f.debug_struct("Token").field("cluster", &self.cluster).field("node", &self.node).finish_non_exhaustive()
     }
 }

@@ -15,7 +15,7 @@ use conclave_config::{AdminsInRooms, ServiceTerms, Settings, WhoMay};
 pub struct HomeTerms {
     pub service: Arc<Service>,
     pub home: HomeSettings,
-    /// The limit on the rooms of all shards that have a replica on this node.
+    /// The maximum number of rooms, summed over all shards that have a replica on this node.
     pub rooms_max: usize,
 }
 

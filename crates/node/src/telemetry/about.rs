@@ -15,7 +15,7 @@ pub const EVENTS_MAX: usize = 200;
 /// A cluster event, as one node observed it.
 #[derive(Clone, Serialize, Deserialize, PartialEq, Eq, Debug)]
 pub struct NodeEvent {
-    /// When, in milliseconds since 1970, by the node's clock.
+    /// When the event happened, in milliseconds since 1970, by the observing node's clock.
     pub time_ms: u64,
     /// The node that observed the event.
     pub node: u32,
@@ -24,7 +24,7 @@ pub struct NodeEvent {
     /// The node that the event concerns, if any.
     #[serde(default)]
     pub about: Option<u32>,
-    /// The incarnation of the node in `about`, if it matters.
+    /// The incarnation number of the node that `about` names; `None` if the event concerns no particular incarnation.
     #[serde(default)]
     pub life: Option<u32>,
     /// A human-readable description.

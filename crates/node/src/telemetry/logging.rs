@@ -65,7 +65,7 @@ pub fn change(directives: &str) -> Result<u64, String> {
     Ok(number)
 }
 
-/// Undoes the change `number` by restoring `directives`, unless a later change was made. Returns whether it restored them.
+/// Restores the log levels `directives`, if `number` identifies the latest change of the levels. Returns whether it did.
 pub fn change_back(number: u64, directives: &str) -> bool {
     let is_last = CHANGES.compare_exchange(number, number + 1, Ordering::SeqCst, Ordering::SeqCst).is_ok();
     is_last && set(directives).is_ok()
@@ -93,8 +93,8 @@ fn targets(directives: &str) -> Targets {
     [vec![usual.as_str()], named].concat().join(",").parse().unwrap_or_default()
 }
 
-/// Extends directives for `conclave_server` to `conclave_node` and `conclave_streams`. In version 0.1.0, their code logged under
-/// that target.
+/// Copies each log directive for `conclave_server` to the targets `conclave_node` and `conclave_streams`. In version 0.1.0, the
+/// code of those two crates logged as `conclave_server`.
 fn with_parts_of_the_server(directives: &str) -> String {
     let parts = |directive: &str| {
         let rest = directive.strip_prefix("conclave_server")?;
@@ -104,7 +104,7 @@ fn with_parts_of_the_server(directives: &str) -> String {
     format!("{directives}{more}")
 }
 
-/// The modules that log and have moved since version 0.6.0: the former target, and the present one.
+/// The log targets that were renamed after version 0.6.0, as pairs of old name and current name.
 const MOVED: &[(&str, &str)] = &[
     ("conclave_node::accounts", "conclave_node::membership::accounts"),
     ("conclave_node::alarms", "conclave_node::telemetry::alarms"),

@@ -24,7 +24,7 @@ pub(crate) struct Leases {
     excused: Option<Instant>,
     /// Whether a barrier is in progress. If so, the leader must send heartbeats even to followers whose leases it holds.
     pub is_proving: bool,
-    /// When the unanswered liveness check of openraft's core began; `None` if no check is pending.
+    /// When this replica sent a still unanswered liveness check to openraft's core task; `None` if no check is pending.
     pub core_asked: Option<Instant>,
 }
 
@@ -90,7 +90,7 @@ impl Leases {
         granted_at.is_some_and(|at| now < at + trusted(self.timing.election_max)) || self.is_supported(vote, now)
     }
 
-    /// Cancels the granted lease, because the follower is about to vote or its leader is transferring the leadership.
+    /// Cancels the lease that this follower has granted. Call it before the follower votes, or on a leadership transfer.
     pub fn withdraw(&mut self) {
         if let Some(heard) = &mut self.heard {
             (heard.granted_at, heard.may_grant_lease) = (None, false);
@@ -111,7 +111,7 @@ impl Leases {
         Some((heard.vote, heard.at))
     }
 
-    /// Whether the leader has stayed silent since `since`.
+    /// Whether `since` is still the last time at which this follower heard from its leader.
     pub fn misses(&self, since: Instant) -> bool {
         self.heard.as_ref().is_some_and(|heard| heard.at == since)
     }
@@ -121,7 +121,8 @@ impl Leases {
         self.heard.take_if(|heard| heard.at == since);
     }
 
-    /// Records a follower's lease for the pulse sent at `asked`. In joint consensus, each set of `voters` needs its own majority.
+    /// Records the lease that `from` granted for the pulse sent at `asked`, and updates when a majority last granted leases. In
+    /// joint consensus, `voters` has two sets, and each needs its own majority.
     pub fn got(&mut self, from: NodeId, vote: Vote, asked: Instant, voters: &[BTreeSet<u64>]) {
         let got = self.got.entry(from).or_insert(Got { vote, asked, excused: None });
         (got.vote, got.asked) = (vote, asked);
@@ -144,12 +145,12 @@ impl Leases {
         self.got.remove(&by);
     }
 
-    /// Whether a follower's lease is still valid, so that it needs no heartbeat.
+    /// Whether the lease from the follower `of` is still valid. If so, that follower needs no heartbeat.
     pub fn holds(&self, of: NodeId, vote: Vote, now: Instant) -> bool {
         self.got.get(&of).is_some_and(|got| got.vote == vote && now < got.asked + trusted(self.timing.lease()))
     }
 
-    /// Whether the leases of a majority are still valid.
+    /// Whether this leader still holds valid leases from a majority of the voters.
     pub fn is_supported(&self, vote: Vote, now: Instant) -> bool {
         self.supported_at(vote).is_some_and(|at| now < at + trusted(self.timing.lease()))
     }

@@ -24,14 +24,14 @@ impl Trial {
         self.limited("an entry about members is committed", written).await.unwrap();
     }
 
-    /// Adds node 4 as the learner that will replace the leader, and returns the leader.
+    /// Adds node 4 as a learner, so that it can later replace the current leader. Returns the current leader's id.
     async fn leader_to_go(&self) -> u64 {
         let leader = self.leader().await;
         self.adds(leader, 4).await;
         leader
     }
 
-    /// Waits until one of `voters` leads with exactly these voters, and returns it.
+    /// Waits until one of `voters` is the leader and its voter set equals `voters`. Returns that node's id.
     async fn leads(&self, voters: &BTreeSet<u64>) -> u64 {
         let leads = |node: &&u64| matches!(self.groups[node].leader().now(), Leader::Us(_)) && self.voters(**node) == *voters;
         self.within("one of them leads", || voters.iter().find(leads).copied()).await
@@ -95,7 +95,7 @@ async fn a_leader_that_is_no_member_any_more_changes_nothing() {
     trial.write(leader, both.to_vec()).await;
     trial.write(leader, both[1..].to_vec()).await;
     drop(alone);
-    // The removed node still leads for a moment.
+    // The leader has just removed itself from the group. It still leads for a moment, but must refuse membership changes.
     let refused = trial.limited("it refuses", group.remove(NodeId(4))).await;
     assert!(matches!(refused, Err(NotCommitted::Refused(GroupRefusal::Membership(_)))), "{refused:?}");
     let next = trial.leads(&both[1]).await;

@@ -1,4 +1,4 @@
-//! Leadership transfer with a timeout: openraft waits indefinitely for a target that does not take over.
+//! Transfers leadership with a timeout. Without one, openraft would wait forever if the chosen successor never takes over.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

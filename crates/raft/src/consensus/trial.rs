@@ -57,7 +57,7 @@ impl Trial {
         Trial { nodes, groups, _lines: lines, _root: root }
     }
 
-    /// Waits for a leader that has committed the initial membership, so that it accepts membership changes.
+    /// Waits for a leader that has committed the initial membership, and returns its id. Only then can the membership change.
     pub async fn leader(&self) -> u64 {
         let begun = |group: &Group| group.0.raft.server_metrics().borrow_watched().committed_membership_config.log_id().is_some();
         let leads = |id: &&u64| matches!(self.groups[id].leader().now(), Leader::Us(_)) && begun(&self.groups[id]);

@@ -20,28 +20,28 @@ use super::{KEY_BYTES_MAX, NOTE_BYTES_MAX, Pair, StateError, StateHash, VALUE_BY
 pub(super) const MAGIC: [u8; 8] = *b"cnclsnap";
 /// The format version. Later formats must store their version at the same offset, and keep the header's layout and checksum.
 pub(super) const FORMAT: u32 = 1;
-/// A block ends once it has at least this many bytes.
+/// A block of a snapshot file is closed once it has at least this many bytes.
 pub(super) const BLOCK_BYTES: usize = 64 * 1024;
 /// The size of a block's header: its length and checksum.
 const BLOCK_HEAD_BYTES: usize = 8;
-/// The size of a pair's header: the lengths of its key and value.
+/// The size of the header of a key-value pair in a snapshot file. The header holds the lengths of the key and the value.
 pub(super) const PAIR_HEAD_BYTES: usize = 8;
-/// The largest possible block: a nearly full block followed by the largest pair.
+/// The maximum size of a block in a snapshot file: a nearly full block plus the largest key-value pair.
 pub(super) const BLOCK_BYTES_MAX: usize = BLOCK_BYTES + PAIR_HEAD_BYTES + KEY_BYTES_MAX + VALUE_BYTES_MAX;
 
-/// The contents of a snapshot's header.
+/// The contents of a snapshot file's header.
 pub(super) struct Subject {
     pub(super) group: u32,
     pub(super) index: u64,
     pub(super) note: Bytes,
 }
 
-/// The totals of a complete snapshot file.
+/// Describes a complete snapshot file: how many key-value pairs it has, their hash, and the file's size.
 #[derive(Clone, Copy)]
 pub(super) struct Whole {
     pub(super) count: u64,
     pub(super) hash: StateHash,
-    /// Bytes in the file.
+    /// The size of the snapshot file in bytes.
     pub(super) size: u64,
 }
 

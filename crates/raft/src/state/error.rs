@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 /// Why a group's state cannot be read, stored, or received from a peer.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum StateError {
-    /// The data is corrupt. A database must be moved aside and rebuilt; a snapshot must be sent again.
+    /// The state store or a snapshot is corrupt. The store must be moved aside and rebuilt; a snapshot must be sent again.
     #[error("{} is corrupt: {reason}", path.display())]
     Damaged { path: PathBuf, reason: String },
     /// A newer version of this program wrote the data, which may be intact.
@@ -23,7 +23,7 @@ pub(crate) enum StateError {
     /// The group already has a queued checkpoint. Wait for its `done` callback before saving another.
     #[error("a checkpoint of group {group} is already pending")]
     Busy { group: u32 },
-    /// A checkpoint that is older than the stored one.
+    /// The checkpoint to be saved is older than the stored checkpoint.
     #[error("the checkpoint of group {group} at index {index} is older than the stored one at {stored}")]
     Backwards { group: u32, index: u64, stored: u64 },
     #[error("the state database is closed")]
@@ -42,7 +42,7 @@ impl StateError {
         StateError::Refused { reason: reason.into() }
     }
 
-    /// Returns a closure for `map_err`.
+    /// Returns a closure for `map_err` that adds the path and the failed operation (`what`) to an I/O error.
     pub(super) fn io(path: &Path, what: &'static str) -> impl FnOnce(io::Error) -> StateError {
         move |source| StateError::Io { path: path.to_owned(), what, source }
     }

@@ -11,7 +11,7 @@ use super::snapshot::{self, INSTALL, Name, PART, create_directory};
 use super::{SnapshotFile, StateError};
 use crate::directory::check_room;
 
-/// The maximum bytes of a snapshot. Both sides hold the state in memory, so real states are far smaller.
+/// The maximum size of a snapshot in bytes. Real snapshots are far smaller, because every replica holds the state in memory.
 pub(crate) const SNAPSHOT_BYTES_MAX: u64 = 4 * 1024 * 1024 * 1024;
 
 /// A snapshot that is being received. If this value is dropped, a later transfer of the same snapshot continues where it stopped,
@@ -42,7 +42,7 @@ impl Incoming {
         let path = directory.join(name.to_string()).with_extension(PART);
         delete_others(&directory, group, &path).map_err(StateError::io(&directory, "clear"))?;
         let (file, received) = open(&path, size).map_err(StateError::io(&path, "open"))?;
-        // Installing needs space too: the database stores the state again, with 50% overhead.
+        // The disk needs space for the rest of the file, plus 1.5 times the file's size to install it in the state store.
         check_room(dir, size - received + size * 3 / 2).map_err(StateError::io(&path, "receive"))?;
         let file = Arc::new(file);
         Ok(Incoming { directory, path, file, name, size, received })

@@ -49,7 +49,7 @@ pub(super) struct Acquaintances {
 struct Heard {
     synced: u64,
     written: Instant,
-    /// A task is already scheduled to write the record.
+    /// Whether a task is already scheduled to write this peer's record to disk.
     due: bool,
 }
 

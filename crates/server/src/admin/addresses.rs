@@ -12,7 +12,7 @@ pub struct Domains {
 }
 
 impl Domains {
-    /// Parses the address of a room, or the part before the @ alone. The room may belong to another service.
+    /// Parses a room's JID, which may have any domain. A name without `@` gets the domain of this server's rooms.
     pub fn any_room(&self, text: &str) -> Result<BareJid, AdminError> {
         let full = if text.contains('@') { text.to_owned() } else { format!("{text}@{}", self.rooms) };
         BareJid::parse(&full).map_err(|cause| AdminError::invalid(format!("{text:?} is not a valid room address: {cause}")))
@@ -28,8 +28,8 @@ impl Domains {
         }
     }
 
-    /// Parses the subject of an affiliation: an account or a whole domain. A word without a dot is taken as a local account,
-    /// because it is unlikely to be a domain.
+    /// Parses the JID of an account or of a whole domain, as used in affiliations. A word without a dot is taken as the name of a
+    /// local account, because it is unlikely to be a domain.
     pub fn person(&self, text: &str) -> Result<BareJid, AdminError> {
         let is_account = !text.contains(['@', '.', ':']) && text != self.accounts.as_str() && text != self.rooms.as_str();
         let full = if is_account { format!("{text}@{}", self.accounts) } else { text.to_owned() };

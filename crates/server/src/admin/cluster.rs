@@ -12,12 +12,12 @@ use serde::{Deserialize, Serialize};
 use crate::http::api::schema::Health;
 pub use warnings::{day, utc};
 
-/// A node as a member of its cluster. Any node can answer these requests. An error tells the operator what to do.
+/// The operations on the cluster's membership. Any node can run them. Their error texts tell the operator what to do.
 #[tonic::async_trait]
 pub trait Membership: Send + Sync {
     /// The state of the cluster, as far as this node knows it.
     async fn status(&self) -> Result<ClusterStatus, String>;
-    /// Makes a token with which one new node can join. The others will reach that node at `peer`, `host:port`.
+    /// Makes a token with which one new node can join. `peer` is the `host:port` at which other nodes will reach the new one.
     async fn invite(&self, peer: String) -> Result<String, String>;
     /// Moves leadership and clients off a node. Returns when the decision is committed, not when the drain is complete.
     async fn drain(&self, node: u32) -> Result<(), String>;
@@ -28,7 +28,7 @@ pub trait Membership: Send + Sync {
     async fn upgrade(&self) -> Result<Upgraded, String>;
 }
 
-/// The result of an upgrade.
+/// The cluster's feature level before and after an upgrade.
 #[derive(Clone, Copy, Serialize, Deserialize, PartialEq, Eq, Debug)]
 pub struct Upgraded {
     pub from: u32,
@@ -78,7 +78,7 @@ pub struct ClusterStatus {
 pub enum ClusterHealth {
     #[default]
     Healthy,
-    /// Everything is served, but the cluster would survive fewer failures than it should, or a node has raised an alarm.
+    /// All rooms and accounts are served, but the cluster has lost redundancy, or a node has raised an alarm.
     Degraded,
     /// Some rooms or accounts are not served.
     Unavailable,
@@ -88,18 +88,18 @@ pub enum ClusterHealth {
 #[derive(Clone, Copy, Serialize, Deserialize, PartialEq, Eq, Debug)]
 #[serde(rename_all = "snake_case")]
 pub enum NodeStands {
-    /// It was invited, and has not joined yet.
+    /// The node was invited to the cluster, and has not joined yet.
     Invited,
     Serving,
     /// Meta lists the node as running, but it did not respond to the node that collected this status.
     Silent,
-    /// It moves its leadership and clients to other nodes, and accepts no new ones.
+    /// The node is moving its leaderships and clients to other nodes, and accepts no new ones.
     Draining,
-    /// It leads nothing and has no clients. Its replicas still vote until it stops.
+    /// The node leads no group and has no clients. Its replicas still vote until the node stops.
     Drained,
-    /// It is being removed: its replicas move to other nodes.
+    /// The node is being removed from the cluster: its replicas move to other nodes.
     Leaving,
-    /// Meta has marked it down: it has shut down, crashed or stopped responding.
+    /// Meta has marked the node as down, because the node has shut down, crashed or stopped responding.
     Down,
 }
 
@@ -135,25 +135,25 @@ pub struct NodeLine {
 /// What a node reports about itself.
 #[derive(Clone, Serialize, Deserialize, PartialEq, Eq, Debug)]
 pub struct NodeFigures {
-    /// When it started, in Unix milliseconds.
+    /// When the node started, in Unix milliseconds.
     pub began_ms: u64,
-    /// The sessions of clients that are connected to it.
+    /// The number of sessions whose clients are connected to the node.
     pub sessions: u64,
     /// The number of rooms whose home is on this node.
     pub rooms: u64,
-    /// Bytes that it can still write to the disk of its data directory.
+    /// The free bytes on the disk of the node's data directory.
     pub disk_free: Option<u64>,
-    /// The size of that disk in bytes.
+    /// The size of the disk of the node's data directory, in bytes.
     pub disk_size: Option<u64>,
-    /// The free bytes below which it raises the alarm `disk_full`; 0 if its version keeps no reserve.
+    /// The node raises the alarm `disk_full` when fewer bytes than this are free. 0 if the node's version has no disk reserve.
     #[serde(default)]
     pub disk_reserve: u64,
-    /// When its current certificate for clients expires, in Unix seconds. Null: it has none.
+    /// When the TLS certificate that the node shows to clients expires, in Unix seconds. Null: the node has no certificate.
     pub certificate_end: Option<u64>,
     /// The version of the program on disk, if that file has been replaced since the node started; otherwise `None`. Empty if the
     /// new version is unknown.
     pub installed: Option<String>,
-    /// Its raised alarms: the message of each, by name.
+    /// The node's raised alarms, as a map from alarm name to message.
     #[serde(default)]
     pub alarms: std::collections::BTreeMap<String, String>,
 }

@@ -21,7 +21,7 @@ use super::operations::undrain;
 
 pub use super::cluster_of_node::overview;
 
-/// The generated messages and calls.
+/// The generated gRPC code through which nodes report their state to each other.
 #[allow(missing_docs, clippy::all)]
 mod wire {
     tonic::include_proto!("conclave.standing.v1");
@@ -30,13 +30,13 @@ mod wire {
 use wire::standing_client::StandingClient;
 pub use wire::standing_server::StandingServer;
 
-/// The timeout for a node's response. A frozen node never responds.
+/// How long to wait for another node to report its state. Without a timeout, a frozen node would block the caller.
 const ANSWER_MAX: Duration = Duration::from_secs(1);
 
 /// The timeout for asking a node to end its drain. The node reads its settings file before it responds.
 const UNDRAIN_MAX: Duration = Duration::from_secs(5);
 
-/// The gRPC service that reports this node's state to its peers. During the start, it reports only the Raft groups.
+/// The gRPC service that reports this node's state to its peers. While the node is starting, it reports only the Raft groups.
 #[derive(Clone, Default)]
 pub struct StandingService(Arc<Answering>);
 
@@ -60,7 +60,7 @@ impl StandingService {
         let _ = self.0.node.set(Arc::downgrade(node));
     }
 
-    /// `None` before the node has started and after it was dropped.
+    /// The running node; `None` before it has started and after it was dropped.
     pub fn node(&self) -> Option<Arc<Node>> {
         self.0.node.get().and_then(Weak::upgrade)
     }
@@ -90,9 +90,9 @@ impl wire::standing_server::Standing for StandingService {
     }
 }
 
-/// The responses of all nodes.
+/// The states that the nodes of the cluster have reported.
 pub struct Gathered {
-    /// The groups by number. Those whose leader did not answer are missing.
+    /// The status of each Raft group, by group id. A group is missing if its leader did not answer.
     pub groups: BTreeMap<u32, GroupLine>,
     /// The statistics of each node that responded, including this node. The value is `None` for a node of an older version.
     pub nodes: BTreeMap<u32, Option<NodeFigures>>,
@@ -111,7 +111,7 @@ pub async fn gather(raft: &RaftNode) -> Gathered {
     Gathered { groups, nodes }
 }
 
-/// Whether a node answers within this time.
+/// Whether `node` answers a request for its state before the timeout `within` expires.
 pub async fn answers(raft: &RaftNode, node: u32, within: Duration) -> bool {
     ask(raft, NodeId(node.into()), within).await.is_some()
 }

@@ -30,7 +30,7 @@ pub enum AdminRequest {
     /// Requests a backup. The admin socket's listener handles this itself, because it streams the backup after the response.
     Backup,
     Log(upkeep::SetLogLevel),
-    /// Reloads the certificate.
+    /// Reloads the TLS certificate that the node shows to clients.
     Reload,
     Remove(cluster::RemoveNode),
     /// Raises the feature level to the highest that all nodes support.

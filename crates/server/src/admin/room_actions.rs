@@ -108,7 +108,7 @@ async fn exchange(
 fn refusal(payloads: &[Element], room: &BareJid) -> Option<NotDone> {
     let error = payloads.iter().find(|payload| payload.is("error", ns::CLIENT))?;
     let condition = StanzaError::condition_of(error);
-    // `item-not-found` from the service means a missing room; from the room, it means a missing occupant.
+    // `item-not-found` means a missing room if `by` names the service, and a missing occupant if `by` names the room.
     if condition == Condition::ItemNotFound && error.attribute("by") == Some(room.domain()) {
         return Some(NotDone::NoRoom);
     }

@@ -71,17 +71,17 @@ pub struct RoomRow {
     pub traits: Vec<String>,
 }
 
-/// A room and its home. The address determines the shard, so a room that does not exist has a home, too.
+/// A room and its home. Even a room that does not exist has a home, because the JID alone determines the shard.
 #[derive(Clone, Serialize, Deserialize, PartialEq, Eq, Debug)]
 pub struct RoomShown {
-    /// Bare JID.
+    /// The room's bare JID.
     pub room: String,
     pub shard: u16,
-    /// The node that is its home. Null: the shard has no home right now.
+    /// The node that is the home of the room's shard. Null: the shard has no home right now.
     pub home: Option<u32>,
     /// The home's epoch. Null: the responding node does not know the epoch.
     pub epoch: Option<u64>,
-    /// Null: the room does not exist, or its home did not answer; see `home_answered`.
+    /// The room's details. Null if the room does not exist or its home did not answer; `home_answered` tells which.
     pub exists: Option<RoomRow>,
     pub home_answered: bool,
 }
@@ -143,7 +143,7 @@ pub struct ModerationLine {
 /// A field of a room's form (XEP-0045 §10.2).
 #[derive(Clone, Serialize, Deserialize, PartialEq, Eq, Debug)]
 pub struct OptionLine {
-    /// Its name without `muc#roomconfig_`, as in `roomname`.
+    /// The field's name without the prefix `muc#roomconfig_`, for example `roomname`.
     pub name: String,
     pub label: String,
     pub values: Vec<String>,
@@ -153,7 +153,7 @@ pub struct OptionLine {
 
 #[derive(Clone, Serialize, Deserialize, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct IdleRoomLine {
-    /// Bare JID.
+    /// The room's bare JID.
     pub room: String,
     /// The time of the last activity, accurate to an hour.
     pub used: u64,

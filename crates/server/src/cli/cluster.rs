@@ -169,7 +169,7 @@ fn enter(join: &ClusterJoin, node: &WhichNode, out: &mut impl Write) -> Result<(
     )
 }
 
-/// Discards corrupt data. The errors about damaged files tell operators to run this command.
+/// Runs `cluster accept-loss`, which discards corrupt data. Error messages about damaged files recommend this command.
 fn accept_loss(node: &WhichNode, only_archives: bool, out: &mut impl Write) -> Result<(), CliError> {
     let (dir, failed) = (node.directory()?, |error: &dyn std::fmt::Display| CliError::Refused(error.to_string()));
     let loss = (!only_archives).then(|| conclave_raft::accept_loss(&membership::raft_dir(&dir)));

@@ -24,8 +24,8 @@ pub(crate) fn all<T: Row>(node: &WhichNode, ask: impl Fn(Option<String>) -> Admi
     }
 }
 
-/// Formats rows as JSON, or as one line each. For an empty list, `none` is printed to standard error, so that scripts get an
-/// empty output.
+/// Formats `lines` as JSON, or as one line of text each. If the text would be empty, prints the message `none` to standard error,
+/// so that standard output stays empty for scripts.
 pub(crate) fn print<T: Serialize>(
     lines: &[T],
     form: &AsJson,

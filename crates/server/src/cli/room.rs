@@ -102,14 +102,14 @@ fn pair(text: &str) -> Result<(String, String), String> {
     Ok((name.to_owned(), value.to_owned()))
 }
 
-/// Splits at the last `=`, because a JID may contain one.
+/// Splits a `JID=AFFILIATION` argument at its last `=`, because the JID may contain `=` too.
 fn last_pair(text: &str) -> Result<(String, String), String> {
     let (jid, affiliation) = text.rsplit_once('=').ok_or_else(|| "expected JID=AFFILIATION, such as romeo=member".to_owned())?;
     Ok((jid.to_owned(), affiliation.to_owned()))
 }
 
 pub fn run(RoomArgs { command, node }: &RoomArgs, out: &mut impl Write) -> Result<(), CliError> {
-    // Sends a request that changes a room. The output is the room's address, followed by `done`.
+    // Sends a request that changes a room, and returns the line to print: the room's JID, followed by the text `done`.
     let change = |done: &str, request| match obtain(node, &request)? {
         AdminResponse::RoomChanged { room } | AdminResponse::RoomDestroyed { room } => {
             Ok(terminal::line(&format!("{room}{done}")))

@@ -18,8 +18,8 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, warn};
 
-/// The limits on open connections, in all and per address. Further ones are closed. The second limit keeps one client from
-/// locking out health probes.
+/// The maximum number of open HTTP connections, in total and per IP address. Further connections are closed. The limit per
+/// address keeps one client from locking out health checks.
 const CONNECTIONS_MAX: usize = 64;
 pub(super) const CONNECTIONS_PER_ADDRESS_MAX: usize = 32;
 
@@ -54,7 +54,7 @@ pub(crate) async fn serve<R: Routes>(listener: TcpListener, routes: Arc<R>, shut
     accept(listener, slots, shutdown.clone(), R::PURPOSE, connection).await;
 }
 
-/// Spawns `connection` for each client that gets a slot, until `shutdown`. `purpose` names the listener in log messages.
+/// Accepts clients until `shutdown`, and spawns `connection` for each that `slots` admits. Logs call the listener `purpose`.
 pub(super) async fn accept<F: Future<Output = ()> + Send + 'static>(
     listener: TcpListener,
     slots: ConnectionSlots,

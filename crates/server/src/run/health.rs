@@ -52,7 +52,7 @@ fn meta_figures(cluster: &Cluster) -> ShardFigures {
     }
 }
 
-/// A leader without a quorum commits nothing, so it does not count as the leader.
+/// Whether this node leads `group` and has a quorum. A leader without a quorum does not count, because it commits nothing.
 fn leads(group: &Group) -> bool {
     matches!(group.leader().now(), Leader::Us(_))
 }

@@ -8,8 +8,8 @@ use tokio::io::AsyncReadExt;
 use tokio::net::unix::pipe;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-/// Signals that would terminate the process by default, but must not. On SIGHUP a node reloads its certificate; it ignores the
-/// other two.
+/// Signals that would terminate the process by default, but must not. On SIGHUP a node reloads its certificate. It ignores
+/// SIGUSR1 and SIGUSR2.
 const HARMLESS: [fn() -> SignalKind; 3] = [SignalKind::hangup, SignalKind::user_defined1, SignalKind::user_defined2];
 
 /// Installs handlers so that the `HARMLESS` signals do not terminate the process. Tokio keeps a handler after its listener is
@@ -24,12 +24,12 @@ pub struct Signals {
 }
 
 impl Signals {
-    /// Listens for the signals. From here on they do not end the process by themselves.
+    /// Installs handlers for SIGTERM and SIGINT. Afterwards, these signals no longer terminate the process by themselves.
     pub fn new() -> io::Result<Signals> {
         Ok(Signals { terminate: signal(SignalKind::terminate())?, interrupt: signal(SignalKind::interrupt())? })
     }
 
-    /// Waits for one of the signals, and names it.
+    /// Waits for SIGTERM or SIGINT, and returns the name of the signal that arrived.
     pub async fn wait(mut self) -> &'static str {
         tokio::select! {
             _ = self.terminate.recv() => "SIGTERM",

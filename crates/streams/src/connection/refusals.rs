@@ -52,7 +52,7 @@ pub(super) fn ping_unanswered() -> StreamError {
     stream_error(StreamCondition::ConnectionTimeout, "the ping timed out; reconnect")
 }
 
-/// The metric label for a refused resource; `None` for a malformed one, which is the client's own mistake.
+/// The metric label for a refused resource binding. `None` if the resource is malformed: that is the client's own mistake.
 pub(super) fn why_not_bound(cause: &NotBound) -> Option<Refused> {
     match cause {
         NotBound::Resource(_) => None,

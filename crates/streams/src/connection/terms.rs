@@ -43,11 +43,11 @@ pub struct Terms {
     pub blank_after: Duration,
     /// The timeouts for pinging a silent client; `None` if pings are disabled.
     pub pings: Option<Pings>,
-    /// The most rooms that a session may join; 0 means no limit.
+    /// The maximum number of rooms that a session may join; 0 means no limit.
     pub rooms_max: usize,
     pub pace: Pace,
     pub look_up: LookUp,
-    /// The login attempts, shared by all listeners.
+    /// Tracks login attempts in order to limit them. All listeners share it.
     pub logins: Arc<Logins>,
     /// The resumable sessions, shared by all listeners.
     pub parking: Arc<Parking>,

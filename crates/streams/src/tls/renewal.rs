@@ -13,16 +13,16 @@ use super::lifetime::{Warnings, time_of};
 use super::pem_files::PemContents;
 use super::{Tls, TlsError};
 
-/// How often the files are reread, and so the longest that an operator waits for a renewed certificate to take effect.
+/// How often the certificate and key files are reread. A renewed certificate takes effect within this time.
 const LOOK_EVERY: Duration = Duration::from_secs(10);
 
-/// How many reload requests of administrators may wait. A reload takes milliseconds.
+/// The maximum number of queued requests to reload the certificate. A few suffice, because a reload takes milliseconds.
 const ASKED_MAX: usize = 8;
 
 pub struct Renewal {
     files: CertificateFiles,
     domain: String,
-    /// The contents of the files that `current` was made from.
+    /// The contents of the certificate and key files from which `current` was built.
     taken: PemContents,
     current: watch::Sender<Tls>,
     warnings: Warnings,
@@ -50,12 +50,12 @@ impl Renewal {
         self.current.subscribe()
     }
 
-    /// The channel by which administrators request a reload.
+    /// The channel by which administrators request a reload of the certificate.
     pub fn look_again(&self) -> LookAgain {
         self.look_again.clone()
     }
 
-    /// Rereads the files regularly, and at once after a SIGHUP or when an administrator asks.
+    /// Rereads the certificate and key files regularly, and at once after a SIGHUP or when an administrator asks.
     pub async fn follow(mut self, mut hangups: Signal) {
         let mut looks = interval(LOOK_EVERY);
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);

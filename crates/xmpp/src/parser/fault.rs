@@ -37,7 +37,7 @@ impl Fault {
         Fault { is_too_big: true, ..Fault::limit(what) }
     }
 
-    /// Adds `start` to the offset, to make it relative to the enclosing text.
+    /// Adds `start` to the fault's byte offset. Use it for a fault in a substring that begins at offset `start`.
     #[must_use]
     pub fn within(mut self, start: usize) -> Fault {
         self.at = self.at.map(|at| at + start);

@@ -43,7 +43,7 @@ pub(super) enum TokenKind {
 pub(super) enum ScanContext {
     /// No element is open, because the stream header has not arrived yet.
     Prolog,
-    /// Only the stream element.
+    /// Only the stream element is open: the scanner is between stanzas.
     Stream,
     /// The stream element and one of its children are open.
     Stanza,
@@ -53,18 +53,18 @@ pub(super) enum ScanContext {
 enum State {
     #[default]
     Text,
-    /// After `<`.
+    /// The scanner has just read a `<`.
     Markup,
-    /// In a start tag. Holds the opening quote while inside an attribute value.
+    /// The scanner is in a start tag. Inside an attribute value, the field holds the value's opening quote.
     StartTag(Option<u8>),
     EndTag,
-    /// After `<!` and this many bytes of `[CDATA[`.
+    /// The scanner has read `<!`. The field counts the bytes of `[CDATA[` that have followed.
     Bang(usize),
-    /// In a CDATA section, after this many `]`.
+    /// The scanner is in a CDATA section. The field counts the `]` just read, to detect the closing `]]>`.
     CData(usize),
     /// After `<?` and this many bytes of `"xml "`.
     Question(usize),
-    /// In the XML declaration; true directly after a `?`.
+    /// The scanner is in the XML declaration. The field is true if the last byte was `?`, which may begin the closing `?>`.
     Declaration(bool),
 }
 
@@ -74,7 +74,7 @@ impl Scanner {
         self.at
     }
 
-    /// The next token, or `None` if more bytes are needed. `item` must start at the same byte in every call.
+    /// The next token; `None` if more bytes are needed. `item` is the current stanza or header, always from its first byte.
     pub fn next(&mut self, item: &[u8], place: ScanContext, attributes_max: usize) -> Result<Option<Token>, Fault> {
         while self.at < item.len() {
             let token = match self.state {

@@ -17,12 +17,12 @@ pub struct Buckets {
 }
 
 impl Buckets {
-    /// The level of this key's bucket.
+    /// The level of the bucket for `key`, expressed as the time that the bucket needs to drain.
     pub fn level(&self, key: impl Hash, now: Duration) -> Duration {
         self.empty_at.get(&hashed(key)).map_or(Duration::ZERO, |at| at.saturating_sub(now))
     }
 
-    /// Raises the level by `amount`, but not above `max`.
+    /// Raises the level of the bucket for `key` by `amount`, but not above `max`.
     pub fn add(&mut self, key: impl Hash, amount: Duration, max: Duration, now: Duration) {
         let key = hashed(key);
         let before = self.empty_at.remove(&key).unwrap_or_default();

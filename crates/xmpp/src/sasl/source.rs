@@ -10,9 +10,9 @@ const TRANSLATED: u128 = 0x0064_ff9b << 64;
 pub struct LoginSource(IpAddr);
 
 impl LoginSource {
-    /// The source that this address belongs to.
+    /// The source under which logins from `address` are counted: the IPv4 address, or the /64 prefix of an IPv6 address.
     pub fn of(address: IpAddr) -> LoginSource {
-        // A listener on [::] reports IPv4 addresses as ::ffff:192.0.2.7, but a load balancer reports them as plain IPv4.
+        // Unify two forms of an IPv4 address: a listener on `[::]` reports `::ffff:192.0.2.7`, a load balancer `192.0.2.7`.
         LoginSource(match address.to_canonical() {
             IpAddr::V6(v6) if v6.to_bits() >> 32 == TRANSLATED => Ipv4Addr::from_bits(v6.to_bits() as u32).into(),
             IpAddr::V6(v6) if !v6.is_loopback() => Ipv6Addr::from_bits(v6.to_bits() >> 64 << 64).into(),

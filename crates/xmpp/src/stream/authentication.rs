@@ -25,7 +25,7 @@ impl Stream {
         self
     }
 
-    /// Answers [`Action::Admit`]. A client that is not admitted is told to try later, whatever its password was.
+    /// Takes the server's answer to [`Action::Admit`]. Unless `is_admitted`, the client must try later, whatever its password.
     pub fn admitted(&mut self, is_admitted: bool, out: &mut Vec<Action>) {
         if self.stage == Stage::Waiting(Question::Admit)
             && let Some(result) = self.negotiation.as_mut().and_then(|negotiation| negotiation.withheld.take())
@@ -49,7 +49,7 @@ impl Stream {
         }
     }
 
-    /// Continues the exchange with the account's stored credentials.
+    /// Continues the SASL exchange with the account's stored credentials. `found` is `None` for an unknown account.
     pub(super) fn looked_up(&mut self, found: Option<&Credentials>, out: &mut Vec<Action>) -> Done {
         let decoy = Decoy { secret: self.settings.decoy_secret, iterations: self.settings.iterations };
         self.with_exchange(|exchange| exchange.credentials(found, &decoy), out)

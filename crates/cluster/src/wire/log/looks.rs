@@ -1,4 +1,4 @@
-//! The vCard of a room, and its hats.
+//! Encodes and decodes a room's vCard and hats (XEP-0317) for the shard's log.
 
 use std::sync::Arc;
 

@@ -1,5 +1,5 @@
-//! XEP-0436, presence versioning. Each broadcast presence creates a new version. The room remembers whose presence it was, not
-//! its content.
+//! XEP-0436, presence versioning. Each presence that a room broadcasts creates a new version of its presence list. For each
+//! version, the room remembers only whose presence changed.
 
 use std::collections::BTreeMap;
 
@@ -13,21 +13,21 @@ use crate::features::presence;
 use crate::occupant::Occupant;
 use crate::room::Existing;
 
-/// The versions of the presences in a room.
+/// The current version of a room's presence list (XEP-0436), and the recent changes that led to it.
 #[derive(Clone, PartialEq, Debug)]
 pub struct PresenceVersions {
-    /// The current version.
+    /// The current version of the room's presence list.
     pub current: ListVersion,
-    /// The last broadcasts, the oldest first.
+    /// One record for each presence that the room has broadcast recently, oldest first.
     pub changes: QueueSync<PresenceChange>,
 }
 
 /// A record of one presence that the room has broadcast.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct PresenceChange {
-    /// The version before the broadcast.
+    /// The version of the room's presence list before this change.
     pub from: ListVersion,
-    /// The nick.
+    /// The nick whose presence changed.
     pub nick: Nick,
     /// The account that had the nick before this change; `None` if no presence with that nick was visible then.
     pub bearer: Option<BareJid>,
@@ -53,7 +53,7 @@ impl PresenceVersions {
         }
     }
 
-    /// Drops the recorded changes, so that clients with an earlier version get the full list.
+    /// Drops the recorded presence changes. A client that knows only an earlier version then gets the full presence list.
     pub(super) fn forget(&mut self) {
         self.changes = QueueSync::default();
     }

@@ -30,7 +30,7 @@ const ADDRESS_BYTES_MAX: usize = 253 + 6;
 pub(super) struct Announced(Mutex<BTreeMap<u32, String>>);
 
 impl Announced {
-    /// Records the caller's address, and replies with all known addresses.
+    /// Records the address of the calling node, and replies with all node addresses that this node knows.
     pub fn answer(&self, inner: &Inner, wire::Locate { cluster, caller }: wire::Locate) -> Answer {
         if cluster != inner.identity.record.cluster {
             return Answer::Wait(format!("the seed belongs to the cluster {}", inner.identity.record.cluster));

@@ -8,7 +8,7 @@ use sha2::Sha256;
 
 use conclave_config::{EncodingError, Entering, decode_text};
 
-/// The minimum length of a secret. An attacker who guesses the secret can read everything.
+/// The minimum length of a cluster secret, in bytes. An attacker who guesses the secret can read all data of the cluster.
 const BYTES_MIN: usize = 32;
 
 /// The maximum size of the secret file.
@@ -37,7 +37,7 @@ pub(super) enum Side {
 }
 
 impl Side {
-    /// A prefix for the MAC, so that one side's proof cannot be replayed as the other's.
+    /// The prefix of this side's MAC input. It differs between the sides, so one side cannot replay the other's MAC.
     fn context(self) -> &'static [u8] {
         match self {
             Side::Caller => b"conclave entering, caller",
@@ -51,7 +51,7 @@ impl Side {
 pub(super) struct Secrets(Vec<String>);
 
 impl Secrets {
-    /// Reads the file. Ignores empty lines, comments, surrounding whitespace and byte order marks.
+    /// Reads the file of cluster secrets. Ignores empty lines, comments, surrounding whitespace and byte order marks.
     pub fn read(path: &Path) -> Result<Secrets, SecretError> {
         let file = |cause| SecretError::File(path.to_owned(), cause);
         let length = std::fs::metadata(path).map_err(file)?.len();
@@ -86,7 +86,7 @@ impl Secrets {
     }
 }
 
-/// A line that begins with `;` or `//` is a comment only if it has a space, because a base64 secret may begin with `//`.
+/// Whether `line` is a comment. After `;` or `//` it must also contain a space, because a base64 secret may begin with `//`.
 fn is_comment(line: &str) -> bool {
     line.starts_with('#') || ((line.starts_with(';') || line.starts_with("//")) && line.contains(' '))
 }

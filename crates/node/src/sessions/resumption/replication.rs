@@ -32,7 +32,7 @@ const LIGHT_EVERY: Duration = Duration::from_secs(1);
 /// or confirm the batch.
 const PATIENCE_MIN: Duration = Duration::from_millis(250);
 
-/// How long stanzas are withheld from clients while no standby confirms them. That is enough to fail over to a second standby.
+/// How long the holder withholds unmirrored stanzas from clients. The time suffices to fail over to a second standby.
 const WITHHELD_MAX: Duration = Duration::from_millis(500);
 
 /// The maximum timeout for a standby. The timeout doubles each time it expires, so that slow links still work.
@@ -42,7 +42,7 @@ const PATIENCE_MAX: Duration = Duration::from_secs(5);
 /// `PATIENCE_MIN`.
 const LONG_BYTES: usize = 64 * 1024;
 
-/// The pause after all nodes have failed as standbys.
+/// The pause before the holder looks for a standby again, after it has tried all nodes without success.
 const AGAIN_AFTER: Duration = Duration::from_millis(100);
 
 /// How many times this node asks a former standby to drop its outdated copy of the journal. Each try gets [`PATIENCE_MAX`]. If
@@ -126,7 +126,7 @@ impl Replicator {
         self.journal.is_touched() || self.link.as_ref().is_some_and(has_moved)
     }
 
-    /// Sends one batch, and waits for its confirmation. If there is no current standby, it tries the next node of `candidates`.
+    /// Sends one journal batch, and waits for its confirmation. Without a current standby, tries the next of `candidates`.
     async fn tell(&mut self, candidates: &[Incarnation]) -> Result<(), Status> {
         let link = self.link.take();
         let mut positions = link.as_ref().map(|link| link.positions.clone()).unwrap_or_default();
@@ -204,7 +204,7 @@ async fn send(
     Ok(link)
 }
 
-/// Waits until the stream to the standby breaks. A standby sends nothing between batches, so any result means a failure.
+/// Waits until the stream to the standby breaks. A standby sends nothing between batches, so even a message counts as a break.
 async fn broken(link: Option<&mut Link>) {
     match link {
         Some(link) => drop(link.confirmations.message().await),

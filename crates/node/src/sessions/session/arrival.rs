@@ -92,8 +92,8 @@ pub async fn arrive(
     }
     let snapshot = hub.peers.fetch(&session, (node, moves.ok_or(NotResumed::Lost)?), client.map(|client| client.has)).await?;
     let Some(SessionSnapshot { mut header, handled, backlog, questions }) = snapshot else {
-        // The session may have just moved to a third node, in which case its former holder has no snapshot. Then a retry can
-        // succeed.
+        // If the session has just moved to a third node, the holder that we asked has no snapshot any more. In that case the
+        // client can retry, and will find the session at its new holder.
         let has_moved = locate(hub, &session.jid.to_bare(), session.id).await?.is_some_and(|now| now.moves != moves);
         return Err(if has_moved { NotResumed::NotNow } else { NotResumed::Lost });
     };

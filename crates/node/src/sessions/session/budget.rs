@@ -18,7 +18,7 @@ use crate::shards::home_terms::HomeTerms;
 use crate::telemetry::metrics::{Metrics, Refused};
 use crate::ticks;
 
-/// Unused budgets are not swept while the table has fewer accounts than this.
+/// The budget table removes unused budgets only when it has at least this many accounts.
 const SWEEP_MIN: usize = 64;
 
 /// The memory reserved for a reply that may be long, such as the occupants and history sent on a join, or a list of affiliations.
@@ -30,8 +30,8 @@ const PERMITS: u64 = 1 << 20;
 /// However low its memory limit is, an account may have this many requests with long replies, such as joins, in flight.
 const REPLIES_MIN: u64 = 4;
 
-/// The budgets of all accounts. A budget outlives the account's sessions until its rate limit has recovered, so reconnecting
-/// gains nothing.
+/// The budgets of all accounts on this node. After an account's last session ends, its budget is kept until its rate limit has
+/// recovered. A client therefore cannot reset the limit by reconnecting.
 #[derive(Debug)]
 pub(crate) struct BudgetTable {
     node: Arc<OfNode>,
@@ -63,7 +63,7 @@ impl BudgetTable {
 
     /// Makes the budgets take their limits from `terms`. Before this call there are no limits.
     pub fn follow(&self, terms: watch::Receiver<HomeTerms>, ledger: Arc<Ledger>) {
-        // `set` cannot fail, because only the node's one hub calls this.
+        // `set` cannot fail, because `follow` is called only once, by the node's `Hub`.
         let _ = self.node.terms.set((terms, ledger));
     }
 
@@ -115,7 +115,7 @@ impl Budget {
     pub fn limit_queues(&self) {
         let Some((_, ledger)) = self.node.terms.get() else { return };
         let Some(max) = self.limits().queue_bytes_max(ledger.of(&self.account)) else { return };
-        // The lock is held until the function returns, so that two edges do not each end a session for the same excess.
+        // Hold the lock until the function returns. Otherwise two edges could each end a session where ending one suffices.
         let sessions = self.sessions.locked();
         let (mut open, mut all, mut longest) = (0, 0, (0, None));
         for handle in sessions.iter().filter_map(Weak::upgrade) {

@@ -1,4 +1,4 @@
-//! Runs the rules of [`conclave_cluster::clocks`] on this machine's clocks, and saves the time for the next start.
+//! Chooses this node's time by the rules of [`conclave_cluster::clocks`], and saves the time to disk for the node's next start.
 
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
@@ -15,8 +15,8 @@ use crate::ticks;
 /// clock against that time. Without the file, it trusts the clock.
 pub const FILE: &str = "time";
 
-/// Milliseconds between two saves. If a restarted node distrusts its system clock, it continues from the saved time, and so lags
-/// by its downtime plus at most this interval.
+/// How often the node saves its time to disk, in milliseconds. A restarted node that distrusts its system clock continues from
+/// the saved time. Its time then lags by the downtime plus at most this interval.
 const SAVE_EVERY_MS: u64 = 60_000;
 
 pub(super) struct Time {

@@ -15,7 +15,7 @@ use crate::shards::shard_task::ToShard;
 use crate::telemetry::alarms::Alarm;
 use crate::ticks;
 
-/// The pause before the nodes are asked again whether the repair has taken effect.
+/// How long `repair-time` pauses before it asks the nodes again whether their time is repaired.
 const RETRY: Duration = Duration::from_millis(200);
 
 /// How long `accept` waits for all nodes to use their system clocks. It is enough for every node to compare its clock with its

@@ -65,7 +65,7 @@ pub(super) fn stanza_id(record: &Record) -> String {
 pub(crate) enum Wipe {
     /// A message was retracted. The value has that message's archive and log index, and the tombstone that replaces its content.
     Message(ArchivedMessage),
-    /// A room has ended with the entry `index`.
+    /// Wipes the messages of the archive with the id `archive`, because its room has ended at log index `index`.
     Room { archive: u64, index: u64 },
 }
 
@@ -75,7 +75,7 @@ impl Wipe {
     pub fn of(record: &Record) -> Option<Wipe> {
         match record.owner {
             ENDINGS => Some(Wipe::Room { archive: record.id_hash, index: record.index }),
-            // The room's JID is not stored, and a wipe does not need it.
+            // Decode with an empty room JID: the record does not store the JID, and a wipe does not need it.
             WIPES.. => {
                 decode(&record.body, &BareJid::from_stored(""), record.id_hash, record.owner - WIPES).ok().map(Wipe::Message)
             }

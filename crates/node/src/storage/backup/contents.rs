@@ -36,7 +36,7 @@ pub struct Contents {
     pub accounts: u64,
     /// The total size of the states of all groups.
     pub bytes: u64,
-    /// Messages in the archives of rooms.
+    /// The number of messages in the archives of all rooms.
     pub archived: u64,
     /// Descriptions of the archive parts that could not be read.
     pub lacks: Vec<String>,

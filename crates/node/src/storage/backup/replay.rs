@@ -33,7 +33,7 @@ pub(super) struct ReplayedShard {
     pub applied: Replayed<Shard>,
     /// When the shard last changed.
     pub time: Timestamp,
-    /// The archive changes of the entries after the checkpoint. The archive files may lack them.
+    /// The changes to the archive from the entries after the checkpoint. These changes may be missing from the archive files.
     pub archived: Vec<Archived>,
 }
 

@@ -24,7 +24,7 @@ use crate::http::api::schema::{Address, After};
 /// The timeout for closing sessions. Closing takes a few seconds if a client does not read the end of its stream.
 const END_MAX: Duration = Duration::from_secs(10);
 
-/// The interval for polling whether the sessions are closed.
+/// How often the operation that closes sessions checks whether they have all ended.
 const LOOK_AGAIN: Duration = Duration::from_millis(100);
 
 #[derive(Clone, Serialize, Deserialize, JsonSchema, PartialEq, Eq, PartialOrd, Ord, Debug)]

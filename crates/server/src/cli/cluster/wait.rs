@@ -11,9 +11,9 @@ use crate::admin::client::ClientError;
 use crate::admin::cluster::ClusterStatus;
 use crate::cli::args::WhichNode;
 
-/// Why a command still waits.
+/// The reason why a CLI command is still waiting for the cluster.
 pub(super) struct Pending {
-    /// Printed whenever it changes.
+    /// The reason for waiting. The command prints it whenever it changes.
     why: String,
     /// Advice such as "remove the node". It is printed only after a timeout, because it is wrong while a node merely restarts.
     advice: Vec<String>,
@@ -26,7 +26,7 @@ impl Pending {
     }
 }
 
-/// Waits until the cluster is healthy, and the node, if one is named, has caught up.
+/// Waits until the cluster is healthy. If `number` names a node, also waits until that node has caught up.
 pub(super) fn wait(number: Option<u32>, seconds: u64, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let is_unknown = |number: &u32| status(which).is_ok_and(|status| status.nodes.iter().all(|line| line.node != *number));
     if let Some(number) = number.filter(is_unknown) {
@@ -60,7 +60,7 @@ pub(super) fn until(
     poll(seconds, out, || settled(which, &is_so))
 }
 
-/// One attempt of [`until`].
+/// Fetches the cluster's status once, for [`until`]. Succeeds if the cluster has settled and `is_so` accepts the status.
 pub(super) fn settled(which: &WhichNode, is_so: impl Fn(&ClusterStatus) -> Result<(), String>) -> Result<ClusterStatus, Pending> {
     let status = look(which)?;
     match is_so(&status) {
@@ -80,7 +80,7 @@ pub(super) fn look(which: &WhichNode) -> Result<ClusterStatus, Pending> {
     })
 }
 
-/// Repeats `look` until it succeeds or the time is over, and prints what it waits for.
+/// Calls `look` until it succeeds or `seconds` have passed. Prints the reason for waiting whenever the reason changes.
 pub(super) fn poll<T>(seconds: u64, out: &mut impl Write, look: impl Fn() -> Result<T, Pending>) -> Result<T, CliError> {
     let (began, mut said) = (Instant::now(), String::new());
     loop {

@@ -1,4 +1,4 @@
-//! What `conclave room` lists.
+//! The lists that the subcommands of `conclave room` print.
 
 use super::of_room;
 use crate::admin::call::{CliError, obtain};

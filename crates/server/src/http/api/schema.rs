@@ -19,7 +19,7 @@ const BODY_CHARS_MAX: usize = 20_000;
 /// A regular expression for the characters that XML allows (XML 1.0 §2.2), because every string ends up in a stanza.
 const PATTERN: &str = r"^[^\u0000-\u0008\u000b\u000c\u000e-\u001f\ufffe\uffff]*$";
 
-/// Marks a string that may be logged. The OpenAPI document does not show this keyword.
+/// The schema keyword that marks a string field as safe to log. The OpenAPI document does not show this keyword.
 const LOGGED: &str = "x-logged";
 
 /// Defines marker types that only provide a JSON Schema. Each schema is a base schema plus additional keywords.
@@ -43,7 +43,7 @@ macro_rules! schemas {
 }
 
 schemas! {
-    /// An address, or a part of one.
+    /// A JID or a part of a JID, such as a room name.
     Address = address(), {};
     RoomName = address(), {"example": "garden"};
     AccountName = address(), {"example": "romeo"};
@@ -53,7 +53,7 @@ schemas! {
     ReasonText = text(REASON.max()), {"description": "The reason shown to the affected users", "example": "spring cleaning"};
     MessageText = text(BODY_CHARS_MAX), {"example": "The garden closes at ten."};
     MessageId = text(SAY_ID.max()), {"example": "closing-2026-12-24"};
-    /// Up to a year.
+    /// A duration in seconds, of at most a year.
     Seconds = json_schema!({"type": "integer"}), {"minimum": 1, "maximum": 366 * 86_400};
     IdleDays = json_schema!({"type": "integer"}), {"minimum": 1, "maximum": 36_500};
     Role = one_of(&["moderator", "participant", "visitor"]), {"example": "visitor"};
@@ -95,18 +95,18 @@ fn option_value() -> Schema {
 
 /// A field of a request.
 pub struct CallField {
-    /// Its name in the HTTP API.
+    /// The field's name in the HTTP API.
     pub name: String,
-    /// Its name in the request of the admin socket.
+    /// The field's name in requests on the admin socket.
     pub key: String,
     pub schema: Value,
     pub is_required: bool,
-    /// True for addresses, nicks, choices and numbers. Passwords, messages and reasons must not be logged.
+    /// Whether the value may be logged: true for JIDs, nicks, enums and numbers; false for passwords, messages and reasons.
     pub is_logged: bool,
     pub example: Option<Value>,
 }
 
-/// The fields of a request, in the order of its struct. Errors and parameters are listed in that order.
+/// The fields of the request type `T`, in declaration order. The API lists its errors and parameters in the same order.
 pub fn fields_of<T: JsonSchema>() -> Vec<CallField> {
     let object = schema_of::<T>();
     let field = |(key, schema): (&String, &Value)| {
@@ -124,7 +124,7 @@ pub fn fields_of<T: JsonSchema>() -> Vec<CallField> {
     fields
 }
 
-/// The schema of a type, without references.
+/// The JSON Schema of `T`, with all subschemas inlined instead of referenced by `$ref`.
 pub fn schema_of<T: JsonSchema>() -> Value {
     let settings = SchemaSettings::draft2020_12().with(|settings| settings.inline_subschemas = true);
     let mut schema = settings.into_generator().subschema_for::<T>().to_value();
@@ -167,7 +167,7 @@ pub fn remove(schema: &mut Value, keyword: &str) -> Option<Value> {
     schema.as_object_mut()?.remove(keyword)
 }
 
-/// The position of a field among the required ones. `None`: it is optional.
+/// The position of the field `key` in the `required` list of the schema `object`; `None` if the field is optional.
 fn position(object: &Value, key: &str) -> Option<usize> {
     object["required"].as_array()?.iter().position(|name| name == key)
 }
