@@ -8,12 +8,12 @@ use conclave_xmpp::Timestamp;
 /// Two clocks agree if they differ by at most this many milliseconds. Synchronised clocks differ by far less.
 pub const TOLERANCE_MS: i64 = 30_000;
 
-/// The largest jump of the wall clock, in milliseconds, that a node trusts without confirmation by a peer or the operator. It
-/// allows for a corrected time zone, or a machine that was suspended for a night.
+/// A node trusts a jump of its wall clock up to this many milliseconds. That covers a corrected time zone or a night's suspend. A
+/// peer or the operator must confirm a larger jump.
 const STEP_MAX_MS: i64 = 86_400_000;
 
-/// The longest downtime after which a node still trusts its wall clock without confirmation, in milliseconds. A longer gap is
-/// just as likely to come from a wrong clock.
+/// At startup, a node trusts its wall clock if the clock shows at most this much downtime. A longer gap may mean a wrong clock,
+/// and needs confirmation.
 const DOWNTIME_MAX_MS: i64 = 7 * 86_400_000;
 
 /// The feature level from which the wall-clock time that dates a shard's entries can be set back.
@@ -29,7 +29,7 @@ pub fn is_ahead(shard: Timestamp, now: Timestamp) -> bool {
 pub struct Clocks {
     /// The last trusted reading of the wall clock. It starts as the time that the node saved in its previous run.
     believed: i64,
-    /// By how many milliseconds the wall clock may be ahead of its last trusted reading and still be trusted.
+    /// The largest forward jump of the wall clock that this node trusts, in milliseconds. It is measured from `believed`.
     ahead_max: i64,
     /// Whether the node trusts its wall clock now.
     believes: bool,
@@ -71,12 +71,12 @@ impl Clocks {
         let own = self.opinion();
         let all = || [own].into_iter().chain(others.iter().copied());
         let has_majority = |time: &i64| 2 * all().filter(|other| agree(*time, *other)).count() > members;
-        // Use a time on which a majority of the nodes agrees, or else keep the time in use. At startup no time is in use yet:
-        // take the earliest one, so that nothing expires too soon.
+        // Prefer a time on which a majority of the nodes agrees. Without a majority, keep the previous choice. If there is no
+        // previous choice, take the earliest time, so that nothing expires too soon.
         self.used = all().find(has_majority).or(self.used).or_else(|| all().min());
     }
 
-    /// Whether a peer disagrees with the time in use, and no majority confirms that time. The node cannot tell which is right.
+    /// Whether this node's chosen time is in doubt: at least one peer disagrees with it, and no majority confirms it.
     pub fn is_disputed(&self, others: &[i64], members: usize) -> bool {
         let agreeing = others.iter().filter(|other| agree(self.used(), **other)).count();
         agreeing < others.len() && 2 * (1 + agreeing) <= members

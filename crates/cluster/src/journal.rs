@@ -18,7 +18,7 @@ use questions::Questions;
 /// The feature level from which sessions can be resumed on other nodes.
 pub const SINCE_LEVEL: u32 = 5;
 
-/// A session may move between nodes once in this many milliseconds, on average. Moves are limited because they cost log entries.
+/// The minimum average interval between two moves of a session to another node. Moves are limited because they write to the log.
 const MOVE_EVERY_MS: u64 = 1000;
 
 /// How many times a session may move between nodes in a burst, before `MOVE_EVERY_MS` applies.
@@ -74,10 +74,10 @@ pub struct SnapshotHeader {
     pub seconds: u32,
     /// The priority in the session's presence; `None` if the session is unavailable.
     pub priority: Option<i8>,
-    /// For each shard that the session uses, the log index up to which the session has received stanzas. `None` stands for the
-    /// last index that the node's edge has delivered.
+    /// The session's log index in each shard: it has received the stanzas up to that entry. `None` means that the session has
+    /// everything that the node's edge has delivered.
     ///
-    /// A session uses the shard of its account, and the shard of each room that it has sent a request to.
+    /// The map covers the account's shard, and the shards of all rooms that got a request from the session.
     pub shards: BTreeMap<u16, Option<u64>>,
     /// A leaky bucket limits how often the session moves between nodes. This is the time at which that bucket is empty again.
     pub moves_level: Timestamp,
@@ -86,7 +86,7 @@ pub struct SnapshotHeader {
 /// Which stanzas from a client the server has handled.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Handled {
-    /// How many of the client's stanzas come before the first one that the server has not handled yet.
+    /// The server has handled the client's first `count` stanzas, without a gap.
     pub count: u64,
     /// The request numbers ([`numbers::of_stanza`]) of stanzas beyond `count` that are already handled. The client resends these
     /// stanzas, and they must not be executed twice.

@@ -21,8 +21,8 @@ pub enum StanzaOrigin<'a> {
     Client(&'a FullJid),
 }
 
-/// What routing needs to know about the server. `service`, `now` and `random` are functions because they cost a lock or a system
-/// call, and a stanza to a room needs none of them.
+/// What routing needs to know about the server. `service`, `now` and `random` are lazy, because each costs a lock or a system
+/// call. Routing a stanza to a room calls none of them.
 pub struct RoutingContext<'a> {
     /// The XMPP domain of the local accounts.
     pub domain: &'a BareJid,
@@ -56,8 +56,7 @@ pub enum Destination {
         /// If set, the sender then leaves all its rooms, with these payloads in its unavailable presence.
         leave_rooms: Option<Vec<Element>>,
     },
-    /// Run an ad-hoc command: send the requests of the `CommandPlan` to the rooms on behalf of this account, then answer the
-    /// stanza.
+    /// Run an ad-hoc command for the given account. Send the `CommandPlan`'s requests to the rooms, then answer the stanza.
     Command(BareJid, CommandPlan, Stanza),
     /// Query the public rooms of all shards, and answer the stanza with the requested page of that list.
     RoomList(Box<RoomQuery>, Stanza),

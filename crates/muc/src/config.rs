@@ -207,8 +207,8 @@ pub fn short_name(var: &str) -> &str {
     var.strip_prefix("muc#roomconfig_").unwrap_or(var)
 }
 
-/// Expands short field names such as `roomname` in an operator's form to full names. An unknown field is an error, because an
-/// operator expects every field to take effect. (In a client's form it is ignored.)
+/// Expands short field names, such as `roomname`, in an operator's form. An operator expects every field to take effect, so an
+/// unknown field is an error. Only clients' forms may have unknown fields.
 pub(crate) fn fully_named(mut form: DataForm, service: &Service) -> Result<DataForm, FormError> {
     for field in &mut form.fields {
         let mut all = known(FIELDS, service).chain(known(NOT_SHOWN, service)).map(|known| known.var);
@@ -264,8 +264,8 @@ impl RoomConfig {
         let mut config = self.clone();
         for field in known(FIELDS, service).chain(known(NOT_SHOWN, service)) {
             let Some(submitted) = form.get(field.var)? else { continue };
-            // Skip unchanged values: the owner did not choose them, and they may exceed a limit that the service has since
-            // lowered.
+            // Skip unchanged values. The service may have lowered a limit, and an old value above it must not fail the whole
+            // form.
             if (field.show)(self).values != submitted.values {
                 (field.set)(&mut config, submitted, service)?;
             }

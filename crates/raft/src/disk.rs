@@ -150,8 +150,8 @@ pub(crate) fn read_state(dir: &Path, log: &Log) -> Result<(StateStore, BTreeMap<
     Ok((state, stored))
 }
 
-/// Deletes snapshots that were received but not installed before the last exit; the leader sends new ones. Installing one now
-/// would be unsafe, because the log may still have entries that conflict with it.
+/// Deletes received snapshots that the previous run did not install. The leader will send new ones. Installing an old snapshot
+/// now is unsafe, because the log may still have conflicting entries.
 fn drop_pending(dir: &Path) -> Result<(), OpenError> {
     let backups = dir.join(BACKUPS);
     match std::fs::remove_dir_all(&backups) {

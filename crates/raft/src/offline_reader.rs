@@ -138,7 +138,8 @@ impl Stopped {
         let last = extent.last.filter(|last| *last >= next && extent.first <= next)?;
         let at =
             |index: u64| consensus::entries(log, group, index, 1).ok()?.first().filter(|entry| entry.index == index).cloned();
-        // If the log's entry at the checkpoint's index has a different term, that entry and all later ones were never committed.
+        // Compare the checkpoint's term with the log's term at the same index. If they differ, the log's entries from there on
+        // were never committed.
         let contradicts = |checkpoint: Position| at(checkpoint.index).is_some_and(|entry| entry.term != checkpoint.term);
         if checkpoint.is_some_and(contradicts) {
             return None;

@@ -16,7 +16,7 @@ pub enum NotCommitted {
 /// Why a group refused a request.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum GroupRefusal {
-    /// This node does not lead the group, or its leadership is not the one that the caller expected.
+    /// This node does not lead the group, or it leads under a different `Leadership` than the caller expected.
     #[error("{}", match .leader { Some(node) => format!("leader {node}"), None => "no leader is known".to_owned() })]
     NotLeader {
         /// The last known leader, if any.

@@ -10,8 +10,8 @@ use crate::state::{StateError, StateStore};
 use crate::steps::Pair;
 use crate::{GroupId, NodeId, OpenError, Sizes, consensus, disk, fatal};
 
-/// A data directory under construction. Unless [`Restoring::finish`] succeeds, the directory and its parent are removed. That
-/// also happens if a disk failure ends the process.
+/// A data directory that a restore is filling. The directory and its parent are kept only if [`Restoring::finish`] succeeds.
+/// Otherwise they are removed, even when a disk failure ends the process.
 pub struct Restoring {
     around: PathBuf,
     data_dir: DataDir,

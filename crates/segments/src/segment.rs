@@ -21,8 +21,8 @@ pub const HEADER_BYTES: usize = 64;
 
 const MAGIC: &[u8; 8] = b"conclave";
 
-/// The format version. Later formats must store the version at the same header offset and checksum the header in the same way, so
-/// that this version can recognise them.
+/// The format version. Future formats must keep this field's offset and the header's checksum method. Otherwise this program
+/// could not recognise a newer file.
 const VERSION: u32 = 1;
 
 /// The name of a segment while it is being created. Readers ignore the file until it is renamed.

@@ -94,7 +94,7 @@ pub async fn serve(settings: Settings, end_with_stdin: bool) -> Result<(), Start
     Ok(())
 }
 
-/// Stops the node and restarts the process. Skips the restart if a shutdown is requested meanwhile, which completes `wanted`.
+/// Stops the node and restarts the process. `wanted` is the shutdown signal: if it fires during the stop, there is no restart.
 async fn stop_and_restart(running: Running, wanted: impl Future<Output = ()>) -> Result<(), StartError> {
     info!(name: "node_restarts", "this node is being undrained; restarting");
     running.stop().await;
@@ -106,7 +106,7 @@ async fn stop_and_restart(running: Running, wanted: impl Future<Output = ()>) ->
     Ok(())
 }
 
-/// Makes a node that was removed from its cluster exit successfully. After an error exit, a service manager would restart the
+/// Logs that this node was removed from its cluster. Returns `Ok`, because an error exit would make a service manager restart the
 /// node.
 fn over(reason: &dyn Display, dir: &Path) -> Result<(), StartError> {
     warn!("{reason}");
@@ -214,8 +214,8 @@ impl Running {
         Ok(running)
     }
 
-    /// Shuts the node down, after handing leadership to any other nodes. Returns when the client streams have closed or timed
-    /// out. Occupants can reconnect through another node within the grace period.
+    /// Transfers this node's leaderships to its peers, then shuts the node down. Returns when the client streams have closed or
+    /// timed out. Occupants can reconnect through another node within the grace period.
     pub async fn stop(self) {
         let node = &self.node;
         node.cluster.hand_over(HAND_OVER_MAX).await;

@@ -81,8 +81,8 @@ async fn serve(tcp: TcpStream, client: RemoteEnd, terms: Arc<Terms>, place: Conn
 }
 
 impl Door {
-    /// Reads the PROXY header, and serves the client that the header names. The connection limit per IP address does not apply to
-    /// the load balancer's own address, because all its clients come through that address.
+    /// Reads the client's address from the PROXY header, then serves the client. The connection limit per IP address applies to
+    /// that address. The load balancer's address is exempt, because all its clients share it.
     async fn admit_from_balancer(&self, mut tcp: TcpStream, balancer: SocketAddr, of_all: OfAll) {
         let header = timeout(HEADER_MAX, proxy_protocol::client(&mut tcp));
         let Some(header) = self.terms.shutdown.run_until_cancelled(header).await else { return };

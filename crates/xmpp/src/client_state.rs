@@ -7,7 +7,7 @@ use crate::{Stanza, Timestamp, ns};
 const HELD_MAX: usize = 1000;
 const HELD_BYTES_MAX: usize = 512 * 1024;
 
-/// The size of the largest message that is parsed to check whether it is only a chat state.
+/// A larger message is assumed to be more than a chat state, and is not parsed.
 const CHAT_STATE_BYTES_MAX: usize = 1024;
 
 /// A presence that is held back, and when it was sent.
@@ -21,8 +21,8 @@ pub struct HeldBack {
 }
 
 impl HeldBack {
-    /// Returns true if an inactive client does not need `stanza` now: a presence is then held back, and a chat state is dropped.
-    /// On false, the caller must send the presences from [`HeldBack::release`], and then `stanza`.
+    /// Holds back a presence, or drops a chat state, if an inactive client does not need it now. Returns true in that case.
+    /// Otherwise the caller must send the presences from [`HeldBack::release`], and then `stanza`.
     pub fn takes(&mut self, stanza: &Encoded, time: Timestamp) -> bool {
         match stanza.name {
             StanzaName::Presence => self.takes_presence(stanza, time),
@@ -33,8 +33,8 @@ impl HeldBack {
 
     fn takes_presence(&mut self, presence: &Encoded, time: Timestamp) -> bool {
         let text = str::from_utf8(&presence.rest).unwrap_or_default();
-        // Never hold back a presence with an error or a status code. It reports a one-time event, such as a kick or the client's
-        // own join, which would be lost if a newer presence replaced it.
+        // An error or a status code reports a one-time event, such as a kick or the client's own join. Never hold back such a
+        // presence, because a newer presence could replace it.
         let is_event = text.contains(" type='error'") || text.contains("<status code=");
         let Some(from) = from_occupant(text).filter(|_| !is_event) else { return false };
         if let Some(at) = self.presences.iter().position(|(held, _)| held.rest.starts_with(from.as_bytes())) {
@@ -68,15 +68,17 @@ pub(crate) fn keep_newest(presences: &mut Vec<Held>, (stanza, time): Held) {
     presences.push((stanza, time));
 }
 
-/// The prefix of `rest` (an `Encoded::rest`) that identifies the sending occupant: everything up to the end of the `from`
-/// attribute. Rooms write `from` directly after `to`. `None` if `from` is elsewhere or has no nick.
+/// Returns the serialized stanza's `rest` up to the end of its `from` attribute. This prefix identifies the sending occupant.
+///
+/// Rooms write `from` directly after `to`. Returns `None` if `from` is elsewhere or has no nick.
 fn from_occupant(rest: &str) -> Option<&str> {
     let (from, after) = rest.strip_prefix("' from='")?.split_once('\'')?;
     from.contains('/').then(|| &rest[..rest.len() - after.len()])
 }
 
-/// Converts a serialized available or unavailable presence to an `Encoded`; `None` for any other stanza. In that form, the
-/// presence can be held back for an inactive client, and is not bounced if it stays undelivered.
+/// Converts a serialized available or unavailable presence to an `Encoded`. Returns `None` for any other stanza.
+///
+/// An `Encoded` presence can be held back for an inactive client. It is not bounced if delivery fails.
 pub(crate) fn as_availability(whole: &[u8]) -> Option<Encoded> {
     let name = StanzaName::Presence;
     let after_head = str::from_utf8(whole.strip_prefix(name.head())?).ok()?;

@@ -27,8 +27,8 @@ pub const PARTING: Limit = Limit::xml_bytes("an unavailable presence", 4096);
 pub struct Head {
     /// The recipient; `None` means the sender's own account.
     pub to: Option<Jid>,
-    /// `to` as the client wrote it, if normalisation changed its resource. A room needs this to tell a joining client that its
-    /// nick was modified (XEP-0045 §7.2.2).
+    /// The original `to`; set only if normalisation changed the resource. The room then tells a joining client that its nick was
+    /// modified (XEP-0045 §7.2.2).
     pub to_written: Option<CompactString>,
     /// The sender. On a client's stream, the server replaces it with the session's JID.
     pub from: Option<Jid>,

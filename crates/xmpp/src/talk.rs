@@ -3,8 +3,8 @@
 use crate::{Message, ns};
 
 impl Message {
-    /// Whether the message has a subject or a body, encrypted or not. False for chat states, markers, receipts and reactions,
-    /// which clients send unprompted and often in greater numbers.
+    /// Whether the message has a subject or a body, encrypted or not. Chat states, markers, receipts and reactions do not count.
+    /// Clients send many of those, often automatically.
     pub fn is_talk(&self) -> bool {
         self.payloads.iter().any(|payload| match payload.namespace() {
             ns::CLIENT => matches!(payload.name(), "body" | "subject"),

@@ -6,8 +6,8 @@ use conclave_xmpp::{BareJid, StanzaError};
 use crate::ledger::Part;
 use crate::shard::Shard;
 
-/// Reserves the resources that an outcome needs, against the limits of the requester's account. Returns `None` if the outcome
-/// needs no resources, or if the account has no limits.
+/// Reserves the resources that `outcome` needs, and counts them against the limits of the account `asker`. Returns `None` if
+/// nothing is needed or the account has no limits.
 pub(super) fn reserve(
     shard: &Shard,
     room: &Room,

@@ -91,7 +91,7 @@ impl Home {
     }
 }
 
-/// Translates a shard-wide change, such as the end of an attachment, into the changes that it causes in `room`.
+/// Translates a shard-wide change into changes of `room`. For example, when a node stops, its sessions' seats are detached.
 fn changes_of(change: &ShardChange, room: &Room) -> Vec<Change> {
     match change {
         ShardChange::Ended(attachment) => vec![Change::Detach { attachment: *attachment }],

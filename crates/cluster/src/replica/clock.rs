@@ -6,8 +6,8 @@
 
 use conclave_muc::ClockTime;
 
-/// For this many milliseconds after startup, a replica may still be replaying old entries, whose shard clock values are stale.
-/// After that, it treats the value in each applied entry as current.
+/// How long after startup a replica may still be replaying old entries. Those entries have stale shard clock values. After this
+/// time, the replica trusts the clock value of each entry that it applies.
 const CATCHING_UP_MS: u64 = 60_000;
 
 /// The clock of a shard, as one replica knows it.
@@ -29,23 +29,26 @@ impl Clock {
         self.time
     }
 
-    /// A replica that is not the home calls this to adopt the shard clock value of the newest entry. This may set the local clock
-    /// back, because it may have started from a different value than the home's.
+    /// Sets a follower's shard clock to `entry`, the time in the newest log entry. The clock may go back, because the follower
+    /// and the home may have started from different values.
     pub fn follow(&mut self, entry: ClockTime, now: u64) {
         self.at(now);
         self.time = entry;
         self.is_set |= self.looked.is_some_and(|(first, last)| last - first > CATCHING_UP_MS);
     }
 
-    /// Advances the shard clock to `entry`, but never sets it back. The home calls this for each entry that it applies, because
-    /// an entry of an earlier home may be ahead of its clock. Other replicas call it for entries that they skip.
+    /// Advances the shard clock to `entry`, the time in a log entry. Never sets the clock back.
+    ///
+    /// The home calls this for every applied entry, because an earlier home's clock may have been ahead. Other replicas call it
+    /// only for skipped entries.
     pub fn pass(&mut self, entry: ClockTime, now: u64) {
         self.time = self.at(now).max(entry);
     }
 
-    /// Returns the shard clock value with which a new home starts. `newest` is the value in the newest entry, and `age` is that
-    /// entry's age in wall-clock milliseconds. Only a replica that has just started uses `age`; others have measured the age with
-    /// their monotonic clock.
+    /// Returns the shard clock's starting value for a new home. `newest` is the clock value in the newest entry. `age` is that
+    /// entry's age in wall-clock milliseconds.
+    ///
+    /// A running replica has already counted that time with its monotonic clock. So `age` is added only just after startup.
     pub fn begin(&mut self, newest: ClockTime, age: u64) -> ClockTime {
         let least = if self.is_set { newest } else { newest.plus(age) };
         (self.time, self.is_set) = (self.time.max(least), true);

@@ -17,25 +17,24 @@ pub type StoredPair = (Vec<u8>, Vec<u8>);
 /// A changed record: its key, and its new value or `None` if it was deleted.
 pub type RecordChange = (Vec<u8>, Option<Vec<u8>>);
 
-/// The key of the shard's header record, which has the epoch, and the sequence number and time of the newest entry.
+/// The key of the shard's header record. The record holds the epoch and the newest entry's sequence number and time.
 const HEAD: &[u8] = b"head";
 
-/// The key prefix of the records that hold a session's logged request numbers, by which a home detects retries. The session's id
-/// follows the prefix.
+/// The key prefix for a session's logged request numbers. The session id completes the key. A home uses these numbers to detect
+/// retries.
 const REPEATS: &[u8] = b"repeat/";
 
 /// Tracks what has changed since the last checkpoint.
 #[derive(Debug, Default)]
 pub struct Dirty {
-    /// The rooms that changed since the last checkpoint, each with its state at that checkpoint; `None` if it was not stored.
+    /// Each room that changed since the last checkpoint, with its old state. `None` means that the checkpoint lacks the room.
     rooms: BTreeMap<BareJid, Option<Room>>,
-    /// By room: the JIDs whose affiliation has changed since the checkpoint. Rooms that were created or destroyed since then are
-    /// not listed.
+    /// For each room, the JIDs with a changed affiliation. Omits rooms that were created or destroyed after the last checkpoint.
     affiliates: BTreeMap<BareJid, BTreeSet<BareJid>>,
     /// All bound sessions, as they were at the last checkpoint.
     sessions: BoundSessions,
-    /// The ids of the sessions whose logged request numbers have changed since the checkpoint. Those numbers serve to detect
-    /// retries.
+    /// The shard stores each session's request numbers to detect retries. This set has the id of each session whose numbers
+    /// changed after the last checkpoint.
     pub(crate) repeats: BTreeSet<u64>,
 }
 
@@ -49,7 +48,7 @@ impl Dirty {
         }
     }
 
-    /// Records the JIDs whose affiliation in `room` an entry has just changed.
+    /// Marks the changed affiliations of `room` for the next checkpoint. Call it after applying an entry to the room.
     pub(crate) fn reaffiliated(&mut self, room: &Room) {
         if room.is_absent() {
             self.affiliates.remove(room.jid());

@@ -11,8 +11,8 @@ mod proto {
     include!(concat!(env!("OUT_DIR"), "/conclave.accounts.v1.rs"));
 }
 
-/// A record of an account that this version cannot read. Such a record must not be skipped, so a node stops if its log or state
-/// contains one.
+/// The error for an account record that this version cannot decode. Records must not be skipped, so the node stops if it finds
+/// one in its log or state.
 #[derive(Debug, PartialEq, Eq)]
 pub struct UndecodableAccount {
     what: String,

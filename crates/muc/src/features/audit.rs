@@ -14,8 +14,8 @@ use crate::request::RoomIq;
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
 
-/// The maximum number of records in a room's moderation log, which stays in memory while the room exists. All role and
-/// affiliation changes of a single request fit.
+/// The maximum number of records in a room's moderation log. It is small because the log stays in memory. It is large enough for
+/// all changes of one request.
 const KEPT_MAX: usize = 200;
 
 /// One moderation action.
@@ -102,8 +102,7 @@ pub(crate) fn apply(room: &mut Room, moderation: &Moderation, entry: &Entry) -> 
             last = news.number;
             existing.moderated.enqueue_mut(Arc::new(news));
         }
-        // Apply each item at once, so that `news` compares the next item with the updated room. The next item may repeat or undo
-        // this one.
+        // The next item may repeat or undo this one. So apply this item now, before the next is compared with the room.
         effects.extend(admin::apply_item(&address, existing, item, Some(actor)));
     }
     while existing.moderated.len() > KEPT_MAX {

@@ -1,5 +1,5 @@
-//! Deleted accounts. Another person may register the same name later, and must not inherit the affiliation, the nick, the seats or
-//! the hats of the deleted account.
+//! Removes a deleted account's affiliation, nick, seats and hats from a room. Another person may register the same name later,
+//! and must not inherit them.
 
 use conclave_xmpp::BareJid;
 

@@ -58,7 +58,8 @@ pub(crate) fn is_mention(payload: &Element) -> bool {
     payload.is("reference", ns::REFERENCE) && payload.attribute("type") == Some("mention")
 }
 
-/// The member that `reference` mentions by JID or reserved nick, if that member is absent and is to be notified.
+/// Returns the member to notify of a mention. `reference` names the member by JID or reserved nick. Returns `None` unless the
+/// member is absent, has opted in and may read the room.
 fn mentioned(room: &BareJid, existing: &Existing, reference: &Element) -> Option<BareJid> {
     let uri = reference.attribute("uri").filter(|_| is_mention(reference))?.strip_prefix("xmpp:")?;
     let jid = Jid::parse(&decoded(uri.split('?').next()?)?).ok()?;

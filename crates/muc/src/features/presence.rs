@@ -133,8 +133,7 @@ impl Shown {
     }
 }
 
-/// Sends the presence to all of the occupant's own sessions. `asker` is the session that caused the presence. Only its copy has
-/// `id` and `codes`.
+/// Sends the presence to all of the occupant's own sessions. Only the requesting session, `asker`, gets `id` and `codes`.
 pub(crate) fn to_itself(shown: &Shown, asker: &Session, id: Option<CompactString>, codes: Vec<StatusCode>) -> Vec<Effect> {
     let answer = Shown { id, codes, ..shown.clone() };
     let copy = |seat: &Seat| {
@@ -152,8 +151,8 @@ pub(crate) fn announce(existing: &Existing, shown: Shown, former_role: Role) -> 
     effects
 }
 
-/// Sends the presence to the other occupants, if the room broadcasts presence for this role. If the occupant changed from a
-/// visible role to a hidden one, they get an unavailable presence instead.
+/// Sends an occupant's presence to the other occupants, unless the room hides that occupant's role. If `former_role` was visible
+/// and the new role is hidden, sends an unavailable presence instead.
 pub(crate) fn to_others(existing: &Existing, shown: Shown, former_role: Option<Role>) -> Option<Effect> {
     let broadcast = &existing.config.presence_broadcast;
     let was_shown = former_role.is_some_and(|role| broadcast.shows(role));
@@ -167,8 +166,7 @@ pub(crate) fn to_others(existing: &Existing, shown: Shown, former_role: Option<R
     Some(Effect::Send { to: Audience::Others(shown.occupant.nick.clone()), what: What::Presence(Box::new(shown)) })
 }
 
-/// Sends an occupant's presence to those other occupants who may see real JIDs. Sends nothing unless the room broadcasts presence
-/// for that occupant's role.
+/// Like `to_others`, but sends the presence only to occupants who may see real JIDs.
 pub(crate) fn to_other_real_jid_viewers(existing: &Existing, shown: &Shown) -> Vec<Effect> {
     if existing.config.non_anonymous || !existing.config.presence_broadcast.shows(shown.role) {
         return to_others(existing, shown.clone(), None).into_iter().collect();
@@ -181,8 +179,9 @@ pub(crate) fn to_other_real_jid_viewers(existing: &Existing, shown: &Shown) -> V
     existing.occupants.values().filter(sees).map(to).collect()
 }
 
-/// The presences of affiliated users who are not in the room; empty unless the room is configured to show them. A user without a
-/// reserved nick appears under its real JID, which not every occupant may see.
+/// The presences of affiliated users who are not in the room. Empty unless the room is configured to show them.
+///
+/// A user without a reserved nick appears under its real JID. Only some occupants may receive such a presence.
 pub(crate) fn absent_affiliates<'a>(room: &'a BareJid, existing: &'a Existing) -> impl Iterator<Item = What> + 'a {
     let shown = existing.config.presence_broadcast.none;
     let occupants = existing.occupants.values().filter(move |_| shown);
@@ -217,8 +216,8 @@ pub(crate) fn rebroadcast(room: &BareJid, existing: &Existing, old: &PresenceBro
     occupants.chain(absent).collect()
 }
 
-/// §7.2.4: who gets the presence of an absent affiliated user. A user without a reserved nick appears under its real JID, so that
-/// presence goes only to occupants who see real JIDs.
+/// The audience for the presence of an affiliated user who is not in the room (§7.2.4). Without a reserved nick, the presence
+/// shows the user's real JID. It then goes only to occupants who may see real JIDs.
 pub(crate) fn absent_audience(what: &What) -> Audience {
     match what {
         What::Absent { nick: None, .. } => Audience::RealJidViewers,

@@ -44,8 +44,8 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     }
     nickname::check_length(Some(existing), &jid, &nick)?;
     check_available(existing, &jid, &nick)?;
-    // An account may be a member only because its whole domain is. Registering then gives the account its own affiliation, so
-    // check the room's limit on affiliations.
+    // The account may have its membership only through its domain. Registering then adds an affiliation, which counts against the
+    // room's limit.
     if !existing.affiliates.contains_key(&jid) {
         admin::check_places(existing, 1)?;
     }

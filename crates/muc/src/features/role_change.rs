@@ -22,7 +22,7 @@ pub(crate) fn decide(existing: &Existing, asker: &Asker, item: &Element, role: R
         return Err(Refusal::forbidden("§8: only moderators may change roles"));
     }
     let target = existing.occupants.get(&nick).ok_or_else(|| Refusal::item_not_found("§8: no occupant has that nickname"))?;
-    // Skip the rank check if the role stays the same and has no end time: a submitted list may repeat unchanged roles (§9.8).
+    // A submitted list may repeat unchanged roles (§9.8). Such items need no rank check, unless they set an expiry.
     if role != target.role || timed::has_end(item) {
         check_rank(existing, asker, target, role)?;
     }
@@ -94,8 +94,8 @@ fn with_role(existing: &mut Existing, occupant: &Occupant, role: Role) -> Arc<Oc
     changed
 }
 
-/// Resends the other occupants' presences to an occupant that has gained or lost the moderator role, and with it the right to see
-/// real JIDs.
+/// Resends the other occupants' presences to `occupant` when it gains or loses the moderator role. That role decides whether the
+/// presences show real JIDs.
 fn moderator_view(room: &BareJid, existing: &Existing, occupant: &Occupant, former: Role) -> Vec<Effect> {
     let moderator = occupant.role == Role::Moderator;
     if moderator == (former == Role::Moderator) {

@@ -106,9 +106,10 @@ pub(crate) fn element(end: Timestamp) -> Element {
     Element::new("ends", ns::MODERATION).with("at", &end.to_string())
 }
 
-/// Updates an account's timed mute when a moderator sets the role of `nick`. With `mute`, a timed mute starts. Without it, any
-/// change of role other than a kick lifts the mute. Setting the same role again must not lift it, because every moderator is
-/// allowed to make that request.
+/// Starts or lifts a timed mute when a moderator sets the role of `nick`.
+///
+/// If `mute` is `None`, a change of role lifts the mute, but a kick does not. Setting the current role again does not lift it
+/// either, because that request skips the check of the moderator's rank.
 pub(crate) fn note_role(existing: &mut Existing, nick: &Nick, role: Role, mute: Option<&Mute>) {
     let Some(occupant) = existing.occupants.get(nick).cloned() else { return };
     if let Some(mute) = mute {

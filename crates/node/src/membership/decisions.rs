@@ -17,10 +17,9 @@ const APPLY_MAX: Duration = Duration::from_secs(5);
 
 #[derive(Debug)]
 pub(super) enum Outcome {
-    /// The leader decided the request. A replica of meta reflects the outcome once it has applied `applied` entries, as the
-    /// leader already has.
+    /// The leader decided the request. A replica of meta must apply `applied` entries before it shows the outcome.
     Judged { applied: u64, outcome: Result<MetaDone, MetaRefusal> },
-    /// The asked node does not lead meta, and has done nothing. The value is the leader's id, if that node knows it.
+    /// The node that got the request does not lead meta, and did nothing. Holds the leader's id, if known.
     NotLeader(Option<NodeId>),
     /// It is unknown whether the request takes effect. The string says why.
     Unknown(String),
@@ -37,7 +36,8 @@ pub(super) async fn decide(inner: &Inner, request: &MetaRequest) -> Outcome {
     if let Err(outcome) = settle(inner, &mut settled, leadership).await {
         return outcome;
     }
-    // If this proposal fails or is cancelled, its entry may still commit. `None` makes the next request wait for that entry.
+    // The entry may commit even if this proposal fails or is cancelled. Clear `settled`, so that the next request then waits for
+    // the entry's outcome.
     *settled = None;
     let outcome = propose(inner, leadership, request).await;
     if matches!(outcome, Outcome::Judged { .. }) {
@@ -52,15 +52,16 @@ async fn settle(inner: &Inner, settled: &mut Option<Leadership>, leadership: Lea
         return Ok(());
     }
     inner.meta_group.read_barrier().await.map_err(refused)?;
-    // Wait until the whole log is applied: no entry outside it can commit. Indexes start at 0, so it has `last + 1` entries.
+    // An earlier proposal can commit only if it is in this leader's log. So wait until the whole log is applied. Indexes start at
+    // 0, so the log has `last + 1` entries.
     let logged = inner.meta_group.status().last.map_or(0, |last| last + 1);
     applied(inner, logged).await?;
     *settled = Some(leadership);
     Ok(())
 }
 
-/// Completes a `DrainWhenSafe` request: records that its node wants to stop, and lists all nodes that want to stop in the
-/// request's `leaving` field. Returns other requests unchanged.
+/// For a `DrainWhenSafe` request, records that the node wants to stop. Returns the request with all such nodes in `leaving`.
+/// Other requests are returned unchanged.
 fn with_wishes<'a>(inner: &Inner, request: &'a MetaRequest) -> Cow<'a, MetaRequest> {
     let MetaRequest::DrainWhenSafe { node, is_safe, .. } = *request else { return Cow::Borrowed(request) };
     let mut wishes = inner.stop_wishes.locked();
@@ -92,8 +93,7 @@ async fn propose(inner: &Inner, leadership: Leadership, request: &MetaRequest) -
     }
 }
 
-/// Returns an outcome that needs no log entry. A deposed leader must not answer, so a barrier first proves that this node still
-/// leads.
+/// Returns `outcome` without writing a log entry. Waits for a barrier first, because a deposed leader must not answer.
 async fn as_it_is(inner: &Inner, outcome: Result<MetaDone, MetaRefusal>) -> Outcome {
     match inner.meta_group.read_barrier().await {
         Ok(_) => Outcome::Judged { applied: *inner.applied.borrow(), outcome },

@@ -44,7 +44,7 @@ pub(crate) struct NodeRecord {
     pub peers: BTreeMap<u32, String>,
 }
 
-/// `founding.json`: the cluster that the first node is to create. The file is deleted once the creation is committed.
+/// `founding.json`: the parameters for creating a cluster. The first node deletes the file once the creation is committed.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Founding {
     pub format: u32,
@@ -143,10 +143,10 @@ pub(crate) fn has_entered(dir: &Path) -> Result<(), IdentityError> {
     }
 }
 
-/// Deletes the node's Raft directory and identity if the node joined through a seed but never registered with meta. Such a node
-/// has no data to lose. Returns whether they were deleted.
+/// Undoes an unfinished join: the node got its identity from a seed, but never registered with meta. Such a node has no data to
+/// lose. Returns false if there is no such join.
 ///
-/// The identity is deleted last, so that an interrupted call can be retried.
+/// Deletes the Raft directory first and the identity last, so that an interrupted call can be retried.
 pub(crate) fn give_up(dir: &Path) -> Result<bool, IdentityError> {
     if !directory(dir).join(ENTERING).exists() {
         return Ok(false);

@@ -1,8 +1,10 @@
 //! Learns of new nodes from peers.
 //!
-//! A node normally learns of new nodes from the leader of meta. But if that leader joined while this node was down, this node
-//! refuses the leader's connections. So this node asks its known peers whenever an unknown node connects or is named as the
-//! leader. The unknown node's certificate is not proof enough, because a removed node has one too.
+//! A node normally learns of new nodes from the leader of meta. But the leader itself may have joined while this node was down.
+//! This node then does not know the leader, and refuses its connections.
+//!
+//! So when an unknown node connects or is named as the leader, this node asks its known peers about it. A valid certificate does
+//! not prove membership, because removed nodes still have theirs.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,11 +22,10 @@ const PAUSE: Duration = Duration::from_secs(1);
 
 const ANSWER_MAX: Duration = Duration::from_secs(1);
 
-/// Asks the peers for their lists of nodes when an unknown node tries to connect or is named as the leader of meta. If a peer
-/// lists the unknown node, this node accepts it from then on.
+/// Asks the peers about an unknown node that tries to connect or is named as the leader of meta. If a peer lists that node, this
+/// node accepts it from then on.
 ///
-/// Node numbers only increase. So the peers are asked only if the unknown node's number exceeds all numbers in the local replica
-/// of meta.
+/// A new node always has a higher number than any in the local replica of meta. So lower numbers cause no query.
 pub(super) async fn ask(inner: Arc<Inner>) {
     let (mut strangers, mut named) = (inner.raft.strangers(), inner.named.subscribe());
     loop {

@@ -17,8 +17,7 @@ use crate::ticks;
 /// A replica that lags by at most this many entries counts as caught up.
 pub(crate) const LAG_MAX: u64 = 100;
 
-/// How long a removed node still receives the log of meta, so that it learns of its removal. The node stays connected for longer
-/// than this.
+/// How long meta keeps replicating to a removed node, so that the node learns of its removal. Its connection outlasts this time.
 const LINGER: Duration = Duration::from_secs(2);
 
 /// How often the leader rechecks a group that needs no change. A change of nodes or placements wakes it at once.
@@ -110,8 +109,8 @@ async fn take(group: &Group, step: MembershipStep) -> Result<(), NotCommitted> {
     }
 }
 
-/// Whether `step` may be taken now. If it removes a reachable voter, the `RemovalGuard` decides, because that voter may have the
-/// only complete archive. All other steps are allowed.
+/// Whether `step` may be taken now. A voter may have the only complete archive, so removing a reachable voter needs the
+/// `RemovalGuard`'s approval. All other steps are allowed.
 async fn guard_allows(inner: &Inner, view: &GroupView, shard: u16, step: MembershipStep) -> bool {
     let (old, new) = match step {
         MembershipStep::Replace { old, new } => (old, Some(new)),

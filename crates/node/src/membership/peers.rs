@@ -11,8 +11,7 @@ use tracing::warn;
 use super::{Inner, identity, raft_id};
 use crate::ticks;
 
-/// How long a node that was removed from the cluster stays connected, so that it learns of its removal. If it reconnects later,
-/// it is refused with an error that says it was removed.
+/// How long a removed node stays connected, so that it can learn of its removal. Later connections get a "removed" error.
 const FAREWELL: Duration = Duration::from_secs(3);
 
 /// How long all peers may keep rejecting this node's connections before the node stops with an error.
@@ -60,7 +59,7 @@ fn addresses(meta: &conclave_cluster::meta::Meta) -> BTreeMap<u32, String> {
     meta.nodes().iter().map(|(node, entry)| (*node, entry.peer.clone())).collect()
 }
 
-/// If the other nodes' addresses have changed, stores them in `node.json`, where this node finds them after a restart.
+/// Saves the peers' addresses in `node.json` if they have changed. This node needs them after a restart.
 async fn remember(inner: &Inner, before: &BTreeMap<u32, String>, now: &BTreeMap<u32, String>) {
     let others = || now.iter().filter(|(node, _)| **node != inner.node).map(|(node, address)| (*node, address.clone()));
     if before.iter().filter(|(node, _)| **node != inner.node).map(|(node, address)| (*node, address.clone())).eq(others()) {

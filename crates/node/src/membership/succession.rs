@@ -12,10 +12,10 @@ use super::Inner;
 use super::decisions::{Outcome, decide};
 use crate::ticks;
 
-/// How often the leader of meta looks for nodes whose address a newer node has taken.
+/// How often the leader of meta checks for replaced nodes. A node is replaced when a newer node has the same address.
 const LOOK: Duration = Duration::from_secs(1);
 
-/// Removes from the cluster each node whose address a newer node has taken. Acts only while this node leads meta.
+/// Removes a node from the cluster when a newer node has the same address. Only the leader of meta does this.
 pub(super) async fn follow(inner: Arc<Inner>) {
     let mut ticks = ticks::every(LOOK);
     loop {

@@ -7,7 +7,7 @@ use conclave_segments::planted as segments;
 
 use super::{BUGS, Bug, switch};
 
-/// The environment variable that names a bug to plant in a node, that is, to switch on deliberately for a test.
+/// The environment variable by which a test switches on a deliberate bug in a node. Its value is the bug's name.
 pub const VARIABLE: &str = "CONCLAVE_PLANTED";
 
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
@@ -33,8 +33,8 @@ pub fn plant(name: &str) -> Result<(), NoSuchBug> {
 
 pub(crate) fn is(bug: Bug) -> bool {
     if cfg!(test) {
-        // This crate's tests share a process, and one of them sets the global `switch` to each bug in turn. Read the environment
-        // instead, so that the other tests are not affected.
+        // This crate's tests share a process, and one test plants every bug in the global `switch`. That must not affect the
+        // other tests, so read the environment variable instead.
         return BUGS.iter().any(|(name, known)| *known == bug && std::env::var(VARIABLE).is_ok_and(|planted| planted == *name));
     }
     switch::is(bug)

@@ -18,7 +18,8 @@ use crate::sessions::session::proxy_requests::ask_once_as;
 use crate::sessions::session::table::SessionTable;
 use crate::shards::letters::Posted;
 
-/// Queues `letters`, caused by request `number` of `session`, for [`deliver`]. If the queue is full, the session gets an error.
+/// Queues the letters of one request for [`deliver`]. `session` and `number` identify the request. If the queue is full, the
+/// sender gets an error.
 pub(crate) fn post_all(edge: &EdgeContext, letters: &[Letter], (session, number): (u64, u64), turn: Turn) {
     let turn = Arc::new(turn);
     for (place, letter) in letters.iter().cloned().enumerate() {
@@ -32,7 +33,7 @@ pub(crate) fn post_all(edge: &EdgeContext, letters: &[Letter], (session, number)
 }
 
 pub async fn deliver(hub: Weak<Hub>, mut letters: mpsc::Receiver<Posted>) {
-    // Letters are delivered concurrently, up to the queue's capacity, so that a shard without a home does not delay the others.
+    // Deliver letters concurrently, so that a shard without a home does not delay the letters for other shards.
     let under_way = Arc::new(Semaphore::new(letters.max_capacity()));
     while let Some(letter) = letters.recv().await {
         // Acquiring cannot fail, because the semaphore is never closed.
@@ -45,7 +46,7 @@ pub async fn deliver(hub: Weak<Hub>, mut letters: mpsc::Receiver<Posted>) {
     }
 }
 
-/// Delivers a letter. If no session receives it, sends the error message in `Letter::undelivered`, if there is one.
+/// Delivers a letter. If no session receives it, sends the letter's optional `undelivered` error instead.
 async fn carry(hub: &Arc<Hub>, Posted { letter, id, _turn }: Posted) {
     let Letter { room, message, undelivered } = letter;
     if is_taken(hub, &room, id.unwrap_or_else(|| hub.sessions.next_id()), message).await {
@@ -56,8 +57,8 @@ async fn carry(hub: &Arc<Hub>, Posted { letter, id, _turn }: Posted) {
     }
 }
 
-/// Pushes a message directly to its recipient's queue, or returns false if that session is not on this node. This bypasses the
-/// shard of the recipient's account, which may be unreachable.
+/// Pushes a message directly into the recipient's queue. This works even if the recipient's shard is unreachable. Returns false
+/// if the recipient's session is not on this node.
 fn tell_here(sessions: &SessionTable, room: &BareJid, message: &Message) -> bool {
     let Some(to) = message.head.to.as_ref().and_then(Jid::to_full) else { return false };
     let handle = sessions.of(&to.to_bare()).into_iter().rfind(|handle| handle.session.jid == to && !handle.is_ended());

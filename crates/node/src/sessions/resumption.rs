@@ -43,16 +43,16 @@ pub(crate) enum Mode {
     Alone,
     /// The normal mode: stanzas and acknowledgements go to the client only after the standby has confirmed them.
     Withholding,
-    /// The standby is late, so stanzas go out unmirrored, and only acknowledgements are withheld. If this node crashes, a client
-    /// that received unmirrored stanzas cannot resume.
+    /// The standby confirms too slowly. Clients get their stanzas without waiting for it; only acknowledgements still wait. If
+    /// this node crashes, a client cannot resume after receiving a stanza that the standby lacks.
     Late,
 }
 
-/// Collects the changes of resumable sessions that are not yet replicated to the standby, and makes batches of them.
+/// Collects changes to resumable sessions, and batches them for replication to the standby.
 #[derive(Debug, Default)]
 pub struct JournalWriter {
-    /// Edges hold the read lock while they deliver a frame. Making a journal batch takes the write lock, so a batch has either
-    /// all stanzas of a frame or none.
+    /// Keeps all stanzas of a frame in one journal batch. An edge holds the read lock while it delivers a frame. `batch` takes
+    /// the write lock.
     moment: RwLock<()>,
     /// For each shard, the index of the last log entry that this node's edge has delivered to the sessions.
     positions: Vec<AtomicU64>,
@@ -61,8 +61,7 @@ pub struct JournalWriter {
     mode: AtomicU8,
     is_urgent: AtomicBool,
     urgent: Notify,
-    /// The number of the last journal batch that was made. `confirmed` has the number of the last one that a standby has
-    /// confirmed.
+    /// The number of the newest journal batch. The standby has confirmed the batches up to `confirmed`.
     made: AtomicU64,
     confirmed: watch::Sender<u64>,
     /// When a journal batch began to wait for the standby's confirmation; `None` if no batch is waiting.
@@ -77,7 +76,7 @@ impl JournalWriter {
         Arc::new(JournalWriter { positions, mode: AtomicU8::new(Mode::Alone as u8), ..JournalWriter::default() })
     }
 
-    /// Returns a guard. All changes to sessions that are made while it is held reach the standby in the same journal batch.
+    /// Returns a guard that groups session changes. All changes made under the guard go into one journal batch.
     pub(crate) fn moment(&self) -> RwLockReadGuard<'_, ()> {
         self.moment.read().unwrap_or_else(PoisonError::into_inner)
     }
@@ -152,7 +151,7 @@ impl JournalWriter {
         }
     }
 
-    /// The edges' log positions that have changed, by shard. `told` has the positions that the standby already knows.
+    /// Returns each shard and its edge's log position, unless the standby already has that position. `told` is what it has.
     fn moved_positions(&self, told: &BTreeMap<u16, u64>) -> impl Iterator<Item = (u16, u64)> {
         let positions = (0..).zip(&self.positions).map(|(shard, position)| (shard, position.load(Ordering::Relaxed)));
         positions.filter(|(shard, position)| told.get(shard).copied().unwrap_or(0) != *position)

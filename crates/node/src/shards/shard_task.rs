@@ -58,7 +58,7 @@ pub enum ToShard {
         asked: LookingUp,
         revisions: Vec<Revision>,
     },
-    /// The operator asks to date new entries by the current time again, if the shard's timestamps have run into the future.
+    /// An operator's request for a shard whose timestamps are in the future. New entries get the current time again.
     RewindTime,
 }
 
@@ -135,16 +135,17 @@ struct ShardTask {
     driver: ReplicaDriver<Leadership>,
     rooms_max: usize,
     proposals: Proposals,
-    /// The last seen value of `driver.leadership()`. When it changes, the task can log that this node is becoming the home.
+    /// The last seen value of `driver.leadership()`. The task uses it to detect and log that this node is becoming the home.
     leadership: Option<Leadership>,
     streams: EdgeStreams,
     barrier: Option<BarrierRound>,
     /// The time at which each uncommitted entry was proposed, oldest first.
     proposed_at: VecDeque<Instant>,
-    /// Bounces that wait for space in the bounce queue. They come in bursts: when a node crashes, all stanzas sent to it bounce.
+    /// Undelivered stanzas wait here while the queue of the bounce task is full. A node's crash can cause many bounces at once.
     bounced: VecDeque<Bounce>,
     rooms_counted: usize,
-    /// Whether the task is idle and ticks only every `REST`: no event has come since the last tick, and nothing is due.
+    /// Whether the task is idle: no event has arrived since the last tick, and no work is due. An idle task ticks at the slower
+    /// `REST` interval.
     rests: bool,
     /// When the task next deletes expired messages from the archive and verifies one of its files.
     tend_at: Instant,
@@ -281,8 +282,9 @@ impl ShardTask {
         }
     }
 
-    /// Archived messages older than the returned time expire; `None` if messages never expire. The age is measured from the wall
-    /// clock or the shard's last change, whichever is earlier, so that a clock that is ahead deletes nothing early.
+    /// The expiry cutoff: archived messages from before this time are deleted. `None` if messages never expire.
+    ///
+    /// A wall clock that is ahead would delete messages too early. So the current time is capped at the shard's last change.
     fn forgotten_before(&self) -> Option<Timestamp> {
         let now = ticks::wall_clock().min(last_change(self.driver.replica().shard()));
         self.shared.terms.borrow().service.archives_since(now)
@@ -365,8 +367,8 @@ impl ShardTask {
         );
     }
 
-    /// Runs the archive read `read` in another task, and sends its result to this shard's task. If the replica has stopped by
-    /// then, the result is dropped, and the edge retries its request at the next home.
+    /// Spawns `read`, an archive query, and sends the result to this shard's task. If the replica stops first, the result is
+    /// dropped. The edge then retries its request at the next home.
     fn when_done(&self, read: impl Future<Output = ToShard> + Send + 'static) {
         let (replicas, shard) = (self.shared.replicas.clone(), self.shard);
         tokio::spawn(async move {

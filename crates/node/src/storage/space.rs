@@ -1,5 +1,5 @@
-//! Watches the free space on the data directory's disk. When it falls below a reserve, the node raises an alarm, and homes refuse
-//! requests that add data. The reserve lets all other requests continue, including the commands that free space.
+//! Watches the free space on the data directory's disk. When only a reserve is left, the node raises an alarm. Homes then refuse
+//! requests that add data. Other requests still work, because they can use the reserve. That includes commands that free space.
 
 mod ballast;
 mod reserve;
@@ -24,12 +24,11 @@ use crate::telemetry::metrics::Metrics;
 use crate::{ticks, vital};
 use conclave_config::{ServiceTerms, Settings};
 
-/// How often the node checks the free disk space. The node wakes at this interval for pulses anyway. If space runs low between
-/// checks, the Raft log throttles its own writes.
+/// How often the node checks the free disk space. This matches the pulse interval, so it adds no wakeups. Between checks, the
+/// Raft log throttles its own writes if space runs low.
 const LOOK: Duration = Duration::from_millis(200);
 
-/// The pause before the Raft log is compacted again, if it is still too large. That can happen while a follower needs old
-/// entries.
+/// The pause between compactions while the Raft log stays too large, for example because a follower needs old entries.
 const COMPACT_AGAIN: Duration = Duration::from_secs(1);
 
 /// How many bytes the node keeps free on a disk of `disk_bytes`. `setting` is the value of `disk_reserve_bytes`.

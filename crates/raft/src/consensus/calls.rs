@@ -75,10 +75,10 @@ fn claims(vote: Option<&wire::Vote>, caller: &Caller) -> Result<(), Status> {
     }
 }
 
-/// Whether the replica may vote, which a lease that it has granted normally forbids. `released` overrides the lease: it means
-/// that the leader is dead or is transferring its leadership.
+/// Whether the replica may vote. An unexpired lease forbids it, unless `released` is set. `released` means that the leader is
+/// dead or is transferring its leadership.
 ///
-/// After returning true, the replica grants no lease until it hears from a leader again.
+/// If the result is true, the replica stops granting leases until it hears from a leader again.
 fn is_free_to_vote(replica: &Replica, released: bool) -> bool {
     let (vote, mut leases) = (replica.vote(), replica.leases());
     let is_free = released || !(replica.may_have_granted_lease() || leases.binds(vote, Instant::now()));
@@ -113,8 +113,8 @@ impl wire::raft_server::Raft for Service {
             return Ok(Response::new(wire::VoteReply { unknown_group: true, ..Default::default() }));
         };
         let mut vote = codec::read_vote_request(&request).map_err(malformed)?;
-        // A voter that recently heard from its leader votes in only two cases: the leader asked for the election, or the voter
-        // has its own proof of the leader's death. A candidate's claim that the leader is dead is no proof.
+        // A voter normally refuses to vote if it recently heard from its leader. `leadership_transfer` overrides that rule. Also
+        // set the flag if this node has its own proof that the leader is dead. The candidate's claim is not enough.
         vote.leadership_transfer = vote.leadership_transfer || failover::leader_is_dead(&replica, caller.node).await;
         if replica.forgot_more_than(vote.last_log_id) || !is_free_to_vote(&replica, vote.leadership_transfer) {
             return Ok(Response::new(self.not_granted(&replica)));

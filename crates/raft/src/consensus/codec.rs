@@ -142,7 +142,7 @@ pub(crate) fn decode_applied(bytes: Bytes) -> Result<SnapshotMeta, Malformed> {
     })
 }
 
-/// Encodes the metadata of a checkpoint whose last log id is `purged` and whose only voter is `node`.
+/// Encodes checkpoint metadata with `purged` as the last log id and `node` as the only voter.
 pub(crate) fn alone_at(purged: Bytes, node: crate::NodeId) -> Result<Bytes, Malformed> {
     let id = decode_log_id(purged)?;
     let membership = Membership::new_with_defaults(vec![BTreeSet::from([node.0])], []);

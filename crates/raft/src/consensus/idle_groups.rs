@@ -8,12 +8,12 @@ use openraft::async_runtime::watch::WatchReceiver as _;
 use super::trial::{Trial, follow};
 use crate::{Group, GroupId, Leader, NodeId, Timing, planted};
 
-/// A group counts as idle after this long without a metrics update. A running openraft timer would cause about eight updates in
-/// this time. The value must be below the interval between the liveness checks of openraft's core task.
+/// A group is idle once its metrics have not changed for this duration. A running openraft timer would update them about eight
+/// times. Liveness checks of openraft's core task cause updates too, so their interval must be longer than this.
 const QUIET: Duration = Duration::from_millis(750);
 
-/// The test fails if a group updates its metrics this many times without becoming idle. Starting a group causes fewer updates. A
-/// running openraft timer reaches the limit within twenty seconds.
+/// How many metrics updates a group may make before it must be idle. A normal start stays below this limit. If openraft's timer
+/// keeps running, it reaches the limit within twenty seconds, and the test fails.
 const NEWS_MAX: usize = 200;
 
 async fn rests(group: &Group) {
@@ -36,7 +36,7 @@ async fn a_group_rests_alone_and_goes_on_with_a_second_member() {
     tokio::spawn(follow(applied));
     trial.limited("a learner is added", alone.add_learner(NodeId(2))).await.unwrap();
     trial.limited("it votes", alone.promote(NodeId(2))).await.unwrap();
-    // The leader sends no entries from here on. So if it has heard from node 2 within `QUIET`, node 2 must have answered a pulse.
+    // From here on the leader sends only pulses. So any later reply from node 2 is a reply to a pulse.
     let written = Instant::now();
     let answers = || {
         let silent = alone.status().silent_for.get(&NodeId(2)).copied();
@@ -53,7 +53,7 @@ async fn a_group_that_rests_keeps_its_leader_and_takes_an_entry_that_all_replica
     let leader = &trial.groups[&trial.leader().await];
     let Leader::Us(leadership) = leader.leader().now() else { panic!("it does not lead any more") };
     futures_util::future::join_all((1..=3).map(|node| rests(&trial.groups[&node]))).await;
-    // A candidate that has missed the pulses gets no vote, neither from the leader nor from the other follower.
+    // Make one follower start an election, as if it had missed the pulses. The other two nodes must refuse their votes.
     let follower = trial.groups.values().find(|group| group.0.node != leadership.node()).unwrap();
     follower.0.raft.trigger().elect(true).await.unwrap();
     rests(leader).await;

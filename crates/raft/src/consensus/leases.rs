@@ -17,14 +17,13 @@ pub(crate) struct Leases {
     timing: Timing,
     heard: Option<Heard>,
     got: BTreeMap<NodeId, Got>,
-    /// The latest pulse that a majority has answered with leases: the leader's `Vote` in that pulse, and when it was sent.
+    /// The leader's `Vote` and the send time of the last pulse that won leases from a majority.
     supported: Option<(Vote, Instant)>,
-    /// When the leader last skipped a heartbeat, and gave openraft a fake reply in the follower's place. openraft cannot tell
-    /// such a reply from a real acknowledgement.
+    /// When the leader last skipped a heartbeat and faked the follower's reply. openraft takes such a reply for a real one.
     excused: Option<Instant>,
-    /// Whether a barrier is in progress. If so, the leader must send heartbeats even to followers whose leases it holds.
+    /// Whether a barrier is in progress. A barrier needs real replies, so the leader must not skip heartbeats, even with leases.
     pub is_proving: bool,
-    /// When this replica sent a still unanswered liveness check to openraft's core task; `None` if no check is pending.
+    /// When this replica sent the pending liveness check to openraft's core task; `None` if no check is pending.
     pub core_asked: Option<Instant>,
 }
 
@@ -37,8 +36,8 @@ struct Heard {
     /// The last entry that openraft knows to be committed.
     committed: Option<LogId>,
     granted_at: Option<Instant>,
-    /// Whether the follower may grant a lease. False from when the follower becomes free to vote for another node, until openraft
-    /// accepts the leader's next append.
+    /// Whether the follower may grant a lease. Cleared when the follower is allowed to vote for another node. Set again when
+    /// openraft accepts an append from the leader.
     may_grant_lease: bool,
     is_missed: bool,
 }
@@ -71,10 +70,9 @@ impl Leases {
         }
     }
 
-    /// Grants a lease in reply to a pulse. `Some(true)` means that the pulse's commit position, `committed`, is new to openraft.
+    /// Grants a lease in reply to a pulse. Returns whether the pulse's commit position, `committed`, is new to openraft.
     ///
-    /// `None` means that the lease is refused, for example because the leader was silent for so long that this replica may have
-    /// voted for another node.
+    /// Returns `None` if the lease is refused. For example, after a long silence this replica may have voted for another node.
     pub fn grant(&mut self, vote: Vote, committed: Option<LogId>, now: Instant) -> Option<bool> {
         let lease = self.timing.lease();
         let heard = self.heard.as_mut().filter(|heard| heard.vote == vote && heard.may_grant_lease && now < heard.at + lease)?;
@@ -83,8 +81,8 @@ impl Leases {
         Some(is_news)
     }
 
-    /// Whether leases forbid this replica to vote. A follower is bound by the lease that it granted. A leader is bound while it
-    /// holds the leases of a majority.
+    /// Whether leases forbid this replica to vote. A follower must not vote until its lease to the leader expires. A leader must
+    /// not vote while it holds leases from a majority.
     pub fn binds(&self, vote: Vote, now: Instant) -> bool {
         let granted_at = self.heard.as_ref().and_then(|heard| heard.granted_at);
         granted_at.is_some_and(|at| now < at + trusted(self.timing.election_max)) || self.is_supported(vote, now)
@@ -102,8 +100,8 @@ impl Leases {
         self.heard.as_ref().is_some_and(|heard| heard.vote == vote)
     }
 
-    /// If the leader has been silent for the longest election timeout, returns its `Vote` and when it was last heard. Further
-    /// calls during the same silence return `None`.
+    /// Detects that the leader has been silent for the longest election timeout. Returns the leader's `Vote` and the time of the
+    /// last contact. Each silence is reported once; all other calls return `None`.
     pub fn begins_to_miss(&mut self, now: Instant) -> Option<(Vote, Instant)> {
         let silence = trusted(self.timing.election_max);
         let heard = self.heard.as_mut().filter(|heard| !heard.is_missed && now >= heard.at + silence)?;
@@ -116,13 +114,13 @@ impl Leases {
         self.heard.as_ref().is_some_and(|heard| heard.at == since)
     }
 
-    /// Stops monitoring the leader by pulses if it has been silent since `since`. openraft's election timer then runs again.
+    /// Stops monitoring the leader's pulses, unless the leader was heard after `since`. openraft's election timer takes over.
     pub fn give_up(&mut self, since: Instant) {
         self.heard.take_if(|heard| heard.at == since);
     }
 
-    /// Records the lease that `from` granted for the pulse sent at `asked`, and updates when a majority last granted leases. In
-    /// joint consensus, `voters` has two sets, and each needs its own majority.
+    /// Records a lease from the peer `from`, in reply to the pulse sent at `asked`. Then recomputes the time of the last pulse
+    /// that won leases from a majority. In joint consensus, each of the two sets in `voters` needs its own majority.
     pub fn got(&mut self, from: NodeId, vote: Vote, asked: Instant, voters: &[BTreeSet<u64>]) {
         let got = self.got.entry(from).or_insert(Got { vote, asked, excused: None });
         (got.vote, got.asked) = (vote, asked);
@@ -155,8 +153,8 @@ impl Leases {
         self.supported_at(vote).is_some_and(|at| now < at + trusted(self.timing.lease()))
     }
 
-    /// Whether the leader may skip a heartbeat to the follower `to`, and give openraft a fake reply instead. That requires valid
-    /// leases from `to` and from a majority. Records the time of each skipped heartbeat.
+    /// Whether the leader may skip a heartbeat to the follower `to` and fake the reply. The leader needs valid leases from that
+    /// follower and from a majority. If the result is true, records `now` as the time of the skip.
     pub fn excuse(&mut self, to: NodeId, vote: Vote, now: Instant) -> bool {
         let is_excused = !self.is_proving && self.holds(to, vote, now) && self.is_supported(vote, now);
         if let Some(got) = self.got.get_mut(&to).filter(|_| is_excused) {
@@ -165,14 +163,17 @@ impl Leases {
         is_excused
     }
 
-    /// When a majority last confirmed the leader, by leases or by replies to openraft. `acknowledged` is the time of those
-    /// replies. It counts only if it is later than the last skipped heartbeat, for which openraft got a fake reply.
+    /// When a majority last confirmed the leader, by leases or by Raft replies. `acknowledged` is openraft's time for those
+    /// replies.
+    ///
+    /// The leader fakes a reply when it skips a heartbeat. So `acknowledged` counts only if it is after the last skipped
+    /// heartbeat.
     pub fn confirmed(&self, vote: Vote, acknowledged: Option<Instant>) -> Option<Instant> {
         acknowledged.filter(|at| Some(*at) > self.excused).max(self.supported_at(vote))
     }
 
-    /// When `follower` last confirmed the leader, by a lease or by a real reply to openraft. `acknowledged` is the time of the
-    /// last reply that openraft saw.
+    /// When `follower` last confirmed the leader, by a lease or a Raft reply. `acknowledged` is openraft's time of the last
+    /// reply. It is ignored if the leader may have faked that reply for a skipped heartbeat.
     pub fn confirmed_by(&self, follower: NodeId, acknowledged: Option<Instant>) -> Option<Instant> {
         let Some(got) = self.got.get(&follower) else { return acknowledged };
         acknowledged.filter(|at| Some(*at) > got.excused).max(Some(got.asked))

@@ -1,5 +1,5 @@
-//! Tests of a leader that was elected while it was being removed from the group. The public API cannot reproduce that reliably,
-//! so the tests make openraft append the joint configuration without the final one.
+//! Tests the election of a node during its own removal from the group. The public API cannot reproduce that reliably. So the
+//! tests make openraft append only the joint configuration, and omit the final one.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -62,8 +62,8 @@ async fn a_leader_hands_over_before_the_change_is_ended_that_takes_it_out() {
     trial.end().await;
 }
 
-/// A membership change is refused during joint consensus. Its caller saw the old and new voters as one set, so the change could
-/// leave the group without a majority.
+/// A membership change is refused during joint consensus. In that state, the caller sees the old and new voters as one set. A
+/// change based on that set could leave the group without a majority.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_change_that_was_half_done_is_ended_before_another_is_asked_for() {
     let trial = Trial::start().await;
@@ -71,8 +71,8 @@ async fn a_change_that_was_half_done_is_ended_before_another_is_asked_for() {
     let (all, left) = (BTreeSet::from([1, 2, 3]), BTreeSet::from([leader, leader % 3 + 1]));
     let group = &trial.groups[&leader];
     let alone = trial.limited("nobody changes anything", group.0.membership.lock()).await;
-    // This call is the first to wait for the membership lock. So it runs before the background task that would complete the
-    // half-done membership change.
+    // A background task completes half-done membership changes. This call runs before that task, because it queues for the
+    // membership lock first.
     let asked = group.remove(NodeId(leader % 3 + 1));
     let left_half_done = async {
         trial.write(leader, vec![all, left.clone()]).await;

@@ -54,11 +54,11 @@ pub(crate) const SLOT_BYTES_MAX: usize = 4096;
 /// exceed both limits.
 const FRAME_BYTES_MAX: usize = 4 * 1024 * 1024;
 
-/// A callback for a synced write. It runs on the writer's thread, so it must be short. It never runs if the log refuses the
-/// write.
+/// A callback that runs once a write is synced. Keep it short: it blocks the writer thread. A refused write never calls it.
 pub(crate) type Done = Option<Box<dyn FnOnce() + Send>>;
 
-/// Returns a callback to pass with a write, and a receiver that completes once the write is synced or fails if it is refused.
+/// Returns a callback for a write, and a receiver to await. The receiver completes once the write is synced. It fails if the log
+/// refuses the write.
 pub(crate) fn sync_signal() -> (Done, oneshot::Receiver<()>) {
     let (sender, synced) = oneshot::channel();
     // The caller may have stopped waiting.
@@ -87,7 +87,7 @@ pub(crate) struct LogSettings {
 pub(crate) struct Extent {
     /// The last purged index, and the metadata that the caller passed to `purge`.
     pub purged: Option<(u64, Bytes)>,
-    /// The first entry's index. If the group has no entries: the index required of the next entry, or 0 if any is allowed.
+    /// The first entry's index. If the group is empty, the next entry must have this index; 0 then allows any index.
     pub first: u64,
     pub last: Option<u64>,
 }
@@ -220,10 +220,10 @@ impl Log {
         self.shared().synced.load(Ordering::Acquire)
     }
 
-    /// Like `synced`, but ignores writes that hold only this node's records about its peers.
+    /// Like `synced`, but ignores writes that hold only records about peers.
     ///
-    /// Nodes report this number to each other, and write the reported numbers to their own logs. If those writes raised the
-    /// number, two idle nodes would keep each other writing forever.
+    /// Nodes report this number to each other, and each node writes the reports to its log. If such a write raised the number, it
+    /// would cause a new report. Two idle nodes would then never stop writing.
     pub fn synced_but_notes(&self) -> u64 {
         self.shared().synced_but_notes.load(Ordering::Acquire)
     }
@@ -257,7 +257,7 @@ impl Drop for Open {
 }
 
 impl LogSettings {
-    /// Clamps the segment size. A smaller segment would have little space for entries, and a larger one could overflow the 32-bit
+    /// Clamps the segment size. Too small a segment has little space for entries. Too large a segment overflows the 32-bit
     /// offsets.
     fn within_limits(mut self) -> Self {
         self.segment_bytes =

@@ -20,7 +20,7 @@ pub(super) struct Shared {
     work: Condvar,
     room: Notify,
     pub synced: AtomicU64,
-    /// The number of the last synced segment frame, ignoring frames that hold only this node's records about its peers.
+    /// The number of the last synced segment frame. A segment frame does not count if it holds only records about peers.
     pub synced_but_notes: AtomicU64,
     /// The size for new segments. The writer recomputes it from the free space whenever it starts a segment.
     pub segment_bytes: AtomicU64,
@@ -142,8 +142,8 @@ impl Shared {
         Some(state.take(self.frame_bytes_max()))
     }
 
-    /// Finishes `jobs` after their sync. Calls the closure `account` under the lock, subtracts the jobs from `queue_bytes`, trims
-    /// the cache, and wakes waiting callers.
+    /// Completes `jobs` once they are synced: frees their queue space, trims the cache and wakes waiting callers. Before that,
+    /// `account` runs under the same lock to update the state.
     pub fn settle(&self, jobs: &[Job], account: impl FnOnce(&mut State)) {
         let mut state = self.lock();
         account(&mut state);
@@ -239,8 +239,8 @@ impl State {
         self.queue.drain(..count.min(self.queue.len())).collect()
     }
 
-    /// Evicts the oldest entries until the cache is within `bytes_max`. `written` is the number of the last synced job; the
-    /// entries of later jobs stay cached.
+    /// Evicts the oldest entries until the cache is within `bytes_max`. Unsynced entries are never evicted: their job number is
+    /// above `written`.
     fn evict(&mut self, written: u64, bytes_max: usize) {
         while self.tail_bytes > bytes_max {
             let oldest = self.groups.values_mut().filter_map(|group| Some((group.oldest()?, group)));

@@ -20,12 +20,13 @@ const SEGMENT_BYTES_MIN: u64 = 256 * 1024;
 /// The writer checks the free space each time it has written this many bytes.
 const LOOK_BYTES: usize = 64 * 1024;
 
-/// Writes are throttled so that using up the disk's reserve takes at least this long. The node needs up to two seconds to notice
-/// a full disk and stop proposals. The rest is a margin, because archives and checkpoints write the logged data to the same disk
-/// again.
+/// The minimum time in which the log's writes may use up the disk's reserved space. Faster writes are throttled.
+///
+/// The node needs up to two seconds to notice a full disk and stop proposals. The other seconds are a margin, because archives
+/// and checkpoints copy the logged data to the same disk.
 const RESERVE_SECONDS: u64 = 16;
 
-/// Throttling never slows the log's writes below this rate, in bytes per second. It allows a few thousand typical entries.
+/// The lowest rate to which the log's writes are throttled, in bytes per second. That is a few thousand typical entries a second.
 const RATE_MIN: u64 = 1024 * 1024;
 
 impl LogSettings {
@@ -61,8 +62,8 @@ impl Writer {
         }
         let (bytes, reserve) = (std::mem::take(&mut self.unthrottled), self.shared.reserve.load(Ordering::Relaxed));
         let free = Volume::free_at(&self.shared.settings.dir);
-        // Start throttling before the reserve is reached: applying the unpurged entries may take as much disk space again as they
-        // take in the log.
+        // Applying the log's entries writes their data to disk a second time. So throttling starts early, while there is still
+        // space for that copy on top of the reserve.
         if free < reserve.saturating_add(self.shared.lock().index.live_bytes()) {
             std::thread::sleep(Duration::from_millis(bytes as u64 * 1000 / RATE_MIN.max(reserve / RESERVE_SECONDS)));
         }

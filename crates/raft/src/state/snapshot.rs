@@ -24,8 +24,8 @@ pub(super) const OUT: &str = "out";
 pub(super) const PART: &str = "part";
 pub(super) const INSTALL: &str = "install";
 
-/// A complete snapshot file. Dropping the last clone deletes it, so a transfer keeps its file even after a newer snapshot is
-/// made. [`super::leftovers`] handles the files that a crash leaves.
+/// A complete snapshot file. The file is deleted when the last clone is dropped. So a running transfer can finish even after a
+/// newer snapshot is made. [`super::leftovers`] handles files left by a crash.
 #[derive(Clone, Debug)]
 pub(crate) struct SnapshotFile {
     pub(crate) path: PathBuf,

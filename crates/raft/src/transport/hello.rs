@@ -36,7 +36,7 @@ impl Absence {
     }
 }
 
-/// What a peer's `Hello` is checked against: our identity, and what we know of the node that the peer claims to be.
+/// The values for checking a peer's `Hello`: this node's identity, and its records for the peer's claimed node id.
 #[derive(Debug, Clone)]
 pub(super) struct Expected<'a> {
     pub cluster: &'a str,
@@ -50,7 +50,7 @@ pub(super) struct Expected<'a> {
     pub remembered: Option<Remembered>,
 }
 
-/// Validates a peer's `Hello`. Returns the record of the peer against which its next `Hello` will be checked.
+/// Validates a peer's `Hello`. Returns what this node must remember to validate that peer's next `Hello`.
 pub(super) fn check(hello: &Hello, expected: &Expected<'_>) -> Result<Remembered, Refusal> {
     let node = NodeId(hello.node);
     if hello.protocol != PROTOCOL {
@@ -90,8 +90,8 @@ fn same(node: NodeId, before: &Remembered, now: Remembered) -> Result<Remembered
         if now.life != before.life {
             return Err(Refusal::Life { node, incarnation: now.incarnation });
         }
-        // The peer has not restarted, so it cannot have lost data. A lower `synced` (its synced log position) only means that
-        // this `Hello` is older than a reply that we got on another connection.
+        // The peer has not restarted, so it cannot have lost data. But a newer reply on another connection may have overtaken
+        // this `Hello`. So keep the higher synced log position.
         return Ok(Remembered { synced: now.synced.max(before.synced), ..now });
     }
     if now.synced < before.synced {

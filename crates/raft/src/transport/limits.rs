@@ -5,8 +5,8 @@ use std::time::Duration;
 /// The maximum number of groups on a node: 1,024 shards and meta.
 pub(super) const GROUPS_MAX: usize = 1025;
 
-/// The number of calls that one group can have in flight to one peer. Four are Raft's: an append or snapshot chunk, a heartbeat,
-/// a pre-vote and a vote. The fifth is the stream by which an edge subscribes to the home.
+/// The maximum number of concurrent calls from one group to one peer. Raft needs four: replication (entries or a snapshot),
+/// heartbeat, pre-vote and vote. The fifth is the edge's stream to the home.
 pub(super) const CALLS_PER_GROUP: usize = 5;
 
 /// The transport's limits. The defaults suit nodes in one data centre.
@@ -30,9 +30,10 @@ pub(crate) struct TransportLimits {
     pub call_window_bytes: u32,
     /// The HTTP/2 flow-control window of a whole connection.
     pub connection_window_bytes: u32,
-    /// The maximum bytes of long messages in flight to one peer; further long messages wait. If all groups sent at once on a slow
-    /// link, every call would time out. The limit fits two appends of maximum size, so one can travel while the peer handles the
-    /// other.
+    /// The maximum total size of the long messages in flight to one peer. Further long messages wait. Without this limit, many
+    /// groups could saturate a slow link, and every call would time out.
+    ///
+    /// Two appends of maximum size fit, so one can travel while the peer handles the other.
     pub long_bytes_max: usize,
     /// Messages of at least this size count against the in-flight limit `long_bytes_max`. Shorter ones bypass that limit.
     pub long_bytes_min: usize,
@@ -48,7 +49,7 @@ pub(crate) struct TransportLimits {
     pub retry_min: Duration,
     /// The maximum backoff between connection attempts.
     pub retry_max: Duration,
-    /// Each peer reports how far its log is synced. This node stores that position on disk at most once per this interval.
+    /// Each peer reports how far its log is synced. This is the minimum time between two writes of that position to disk.
     pub remember_interval: Duration,
     /// The minimum time before the same warning about the same peer is logged again.
     pub complaint_interval: Duration,

@@ -22,7 +22,7 @@ const ANSWER_EVENTS_MAX: usize = 2000;
 /// The name of the event that reports that a node is down.
 const NODE_ENDED: &str = "node_ended";
 
-/// The name of the event that reports that shards got new homes because a node crashed or stopped responding.
+/// The name of the failover event: a node crashed or stopped responding, and its shards got new homes.
 const FAILOVER: &str = "failover";
 
 /// Records the cluster events that this node observes, such as failovers, until the node shuts down.

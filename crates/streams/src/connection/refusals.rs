@@ -28,7 +28,7 @@ pub(super) async fn session_ended(handle: Arc<SessionHandle>) -> StreamError {
     }
 }
 
-/// Waits until the server must end the stream of a client that has not bound a resource, and returns the error to send.
+/// Waits for the server's shutdown or for `deadline`, by which the client must bind a resource. Returns the stream error to send.
 pub(super) async fn stranger_ended(shutdown: &CancellationToken, deadline: Instant) -> StreamError {
     tokio::select! {
         () = shutdown.cancelled() => shutting_down(),

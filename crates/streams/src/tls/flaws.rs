@@ -6,8 +6,8 @@ use std::time::SystemTime;
 use super::Tls;
 use super::lifetime::{Warnings, day_of, start_of, time_of};
 
-/// The reasons why clients would reject a certificate at a given time. `Display` writes text to follow the words "the
-/// certificate", such as "expired on …".
+/// The reasons why clients would reject a certificate at a given time. `Display` completes the sentence "The certificate …", for
+/// example with "expired on DAY".
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Flaws {
     /// When the certificate expired; `None` if it has not expired.
@@ -44,8 +44,8 @@ impl Flaws {
         *self == Flaws::default()
     }
 
-    /// Whether a new certificate with these flaws is worse for clients than the `current` one. A flaw that both have does not
-    /// count, so a certificate for the wrong domain can still be replaced by its renewal.
+    /// Whether a new certificate's flaws (`self`) are worse for clients than the `current` certificate's. Shared flaws are
+    /// ignored. For example, a renewal is not worse if both certificates name the wrong domain.
     pub(super) fn are_worse_than(&self, current: &Flaws) -> bool {
         // The tuple order ranks an expired certificate as worse than one that is not valid yet.
         let dates = |flaws: &Flaws| (flaws.expired.is_some(), flaws.starts.is_some());

@@ -25,8 +25,7 @@ pub(super) async fn bind(hub: &Hub, handle: &Arc<SessionHandle>) -> Result<(), N
     let session = handle.session.clone();
     let shard = hub.shard_of(&session.jid.to_bare());
     if hub.has_long_been_without_home(shard) {
-        // Fail at once. A bind request would time out and need an unbind request, and those would pile up until the shard has a
-        // home.
+        // Fail at once. Without a home, each bind would time out and queue an unbind request. Those requests would pile up.
         return Err(NotBound::Unreachable);
     }
     let before = hub.rebindings.0.load(Ordering::SeqCst);
@@ -43,17 +42,17 @@ pub(super) async fn bind(hub: &Hub, handle: &Arc<SessionHandle>) -> Result<(), N
     }
     handle.standing().bound = true;
     if before != hub.rebindings.0.load(Ordering::SeqCst) {
-        // While this bind was in flight, the node rebound its sessions and skipped this one, which was not bound yet. Rebind it
-        // now, because the home may have recorded the node's former incarnation for it.
+        // The node rebound its sessions while this bind was in flight. It skipped this session, which was not bound yet. So the
+        // home may still have the node's old incarnation for this session.
         rebind(hub, handle);
     }
     Ok(())
 }
 
-/// Ends the earlier sessions of a client installation that is about to bind `resource` (XEP-0386 §3.2).
+/// Ends a client installation's earlier sessions before the client binds `resource` (XEP-0386 §3.2).
 ///
-/// A session that has `resource` is skipped, because the coming bind replaces it. To end any other session, this function binds
-/// that session's resource and unbinds it at once. This works for sessions on any node, even parked ones.
+/// To end a session, this function binds its resource and unbinds it at once. That works on any node, even for parked sessions.
+/// An earlier session with the same `resource` is skipped, because the client's own bind will replace it.
 pub async fn end_earlier(
     hub: &Arc<Hub>,
     (account, generation): (&BareJid, u64),
@@ -75,7 +74,7 @@ pub async fn end_earlier(
     }
 }
 
-/// Rebinds all sessions, because this node has a new incarnation. A session ends if a newer one has bound its full JID.
+/// Rebinds all sessions after this node gets a new incarnation. Ends any session that has lost its full JID to a newer session.
 pub fn rebind_all(hub: &Hub) {
     hub.rebindings.0.fetch_add(1, Ordering::SeqCst);
     for handle in hub.sessions.all() {
@@ -83,16 +82,18 @@ pub fn rebind_all(hub: &Hub) {
     }
 }
 
-/// Rebinds the sessions of one shard's accounts, after this node has lost frames of that shard. A lost frame may have reported
-/// that a newer session took a full JID. Rebinding detects that, and ends the older session.
+/// Rebinds the sessions whose accounts are in `shard`. Call it when this node has missed frames of that shard.
+///
+/// A missed frame may have said that a newer session replaced one of ours. The rebind then ends the replaced session.
 pub fn rebind_of(hub: &Hub, shard: u16) {
     hub.rebindings.0.fetch_add(1, Ordering::SeqCst);
     let all = hub.sessions.all().into_iter();
     all.filter(|handle| hub.shard_of(&handle.session.jid.to_bare()) == shard).for_each(|handle| rebind(hub, &handle));
 }
 
-/// Rebinds one session; the edge retries the request until it is answered. Does nothing once the unbind request was sent, because
-/// the home would bind a session that no longer exists.
+/// Rebinds one session. The edge retries the request until the home answers.
+///
+/// Skips a session that has already sent its unbind request. Otherwise the home would bind a session that no longer exists.
 fn rebind(hub: &Hub, handle: &Arc<SessionHandle>) {
     let standing = handle.standing();
     if !standing.bound || handle.is_ended() {

@@ -30,8 +30,7 @@ pub struct SessionHandle {
     pub generation: u64,
     /// The session's full JID, escaped for use as a `to` attribute.
     pub to: Bytes,
-    /// The counter that numbers the session's requests. It is not used for requests whose number derives from a stanza's position
-    /// in the stream.
+    /// A counter for the session's request numbers. Some requests take their number from the stanza's stream position instead.
     pub next_number: AtomicU64,
     /// Limits the session's unanswered requests: each holds one permit.
     pub unanswered: Arc<Semaphore>,

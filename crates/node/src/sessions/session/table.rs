@@ -34,8 +34,8 @@ impl SessionTable {
         SessionTable { accounts: RwLock::default(), node, next_id, limits, budgets: BudgetTable::new(metrics.clone()), metrics }
     }
 
-    /// Returns a session id above all ids that this node has assigned. Ids derive from the wall clock, so if the clocks agree,
-    /// the id also exceeds the earlier ids of other nodes.
+    /// Returns a session id that is higher than all of this node's earlier ids. Ids derive from the wall clock. So with
+    /// synchronised clocks, the id is also higher than other nodes' earlier ids.
     pub fn next_id(&self) -> u64 {
         let now = id_at_this_moment(self.node);
         // `next_id` stores the lowest id that a later call may return.

@@ -8,7 +8,7 @@ use tracing::error;
 use super::ShardTask;
 use crate::planted::{self, Bug};
 
-/// How many queued `Step`s, such as committed entries, the shard's task applies in a row before it handles other events.
+/// The maximum number of queued `Step`s, such as committed entries, to apply in a row. The task then handles other events.
 const STEPS_AT_ONCE: usize = 256;
 
 impl ShardTask {
@@ -42,8 +42,8 @@ impl ShardTask {
                 if planted::is(Bug::CheckpointAhead) {
                     return answer.give(changes);
                 }
-                // Sync the archive before the checkpoint is written. The checkpoint lets Raft purge the log, and after a crash
-                // only the log can restore unsynced archive records.
+                // After a crash, unsynced archive records can be restored only from the log. A checkpoint lets Raft purge that
+                // log. So sync the archive before the checkpoint is written.
                 self.shared.archives.synced(self.shard, || answer.give(changes));
             }
             Step::Freeze(answer) => {

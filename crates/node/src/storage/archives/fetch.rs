@@ -32,10 +32,10 @@ const LOOK: Duration = Duration::from_secs(1);
 /// The maximum backoff between fetch attempts. The node keeps retrying, because a peer may have repaired its own copy.
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 
-/// The retry backoff at which a damaged segment raises the alarm. It is reached after three failed fetches.
+/// A damaged segment raises the alarm once the retry backoff reaches this value, which takes three failed fetches.
 ///
-/// Missing segments raise the alarm later, at [`PAUSE_MAX`], because they are normal: every new replica lacks segments, and its
-/// peers may still be fetching them too.
+/// A missing segment raises the alarm later, at [`PAUSE_MAX`]. Missing segments are normal on a new replica, and its peers may
+/// still be fetching them too.
 const PAUSE_OF_ALARM: Duration = Duration::from_secs(8);
 
 pub(super) const PIECE_BYTES: usize = 1024 * 1024;
@@ -77,7 +77,7 @@ impl Archives {
 
     /// Fetches missing and damaged segments, for as long as the node runs.
     pub async fn fetch_missing(self, cluster: Cluster, alarms: Alarms) {
-        // For each shard whose fetch has failed: the time of the next attempt, and the backoff if that attempt fails too.
+        // The retry state of each shard after a failed fetch: the time of the next attempt, and the next backoff.
         let mut pauses: BTreeMap<u16, (Instant, Duration)> = BTreeMap::new();
         loop {
             sleep(LOOK).await;
@@ -108,8 +108,8 @@ impl Archives {
 
     async fn fetch_from_any(&self, cluster: &Cluster, shard: u16, lack: &Lack) -> bool {
         let voters = cluster.meta().borrow().placement(shard).map(|placement| placement.voters.clone()).unwrap_or_default();
-        // The names of the segments that need no more fetching. The set grows from peer to peer, because each peer may supply
-        // different segments.
+        // The names of the segments that are already done. Each peer may supply different segments, so all attempts share this
+        // set.
         let mut whole = BTreeSet::new();
         for node in voters.into_iter().filter(|node| *node != cluster.me().borrow().node) {
             let Some(channel) = cluster.raft().channel(NodeId(node.into())) else { continue };
@@ -136,8 +136,8 @@ impl Archives {
         let here: BTreeMap<String, u64> = found.reader.segments().into_iter().map(|info| (info.name, info.bytes)).collect();
         let is_here = |segment: &wire::Segment| here.get(&segment.name).is_some_and(|bytes| *bytes >= segment.bytes);
         let wanted = |segment: &&wire::Segment| is_wanted(lack, &segment.name, segment.first) && !is_here(segment);
-        // Skip segments whose records the local archive has expired or evicted. Check this just before each fetch, because
-        // installing one segment may evict older records.
+        // Skip a segment if the local archive has already expired or evicted its records. Installing a segment may evict more
+        // records, so the check runs before each fetch.
         let is_deleted = |segment: &wire::Segment| segment.last <= found.reader.forgotten();
         for segment in has.segments.iter().rev().filter(wanted).filter(|segment| !is_deleted(segment)) {
             // Download into a temporary file. It is on the archives' file system so that it can be moved into the shard's
@@ -176,8 +176,8 @@ fn is_wanted(lack: &Lack, name: &String, first: u64) -> bool {
     lack.upto.is_some_and(|upto| first <= upto) || lack.damaged.contains(name)
 }
 
-/// Checks that the peer's archive extends to the last record that is missing on this node. Also rejects a peer that lacks records
-/// itself, because its segment boundaries may differ from those of a complete archive.
+/// Checks that the peer has all the records that this node is missing. The peer's archive must also be complete, because an
+/// incomplete archive may have different segment boundaries.
 fn check_reach(has: &wire::ListReply, lack: &Lack) -> Result<(), String> {
     if has.missing.is_some() {
         return Err("the peer's archive is incomplete too".to_owned());

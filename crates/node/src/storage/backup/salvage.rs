@@ -30,7 +30,8 @@ pub enum SalvageError {
     Mixed(PathBuf, String, PathBuf, String),
     #[error("none of these directories has the accounts and settings")]
     NoMeta,
-    /// Some shards are in none of the data directories, so their rooms would be lost. Maps each to the nodes that had it.
+    /// Some shards are missing from all the data directories, so their rooms would be lost. The map lists each shard's former
+    /// nodes.
     #[error(
         "missing from all of these directories: {}. Add the directories of those nodes; to continue without the rooms of these \
          shards, add --without-shards {}",
@@ -51,8 +52,7 @@ struct Found {
     stopped: Stopped,
 }
 
-/// Writes a backup from the most up-to-date replica of each group. `say` gets a line for each group, and for everything that
-/// cannot be read.
+/// Writes a backup from the most up-to-date replica of each group. Reports progress and unreadable data through `say`.
 ///
 /// # Errors
 /// [`SalvageError`]. The backup is then incomplete.
@@ -88,8 +88,10 @@ pub fn salvage(dirs: &[PathBuf], without: &[u16], to: impl Write, say: &mut dyn 
     Ok(())
 }
 
-/// Writes a shard's archive, merged from the nodes' files (`remains`) and from the log (`logged`). Erases the messages that
-/// `logged` retracts. `archived` is the log index of the newest message. Returns the damaged files.
+/// Writes a shard's archive to the backup, and returns the paths of damaged files.
+///
+/// Merges the records from the archive files (`remains`) with those from the log (`logged`). A retraction in `logged` erases its
+/// message. `archived` is the log index of the newest message.
 fn write_archive(
     writer: &mut Writer<impl Write>,
     group: GroupId,

@@ -11,8 +11,8 @@ const DAY: u64 = 24 * HOUR;
 /// The status warns when the last backup is this many seconds old: a daily backup is then two hours overdue.
 const BACKUP_AGE_MAX: u64 = 26 * HOUR;
 
-/// The status warns when a certificate expires within this many seconds. Automatic renewal should have happened by then, and an
-/// operator still has a few working days.
+/// The status warns this many seconds before a certificate expires. By then, automatic renewal is overdue, but the operator still
+/// has time to act.
 const CERTIFICATE_LEFT_MIN: u64 = 14 * DAY;
 
 impl ClusterStatus {

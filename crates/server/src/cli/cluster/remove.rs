@@ -10,10 +10,10 @@ use crate::admin::operations::cluster::RemoveNode;
 use crate::admin::{AdminRequest, identity};
 use crate::cli::args::WhichNode;
 
-/// Removes a node from the cluster. With `wait`, waits up to that many seconds until the node is gone and the cluster is healthy.
+/// Removes a node from the cluster. `wait` is how many seconds to wait for a healthy cluster without that node.
 ///
-/// A removed node exits. So if the command removes the node that it talks to, it reads the confirmation from that node's data
-/// directory.
+/// The command may be connected to the very node that it removes. That node exits, so the command reads the confirmation from the
+/// node's data directory.
 pub(super) fn remove(number: u32, wait: Option<u64>, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let dir = which.directory()?;
     let has_left = || identity::removed(&dir) == Some(number);

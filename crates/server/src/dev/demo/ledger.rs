@@ -31,7 +31,7 @@ pub struct DemoVerdict {
     pub lost: BTreeSet<String>,
     /// Messages that a client received more than once.
     pub doubled: BTreeSet<String>,
-    /// The clients that received messages in a different order. The reference is the first client that stayed connected.
+    /// The clients that saw the messages in the wrong order. The first client that stayed connected defines the right order.
     pub disordered: BTreeSet<&'static str>,
 }
 
@@ -106,7 +106,8 @@ impl DemoLog {
 }
 
 impl DemoVerdict {
-    /// Whether the demo saw messages, none of them lost, duplicated or reordered, and no unexpected leave or disconnection.
+    /// Whether the demo passed. It must have seen messages, with no loss, duplicate or reordering. No client may have left or
+    /// disconnected unexpectedly.
     pub fn holds(&self) -> bool {
         // One broken connection is expected, because one client is on the node that is killed.
         self.messages > 0

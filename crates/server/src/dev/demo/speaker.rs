@@ -22,8 +22,10 @@ const SPEAKERS: u32 = 3;
 /// How long a client waits after a failed attempt to reconnect.
 const AGAIN: Duration = Duration::from_millis(50);
 
-/// The login timeout, after which the client tries the next node. It does not cover joining the room: the node always answers a
-/// join, and if the client disconnected, the other occupants would see it leave.
+/// The login timeout, after which the client tries the next node.
+///
+/// The timeout excludes the room join, which the node always answers. Disconnecting during the join would show the other
+/// occupants a leave.
 const LOG_IN_MAX: Duration = Duration::from_secs(3);
 
 /// The status code in an occupant's own presence (XEP-0045 §7.2.2).

@@ -1,7 +1,7 @@
 //! Finds the home of the room that the web page shows.
 //!
-//! A lookup occupies one of a node's few admin connections, for seconds if the room has no home. So all browser tabs share one
-//! lookup at a time, and no lookup runs while no tab is open.
+//! A node has few admin connections, and each lookup occupies one. That can last seconds if the room has no home. So all browser
+//! tabs share one lookup, and lookups run only while a tab is open.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,7 +16,7 @@ use crate::dev::{ROOM, probe};
 /// How long an HTTP request waits for the lookup of the home. After that, the response says that the room has no home.
 const WAIT_MAX: Duration = Duration::from_millis(500);
 
-/// The timeout for looking up the home. It expires only if the queried node is frozen, because the node's own timeout is shorter.
+/// The timeout for asking a node where the home is. The node's own timeout is shorter, so only a frozen node hits this one.
 const LOOKUP_MAX: Duration = Duration::from_secs(6);
 
 /// The minimum time between two lookups of the room's home.
@@ -35,7 +35,7 @@ impl Home {
         Home { wanted, found }
     }
 
-    /// Requests a lookup and waits for it. Returns the home's node number, or `None` if no home was found in time.
+    /// Looks up which node is the room's home. Returns the node's number, or `None` if the lookup fails or times out.
     pub(super) async fn latest(&self) -> Option<usize> {
         let mut found = self.found.clone();
         found.mark_unchanged();

@@ -17,8 +17,7 @@ use crate::sessions::resumption::standby::Migration;
 use crate::sessions::session::arrival::{Arrived, Claim, NotResumed, arrive, locate};
 use crate::sessions::session::handle::{EndCause, SessionHandle};
 
-/// How long a resuming client waits for its session. This is twice the time that meta needs to declare an unresponsive holder
-/// dead.
+/// How long a resuming client waits for its session. If the holder does not respond, meta declares it dead in half this time.
 const CLAIM_MAX: Duration = Duration::from_secs(10);
 
 const AGAIN_AFTER: Duration = Duration::from_millis(50);
@@ -30,12 +29,12 @@ pub enum Unclaimed {
     /// The session may still exist, but cannot be resumed here now. The server must not answer `<failed/>`, because the client
     /// would then discard its state.
     NotNow,
-    /// The client acknowledges more stanzas than the session's holder, another node, has sent. The value is the number sent.
+    /// The session is on another node, and the client acknowledges more stanzas than that node sent. Holds the number sent.
     TooHigh(u64),
 }
 
-/// Holds a session on its way to the connection that resumes it. If that connection closes first, dropping this value parks the
-/// session.
+/// A drop guard for a session that is being handed to the resuming connection. If the connection closes first, the guard parks
+/// the session.
 struct Claimed(Option<Box<Parked>>);
 
 impl Drop for Claimed {
@@ -45,12 +44,13 @@ impl Drop for Claimed {
 }
 
 impl Parking {
-    /// Takes over the session with the resumption token `token`. `has` is the number of stanzas that the client has received. The
-    /// takeover continues even if this future is dropped or times out; the session is then parked on this node.
+    /// Takes over the session that has the resumption token `token`. The client has received `has` stanzas so far.
+    ///
+    /// Dropping this future, or a timeout, does not cancel the takeover. The session then ends up parked on this node.
     pub async fn claim(self: &Arc<Self>, account: &BareJid, token: &str, has: u32) -> Result<Box<Parked>, Unclaimed> {
         let session = management::session_of(&self.secret, account, token).ok_or(Unclaimed::Gone(None))?;
-        // If the client has acknowledged more than `has` stanzas, it did so on a newer connection. This resumption attempt is
-        // then stale, and must not take the session from that connection.
+        // This attempt claims `has` received stanzas. If the client has already acknowledged more, it has a newer connection.
+        // This attempt is then stale, and must not take the session away.
         let is_overtaken = |handle: &Arc<SessionHandle>| {
             handle.session.id == session && handle.outbound().with(|backlog| backlog.is_acknowledged_beyond(has))
         };
@@ -120,10 +120,10 @@ impl Parking {
         }
     }
 
-    /// Fetches a session from the node that holds it. `here` is this node's copy of the session, if any. Returns `None` if that
-    /// copy is current, so that nothing needs fetching.
+    /// Fetches a session from its holder. Returns `None` if this node's own copy, `here`, is up to date.
     ///
-    /// Always asks the account's home for the holder, because another node may have taken the session over unnoticed.
+    /// Another node may have taken over the session without this node's knowledge. So this always asks the account's home which
+    /// node is the holder.
     async fn fetch(
         &self,
         account: &BareJid,
@@ -156,8 +156,8 @@ impl Parking {
 }
 
 impl Parked {
-    /// Stores `place` in the session: the resuming connection's position in the queue of connections that want this session. The
-    /// previous connection's position is dropped.
+    /// Connections queue up to resume a session. This stores the new connection's `place` in that queue, and releases the
+    /// previous connection's place.
     fn at(mut self: Box<Self>, place: ClaimTicket) -> Box<Parked> {
         self.ticket.place = place;
         self

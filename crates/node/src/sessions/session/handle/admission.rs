@@ -11,16 +11,16 @@ use super::open_iqs::Answer;
 #[derive(PartialEq, Eq, Debug)]
 pub(crate) enum Taken {
     AsItIs,
-    /// The stanza answers an IQ of the session, but is too long for the queue. The session gets this error instead.
+    /// The stanza is a reply to the client's IQ, but does not fit into the session's queue. Deliver this error instead.
     Instead(Outgoing),
-    /// The stanza is dropped: it answers an IQ for which the session has already received a timeout error.
+    /// The stanza is a late reply to an IQ, and is dropped. The session has already received a timeout error.
     Already,
     Nothing,
 }
 
 impl SessionHandle {
-    /// If the client's stanza is an IQ request to another session of this service, records it, so that `takes` recognises the
-    /// reply.
+    /// Records the client's IQ request to another session of this service, so that `takes` can recognise the reply. Ignores all
+    /// other stanzas.
     pub fn await_answer(&self, stanza: &Stanza) {
         if let Stanza::Iq(iq) = stanza
             && iq.is_request()
@@ -66,8 +66,8 @@ impl SessionHandle {
     }
 }
 
-/// Whether a refused stanza can bounce. An error must not bounce. A stanza from a room cannot, because a room has no session to
-/// receive the error.
+/// Whether a refused stanza can be bounced to its sender. Error stanzas are never bounced. Nor are stanzas from a room, because a
+/// room has no session to receive the bounce.
 fn can_go_back(stanza: &Stanza) -> bool {
     let is_of_session = stanza.head().from.as_ref().is_some_and(|from| from.resource().is_some());
     is_of_session && stanza.may_be_answered() && !matches!(stanza, Stanza::Presence(_))

@@ -21,8 +21,8 @@ pub(super) fn check(
     let bind = |key: &str, address| runtime.block_on(async { listen(address, !settings.given.contains(key)).await.map(drop) });
     let is_in_use = |bound: &io::Result<()>| bound.as_ref().is_err_and(|cause| cause.kind() == io::ErrorKind::AddrInUse);
     let all = addresses(settings, member);
-    // A node may already be running here and waiting for its seeds. Such a node has no lock file yet, so recognise it by two
-    // signs: the data directory exists, and the `enter_listen` port is in use.
+    // A new node may already be running in this directory, waiting for its seeds. It has no lock file yet. Assume that there is
+    // such a node if the directory exists and the `enter_listen` port is in use.
     let may_wait = member.is_none()
         && settings.dir.is_dir()
         && settings
@@ -63,8 +63,8 @@ fn addresses(settings: &Settings, member: Option<&Member>) -> Vec<(&'static str,
     lists.into_iter().flat_map(|(key, list)| list.iter().map(move |address| (key, *address))).collect()
 }
 
-/// The address at which peers reach this node. A node that is already in a cluster has stored it. A new node with `seeds` takes
-/// it from `peer_advertise`.
+/// The address at which peers reach this node. A cluster member uses its stored address. A new node uses `peer_advertise` if it
+/// has `seeds`. `None` if the address is not known yet.
 fn known_as<'a>(settings: &'a Settings, member: Option<&'a Member>) -> Option<&'a str> {
     match member {
         Some(member) => member.address.as_deref(),
