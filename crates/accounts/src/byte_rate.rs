@@ -79,8 +79,8 @@ impl Excess {
             let seconds = wait_ms.div_ceil(1000);
             return Excess::Refused(stanza.error_reply(&StanzaError::wait(format!("{limit}; try again in {seconds} s"))));
         }
-        // The stanza is a reply or an unavailable presence. A reply becomes an error, so that the requester still gets exactly
-        // one reply.
+        // Replies and unavailable presences are never refused; they lose their payload. A reply carries an error instead, so that
+        // the request is still answered exactly once.
         let error = vec![StanzaError::wait(format!("the reply was dropped, because {limit}; try again later")).to_element()];
         match &mut stanza {
             Stanza::Presence(presence) if presence.kind == PresenceKind::Unavailable => presence.payloads = Vec::new(),
@@ -92,8 +92,8 @@ impl Excess {
     }
 }
 
-/// The bytes that a stanza counts towards the limit. This measures the XML that the server writes, which escapes and namespaces
-/// can make many times longer than the client's input.
+/// The bytes that a stanza counts towards the limit. This measures the XML as the server writes it. With escaping and namespace
+/// declarations, that XML can be many times longer than the client's input.
 pub fn size(stanza: &Stanza) -> u64 {
     let to = stanza.head().to.as_ref().map_or(0, |to| to.as_str().len());
     (stanza.relayed_from("").len_with(to) + NODE_BYTES * stanza.payloads().iter().map(nodes).sum::<usize>()) as u64

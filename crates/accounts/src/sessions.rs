@@ -1,8 +1,8 @@
-//! The bound sessions of a shard's accounts: which session holds which resource, and through which attachment. The home decides
-//! each request once and logs the decision; every replica applies it.
+//! The bound sessions of a shard's accounts: which session holds each resource, and which node has its connection. The home
+//! decides each request once and logs the decision; every replica applies it.
 //!
-//! A session that takes over a full JID always has a higher id than the session that it replaces. Rooms rely on the ids to tell
-//! which session is newer, because they cannot see the log of the account's shard.
+//! Rooms cannot see the log of the account's shard, so they compare ids to find the newer session. A session can therefore
+//! replace another only if its id is higher.
 
 mod presences;
 mod receivers;
@@ -29,8 +29,8 @@ pub struct BoundSessions {
     len: usize,
     /// The data that each account has stored, such as its vCard. An account without data has no entry.
     data: RedBlackTreeMapSync<BareJid, AccountData>,
-    /// The lowest valid generation of each account name that was ever deleted. The map covers the accounts of all shards, because
-    /// any account can join any room.
+    /// Maps the name of each deleted account to its lowest valid generation. Any account can join this shard's rooms, so the map
+    /// covers the accounts of all shards.
     generations: RedBlackTreeMapSync<BareJid, u64>,
 }
 
@@ -68,9 +68,10 @@ pub enum SessionRequest {
         /// The node incarnation that has the session's connection.
         attachment: Attachment,
     },
-    /// Binds the session again after its node was wrongly declared dead. Fails if another session has taken the full JID
-    /// meanwhile, unless that is an older session of the same node. A node's sessions rebind in any order, and the newer one must
-    /// win.
+    /// Binds the session again after its node was wrongly declared dead. Fails if another session now holds the full JID.
+    ///
+    /// Exception: an older session of the same node is replaced. A node's sessions rebind in any order, so the older one may
+    /// simply have come first.
     Rebind {
         /// The session to bind again.
         session: Session,
@@ -91,8 +92,8 @@ pub enum SessionRequest {
         /// The priority of the session's presence; `None` if the session is unavailable.
         priority: Option<i8>,
     },
-    /// Makes the session resumable at any node. `shards` counts the shards that the session uses, so its node repeats this
-    /// request before the session uses one more. Since feature level 5.
+    /// Makes the session resumable at any node. Before the session uses a new shard, its node repeats this request with a higher
+    /// `shards`. Since feature level 5.
     Resumable {
         /// The session to make resumable.
         session: Session,
@@ -129,7 +130,8 @@ pub enum SessionChange {
         /// The new priority of the session's presence; `None` if the session is unavailable.
         priority: Option<i8>,
     },
-    /// A node's incarnation has ended, or is about to end. Its resumable sessions are detached, and the others are unbound.
+    /// A node has stopped, is stopping, or was declared dead. Its resumable sessions are detached, and its other sessions are
+    /// unbound.
     Ended {
         /// The node incarnation that ends.
         attachment: Attachment,
@@ -166,8 +168,8 @@ pub enum SessionChange {
 pub enum SessionRefusal {
     /// The account has reached its session limit.
     TooMany,
-    /// A session with a higher id has the full JID; the value is that id. The requester must retry with an even higher id,
-    /// because rooms take the session with the higher id for the newer one.
+    /// Another session holds the full JID, and its id (the value) is higher than the requester's. Rooms treat a higher id as
+    /// newer, so the requester must retry with an id above the value.
     Behind(u64),
     /// A newer session holds the full JID.
     Replaced,
@@ -297,8 +299,8 @@ impl BoundSessions {
         Vec::new()
     }
 
-    /// Binds `session`, and returns the session that loses the full JID, if any. Looks that session up in the current state
-    /// instead of trusting `replaces` in the logged change, so that the right session is always notified.
+    /// Binds `session`, and returns the previous holder of the full JID, if any. The holder is read from the current state, not
+    /// from the logged field `replaces`. So the session that really loses the JID is always notified.
     fn apply_bound(&mut self, session: &Session, attachment: Attachment, priority: Option<i8>) -> Vec<Replaced> {
         let held = self.take(&session.jid);
         self.put(BoundSession { session: session.clone(), attachment, priority, resumption: None });
@@ -385,8 +387,8 @@ impl BoundSessions {
         self.len += 1;
     }
 
-    /// The sessions that may differ from those in `other`. Skips an account if `self` and `other` point to the same map of its
-    /// sessions.
+    /// The sessions that may differ from those in `other`. Each account's session map is compared by pointer only, so the result
+    /// can include unchanged sessions.
     pub fn unlike<'a>(&'a self, other: &'a BoundSessions) -> impl Iterator<Item = &'a BoundSession> {
         let same = |there: &RedBlackTreeMapSync<FullJid, BoundSession>, here: &RedBlackTreeMapSync<FullJid, BoundSession>| {
             there.ptr_eq(here)

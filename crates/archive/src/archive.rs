@@ -21,8 +21,8 @@ pub const SEGMENT_BYTES_MAX: u64 = 32 << 20;
 
 pub(crate) const DAY_MS: u64 = 86_400_000;
 
-/// The day of a timestamp, counted from 1970. Each day starts a new segment. Expiry deletes only whole segments, so a quiet shard
-/// would otherwise keep expired records for a long time.
+/// The day of a timestamp, counted from 1970. Each day starts a new segment, because expiry deletes only whole segments. A quiet
+/// shard fills a segment slowly, and would otherwise keep expired records for a long time.
 pub(crate) fn day_of(time_ms: u64) -> u64 {
     time_ms / DAY_MS
 }
@@ -40,7 +40,7 @@ pub struct Archive {
     /// Whether installing a segment from another replica failed halfway. Appends and syncs then fail until a restart completes
     /// the installation.
     pub(crate) is_unfinished: bool,
-    /// A counter that increases whenever records may have moved in the files, so that known offsets become invalid.
+    /// A counter that increases whenever records may have moved in the files. An increase invalidates all offsets read before it.
     pub(crate) layout: u64,
 }
 
@@ -106,8 +106,8 @@ impl Archive {
     fn ends_before(&self, head: &RecordHeader) -> bool {
         let (Some(tail), Some(last)) = (&self.tail, self.last) else { return false };
         let is_full = tail.bytes + head.whole_bytes() > self.segment_bytes_max;
-        // If this replica lacks records before the new one, start a new segment. Otherwise the open segment would skip records,
-        // and differ from the segment of the same name on other replicas.
+        // Start a new segment after a gap in this replica's records. A segment must be identical on all replicas, so it cannot
+        // contain the gap.
         let is_after_gap = self.missing().is_some_and(|missing| last.0 < missing && missing < head.index);
         // Never split the records of one log entry. A segment is named after its first log index, so a split could give two
         // segments the same name.

@@ -17,13 +17,15 @@ use crate::record::{BODY_BYTES_MAX, HEAD_BYTES, RecordHeader};
 use crate::segment::{ArchiveSegment, Index};
 use crate::shared::{SegmentsSnapshot, writing};
 
-/// The `owner` of a filler record that replaces evicted records. Those may have belonged to any room or account.
+/// The `owner` of a filler record that replaces evicted records. One filler can cover the records of many rooms and accounts, so
+/// it has no real owner.
 pub const NOBODY: u64 = 0;
 
 /// The size of a disk sector, the unit that a disk writes atomically.
 const SECTOR_BYTES: u64 = 512;
 
-/// A planned filler: one wiped record that replaces all records from `offset` to `end`, by overwriting the first header.
+/// A planned filler: one wiped record that spans the bytes from `offset` to `end`. Its header overwrites the header of the first
+/// record in that range.
 #[derive(Debug)]
 pub(crate) struct Filler {
     pub offset: u64,
@@ -36,8 +38,8 @@ pub(crate) struct Filler {
 pub(crate) struct Runs {
     /// Each planned `Filler`, with the number of adjacent records that it replaces.
     runs: Vec<(Filler, u64)>,
-    /// The offset and header of the record added last. No `Filler` may cover it: it may be the segment's last record, which tells
-    /// up to which log index the segment reaches.
+    /// The offset and header of the newest record added. No `Filler` may overwrite this record, because it may be the segment's
+    /// last. The segment's highest log index is read from its last record.
     last: Option<(u64, RecordHeader)>,
 }
 
@@ -56,8 +58,9 @@ impl Runs {
         }
     }
 
-    /// Returns the planned `Filler`s; `None` if they save less than `bytes_min` compared with wiping the records one by one. They
-    /// save space because each separately wiped record keeps a disk block for its header.
+    /// Returns the planned `Filler`s, or `None` if they would save less than `bytes_min`.
+    ///
+    /// Wiping records one by one leaves a disk block allocated for each header. A `Filler` frees those blocks.
     pub fn worth(self, bytes_min: u64) -> Option<Vec<Filler>> {
         let gain = |(run, count): &(Filler, u64)| (run.end - run.offset).min(count * BLOCK_BYTES).saturating_sub(2 * BLOCK_BYTES);
         let is_worth = self.runs.iter().map(gain).sum::<u64>() >= bytes_min;

@@ -17,7 +17,7 @@ use crate::sync_mark::Synced;
 impl Archive {
     /// Drops all damaged and missing records, and keeps every readable one. Returns the damage that was cleared.
     ///
-    /// Call this only if no other replica has intact copies, because the rewritten segments differ from those of other replicas.
+    /// The rewritten segments no longer match those of other replicas. So call this only if no replica has intact copies.
     pub fn accept_loss(&mut self) -> io::Result<Vec<Damage>> {
         let damaged = self.damaged();
         if damaged.is_empty() {
@@ -30,8 +30,8 @@ impl Archive {
             self.salvage(segment)?;
         }
         disk::sync_dir(&self.dir)?;
-        // Reset the record of how far the newest segment is synced. If the node crashes before this write, that segment still
-        // looks damaged, and the operator has to accept the loss again.
+        // Reset the stored synced length of the newest segment, which may be shorter now. After a crash before this write, the
+        // segment still looks damaged. The operator must then accept the loss again.
         self.mark(Synced { last: self.last, ..Synced::default() })?;
         self.load()?;
         self.close_gap()?;
@@ -68,8 +68,8 @@ pub fn read_what_is_left(path: &Path, first: u64) -> io::Result<Vec<Whole>> {
     Ok(read_around_damage(path, first)?.0)
 }
 
-/// Returns all intact records of a segment, and whether there is damage before the last of them. Later damage is not reported,
-/// because it may be just a torn write.
+/// Returns all intact records of a segment. The bool is true if damage precedes an intact record, or if the file is unreadable.
+/// Damage at the end of the file does not count, because it may be just a torn write.
 pub fn read_around_damage(path: &Path, first: u64) -> io::Result<(Vec<Whole>, bool)> {
     let file = match File::open(path) {
         Ok(file) => file,

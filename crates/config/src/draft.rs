@@ -91,8 +91,8 @@ impl Draft {
         };
     }
 
-    /// Collects the settings for joining a cluster through seed nodes. Reports an error if one of them needs another that is
-    /// missing.
+    /// Collects the settings for joining a cluster through seed nodes. Some of these settings require others; each missing one is
+    /// reported to `complain`.
     fn entering(&self, complain: &mut impl FnMut(String)) -> Option<Entering> {
         let Settings { seeds, cluster_secret_file, enter_listen, peer_advertise, cluster, never_enters, .. } = &self.settings;
         let wrong =
@@ -159,7 +159,8 @@ impl Draft {
         }
     }
 
-    /// Checks that the outbound queue can hold stanzas of the maximum size. Otherwise one would disconnect its recipient.
+    /// Checks that the outbound queue can hold stanzas of the maximum size. Otherwise such a stanza would overflow the queue and
+    /// disconnect its recipient.
     fn check_limits(&self, complain: &mut impl FnMut(String)) {
         let Limits { stanza_bytes_max, outbound_queue_bytes_max, .. } = self.settings.limits;
         if outbound_queue_bytes_max < 2 * stanza_bytes_max {

@@ -9,8 +9,7 @@ use conclave_xmpp::BareJid;
 use crate::value::Value;
 use crate::{Settings, syntax};
 
-/// A parsed value, or the reason why it is invalid. An empty reason means that the error message only describes the allowed
-/// values.
+/// A parsed value, or the reason why it is invalid. If the reason is empty, the error message just lists the allowed values.
 pub(super) type Parsed<T> = Result<T, String>;
 
 type Show<T> = Box<dyn Fn(&T) -> String + Send + Sync>;
@@ -40,7 +39,7 @@ pub(super) struct FieldParser {
     pub allowed: String,
     /// Parses a value and stores it in the setting's field. Leaves the field unchanged if the value is invalid.
     pub set: Set,
-    /// Formats the field's value as the cluster stores it and `serve --check` prints it. Spaces separate the items of a list.
+    /// Formats the field's value, for storage in the cluster and for `serve --check`. Spaces separate the items of a list.
     pub show: Show<Settings>,
 }
 

@@ -44,7 +44,8 @@ fn bytes(jid: &BareJid, affiliate: &Affiliate) -> usize {
 }
 
 impl Room {
-    /// The JIDs for which the last applied entry changed the affiliation, its reason or the reserved nick. JIDs may repeat.
+    /// The JIDs that the last applied entry changed in the affiliation list. A new reason or reserved nick counts as a change.
+    /// JIDs may repeat.
     pub fn reaffiliated(&self) -> impl Iterator<Item = &BareJid> {
         self.existing.iter().flat_map(|existing| &existing.index.changed)
     }

@@ -8,8 +8,8 @@ use std::net::{Ipv4Addr, SocketAddr};
 use tokio::net::{TcpListener, TcpSocket};
 use tracing::info;
 
-/// The length of the accept queue. When a node fails, all its clients reconnect to the others at once, and a client that finds
-/// the queue full retries only after a second. The kernel caps this at `net.core.somaxconn`.
+/// The length of the accept queue; the kernel caps it at `net.core.somaxconn`. When a node fails, all its clients reconnect to
+/// the other nodes at once. If the queue overflows, a client loses a second before it retries.
 const BACKLOG: u32 = 65_535;
 
 /// Listens on `address`. `is_default` means that the operator has not configured it. The default `[::]` includes IPv4, and falls

@@ -40,7 +40,8 @@ impl GroupState {
 }
 
 impl RaftNode {
-    /// Fetches from the leader a state that includes every entry acknowledged before this call. The leader may change meanwhile.
+    /// Fetches the group's state from its leader, even across a leader change. The state includes every entry that was
+    /// acknowledged before this call.
     ///
     /// # Errors
     /// No leader supplied the state in time. The string lists each node's error.

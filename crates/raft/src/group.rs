@@ -90,7 +90,7 @@ impl std::fmt::Debug for Group {
     }
 }
 
-/// The status of a replica. Each log index in it is `None` until the replica has an entry of that kind.
+/// The status of a replica. A log index is `None` if there is no such entry yet, such as `purged` before the first purge.
 #[derive(Debug, Clone)]
 pub struct ReplicaStatus {
     /// Raft's term.

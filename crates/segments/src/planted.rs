@@ -9,7 +9,7 @@ pub use switch::plant;
 
 switch::bugs! {
     pub enum Bug {
-        /// The log acknowledges its writes without having synced them.
+        /// Planted bug: the log acknowledges writes without syncing them.
         SyncSkipped = "sync-skipped",
     }
 }

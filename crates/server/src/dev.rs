@@ -126,7 +126,8 @@ impl Nodes {
     async fn end(self) -> Result<(), DevError> {
         nodes_json::remove(&self.dir)?;
         if self.launcher.log.as_deref() == Some(LOG) {
-            // Silence the nodes first. They all stop at once, so each would warn that no node takes over its sessions.
+            // Silence the nodes' logs first. All nodes stop at once, so none can hand over its sessions, and each would warn of
+            // that.
             join_all(self.running.iter().map(Node::silence)).await;
         }
         join_all(self.running.into_iter().map(Node::stop)).await.into_iter().collect()

@@ -26,7 +26,8 @@ pub struct ConnectionSlot {
     source: Option<LoginSource>,
 }
 
-/// Counts a connection against the limit on all connections. The per-address limit applies once the address is known.
+/// A permit that counts one connection against the total limit. The per-address limit is checked later, when the client's address
+/// is known.
 pub struct OfAll {
     _permit: OwnedSemaphorePermit,
     _descriptor: Descriptor,

@@ -111,8 +111,8 @@ async fn tell(tcp: TcpStream, error: StreamError, terms: &Terms) -> io::Result<(
     timeout(FAREWELL_MAX, told).await?
 }
 
-/// Raises the alarm `open_files`. To avoid flapping, the alarm is cleared only when at most 90% of the file descriptors allowed
-/// for clients are in use.
+/// Raises the alarm `open_files`, and spawns a task to clear it. To avoid flapping, the task waits until the use of file
+/// descriptors falls to 90% of the limit for clients.
 fn raise_open_files(alarms: &Alarms) {
     if alarms.is_raised(Alarm::OpenFiles) {
         return;

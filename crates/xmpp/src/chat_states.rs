@@ -22,7 +22,7 @@ fn is_harmless(payload: &Element) -> bool {
     let is_empty = payload.nodes().is_empty() && payload.attributes().is_empty();
     match payload.namespace() {
         ns::CHAT_STATES => CHAT_STATES.contains(&payload.name()) && is_empty,
-        // Some client libraries add hints, receipt or marker requests and origin ids to every message, so allow those.
+        // Allow hints, receipt requests, marker requests and origin ids. Some client libraries add them to every message.
         ns::HINTS | ns::RECEIPTS | ns::CHAT_MARKERS => is_empty,
         ns::STANZA_ID => {
             let is_short = payload.attribute("id").is_some_and(|id| id.len() <= ID_BYTES_MAX);

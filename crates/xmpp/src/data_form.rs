@@ -273,7 +273,7 @@ impl FormError {
         FormError { field: field.to_owned(), reason: reason.into(), is_malformed: true }
     }
 
-    /// An error for a well-formed field whose value a rule forbids. `reason` says what is allowed.
+    /// An error for a field whose value is well-formed but not allowed. `reason` says what is allowed.
     pub fn forbidden(field: &str, reason: impl Into<String>) -> FormError {
         FormError { is_malformed: false, ..FormError::new(field, reason) }
     }

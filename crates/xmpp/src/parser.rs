@@ -340,6 +340,7 @@ pub struct ParserLimits {
 pub const NAMESPACES_MAX: usize = 128;
 
 /// Limits the total length of the namespace URIs in a stanza, as a multiple of `stanza_bytes_max`. A URI counts once for each
-/// element or attribute that uses it. Without the limit, each use of a one-byte prefix could expand to thousands of bytes. Real
-/// stanzas stay below a factor of 1.
+/// element or attribute that uses it. Real stanzas stay below a factor of 1.
+///
+/// A one-byte prefix can stand for a URI of thousands of bytes. Without the limit, a small stanza could expand enormously.
 const NAMESPACE_BYTES_FACTOR: usize = 4;

@@ -16,8 +16,8 @@ pub struct Unannounced {
 }
 
 impl BoundSessions {
-    /// The sessions that `change` made available or unavailable although they sent no presence. `before` is the state before the
-    /// change. A detached session stays available, because its client may resume it.
+    /// Finds the sessions that became available or unavailable through `change`, without sending a presence. `before` is the
+    /// state before the change. A detached session stays available, because its client may resume it.
     pub fn unannounced(&self, before: &BoundSessions, change: &SessionChange) -> Vec<Unannounced> {
         let sessions = match change {
             SessionChange::Bound { session, .. } | SessionChange::Unbound { session } => vec![session.clone()],
@@ -32,8 +32,8 @@ impl BoundSessions {
         sessions.iter().filter_map(changed).collect()
     }
 
-    /// Builds the presence that tells the account's other available sessions about `unannounced` (§4.5.2). Returns those sessions
-    /// and the presence. Returns `None` if there are no such sessions, or if `unannounced` is out of date.
+    /// Builds the presence for a session's change of availability (§4.5.2), and lists its receivers: the account's other
+    /// available sessions. Returns `None` if there is no receiver, or if the availability has changed back.
     pub fn announcement(&self, unannounced: &Unannounced) -> Option<(Vec<Session>, Encoded)> {
         let jid = &unannounced.session.jid;
         let priority = self.holder(jid).and_then(|bound| bound.priority);

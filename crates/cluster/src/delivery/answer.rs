@@ -44,7 +44,7 @@ pub enum Verdict {
     Found(Vec<FoundRoom>),
     /// The bound sessions that match the request's filter.
     Sessions(Vec<BoundAt>),
-    /// The reply (result or error) to an IQ that was addressed to an account and caused no log entry.
+    /// The result or error for an IQ to an account. Used when the IQ needs no log entry.
     AccountReply(Encoded),
     /// The vCard of an account, if it has one.
     VCard(Option<Fragment>),

@@ -31,12 +31,11 @@ const PULL_MAX: u64 = 300;
 /// After this many milliseconds without a home, the edge takes frames from any replica.
 const AWAY_AFTER: u64 = 1500;
 
-/// While the home is unreachable, the edge gets frames from a replica, and switches to the next one at this interval, in
-/// milliseconds. The edge cannot tell whether a silent replica, even the local one, is idle or cut off from its group.
+/// How long the edge takes frames from one replica while the home is unreachable, in milliseconds. It then switches to the next
+/// replica. Any replica, even the local one, may be cut off from its group, and would then just look idle.
 const AWAY_MAX: u64 = 1500;
 
-/// Deadlines that need not be exact are rounded up to a multiple of this many milliseconds, so that the edges of a node wake
-/// together.
+/// Inexact deadlines are rounded up to a multiple of this value, in milliseconds. A node's edges then wake together.
 const GRID: u64 = 250;
 
 /// Actions for the node or the simulation, which must execute them in the order in which the driver emits them.
@@ -71,12 +70,12 @@ pub enum EdgeDriverOutput {
     },
     /// Send a stanza back to the user who sent it.
     Bounce(Bounce),
-    /// The node whose home the edge is now subscribed to; `None` if the edge has lost the home.
+    /// The edge is now subscribed to the home on the given node. `None` means that the edge has lost the home.
     Home(Option<u32>),
     /// Report in the node's log output that the edge has missed frames. The driver subscribes again to get them.
     Hole(Hole),
-    /// The edge has permanently missed frames. One of them may have said that a local session was replaced by a newer one. So the
-    /// caller must bind the sessions of the shard's accounts again.
+    /// The edge has missed frames and cannot get them any more. So it may not know that a local session was replaced. The caller
+    /// must rebind every local session whose account is in this shard.
     Missed,
 }
 
@@ -351,8 +350,8 @@ impl<S: Sessions> EdgeDriver<S> {
         }
     }
 
-    /// The leader according to the local replica. After three failed attempts to find the home, returns `None` instead of a
-    /// remote leader, because that leader may have crashed.
+    /// The leader according to the local replica. A remote leader may have crashed, so it is ignored after three failed attempts
+    /// to find the home.
     fn leader_here(&self) -> Option<u32> {
         self.leader.filter(|leader| *leader == self.me.node || self.failed < 3)
     }
@@ -362,8 +361,8 @@ impl<S: Sessions> EdgeDriver<S> {
         replicas.get((self.failed as usize).checked_rem(replicas.len())?).copied()
     }
 
-    /// Asks the next replica for missed frames that are not in the home's ring. The ring may lack them, for example, after the
-    /// home has loaded a snapshot. Once all replicas were asked, the edge asks the home to continue without those frames.
+    /// Asks the next replica for missed frames that the home's ring lacks, for example after a snapshot was loaded. If no replica
+    /// is left to ask, the edge tells the home to continue without those frames.
     fn ask_others(&mut self, replicas: &[u32], now: u64) {
         self.leave_away(now);
         let other = replicas.iter().copied().filter(|node| Some(*node) != self.hint).nth(self.asked_others);
@@ -372,7 +371,8 @@ impl<S: Sessions> EdgeDriver<S> {
         self.retry_at = now + if self.away.is_some() { PULL_MAX } else { 0 };
     }
 
-    /// When an edge without a home should subscribe to the next replica to get frames; `None` if no such subscription is planned.
+    /// When to ask the next replica for frames; `None` if that is not planned. The edge does this only while it cannot reach the
+    /// home.
     fn next_away_at(&self) -> Option<u64> {
         let alone = !self.edge.is_subscribed() && self.edge.have().is_some() && self.me.number != 0;
         alone.then(|| self.away_at.max(self.without_home_since + AWAY_AFTER))

@@ -17,7 +17,7 @@ pub fn crowded() -> StanzaError {
     StanzaError::wait("too many stanzas are queued for you; read them, then try again")
 }
 
-/// Identifies the stanzas of a frame that reply to a session's request, and says whether to deliver them.
+/// Describes the reply to one session's request: which stanzas of a frame belong to it, and whether to deliver them.
 #[derive(Clone, Copy)]
 pub(super) struct Reply {
     /// The id of the session that made the request.
@@ -34,8 +34,9 @@ impl Reply {
         views.single().filter(|stanza| session.id == self.asker && stanza.name == StanzaName::Iq)
     }
 
-    /// Returns the requester and the stanza if `direct` belongs to this reply, as an archive result or an error does. Always
-    /// `None` if the frame is logged: the direct stanzas of such a frame come from users.
+    /// If `direct` is part of this reply, returns its receiver and its stanza. Examples are archive results and errors.
+    ///
+    /// In the frame of a log entry, direct stanzas come from users, so they are never part of a reply.
     pub fn outside<'a>(&self, direct: &'a Direct) -> Option<(&'a Session, &'a [u8])> {
         let Direct::Stanza { session, bytes, .. } = direct else { return None };
         let is_torn = planted::is(Bug::PageTorn) && StanzaName::of(bytes) == Some(StanzaName::Message);
@@ -56,16 +57,16 @@ impl<H: Clone> Edge<H> {
         let answer = frame.answers.first().filter(|answer| answer.verdict == Verdict::Done)?;
         let reply = Reply { asker: answer.session, is_logged: frame.index.is_some(), is_wanted: true };
         let waiting = self.places.get(&(answer.session, answer.number)).and_then(|place| self.waiting.get(place));
-        // If the request no longer waits, the edge has already sent the session a timeout error. RFC 6120 §8.2.3 allows no second
-        // reply.
+        // If the request is no longer pending, it has timed out, and the session already has an error. Drop this reply, because
+        // RFC 6120 §8.2.3 allows only one.
         let Some(Waiting { request, has_missed_frames, .. }) = waiting else { return Some(Reply { is_wanted: false, ..reply }) };
-        // The code below may replace the reply with an error, but only for a read-only query. For a logged change, an error would
-        // falsely report a failure. Such a reply is short, so it is always delivered.
+        // Only the reply to a read-only query may be replaced with an error. A logged change has succeeded, so an error would be
+        // false. The reply to a change is short, and is always delivered.
         let is_query = !reply.is_logged && matches!(&request.ask, RequestKind::Room(_, Stanza::Iq(iq)) if iq.is_request());
         let Some(handle) = is_query.then(|| sessions.find(&request.session)).flatten() else { return Some(reply) };
         let error = match reply.amount(frame) {
-            // The reply is empty because the home recognised the request as a duplicate. The original reply was in a missed
-            // frame.
+            // The edge missed the frame with the reply, and retried the request. The home recognised the duplicate, and so sent
+            // no stanzas.
             Amount { stanzas: 0, .. } if *has_missed_frames => {
                 StanzaError::wait("the response was lost; it is not known whether the request was carried out")
             }

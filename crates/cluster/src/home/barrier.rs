@@ -1,7 +1,8 @@
-//! Refusals, answers and other stanzas that are not logged. They wait in a queue for proof that this replica is still the home.
+//! The queue for output that is not logged, such as refusals and answers. Each item waits for proof that this replica is still
+//! the home.
 //!
-//! The proof for an item is a barrier that started after the item was queued, or the commit of an entry proposed after that
-//! moment. So one proof can release many items.
+//! A passed barrier or a committed entry is such a proof. The barrier or proposal must have started after the item was queued.
+//! One proof can release many items.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -31,14 +32,14 @@ pub struct Unlogged {
     pub asker: Option<(Session, Attachment)>,
     /// Letters that a room sends to accounts.
     pub letters: Vec<Letter>,
-    /// A deleted account that this shard has removed from all its rooms, and the number that meta gave to the deletion.
+    /// Reports that this shard has removed a deleted account from all its rooms. The `u64` is meta's number for the deletion.
     pub cleared: Option<(BareJid, u64)>,
     /// A query to a room's archive.
     pub reading: Option<Reading>,
     /// A lookup in a room's archive. The home needs its result to decide a retraction.
     pub looking_up: Option<LookingUp>,
-    /// A resumed session that must catch up, and a log index. When the home releases this output, it adds to the answer all
-    /// stanzas that were sent to the session after that index.
+    /// A resumed session, and the log index up to which it has its stanzas. When the home releases this output, it adds the
+    /// session's later stanzas to the answer.
     pub catching_up: Option<(Session, u64)>,
 }
 
@@ -76,7 +77,8 @@ impl Barrier {
         self.next = self.next.max(1);
     }
 
-    /// Takes the first item if it is ready for release. `committed` is the number of proposals committed so far.
+    /// Takes the oldest waiting item, if all earlier proposals have committed and the home's leadership is confirmed. `committed`
+    /// is the number of proposals committed so far.
     pub fn pop(&mut self, committed: u64) -> Option<Unlogged> {
         let front = self.waiting.front()?;
         let passed = self.passed >= front.barrier || planted::is(Bug::BarrierOff);
@@ -87,8 +89,9 @@ impl Barrier {
         self.waiting.pop_front().map(|waiting| waiting.unlogged)
     }
 
-    /// Returns whether the caller must start a barrier, and if so records it as running. Only one barrier runs at a time. A
-    /// waiting item needs no barrier if a later entry was proposed, because that entry's commit proves leadership.
+    /// Returns true if the caller must start a barrier, which then counts as running. Only one barrier runs at a time.
+    ///
+    /// A commit proves leadership as well. So no barrier is needed if an entry was proposed after the last waiting item.
     pub fn begin(&mut self, proposed: u64) -> bool {
         let needed = self.waiting.back().is_some_and(|last| last.after == proposed && last.barrier > self.passed);
         let begin = needed && !self.running;
@@ -108,8 +111,8 @@ impl Barrier {
         }
     }
 
-    /// Whether the queue holds the answer to the request `number` of `session` on `node`. The home must not decide a retry of
-    /// that request, because the queued answer will be sent anyway.
+    /// Whether an answer to this request is already queued. If so, the home must ignore a retry of the request, because the
+    /// queued answer will be sent anyway.
     pub fn answers(&self, node: u32, session: u64, number: u64) -> bool {
         let mut answers = self.waiting.iter().flat_map(|waiting| &waiting.unlogged.answers);
         answers.any(|(answer, at)| at.node() == node && answer.session == session && answer.number == number)
@@ -132,7 +135,8 @@ impl Home {
         self.barrier.push(unlogged, self.ahead.proposed());
     }
 
-    /// Queues an answer for each IQ between occupants that has got its reply or has failed. The edge drops duplicate answers.
+    /// Queues the answers for finished IQs between occupants. An IQ is finished when its reply arrives or when it fails. The edge
+    /// drops duplicate answers.
     pub(super) fn settle(&mut self, settled: impl IntoIterator<Item = Settled>, out: &mut Vec<HomeOutput>) {
         for Settled { asker, at, number, reply } in settled {
             let answer = Answer { session: asker.id, number, verdict: reply.map_or(Verdict::Done, Verdict::Reply) };

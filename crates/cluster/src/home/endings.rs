@@ -45,7 +45,8 @@ impl Endings {
 }
 
 impl Home {
-    /// Lifts all expired bans and mutes. It reads the expiries from each room again, because a moderator may have changed them.
+    /// Lifts all expired bans and mutes. A moderator may have changed an expiry since it was scheduled, so the room's current
+    /// state decides what has expired.
     pub(super) fn end_what_is_over(&mut self, shard: &Shard, out: &mut Vec<HomeOutput>) {
         while self.has_capacity()
             && let Some(jid) = self.endings.over(self.clock)

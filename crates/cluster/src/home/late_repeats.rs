@@ -10,15 +10,17 @@ use crate::delivery::request::Request;
 use crate::shard::Shard;
 
 impl Home {
-    /// Whether a newer request of the same session is in the log or in flight. If so, `request` is a retry: the home has decided
-    /// it before without a log entry, and the answer was lost. Executing it now would reorder the session's requests.
+    /// Whether a newer request of the same session is in the log or in flight.
+    ///
+    /// Requests arrive in order, so `request` must then be a retry. Its first attempt produced no log entry, and the answer was
+    /// lost. Executing it now would reorder the session's requests.
     pub(super) fn is_overtaken(&self, shard: &Shard, request: &Request) -> bool {
         let (session, number) = (request.session.id, request.number);
         shard.repeats.has_later(session, number) || self.ahead.has_later(session, number)
     }
 
-    /// Answers a retry that a newer request of its session has overtaken, without executing it. The client gets an error, except
-    /// for a presence update, which a newer presence may have superseded.
+    /// Answers a late retry without executing it. The client gets an error. A presence update is dropped silently instead,
+    /// because a newer presence may have superseded it.
     pub(super) fn decline(
         &mut self,
         room: &BareJid,

@@ -1,8 +1,8 @@
 //! Tracks parked sessions (XEP-0198). If several sessions share a nick, an IQ to that nick should go to a connected one.
 //!
-//! Sessions are parked too often to log it. Instead, the session's node sends a notice to the room's home, and repeats it to each
-//! new home. The notice is an IQ result addressed to the room, so older versions ignore it. A client that forges the notice
-//! affects only itself.
+//! Parking is too frequent for the Raft log. Instead, the session's node sends a notice to the room's home, and repeats it to
+//! each new home. The notice has the form of an IQ result to the room, which older server versions ignore. A client that forges
+//! the notice affects only itself.
 
 use conclave_muc::RelayedIq;
 use conclave_xmpp::{BareJid, Element, Head, Iq, IqKind, Stanza};
@@ -15,8 +15,10 @@ use crate::shard::Shard;
 
 const NS: &str = "urn:conclave:parked:1";
 
-/// Builds the request that tells a room's home whether a session is parked. The home answers [`Verdict::Declined`] if a parked
-/// session shares no nick with another session, because its IQs then have no other receiver.
+/// Builds the request that tells a room's home whether a session is parked.
+///
+/// The home redirects a parked session's IQs to another session with the same nick. If there is no such session, it answers
+/// [`Verdict::Declined`].
 pub fn parking_notice(room: &BareJid, is_parked: bool) -> RequestKind {
     let head = Head { to: Some(room.clone().into()), id: Some("parking".into()), ..Head::default() };
     let payloads = is_parked.then(|| Element::new("parked", NS)).into_iter().collect();
@@ -28,9 +30,10 @@ pub(super) fn says_parked(stanza: &Stanza) -> bool {
 }
 
 impl Home {
-    /// Records a session as parked, so that IQs to its nick go to another session of that nick.
+    /// Records a session as parked, so that IQs go to another session with the same nick.
     ///
-    /// Declines if there is no such session now. One that joins later gets the IQs anyway, because its presence is newer.
+    /// Declines if no other session shares the nick. If one joins later, it gets the IQs anyway, because the room prefers the
+    /// newest presence.
     pub(super) fn note_parked(&mut self, shard: &Shard, asking: Asking<'_>, out: &mut Vec<HomeOutput>) {
         let session = &asking.request.session;
         let mut rooms = shard.rooms_by_session.get(&session.jid).into_iter().flatten();
@@ -41,7 +44,8 @@ impl Home {
         self.done(asking, out);
     }
 
-    /// If the room has addressed an IQ to a parked session, readdresses it to a connected session with the same nick.
+    /// Redirects an IQ from a parked session to a connected session with the same nick. `chosen` is the IQ as the room addressed
+    /// it. Returns `None` if the IQ keeps its receiver.
     pub(super) fn redirected(&self, shard: &Shard, (room, stanza): (&BareJid, &Stanza), chosen: &RelayedIq) -> Option<RelayedIq> {
         let Stanza::Iq(iq) = stanza else { return None };
         self.speculative_room(shard, room).redirected(iq, chosen, |session| self.parked.contains_key(&session.id))

@@ -14,8 +14,8 @@ use super::{Home, HomeOutput};
 use crate::shard::Shard;
 use crate::shard::entry::ShardChange;
 
-/// The request number for an entry that no request caused. Real numbers start at 1, so this one cannot make a real request look
-/// like a duplicate or a late retry.
+/// The request number for entries that the home proposes on its own. Real requests are numbered from 1, so 0 does not disturb the
+/// detection of duplicates and late retries.
 const UNASKED: u64 = 0;
 
 /// Tracks which sessions have become available or unavailable, and queues the presences that announce this.
@@ -57,15 +57,16 @@ impl Home {
         else {
             return;
         };
-        // The newly available session gets the presences of the account's other sessions at once, so that no newer presence can
-        // overtake them. They need no barrier, because they follow from committed state. They are not logged, because each would
-        // cost an entry.
+        // Send the newly available session the presences of the account's other sessions. Do it at once, so that no newer
+        // presence arrives first. These presences derive from committed state, so they need no barrier. Logging them would cost
+        // an entry each.
         let (session, at) = (&newcomer.session, newcomer.attachment);
         let direct = others.iter().map(|other| (direct(session.clone(), at, other.for_receiver(session.jid.as_str())), at));
         out.push(HomeOutput::Frame(soft_frame(shard, Unlogged { direct: direct.collect(), ..Unlogged::default() }).into()));
     }
 
-    /// Logs the queued presences as stanzas between users, so that they also reach a session that is resumed on another node.
+    /// Proposes each queued presence as a log entry, like a direct message. Because it is logged, the presence reaches even a
+    /// session that is resumed on another node.
     pub(super) fn announce_availability(&mut self, shard: &Shard, out: &mut Vec<HomeOutput>) {
         while self.epoch.is_some()
             && self.has_capacity()

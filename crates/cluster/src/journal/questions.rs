@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 
 use conclave_xmpp::{Encoded, Stanza, StanzaError};
 
-/// Changes to a session's set of unanswered IQs, by request number. `Some` adds an IQ, and holds the error that the client gets
-/// if the session moves to another node. `None` removes an IQ that was answered.
+/// Changes to a session's set of unanswered IQs, by request number. `None` removes an answered IQ. `Some` adds an IQ with a
+/// prepared error reply. The client gets that error if the session moves to another node.
 pub type News = BTreeMap<u64, Option<Encoded>>;
 
 /// The IQs that one session has sent to other occupants, and that have no reply yet.
@@ -52,8 +52,8 @@ impl Questions {
         if is_whole { self.open.iter().map(|(number, error)| (*number, Some(error.clone()))).collect() } else { untold }
     }
 
-    /// Applies another node's changes to the set of unanswered IQs. Also queues the changes: if this node becomes the session's
-    /// holder, it must send them to its own standby.
+    /// Applies changes that another node made to the set of unanswered IQs. This node may become the session's holder, so it
+    /// queues the changes for its future standby.
     pub fn apply(&mut self, news: News) {
         for (number, error) in news {
             match error {

@@ -92,7 +92,8 @@ pub struct Authority {
 pub struct Placement {
     /// The ids of the nodes that should have a replica of the shard, ascending.
     pub target: Vec<u32>,
-    /// The ids of the shard's Raft voters, ascending, as its leader last reported them; empty until the Raft group is created.
+    /// The ids of the shard's Raft voters, in ascending order. The shard's leader reports them. Empty until the Raft group is
+    /// created.
     pub voters: Vec<u32>,
     /// The node that must create the shard's Raft group; `None` once the group exists.
     pub maker: Option<u32>,
@@ -126,7 +127,8 @@ pub enum MetaChange {
     Account(AccountChange),
     /// Sets the listed service settings. Settings that are not listed keep their values.
     Service(ServiceSettings),
-    /// An account was deleted, or more shards have removed a deleted account from their rooms. Since feature level 2.
+    /// Records the deletion of an account, or the shards' progress in removing that account from their rooms. Since feature level
+    /// 2.
     Deletion(BareJid, Deletion),
     /// Sets the API token of this name; `None` deletes it. Since feature level 3.
     ApiToken(String, Option<ApiToken>),
@@ -182,7 +184,8 @@ impl Meta {
         Lives::new(newest.map(|incarnation| (incarnation, self.is_current(incarnation))), self.last_node)
     }
 
-    /// Whether `other` has the same live incarnations and deleted accounts. A shard's replica needs only these parts of meta.
+    /// Whether `other` agrees on the nodes' current incarnations and on the deleted accounts. A shard's replica needs only these
+    /// parts of meta.
     pub fn has_lives_of(&self, other: &Meta) -> bool {
         self.incarnations() == other.incarnations() && self.deleted_accounts == other.deleted_accounts
     }

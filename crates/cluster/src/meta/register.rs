@@ -11,8 +11,8 @@ pub struct NodeEntry {
     pub incarnation: u32,
     /// Whether the node's newest incarnation is live, as far as meta knows.
     pub lives: bool,
-    /// Whether a drain ended the node's newest incarnation. The process of a drained node still runs, and its replicas still
-    /// count toward majorities.
+    /// Whether the node has finished draining, which ends its incarnation. Its process still runs, and its replicas still count
+    /// toward majorities.
     pub drained: bool,
     /// Whether the node is handing over its work, and accepts no new work.
     pub draining: bool,
@@ -26,7 +26,8 @@ pub struct NodeEntry {
     pub runs_out: bool,
     /// The highest feature level that the node supports; 0 if it reported none, or has never registered with meta.
     pub feature_level: u32,
-    /// The old node that this node replaces. When this node was invited, the old one was down and had the same address.
+    /// The node that this node replaces, if any. At the time of the invitation, the old node was down and had this node's
+    /// address.
     pub succeeds: Option<u32>,
 }
 

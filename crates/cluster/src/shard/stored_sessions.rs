@@ -26,8 +26,8 @@ fn generation_record((account, generation): (&BareJid, &u64)) -> (Vec<u8>, Vec<u
     (hashed_key(GENERATION_PREFIX, account.as_str()), sessions::encode_generation(account, *generation))
 }
 
-/// The records that differ between `before` and `after`; a value of `None` means deleted. An account is not compared if both
-/// states point to the same memory for it.
+/// The records that differ between `before` and `after`; a value of `None` means deleted. If both states share an account's
+/// allocation, the account is unchanged and is skipped.
 pub fn changes(before: &BoundSessions, after: &BoundSessions) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
     let gone = before.unlike(after).filter(|bound| after.holder(&bound.session.jid).is_none());
     let gone = gone.map(|bound| (key(&bound.session.jid), None));

@@ -86,7 +86,8 @@ pub(crate) fn with_consequences(
     Item::Affiliation { jid, affiliation, nick, reason, evicted, roles, until: None }
 }
 
-/// The change by which the service itself removes an affiliation or a ban. `roles` are the new roles of the affected occupants.
+/// Builds a change that removes an affiliation or a ban. The actor is the service, not a user. `roles` are the new roles of the
+/// affected occupants.
 pub(crate) fn revocation(jid: &BareJid, reason: &str, roles: Vec<(Nick, Role)>) -> Change {
     let (jid, reason) = (jid.clone(), Some(reason.to_owned()));
     let item = Item::Affiliation { jid, affiliation: Affiliation::None, nick: None, reason, evicted: None, roles, until: None };
@@ -124,8 +125,10 @@ fn check_domain(jid: &BareJid, affiliation: Affiliation) -> Result<(), Refusal> 
     Ok(())
 }
 
-/// The nick that is reserved for the account after the change. §9.5: in an item with a JID, `nick` reserves a nick, and an empty
-/// `nick` releases it. In an item without a JID, `nick` only names the occupant.
+/// Returns the account's reserved nick after the change.
+///
+/// If the item has a JID, its `nick` attribute sets the reservation, and an empty value releases it (§9.5). Otherwise the
+/// attribute only identifies the occupant.
 fn nick_after(
     existing: &Existing,
     asker: &Asker,
@@ -184,10 +187,10 @@ pub(crate) fn list(existing: &Existing, asker: &Asker, affiliation: Affiliation)
     Ok(existing.affiliates.iter().filter(|(_, affiliate)| affiliate.affiliation == affiliation).map(item).collect())
 }
 
-/// Applies an affiliation change, and announces it with the presences of the affected occupants. If no occupant is affected, a
-/// message announces it instead. An occupant whose nick is now reserved for another account is removed first.
+/// Applies an affiliation change. The room announces it with the presences of the affected occupants, or with a message if there
+/// are none. If the change reserves a nick that another account is using, that occupant is removed first.
 ///
-/// The affiliation is stored before the presences are built, so that they show it even for removed occupants.
+/// The new affiliation is stored before any presence is built. So even the presence of a removed occupant shows it.
 pub(crate) fn apply(room: &BareJid, existing: &mut Existing, item: &Item, actor: Option<&Actor>) -> Vec<Effect> {
     let Item::Affiliation { jid, affiliation, nick, reason, evicted, roles, until } = item else { return Vec::new() };
     let mut effects = evicted.as_ref().map(|nick| evict(room, existing, nick)).unwrap_or_default();
@@ -206,8 +209,8 @@ pub(crate) fn apply(room: &BareJid, existing: &mut Existing, item: &Item, actor:
     effects
 }
 
-/// §5.2.2: broadcasts a presence for a user who is not in the room and whose affiliation changed. Does nothing unless the room is
-/// configured to show such users. `former` is the user's record before the change.
+/// §5.2.2: broadcasts a presence for an absent user after a change of its affiliation. Does nothing unless the room is configured
+/// to show absent users. `former` is the user's record before the change.
 pub(crate) fn show_absent(room: &BareJid, existing: &Existing, jid: &BareJid, former: Option<&Affiliate>) -> Vec<Effect> {
     let is_present = || existing.occupants.values().any(|occupant| occupant.jid == *jid);
     // A `jid` without a local part is a whole domain. A domain cannot join a room, so no presence is sent for it.

@@ -109,8 +109,8 @@ pub(crate) fn forget(existing: &mut Existing, is_gone: impl Fn(&GroupchatMessage
 }
 
 impl Room {
-    /// The change that deletes history messages older than `before`; `None` if there are none. A quiet room needs this, because
-    /// no new messages push the old ones out.
+    /// Builds a change that deletes the history messages older than `before`; `None` if there are none. Otherwise a quiet room
+    /// would keep old messages, because no new ones push them out.
     pub fn history_expiry(&self, before: Timestamp) -> Option<Change> {
         let oldest = self.existing.as_deref()?.history.peek()?;
         (oldest.time < before).then_some(Change::TrimHistory(before))
@@ -122,7 +122,8 @@ pub(crate) fn apply_trim(room: &mut Room, before: Timestamp) -> Vec<Effect> {
     Vec::new()
 }
 
-/// Whether the history is so close to its length or size limit that the room may have dropped older messages.
+/// Whether the room may have dropped old messages from its history. True if the history is at its length limit, or above half its
+/// size limit.
 pub(crate) fn is_full(existing: &Existing) -> bool {
     existing.history.len() >= existing.config.history_length as usize || existing.history_bytes > HISTORY_BYTES_MAX / 2
 }

@@ -17,8 +17,8 @@ use crate::request::{Context, RoomRequest};
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
 
-/// The size limit for a client-assigned message id. It bounds memory: the archive search for a retracted message's corrections
-/// holds thousands of ids at once.
+/// The size limit for a client-assigned message id. It bounds the memory for a retraction. A retraction searches the archive for
+/// corrections, and that search holds thousands of ids at once.
 pub(crate) const ID: Limit = Limit::bytes("a message id", ID_BYTES_MAX);
 
 pub(crate) fn decide(room: &Room, stanza: &MessageStanza, request: &RoomRequest, context: &Context) -> Result<Outcome, Refusal> {
@@ -102,8 +102,8 @@ fn is_historic(stanza: &MessageStanza) -> bool {
     kept && !has("no-store", ns::HINTS) && !has("no-permanent-store", ns::HINTS)
 }
 
-/// Whether `error` is the reply to a groupchat message from `nick`. Such an error has that message's id, or echoes the stanza id
-/// that the room added.
+/// Whether `error` replies to a groupchat message that `nick` sent. The error must repeat either the message's `id` or the room's
+/// `<stanza-id/>`.
 pub(crate) fn is_answered_by(room: &Room, nick: &Nick, error: &MessageStanza) -> bool {
     let Some(existing) = room.existing.as_deref() else { return false };
     let repeated = |payload: &Element| {

@@ -60,7 +60,7 @@ pub(crate) fn decide(room: &Room, stanza: &MessageStanza, to: &Nick, request: &R
     if !may_send(existing, &sender.jid, sender.role) {
         return Err(Refusal::policy("private messages are not allowed here"));
     }
-    // Private messages are not in the history, so a detached recipient would never see this one after it returns.
+    // A detached recipient catches up from the room's history. The history has no private messages, so this one would be lost.
     if receiver.seats.iter().all(|seat| seat.detached.is_some()) {
         let text = "the recipient is temporarily disconnected; try again in a moment";
         return Err(Refusal::new(Condition::RecipientUnavailable, text).kind(ErrorKind::Wait));
@@ -75,10 +75,10 @@ pub(crate) fn decide(room: &Room, stanza: &MessageStanza, to: &Nick, request: &R
     })))
 }
 
-/// Relays an error reply to the occupant who sent a private message, without a log entry.
+/// Relays an error to the occupant `to`, without a log entry. Usually, the error is another occupant's reply to a private
+/// message.
 ///
-/// This also relays the MUC service's error to an occupant whose invitation to the room was not delivered. The `from` of that
-/// error is the room's bare JID.
+/// It can instead come from the MUC service, to report an undelivered invitation. Its `from` is then the room's bare JID.
 pub(crate) fn relay_error(room: &Room, stanza: &MessageStanza, to: &Nick, request: &RoomRequest) -> Outcome {
     let from = match room.nick_of(&request.session) {
         Some(nick) => room.jid().with_nick(nick).to_string(),
@@ -98,7 +98,7 @@ impl Room {
     }
 }
 
-/// The error for the sender of a private message whose delivery is uncertain, because the recipient's connection broke.
+/// Builds the error that tells a sender that its private message may be lost. Used when the recipient's connection breaks.
 pub fn private_undelivered(room: &BareJid, private: &Private) -> Encoded {
     let error = StanzaError::wait("the recipient has just disconnected; whether the stanza was delivered is not known");
     error_from(room.with_nick(&private.to).as_str(), private.id.as_deref(), &error.to_element())
@@ -132,7 +132,7 @@ pub(crate) fn apply(room: &Room, private: &Private) -> Vec<Effect> {
     vec![Effect::Send { to: Audience::Occupant(to), what }]
 }
 
-/// The nick that follows `nick` in sort order, wrapping around. Used only by a bug that tests inject on purpose.
+/// For a planted bug: the nick that follows `nick` in sort order, wrapping around.
 fn neighbour(room: &Room, nick: &Nick) -> Nick {
     let nicks = || room.existing.iter().flat_map(|existing| existing.occupants.keys());
     nicks().find(|other| *other > nick).or_else(|| nicks().next()).unwrap_or(nick).clone()

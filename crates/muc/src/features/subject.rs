@@ -42,8 +42,8 @@ pub(crate) fn decide(existing: &Existing, occupant: &Occupant, stanza: &MessageS
     }
     let said = Said { historic: false, ..said };
     let texts = || stanza.payloads.iter().filter(|payload| payload.is("subject", ns::CLIENT)).map(Element::text);
-    // An unchanged subject is exempt from the length limit. Older versions accepted longer subjects, and bots resend the current
-    // subject.
+    // An unchanged subject is exempt from the length limit. A room may still have a longer subject from an older server version,
+    // and bots resend the current subject.
     let is_new = |text: &String| existing.subject.as_ref().is_none_or(|subject| *subject.text != **text);
     texts().filter(is_new).try_for_each(|text| SUBJECT.check(&text))?;
     let text = texts().next();

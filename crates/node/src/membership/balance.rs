@@ -18,8 +18,8 @@ use crate::locks::Locked;
 /// A replica that has acknowledged nothing for this long (several heartbeats) is not offered the leadership.
 const SILENT_MAX: Duration = Duration::from_secs(1);
 
-/// Caches each shard's preferred home, with the state of meta from which it was computed. The result rarely changes, but every
-/// Raft leader on this node needs it several times a second, and at each change of meta.
+/// Caches each shard's preferred home, together with the meta state that gave this result. The result rarely changes. Every Raft
+/// leader on this node reads it several times a second, and whenever meta changes.
 #[derive(Debug, Default)]
 pub(super) struct PreferredHomes(Mutex<Option<Reckoned>>);
 
@@ -38,7 +38,8 @@ impl PreferredHomes {
     }
 }
 
-/// Delays a leadership transfer. Holds the other node that is preferred as the group's leader, and when it became preferred.
+/// The timer that delays a leadership transfer. Holds the preferred leader, and the time since which it has been preferred.
+/// `None` if no transfer is pending.
 #[derive(Debug, Default)]
 pub(super) struct Calm(Option<(u32, Instant)>);
 
@@ -136,8 +137,8 @@ fn is_draining(meta: &Meta, node: u32) -> bool {
     meta.nodes().get(&node).is_some_and(|entry| entry.draining || entry.state == NodeState::Leaving)
 }
 
-/// The nodes that are draining or leaving the cluster. A leadership transfer bars them from winning, even if the intended new
-/// leader is slow. Such a node would have to transfer the leadership again, which would pause the group a second time.
+/// The nodes that are draining or leaving the cluster. A leadership transfer must never fall back to one of them. That node would
+/// soon transfer the leadership again, and each transfer pauses the group.
 fn draining(meta: &Meta) -> Vec<NodeId> {
     meta.nodes().keys().copied().filter(|node| is_draining(meta, *node)).map(raft_id).collect()
 }

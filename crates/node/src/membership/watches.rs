@@ -8,8 +8,8 @@ use conclave_cluster::meta::Meta;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
-/// After a change of nodes or shard placements, further changes are batched for this long. They can come in bursts: a new cluster
-/// makes one change per shard.
+/// How long changes of nodes or shard placements are batched after the first one. Such changes come in bursts: a new cluster
+/// makes one per shard.
 const PLACES_PAUSE: Duration = Duration::from_millis(100);
 
 /// A watch of meta that fires only when the live incarnations or the deleted accounts change.

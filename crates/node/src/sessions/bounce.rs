@@ -18,7 +18,7 @@ use crate::sessions::hub::Hub;
 use crate::sessions::session::ack_counter::Turn;
 use crate::telemetry::metrics::Refused;
 
-/// Call when `session` has ended. Bounces the stanzas that other users sent to it and that its client never read.
+/// Returns the unread stanzas of an ended session to the users who sent them, as errors.
 pub(crate) async fn give_back(hub: &Hub, session: &Session, unread: Vec<Outgoing>) {
     for outgoing in unread {
         if let Outgoing::Whole(stanza) = outgoing {
@@ -50,8 +50,8 @@ pub(crate) fn whispers(session: &Session, rooms: &BareJid, unread: Vec<Outgoing>
     errors
 }
 
-/// The bounce task. It returns each undelivered stanza to its sender as an error from the intended receiver. The error for a
-/// mediated invitation is sent to the inviter.
+/// The task that returns undelivered stanzas to their senders as errors. Each error appears to come from the intended receiver.
+/// For a mediated invitation, the error goes to the inviter instead of the room.
 pub(crate) async fn bounce(hub: Weak<Hub>, mut bounces: mpsc::Receiver<Bounce>) {
     let unanswered = Arc::new(Semaphore::new(UNANSWERED_MAX));
     while let Some(Bounce { session, stanza, why }) = bounces.recv().await {

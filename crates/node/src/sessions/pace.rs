@@ -23,14 +23,14 @@ impl Pace {
     }
 }
 
-/// Measures how fast one session sends. The server stops reading from a session that is too fast, so no stanza is lost, and TCP
-/// makes the client wait.
+/// Measures how fast one session sends. If the session is too fast, the server stops reading its socket. TCP then makes the
+/// client wait, and no stanza is lost.
 #[derive(Clone, Debug)]
 pub struct Meter {
     pace: Pace,
     /// The time at which the main leaky bucket will be empty. This bucket counts every stanza that `signals` does not count.
     level: Instant,
-    /// The time at which the second leaky bucket will be empty. This bucket counts messages without a text, such as chat states.
+    /// When the leaky bucket for textless messages, such as chat states, will be empty.
     signals: Instant,
 }
 

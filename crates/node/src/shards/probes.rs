@@ -38,8 +38,8 @@ const ANSWER_MAX: Duration = Duration::from_secs(2);
 /// How long a peer's reply to a probe stays valid. Within this time, the next probe is answered or times out.
 pub const REPORT_AGE_MAX: Duration = INTERVAL.saturating_add(ANSWER_MAX);
 
-/// A round trip to a peer counts as slow above this many milliseconds, and repeated slow ones raise an alarm. Above 400 ms, a
-/// lease would expire before the peer could renew it.
+/// A round trip to a peer is slow if it takes longer than this, in milliseconds. Repeated slow round trips raise an alarm. With
+/// round trips above 400 ms, leases would expire before they are renewed.
 const ROUND_TRIP_MAX_MS: i64 = 350;
 
 /// After this many slow probes in a row, the link to the peer counts as slow, not just briefly busy.
@@ -93,8 +93,8 @@ impl Probes {
             let mut asked: FuturesUnordered<_> = peers.iter().map(|node| probe(&cluster, *node)).collect();
             while let Some((node, report)) = asked.next().await {
                 record(&mut reports, node, report);
-                // Evaluate the replies as soon as a majority agrees with this node's clock. The node's start waits for the first
-                // evaluation, and a frozen peer must not delay it.
+                // Do not wait for all replies if a majority already agrees with this node's clock. Startup waits for the first
+                // call of `judge`, so a frozen peer would otherwise delay it.
                 if self.0.time.is_confirmed(&offsets(&reports), peers.len() + 1) {
                     self.judge(&reports, peers.len() + 1);
                 }
@@ -154,7 +154,8 @@ async fn probe(cluster: &Cluster, node: u32) -> (u32, Option<Report>) {
     let sent = ticks::monotonic_ms();
     let reply = timeout(ANSWER_MAX, async { client(cluster, node)?.report(wire::ReportRequest {}).await.ok() }).await;
     let round_trip = ticks::monotonic_ms() - sent;
-    // Discard a reply that took longer than `ANSWER_MAX`. If this process was suspended, `timeout` may have let it pass.
+    // Discard a reply that took longer than `ANSWER_MAX`. `timeout` alone is not enough: after this process was suspended, it can
+    // return a late reply.
     let reply = reply.ok().flatten().filter(|_| u128::from(round_trip.unsigned_abs()) <= ANSWER_MAX.as_millis());
     let report = reply.map(Response::into_inner).map(|wire::ReportReply { time_ms, disk_full }| Report {
         offset: time_ms.saturating_sub(sent + round_trip / 2),

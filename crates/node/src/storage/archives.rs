@@ -51,11 +51,11 @@ pub(crate) fn archive_dir(node: &Path, shard: u16) -> PathBuf {
 /// The maximum number of concurrent archive queries on this node. More would only compete for the same disk.
 const READING_MAX: usize = 8;
 
-/// After a message, the writer thread sleeps this long to batch further messages, because a wake-up costs as much as a write. Any
-/// other job wakes the thread at once.
+/// How long the writer thread sleeps after archiving a message. A wake-up costs as much as a write, so the thread lets messages
+/// accumulate. Any other kind of job wakes it at once.
 const GATHERING: Duration = Duration::from_millis(20);
 
-/// The writer thread deletes old data in short steps. Between two steps, it runs waiting jobs for up to this long.
+/// How long the writer thread may run queued jobs before it deletes the next portion of old data.
 const BETWEEN_SLICES: Duration = Duration::from_millis(20);
 
 #[derive(Clone)]
@@ -64,7 +64,8 @@ pub struct Archives {
     jobs: Sender<Job>,
     writer: Thread,
     reading: Arc<Semaphore>,
-    /// Permits for the archive reads that message retractions need. Queries use other permits, so they cannot delay a moderator.
+    /// Limits the concurrent archive reads for message retractions. Queries have a separate semaphore, so they cannot delay a
+    /// moderator's retraction.
     looking_up: Arc<Semaphore>,
     /// Held while a segment is fetched for a backup, so that only one is fetched at a time.
     copying: Arc<Mutex<()>>,
@@ -76,8 +77,7 @@ pub struct Archives {
 enum Job {
     /// Appends the records of committed entries. The writer batches these jobs.
     Keep { shard: u16, records: Vec<Record>, names: Vec<Named> },
-    /// Any other work. Before it runs, the records of all earlier jobs are appended, and the messages that they retract are
-    /// erased.
+    /// Any other work. Before running it, the writer completes all earlier appends and erases all retracted messages.
     Run(Box<dyn FnOnce(&mut Files) + Send>),
 }
 
@@ -103,8 +103,8 @@ impl Archives {
     /// The directory or the thread cannot be created.
     pub fn start(dir: PathBuf) -> std::io::Result<Archives> {
         std::fs::create_dir_all(&dir)?;
-        // The channel needs no bound. Each message is first written to the Raft log on the same disk, so messages cannot arrive
-        // faster than the writer stores them.
+        // The channel needs no bound. Every archived message first passes through the Raft log, which is on the same disk. So
+        // messages cannot arrive faster than the archive's writer stores them.
         let (jobs, received) = channel();
         let mut files = Files::new(dir.clone());
         let disk_bytes = files.freeing.total.clone();
@@ -122,8 +122,8 @@ impl Archives {
         })
     }
 
-    /// Call when a replica starts or installs a snapshot. `archived` is the log index of the last archived message according to
-    /// the replica's state; 0 if there is none.
+    /// Call when a replica starts or installs a snapshot. `archived` comes from the replica's state: it is the log index of the
+    /// last archived message, or 0 if there is none.
     pub fn begin(&self, shard: u16, archived: u64) {
         self.run(move |files| files.begin(shard, archived));
     }
@@ -244,8 +244,8 @@ fn write(files: &mut Files, jobs: &Receiver<Job>) {
     let (mut has_kept, mut freed_at) = (false, Instant::now());
     loop {
         let next = jobs.try_recv();
-        // Retracted messages are erased in batches. Erase the pending batch when the writer is idle, and before any job other
-        // than an append, which could otherwise read those messages.
+        // Retracted messages are erased in batches, and only appends may run while a batch is pending. Any other job could read
+        // the retracted messages. An idle writer finishes the batch, too.
         if !matches!(next, Ok(Job::Keep { .. })) {
             files.finish_wiping();
         }

@@ -18,8 +18,8 @@ use crate::{GroupRefusal, NodeId, NotCommitted};
 
 type Change = ChangeMembers<u64, EmptyNode>;
 
-/// The most entries by which a learner may lag when it is promoted. A lagging voter enlarges the quorum without helping to
-/// commit.
+/// A learner is promoted only if it lags by at most this many entries. A lagging voter would enlarge the quorum without helping
+/// to commit.
 const LAG_MAX: u64 = 1000;
 
 /// How long a promotion waits for the learner to get within `LAG_MAX` entries of the leader.
@@ -94,9 +94,8 @@ fn refused(why: impl Into<String>) -> NotCommitted {
 
 /// Takes the lock for one membership change.
 ///
-/// If a previous leader left the group in joint consensus, this completes that leader's change and returns an error. The caller
-/// planned its own change from a voter list that mixed old and new voters, so that change could leave the group without a
-/// majority.
+/// A previous leader may have left the group in joint consensus. In that case, completes the old change and returns an error. The
+/// caller has seen a mix of old and new voters, so its planned change could cost the group its majority.
 async fn begin(replica: &Arc<Replica>) -> Result<MutexGuard<'_, ()>, NotCommitted> {
     let alone = replica.membership.lock().await;
     if finish(replica).await? {
@@ -114,8 +113,8 @@ fn members(replica: &Replica) -> (BTreeSet<NodeId>, BTreeSet<NodeId>) {
     (voters, nodes)
 }
 
-/// If `leaving` is this node and it leads, transfers the leadership and returns `NotLeader`. A leader that removed itself
-/// would leave no leader to commit the removal.
+/// If `leaving` is this node and this node leads, transfers the leadership and returns `NotLeader`. A leader must not remove
+/// itself, because the group needs a leader to commit the removal.
 async fn hand_over_if_us(replica: &Arc<Replica>, leaving: NodeId) -> Result<(), NotCommitted> {
     if leaving != replica.node || replica.heard_leader() != Some(replica.node) || members(replica).0.len() == 1 {
         return Ok(());
@@ -159,8 +158,7 @@ async fn caught_up(replica: &Arc<Replica>, node: NodeId) -> Result<(), NotCommit
     }
 }
 
-/// Completes membership changes that their leader left unfinished: the group stays in joint consensus until a leader commits the
-/// final configuration.
+/// Completes membership changes that a leader began but did not finish. Otherwise the group would stay in joint consensus.
 pub(crate) async fn follow_changes(replica: Arc<Replica>) {
     let mut changes = replica.raft.server_metrics();
     loop {
@@ -202,8 +200,7 @@ async fn change(replica: &Replica, change: Change, retain: bool) -> Result<(), N
     }
     pulse::wake(replica).await;
     let still = [
-        // The change applies only under the current leadership. A leader has voted for itself, so its stored vote identifies that
-        // leadership.
+        // Make the change fail if the leadership has changed. This node leads, so its own vote identifies the current leadership.
         Precondition::CommittedLeaderId { committed_leader_id: replica.vote().leader_id },
         Precondition::LastMembershipLogId { last_membership_log_id: before },
     ];

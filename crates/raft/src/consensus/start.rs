@@ -169,24 +169,23 @@ fn config(settings: &RaftSettings) -> Result<Arc<Config>, String> {
     let millis = |duration: std::time::Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
     let config = Config {
         cluster_name: settings.identity.cluster.clone(),
-        // openraft uses this value as both the interval and the timeout of heartbeats. Only the timeout matters here, because our
-        // pulses decide when heartbeats are sent. A barrier fails if its heartbeats time out, so use the maximum that openraft
+        // openraft uses this value as both the interval and the timeout of heartbeats. The interval has no effect here, because
+        // our pulses trigger the heartbeats. A heartbeat timeout makes a barrier fail, so choose the highest value that openraft
         // allows.
         heartbeat_interval: millis(settings.timing.election_min).saturating_sub(1),
         election_timeout_min: millis(settings.timing.election_min),
         election_timeout_max: millis(settings.timing.election_max),
         // A node that returns from a partition must not depose a working leader.
         enable_pre_vote: Some(true),
-        // A restarted leader must be elected again. Otherwise it would keep its term, and its `Leadership` before and after the
-        // restart could not be told apart.
+        // A restarted leader must win a new election. Otherwise it would keep its term, and so have the same `Leadership` value
+        // as before the restart.
         enable_leader_restore: Some(false),
         // The replica triggers checkpoints itself, because openraft's policy cannot trigger them by elapsed time.
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: settings.sizes.keep_entries,
         // Each purge writes a log record, so purging entry by entry would double the writes.
         purge_batch_size: (settings.sizes.keep_entries / 4).clamp(1, 256),
-        // This queue can be long without using much memory, because the total bytes of proposals are limited before they reach
-        // it.
+        // A long queue is safe here. An earlier step limits the total bytes of all proposals, which bounds the queue's memory.
         api_channel_size: Some(4096),
         ..Config::default()
     };
@@ -195,8 +194,8 @@ fn config(settings: &RaftSettings) -> Result<Arc<Config>, String> {
 
 /// Turns openraft's timer on or off whenever the replica's role changes. Reports a failure if openraft's task ends unexpectedly.
 async fn watch_core(failure: tokio::sync::watch::Sender<Option<String>>, replica: Arc<Replica>) {
-    // Watch the server metrics: they show role changes, and seldom change otherwise. Their channel also closes when openraft's
-    // task ends.
+    // openraft's server metrics change with the replica's role, and seldom otherwise. The channel closes when openraft's task
+    // ends, so this loop detects both events.
     let mut changes = replica.raft.server_metrics();
     loop {
         pulse::set_clock(&replica);

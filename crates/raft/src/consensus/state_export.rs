@@ -14,8 +14,7 @@ use crate::wire;
 /// A backup that requests no chunk for this long counts as abandoned.
 const REST_MAX: Duration = Duration::from_secs(60);
 
-/// The snapshots that are being downloaded for backups, by snapshot name. Several nodes can make backups at once, so there can be
-/// several.
+/// The snapshots that nodes are downloading for backups, by snapshot name. Several backups can run at once.
 #[derive(Clone, Default)]
 pub(crate) struct ForBackups(Arc<Mutex<BTreeMap<String, (SnapshotFile, Instant)>>>);
 

@@ -85,11 +85,11 @@ pub(super) fn run(shared: &Shared) {
     }
 }
 
-/// Saves all queued checkpoints. It takes them from the queue only once it holds the writer's lock. Until then,
-/// `StateStore::replace` can still discard a checkpoint of the state that it replaces.
+/// Saves all queued checkpoints. They stay in the queue until this thread holds the writer's lock. A concurrent
+/// `StateStore::replace` can make a checkpoint obsolete, and must still find it there to discard it.
 fn save_waiting(shared: &Shared) {
-    // If the save fails, the process must exit before any caller that waits for a checkpoint wakes up. Dropping a checkpoint
-    // wakes its caller, so `taken` must outlive the closure.
+    // Dropping a checkpoint wakes the caller that waits for it. After a failed save, the process must exit before any caller
+    // wakes. So `taken` is declared outside the closure.
     let mut taken = BTreeMap::new();
     let saved = shared.live("save a checkpoint to", |writer| {
         taken = shared.queue.take();

@@ -1,7 +1,7 @@
-//! Maintains the connection to one peer, and checks at once whether the peer is down when the connection is lost.
+//! Maintains the connection to one peer. When the connection is lost, checks at once whether the peer is down.
 //!
-//! A peer's process is proven dead when two things happen: its side closes or resets a connection, and then the address at which
-//! we reached it refuses a new one (`ECONNREFUSED`). A live process always listens.
+//! A live process always listens. So two events together prove that a peer is dead. First, its side closes or resets a
+//! connection. Then a new connection to the same address is refused (`ECONNREFUSED`).
 
 use std::io::ErrorKind::ConnectionRefused;
 use std::net::SocketAddr;
@@ -20,12 +20,11 @@ use super::socket::{End, connect, is_broken};
 use crate::NodeId;
 use crate::node::held;
 
-/// The delays between connection attempts that test whether the peer still listens. An attempt that is reset is repeated, because
-/// a dying process may close its listener after its other sockets.
+/// The delays between connection attempts that test whether the peer still listens. A dying process may close its listener last,
+/// so an early attempt can be reset instead of refused. Such an attempt is retried.
 const LOOKS_AFTER_MILLIS: [u64; 8] = [0, 1, 2, 4, 8, 16, 32, 64];
 
-/// How long we assume that an exiting peer process takes to close all its sockets. A connection that stays open longer shows that
-/// the peer is alive.
+/// The assumed maximum time for an exiting peer to close its sockets. If a connection stays open longer, the peer is alive.
 const DYING_MAX: Duration = Duration::from_millis(200);
 
 /// The maximum number of addresses tried for one host name.
@@ -194,8 +193,8 @@ impl Dialler {
         made
     }
 
-    /// Handles a connection that broke soon after it was made. Tests whether the peer still listens, and returns the matching
-    /// failure. Unlike `check`, it does not reconnect at once, because that could become an endless loop.
+    /// Handles a connection that broke soon after it was made. Always returns an error, which says whether the peer has exited.
+    /// Unlike `check`, this does not reconnect at once, because the new connection could break too, in an endless loop.
     async fn glance(&mut self, life: [u8; 16]) -> Result<Connection, Failure> {
         self.peer.set(Link::Checking);
         let gone = self.is_gone(life).await;
@@ -203,8 +202,8 @@ impl Dialler {
         Err(if gone { Failure::NobodyThere(reason) } else { Failure::Broke(reason) })
     }
 
-    /// Tests whether the peer process with the id `life` still listens at the address where we reached it. If the connection is
-    /// refused, reports the process as dead and returns true.
+    /// Whether the peer process with the id `life` has exited. Connects again to the address at which we reached it. If the
+    /// connection is refused, reports the process as dead.
     async fn is_gone(&self, life: [u8; 16]) -> bool {
         let Some((address, _)) = self.reached.filter(|(_, reached)| *reached == life) else { return false };
         for pause in LOOKS_AFTER_MILLIS {

@@ -80,8 +80,8 @@ pub(crate) struct Transport {
 }
 
 impl Transport {
-    /// Starts listening. There are no peers yet, so every connection is rejected. `more` are further services on the same
-    /// connections; they set their own message size limits.
+    /// Starts listening. There are no peers yet, so every connection is rejected. `more` holds additional gRPC services that
+    /// share the peer connections. Each service sets its own message size limit.
     ///
     /// # Errors
     /// The identity is not usable; [`TransportError`] says what is wrong with it.
@@ -137,9 +137,10 @@ impl Transport {
         Some(Channel::new(peer, origin, self.local.limits.wait_max))
     }
 
-    /// Waits until a message of this size fits into `long_bytes_max`, the limit on bytes in flight for this peer. Hold the permit
-    /// until the message has arrived. A short message gets `None` at once. Await this before starting the call's timeout, so that
-    /// a busy link does not cause timeouts.
+    /// Waits until a message of length `bytes` may be sent to the peer. `long_bytes_max` limits the bytes in flight. Hold the
+    /// permit until the message has arrived. A short message needs no permit, and gets `None` at once.
+    ///
+    /// Await this before starting the call's timeout, so that a busy link does not cause timeouts.
     pub async fn turn(&self, node: NodeId, bytes: usize) -> Option<OwnedSemaphorePermit> {
         let limits = &self.local.limits;
         let peer = self.peers.get(node).filter(|_| bytes >= limits.long_bytes_min)?;
@@ -147,8 +148,8 @@ impl Transport {
         peer.long_bytes.clone().acquire_many_owned(bytes).await.ok()
     }
 
-    /// Records how far a peer has synced its log. The peer is rejected if it ever restarts with a shorter log. The record takes
-    /// effect at once, and reaches our disk within a second or two.
+    /// Records how far a peer has synced its log. From now on, the peer is rejected if it restarts with a shorter log. The value
+    /// is saved to our disk within a second or two.
     pub fn observe(&self, node: NodeId, synced: u64) {
         self.local.acquaintances.observe(node, synced);
     }
@@ -177,7 +178,8 @@ impl Transport {
         crate::node::reason(&self.local.unfit).await
     }
 
-    /// Reports each node that is rejected as unknown despite a valid certificate. Such a node may be a new member.
+    /// Reports nodes that were rejected because they are not known peers, although their certificate is valid. Such a node may be
+    /// a new member.
     pub fn strangers(&self) -> watch::Receiver<Option<NodeId>> {
         self.local.strangers.subscribe()
     }

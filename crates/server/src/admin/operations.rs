@@ -25,8 +25,7 @@ use tokio::time::timeout;
 
 use super::AdminError;
 
-/// The timeout for a request to the cluster, which may have to wait for a leader election. The command-line client waits longer
-/// than this for the node.
+/// The timeout for a request to the cluster. It allows for a leader election. The command-line client's own timeout is longer.
 const ANSWER_MAX: Duration = Duration::from_secs(20);
 
 /// Awaits a cluster request. If the request fails or times out, returns an "unavailable" error.

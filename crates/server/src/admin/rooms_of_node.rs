@@ -76,7 +76,7 @@ impl Rooms for Node {
     }
 }
 
-/// An error message if the home of a room runs an older version, which may not know the request.
+/// Returns an error message if the room's home runs an older server version. Such a home may not understand the request.
 fn older_home(node: &Node, room: &BareJid) -> Option<String> {
     let home = node.hub.home_of(node.hub.shard_of(room))?;
     let meta = node.cluster.meta();

@@ -8,12 +8,12 @@ use tokio::io::AsyncReadExt;
 use tokio::net::unix::pipe;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-/// Signals that would terminate the process by default, but must not. On SIGHUP a node reloads its certificate. It ignores
-/// SIGUSR1 and SIGUSR2.
+/// Signals that the node catches, because their default action would terminate it. SIGHUP reloads the certificate. SIGUSR1 and
+/// SIGUSR2 are ignored.
 const HARMLESS: [fn() -> SignalKind; 3] = [SignalKind::hangup, SignalKind::user_defined1, SignalKind::user_defined2];
 
-/// Installs handlers so that the `HARMLESS` signals do not terminate the process. Tokio keeps a handler after its listener is
-/// dropped.
+/// Installs handlers so that the `HARMLESS` signals do not terminate the process. The listeners can be dropped, because Tokio
+/// never uninstalls a handler.
 pub(super) fn outlive_harmless() -> io::Result<()> {
     HARMLESS.into_iter().try_for_each(|kind| signal(kind()).map(drop))
 }

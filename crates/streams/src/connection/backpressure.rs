@@ -1,9 +1,8 @@
-//! An IQ waits until the session's queue has space for the answer (I24 in `docs/guarantees.md`). Later stanzas wait too; the
-//! connection keeps writing.
+//! Backpressure for IQs (I24 in `docs/guarantees.md`). A client's IQ waits until the session's queue has space for the answer.
+//! The client's later stanzas wait behind it, but the connection keeps writing.
 //!
-//! Without stream management, the connection reads nothing meanwhile, so TCP makes the client wait. With stream management, queue
-//! space also depends on the client's acknowledgements, which arrive behind the IQ. So the connection reads ahead, and handles
-//! those acknowledgements first.
+//! Without stream management, the connection stops reading, so TCP makes the client wait. With stream management, the client's
+//! acknowledgements free queue space, but they arrive behind the IQ. So the connection reads ahead, and handles them first.
 
 use std::time::Duration;
 
@@ -13,15 +12,16 @@ use tokio::time::Instant;
 
 use super::Connection;
 
-/// The most bytes that the connection reads past a waiting stanza in search of the client's `<a/>`. About a thousand archive
-/// queries fit. At this limit reading stops, so archive queries no longer wait for an `<a/>`.
+/// The read-ahead limit, enough for about a thousand archive queries. While a stanza waits, the connection reads ahead to find
+/// the client's `<a/>`. At this limit it stops reading, and so cannot receive an `<a/>`. Archive queries then stop waiting for
+/// one.
 const AHEAD_BYTES_MAX: usize = 256 * 1024;
 
-/// How long an archive query waits for the client to free queue space with an `<a/>`. The query then runs anyway, and its results
-/// may push out stanzas that a resumption needs.
+/// How long an archive query waits for the client to free queue space with an `<a/>`. After this time, the query runs anyway. Its
+/// results may then evict unacknowledged stanzas, which can make resumption fail.
 const ACKNOWLEDGED_WITHIN: Duration = Duration::from_secs(5);
 
-/// While backpressure holds a client's stanza back, the connection reads ahead for XEP-0198 acks. This is the state for that.
+/// The state for reading ahead. When backpressure delays a client's stanza, the connection keeps reading to find XEP-0198 acks.
 #[derive(Default)]
 pub(super) struct Ahead {
     /// The bytes read from the client since the connection began to hold its stanzas back.
@@ -43,8 +43,8 @@ impl Ahead {
         self.patience = Patience::Unused;
     }
 
-    /// Call when the wait for the client's `<a/>` has timed out. Archive queries do not wait for one again until the client has
-    /// sent one.
+    /// Records that the client did not acknowledge in time. Until its next `<a/>`, archive queries run without waiting for
+    /// acknowledgements.
     pub fn lose_patience(&mut self) {
         self.patience = Patience::Over;
     }
@@ -107,13 +107,14 @@ impl Connection {
         (!has_capacity || self.paced_until().is_some()) && session.is_heard()
     }
 
-    /// Until when the rate limit delays stanzas that the connection has read ahead; `None` if it delays none. The limit normally
-    /// just pauses reading, which has no effect on such stanzas.
+    /// When the rate limit allows the next read-ahead stanza; `None` if no such stanza must wait.
+    ///
+    /// The limit normally works by pausing reads. These stanzas have been read already, so they need a delay of their own.
     pub(super) fn paced_until(&self) -> Option<Instant> {
         self.managed.as_ref().filter(|managed| managed.ahead.bytes > 0).and_then(|_| self.meter.pause())
     }
 
-    /// Whether the connection keeps reading while a client's stanza is held back, in order to find the client's acknowledgements.
+    /// Whether the connection keeps reading behind a stanza that must wait. The client's acknowledgements may follow that stanza.
     pub(super) fn reads_ahead(&self) -> bool {
         let has_ended = matches!(self.actions.back(), Some(Action::Closing | Action::Close | Action::Broken));
         !has_ended && self.managed.as_ref().is_some_and(|managed| managed.ahead.bytes < AHEAD_BYTES_MAX)

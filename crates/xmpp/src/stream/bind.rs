@@ -10,8 +10,8 @@ use crate::stanza::{Iq, IqKind, Stanza, StanzaFault};
 use crate::stanza_error::{Condition, ErrorKind, StanzaError};
 use crate::stream_error::StreamCondition;
 
-/// The maximum length of a resource, enough for a client's name and a random suffix. Long resources are costly: they appear in
-/// every stanza to the session, and in the presence of its occupants.
+/// The maximum length of a resource, enough for a client's name and a random suffix. A long resource is costly: it appears in
+/// every stanza to the session, and in the session's presence in rooms.
 const RESOURCE: Limit = Limit::xml_bytes("a resource", 256);
 
 /// A bind request that is not answered yet.

@@ -1,6 +1,8 @@
-//! XEP-0463, versions of a room's affiliation lists. Each list item has a keyed hash. A client's version is the XOR of the hashes
-//! of the items that it may read, so changes to other items do not affect it. To recognise an older version, the room undoes
-//! recent changes one by one until the versions match.
+//! XEP-0463, versions of a room's affiliation lists.
+//!
+//! Each list item has a keyed hash. A version is the XOR of these hashes. It covers only the items that the client may read, so
+//! hidden changes do not affect it. To recognise an older version, the room undoes recent changes one by one until the versions
+//! match.
 
 use std::collections::BTreeMap;
 
@@ -42,7 +44,7 @@ pub struct Reaffiliated {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Readable([bool; 4]);
 
-/// The JIDs whose affiliation may have changed since the list version that a client has cached. Each maps to its old affiliation.
+/// The entries that may be stale in a client's cached affiliation list. Maps each JID to its affiliation in the cached version.
 type Outdated<'a> = BTreeMap<&'a BareJid, Affiliation>;
 
 impl AffiliationVersions {
@@ -84,7 +86,8 @@ impl AffiliationVersions {
         ListVersion(self.digests.iter().zip(readable.0).filter(|(_, is_read)| *is_read).fold(0, |all, (digest, _)| all ^ digest))
     }
 
-    /// §5.2.1: the messages that bring a joining client's cached affiliation lists from the version `known` to the current one.
+    /// §5.2.1: builds the messages that update a joining client's cached affiliation lists. `known` is the cached version, if
+    /// any.
     pub(super) fn since(
         &self,
         room: &BareJid,
@@ -99,11 +102,11 @@ impl AffiliationVersions {
         }
     }
 
-    /// Finds the JIDs whose affiliation changed since the version `known`, by undoing changes; `None` if that version is not
-    /// found.
+    /// Finds the JIDs whose affiliation changed since the version `known`. Undoes recent changes until it reaches that version,
+    /// and returns `None` if it never does.
     ///
-    /// §6: the search stops at the last change of the reader's own affiliation, because the reader may have had no right to the
-    /// earlier lists.
+    /// §6: the search stops at the last change of the reader's own affiliation. Before that change, the reader may not have been
+    /// allowed to see the lists.
     fn outdated(&self, existing: &Existing, readable: Readable, reader: &BareJid, known: ListVersion) -> Option<Outdated<'_>> {
         let mut changes: Vec<&Reaffiliated> = self.changes.iter().collect();
         let (mut version, mut outdated) = (self.current(readable), Outdated::new());
@@ -130,8 +133,10 @@ impl Readable {
     }
 }
 
-/// §5.2.2: notifies the sessions that use affiliation versioning when the affiliation lists change, or their right to read them.
-/// The broadcasts of XEP-0045 are not enough: they follow the right to see real JIDs, not the right to read the lists.
+/// §5.2.2: sends updates to the sessions that use affiliation versioning. A session gets one when the lists change, or when its
+/// right to read them changes.
+///
+/// The broadcasts of XEP-0045 are not enough. They show real JIDs only to some occupants, and others may read the lists too.
 pub(super) fn news(room: &BareJid, before: &Existing, after: &Existing, newcomer: Option<&Session>) -> Vec<Effect> {
     let Some((old, new)) = before.versions.as_deref().zip(after.versions.as_deref()) else { return Vec::new() };
     let mut outdated = Outdated::new();
@@ -173,13 +178,14 @@ fn step(existing: &Existing, version: ListVersion, jid: &BareJid, from: Affiliat
     ListVersion(version.0 ^ hash(&existing.occupant_key, jid, from) ^ hash(&existing.occupant_key, jid, to))
 }
 
-/// The messages that carry the readable affiliation lists in full. They are built as changes to empty lists.
+/// Builds the messages with all affiliations that the client may read. The messages are computed as a diff against empty lists.
 fn whole(room: &BareJid, existing: &Existing, readable: Readable) -> Vec<Encoded> {
     messages(room, existing, readable, None, &existing.affiliates.keys().map(|jid| (jid, Affiliation::None)).collect())
 }
 
-/// Splits affiliation changes into messages. Each message begins at the version (`since`) at which the previous one ended
-/// (`until`). Without changes there is no message, except that a full response (`since` is `None`) always has one.
+/// Splits affiliation changes into messages. The `since` version of each message is the `until` version of the previous one.
+///
+/// If `since` is `None`, the client needs the full list, and gets at least one message. Otherwise the result may be empty.
 fn messages(
     room: &BareJid,
     existing: &Existing,

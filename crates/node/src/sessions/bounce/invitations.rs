@@ -1,7 +1,7 @@
 //! Bounces a mediated invitation (XEP-0045 §7.8.2). The error goes to the inviter, although the invitation's `from` is the room.
 //!
-//! An invitation from a semi-anonymous room names the inviter only by nick, so the room must relay the error. A relayed error
-//! does not name the invitee, because another user may have taken the nick meanwhile.
+//! An invitation from a semi-anonymous room names the inviter only by nick, so the room must relay the error. Another user may
+//! have taken that nick meanwhile, and must not learn who was invited. So a relayed error omits the invitee's JID.
 
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::edge::Undelivered;
@@ -9,8 +9,8 @@ use conclave_xmpp::{BareJid, Condition, FullJid, Head, Jid, Message, MessageKind
 
 use super::WayBack;
 
-/// Builds the bounce of an undelivered invitation, addressed to the inviter. `None` unless `stanza` is an invitation from a room
-/// in the domain `rooms`.
+/// Builds the error that tells the inviter of an undelivered invitation. Returns `None` if `stanza` is not an invitation from a
+/// room. `rooms` is the domain of the MUC service.
 pub(super) fn to_inviter(stanza: &Stanza, invitee: &FullJid, rooms: &BareJid, why: Undelivered) -> Option<WayBack> {
     let Stanza::Message(Message { head, kind: MessageKind::Normal, payloads }) = stanza else { return None };
     let room = head.from.as_ref().filter(|from| from.domain() == rooms.domain() && from.resource().is_none())?.to_bare();

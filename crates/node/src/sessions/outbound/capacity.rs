@@ -15,15 +15,16 @@ use tokio::time::Instant;
 use super::Outbound;
 use crate::planted::{self, Bug};
 
-/// The queue space reserved for an archive page. It covers 250 messages with 256 KiB in total, the IQ result, and a margin.
+/// The queue space reserved for one page of archive results. A page has up to 250 messages, which total 256 KiB. The rest is for
+/// the IQ result and a margin.
 const PAGE: Amount = Amount { stanzas: 251, bytes: 448 * 1024 };
 
-/// How long an archive query may reserve queue space for its page. A query takes longer only if its shard has no home. Its
-/// reservation would then delay the client's other stanzas until the edge times out.
+/// How long an archive query may reserve queue space for its page of results. If the shard has no home, the query hangs until the
+/// edge times out. Without this limit, the reservation would delay the client's other stanzas all that time.
 const RESERVED_MAX: Duration = Duration::from_millis(1500);
 
-/// The queue always accepts a reply of at most this many bytes. Sending an error instead might save no space, because the error
-/// repeats the request's id, which can be long.
+/// The queue always accepts a reply of at most this many bytes. Replacing such a reply with an error might save no space: the
+/// error must repeat the request's id, which can be long.
 const SHORT_BYTES_MAX: usize = 4096;
 
 impl Outbound {
@@ -32,8 +33,8 @@ impl Outbound {
         !self.queue().unread().is_within(self.share(1, 2))
     }
 
-    /// Whether the queue has space for a stanza that cannot bounce, of length `bytes`. Such stanzas may fill three quarters of
-    /// the queue.
+    /// Whether the queue has space for a stanza of length `bytes` that cannot be returned to its sender. Such stanzas may fill
+    /// three quarters of the queue.
     pub(crate) fn has_reserve_for(&self, bytes: usize) -> bool {
         self.queue().unread().plus(Amount { stanzas: 1, bytes }).is_within(self.share(3, 4))
     }
@@ -50,8 +51,8 @@ impl Outbound {
         !self.is_crowded() || planted::is(Bug::PageTorn)
     }
 
-    /// Whether the client's next archive query may begin. With `keeps_all`, the page must also fit without evicting an
-    /// unacknowledged stanza, which the client would need to resume.
+    /// Whether the queue has space for one more page of archive results. If `keeps_all` is set, all unacknowledged stanzas must
+    /// still fit too, so that the session stays resumable.
     pub fn has_room_for_page(&self, keeps_all: bool) -> bool {
         let queue = self.queue();
         let reserved = queue.reserved.iter().filter(|since| since.elapsed() < RESERVED_MAX).count();

@@ -36,8 +36,8 @@ pub struct Requests {
     shards: BTreeSet<u16>,
     /// The pending answers to the session's join requests.
     entering: Vec<HomeDecision>,
-    /// A weak reference to the guard of the stanza being routed. The stanza counts as handled (XEP-0198) only when that guard is
-    /// dropped. Empty if the session does not count stanzas.
+    /// Points to the guard of the stanza that is being routed. Dropping the guard counts the stanza as handled (XEP-0198). Points
+    /// to nothing if the session does not count stanzas.
     pub routed: Weak<Unhandled>,
 }
 
@@ -115,11 +115,11 @@ impl Requests {
         self.entering.extend(enters.then_some(answer));
     }
 
-    /// Adds `shard` to the list of shards in the session snapshot. Call it before the first request to a room of that shard: if
-    /// the session moves, the next holder contacts only the listed shards.
+    /// Adds `shard` to the list of shards in the session snapshot. If the session moves, the next holder contacts only the listed
+    /// shards. So call this before the first request to a room in `shard`.
     ///
-    /// This informs the standby first, and then the account's shard. From then on, the account's shard refuses a snapshot that
-    /// lacks `shard`. Returns whether both confirmed in time.
+    /// Informs the standby first, and then the account's shard. From then on, the account's shard refuses a snapshot that lacks
+    /// `shard`. Returns false if either fails to confirm in time.
     async fn register_shard(&mut self, shard: u16) -> bool {
         if !self.shards.contains(&shard) && self.handle.is_mirrored() {
             self.handle.change_header(|header| header.shards.extend([(shard, None)]));
@@ -136,8 +136,8 @@ impl Requests {
         true
     }
 
-    /// Reports two counts to the account's shard: the session's moves between nodes, and the shards that the session uses.
-    /// Returns whether the account's shard confirmed them. It refuses if another node holds the session.
+    /// Tells the account's shard how often the session has moved, and how many shards it uses. Returns true if the shard
+    /// confirms. The shard refuses if another node holds the session.
     pub(super) async fn note_at_account(&self) -> bool {
         let Some(SnapshotHeader { jid, moves, shards, .. }) = self.handle.header() else { return false };
         let asked = SessionRequest::Resumable { session: self.handle.session.clone(), moves, shards: shards.len() as u32 };
@@ -148,8 +148,8 @@ impl Requests {
     /// Checks whether the session may join one more room without exceeding `max` rooms. Near that limit, first waits for the
     /// answers to the session's pending requests.
     async fn admit(&mut self, room: &BareJid, max: usize) -> Result<(), StanzaError> {
-        // Drops the answered joins from `entering`. The successful ones are already in `rooms()`, because an edge records a seat
-        // before it answers the join.
+        // Drop the answered joins from `entering`. A successful join is still counted: the edge adds its room to `rooms()` before
+        // it passes on the answer.
         self.entering.retain_mut(|answer| matches!(answer.try_recv(), Err(TryRecvError::Empty)));
         if self.handle.rooms().admit(room, self.entering.len(), max).is_ok() {
             return Ok(());
@@ -179,9 +179,9 @@ impl Requests {
         let shard = self.hub.shard_of(&account);
         self.handle.standing().priority = priority;
         self.handle.change_header(|header| header.priority = priority);
-        // The presence causes two requests: one sets the priority, and one broadcasts the presence. Only one can carry the
-        // stanza's number for duplicate detection. The first needs no number, because it is idempotent. The home answers in
-        // order, so it suffices to await the second.
+        // This presence needs two requests: the first sets the priority, and the second broadcasts the presence. Homes detect
+        // duplicates by number, and a stanza has only one number. The first request is idempotent, so it goes without. The home
+        // answers in order, so only the second request is awaited.
         drop(self.hub.ask(
             &self.handle,
             shard,

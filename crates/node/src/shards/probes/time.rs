@@ -15,8 +15,8 @@ use crate::ticks;
 /// clock against that time. Without the file, it trusts the clock.
 pub const FILE: &str = "time";
 
-/// How often the node saves its time to disk, in milliseconds. A restarted node that distrusts its system clock continues from
-/// the saved time. Its time then lags by the downtime plus at most this interval.
+/// How often the node saves its time to disk, in milliseconds. If the system clock looks wrong after a restart, the node
+/// continues from the saved time. The node's time then lags by the downtime plus at most this interval.
 const SAVE_EVERY_MS: u64 = 60_000;
 
 pub(super) struct Time {
@@ -78,8 +78,8 @@ impl Time {
         has_jumped
     }
 
-    /// Saves the current time to the file every `SAVE_EVERY_MS`. A failed write is harmless: the file keeps an older time, so at
-    /// the next start the node only seems to have been down for longer.
+    /// Saves the current time to the file every `SAVE_EVERY_MS`. A failed write leaves an older time there. That is harmless: at
+    /// its next start, the node merely overestimates its downtime.
     pub async fn save_if_due(&self) {
         let now = ticks::wall_clock();
         let now_ms = i64::try_from(now.0).unwrap_or(i64::MAX);

@@ -9,8 +9,8 @@ use conclave_node::Node;
 
 use super::{NODE_ENDED, News, note};
 
-/// The time at which meta marked each node as down. Meta marks a cleanly stopping node before it exits, and a crashed node at
-/// least a second after the crash.
+/// When meta marked each node as down. In a clean shutdown, that happens before the process exits. After a crash, it takes at
+/// least a second.
 #[derive(Default)]
 pub(super) struct Ended(Mutex<BTreeMap<u32, Instant>>);
 
@@ -63,8 +63,8 @@ fn news(before: &BTreeMap<u32, NodeEntry>, after: &BTreeMap<u32, NodeEntry>) -> 
         } else if entry.drained && !was(|old| old.drained) {
             say("node_drained", format!("node {node} is drained: it leads no shards and has no clients"));
         } else if was(NodeEntry::runs) && !entry.runs() {
-            // This event names no cause, because meta does not record whether the node shut down or crashed. The cause appears in
-            // other events: those for the shards whose home was on this node.
+            // Meta does not record whether the node shut down or crashed, so this event names no cause. The shards that the node
+            // led have their own events, which do name it.
             say(NODE_ENDED, format!("node {node} is down"));
         }
         if entry.draining && !was(|old| old.draining) {

@@ -15,7 +15,8 @@ use crate::cli::args::WhichNode;
 pub(super) struct Pending {
     /// The reason for waiting. The command prints it whenever it changes.
     why: String,
-    /// Advice such as "remove the node". It is printed only after a timeout, because it is wrong while a node merely restarts.
+    /// Advice such as "remove the node". It is printed only after the wait times out. Until then, the node may just be
+    /// restarting.
     advice: Vec<String>,
 }
 

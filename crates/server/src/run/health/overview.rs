@@ -61,7 +61,8 @@ pub(super) async fn of(health: &Health, settings: &Settings) -> BoardSnapshot {
     BoardSnapshot { json: json.into(), can_stop }
 }
 
-/// Returns `Ok` if this node can be stopped safely, as `conclave cluster can-stop` decides it. Both variants hold a message.
+/// Checks whether this node can be stopped safely, like `conclave cluster can-stop`. `Ok` means yes. Both `Ok` and `Err` hold a
+/// message for the operator.
 fn can_stop(status: Option<&ClusterStatus>, waits: Option<&str>) -> Result<String, String> {
     let Some(status) = status else {
         return Err(format!("cannot tell whether this node can be stopped: it waits {}", waits.unwrap_or("for its shutdown")));

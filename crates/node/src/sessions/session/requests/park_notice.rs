@@ -17,16 +17,16 @@ use crate::sessions::hub::{HomeDecision, Hub};
 use crate::sessions::session::ack_counter::Turn;
 use crate::sessions::session::handle::SessionHandle;
 
-/// How often a parked session that shares a nick checks whether its rooms have new homes. Each new home must be told that the
-/// session is parked. A failover takes about this long.
+/// How often a parked session checks whether its rooms have new homes, in order to notify them. Only sessions with a shared nick
+/// check. The interval is about the duration of a failover.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
 
 /// Tells the homes of a session's rooms that the session is parked. Dropping it tells them that the session is no longer parked.
 pub struct ParkingNotices {
     hub: Arc<Hub>,
     handle: Arc<SessionHandle>,
-    /// The shards whose homes may need to know that the session is parked. Each has one of the session's rooms, because the
-    /// notice must be addressed to a room.
+    /// The shards to notify that the session is parked. A notice must be addressed to a room, so each shard maps to one of the
+    /// session's rooms there.
     rooms: BTreeMap<u16, BareJid>,
 }
 
@@ -65,8 +65,8 @@ impl ParkingNotices {
 
 impl Drop for ParkingNotices {
     fn drop(&mut self) {
-        // Tell the homes that the session is no longer parked. If it has ended or moved to another node, its leave or resume
-        // requests tell them instead.
+        // Tell the homes that the session is no longer parked. An ended or moved session needs no notice, because the homes get
+        // its requests to leave or to resume.
         if !self.handle.is_ended() {
             self.rooms.iter().for_each(|(shard, room)| drop(self.tell(*shard, room, false)));
         }
