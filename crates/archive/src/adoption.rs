@@ -1,8 +1,8 @@
 //! Adoption: adds a segment that was fetched from another replica to the local archive.
 //!
-//! A new replica starts archiving in the middle of the other replicas' segment, so its segment boundaries differ from theirs. A
-//! fetched segment may therefore end inside a local one. The later local records are then rewritten into new segments, whose
-//! boundaries match those of the other replicas.
+//! When a new replica starts its first segment, the other replicas are partway through theirs. Its segment boundaries therefore
+//! differ, and a fetched segment may end inside a local one. The local records after that point are rewritten into new segments,
+//! with the same boundaries as on the other replicas.
 //!
 //! If the node crashes at any step, the next start completes the adoption.
 
@@ -23,12 +23,11 @@ use crate::sync_mark::Synced;
 use crate::{Position, names};
 
 impl Archive {
-    /// Verifies `file`, a segment from another replica, and moves it into the archive. Both must be on the same file system. The
-    /// segment replaces the local copies of its records, even damaged ones. If there are several segments, adopt the newest
-    /// first.
+    /// Verifies `file`, a segment from another replica, and moves it into the archive. `file` must be on the archive's file
+    /// system. Its records replace their local copies, even damaged ones. Adopt several segments newest first.
     ///
-    /// If the segment ends inside a local one, the later local records are rewritten. Damaged ones cannot be rewritten, and then
-    /// count as [`missing`](Self::missing).
+    /// An overlapping local segment may extend past the adopted one. Its remaining records are then rewritten. Damaged records
+    /// cannot be rewritten, so they count as [`missing`](Self::missing).
     pub fn adopt_segment(&mut self, name: &str, file: &Path) -> Result<(), Damage> {
         let first = names::segment_first(name).ok_or_else(|| Damage::new(file, 0, format!("invalid segment name {name:?}")))?;
         let shared = Arc::clone(&self.shared);
@@ -88,8 +87,8 @@ impl Archive {
         self.sync()
     }
 
-    /// Appends the records of the `.old` files: local segments that were renamed to make way for a segment from another replica.
-    /// Stops at the position `before`, if given.
+    /// Appends the records from the `.old` files, up to the position `before` if given. A local segment is renamed to `.old` when
+    /// another replica's segment takes its place.
     fn append_old(&mut self, before: Option<Position>) -> io::Result<()> {
         let (old, mut is_damaged) = (names::list(&self.dir, names::OLD)?, false);
         for first in old.iter().copied().filter(|first| before.is_none_or(|before| *first < before.0)) {
@@ -134,8 +133,8 @@ impl Archive {
         }
     }
 
-    /// Adding the fetched segment `new` may require rewriting local segments, which loses their damaged records. Returns the
-    /// highest log index that could be lost in this way, if any.
+    /// Returns the highest log index that adopting the segment `new` could lose; `None` if nothing is at risk. Adoption may
+    /// rewrite local segments, and a rewrite drops damaged records.
     fn lost_on_the_way(&self, new: &SegmentSummary) -> io::Result<Option<u64>> {
         let view = self.shared.view();
         let touched = self.touched(&view.segments, new);
@@ -166,8 +165,8 @@ impl Archive {
         let is_open = self.tail.as_ref().is_some_and(|tail| tail.segment.first == segment.first);
         let is_same = segment.first == new.first.0;
         let is_lost = matches!(segment.index, Index::Lost { .. });
-        // A segment with a lost index has no known end. If it is closed and starts where `new` starts, `new` covers it anyway,
-        // because all replicas close a segment at the same record.
+        // If a segment's index is lost, its end is unknown. But all replicas close a segment at the same record. So `new` covers
+        // any closed segment with the same start.
         is_same && is_lost && !is_open || segment.begin() >= new.first && self.end(segment) <= new.last
     }
 
@@ -180,9 +179,9 @@ impl Archive {
     }
 }
 
-/// Scans a segment from its start or, if the segment is damaged, from the offset `bytes`.
+/// Starts a scan of a segment. If the segment is damaged, the scan begins at the offset `bytes`.
 ///
-/// Skipping loses nothing: the caller has another copy of this segment that is `bytes` long, and copies differ only in length.
+/// The caller already has the skipped part, in another copy that is `bytes` long. Copies of a segment differ only in length.
 fn scan_after(path: &Path, first: u64, bytes: u64) -> io::Result<Scan> {
     match Live::scan(path, first) {
         (_, Ok(())) => Scan::new(path, first),

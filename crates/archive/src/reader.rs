@@ -25,8 +25,7 @@ impl ArchiveReader {
         self.read(|view| page::get(&self.shared, view, owner, (index, part)))
     }
 
-    /// Reads one record; `None` if it is absent or damaged. Unlike [`get`](Self::get), this does not fail while the archive has a
-    /// gap.
+    /// Reads one record; `None` if it is absent or damaged. Unlike [`get`](Self::get), this works even if the archive has a gap.
     pub fn find(&self, owner: u64, index: u64, part: u32) -> io::Result<Option<Record>> {
         self.read_if_whole(|view| page::find_record(view, owner, (index, part)))
     }
@@ -42,7 +41,7 @@ impl ArchiveReader {
         self.shared.missing().map(|missing| missing.upto)
     }
 
-    /// The index up to which records have expired or been evicted since the archive was opened; 0 if none have.
+    /// The log index up to which expiry or eviction has removed records. It starts at 0 whenever the archive is opened.
     pub fn forgotten(&self) -> u64 {
         self.shared.forgotten()
     }
@@ -79,8 +78,8 @@ impl ArchiveReader {
         attempt().or_else(|error| if self.mend(&error) { attempt() } else { Err(error) }).map_err(|error| self.name(&error))
     }
 
-    /// Runs `read`, and returns `Ok(None)` if it fails on a corrupt file, which is then recorded for repair. A transient I/O
-    /// failure triggers no repair, and is returned as an error.
+    /// Runs `read`. If a file is corrupt, marks it for repair and returns `Ok(None)`. A transient I/O failure is returned as an
+    /// error and triggers no repair.
     pub(crate) fn read_if_whole<T>(&self, read: impl Fn(&SegmentsSnapshot) -> io::Result<Option<T>>) -> io::Result<Option<T>> {
         self.read(read).or_else(|failure| match self.shared.damage_of(&failure.file) {
             Some(_) => Ok(None),

@@ -77,8 +77,8 @@ impl Archive {
 fn read_strictly(segment: &ArchiveSegment) -> io::Result<Live> {
     let (mut live, mut scan) = (Live::new(), Scan::new(&segment.path, segment.first)?);
     while let Some(record) = scan.next()? {
-        // A wiped body must be all zeros, unless its owner is `NOBODY`. Such a body covers evicted records, and after a crash it
-        // may hold their bytes until the next eviction.
+        // A wiped body must be all zeros. Records owned by `NOBODY` are exempt: they are placeholders that span evicted records.
+        // After a crash, the evicted bytes may remain until the next eviction.
         if record.head.wiped && record.head.owner != NOBODY && !is_zero(&record.body) {
             return Err(Damage::new(&segment.path, record.offset, "a wiped body is not empty").into());
         }

@@ -18,21 +18,23 @@ use crate::{ArchiveReader, Position, Record, RecordQuery, page};
 /// How many records one call of `wipe_slice` handles. A call takes a few milliseconds.
 const SLICE_RECORDS: usize = 2048;
 
-/// A wipe can free space by replacing adjacent records with one placeholder record (`Filler`). That requires reindexing the whole
-/// segment, so it must free at least this many bytes, and at least 1/64 of the segment.
+/// The minimum gain for which a wipe replaces adjacent records with a placeholder (`Filler`). The replacement is costly, because
+/// it reindexes the whole segment. The gain must also be at least 1/64 of the segment.
 const GAIN_BYTES_MIN: u64 = 64 * 1024;
 
 /// The progress of wiping all records of one owner, that is, one room or account.
 #[derive(Debug)]
 pub struct OwnerWipe {
     owner: u64,
-    /// The segments still to be wiped, by their first log index. Each gets two passes. The first replaces each run of the owner's
-    /// adjacent records with one placeholder (`Filler`). The second zeroes the bodies of the owner's remaining records.
+    /// The segments still to be wiped, each identified by its first log index. A segment takes two passes over the owner's
+    /// records. Pass 1 replaces runs of adjacent records with placeholders (`Filler`). Pass 2 zeroes the bodies of the rest.
     segments: VecDeque<u64>,
     /// The last record handled in the current pass over a segment; `None` at the start of a pass.
     after: Option<Position>,
-    /// The runs of adjacent records to wipe that the first pass over a segment has found; `None` in the second pass. The number
-    /// is `Archive::layout` at the start of the pass. If that changes, the runs' offsets are stale and the pass restarts.
+    /// A wipe makes two passes over each segment. The first collects runs of adjacent records here; in the second this is `None`.
+    ///
+    /// The `u64` is the value of `Archive::layout` when the pass began. A new layout invalidates the offsets and restarts the
+    /// pass.
     runs: Option<(Runs, u64)>,
     wiped: u64,
 }
@@ -58,8 +60,8 @@ impl Archive {
         Ok(found.values().map(|(_, entries)| entries.len()).sum())
     }
 
-    /// Wipes all records of `owner` (a room or account), and frees their space. `within` must cover their log indexes. Returns
-    /// how many of the records remain as a header with a zeroed body.
+    /// Wipes all records of `owner` (a room or account), and frees their space. `within` must cover their log indexes. Some
+    /// records keep their header and only have their body zeroed; returns the number of those.
     ///
     /// Damaged records are skipped. Repeat the call after a restart, and after adopting another replica's copy of a segment.
     pub fn wipe_owner(&mut self, owner: u64, within: RangeInclusive<u64>) -> io::Result<u64> {
@@ -107,8 +109,8 @@ impl Archive {
         Ok(wipe.segments.is_empty())
     }
 
-    /// The records whose `owner` is in `owners`, from the segments that overlap the log indexes `within`. Each item has the
-    /// records of one segment. Missing and damaged records are skipped.
+    /// Reads the records of `owners`, yielding one `Vec` per segment. Visits only segments that overlap `within`, a range of log
+    /// indexes. Skips missing and damaged records.
     pub fn records_of_owners(
         &self,
         owners: RangeInclusive<u64>,
@@ -168,8 +170,8 @@ impl Archive {
     }
 }
 
-/// The index entries that match `query` in the segment that starts at log index `first`. Empty if that segment was removed, or if
-/// its index entries are lost.
+/// Looks up `query` in one segment's index. `first` identifies the segment by its first log index. Returns no entries if the
+/// segment was removed or its index entries are lost.
 fn entries(reader: &ArchiveReader, first: u64, query: &RecordQuery) -> io::Result<Vec<IndexEntry>> {
     let selected = reader.read_if_whole(|view| view.by_first(first).map(|segment| segment.select(query, query.max)).transpose());
     Ok(selected?.unwrap_or_default().entries)

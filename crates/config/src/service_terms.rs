@@ -36,8 +36,8 @@ impl Settings {
 }
 
 impl ServiceTerms {
-    /// Parses the cluster's settings, `service`. If a value is missing or this version cannot parse it, uses the node's value
-    /// from `own`. Also returns an error message for each value that failed to parse.
+    /// Parses the cluster's settings from `service`. The node's settings in `own` fill in for missing or unparsable values.
+    /// Returns the terms, and an error message for each unparsable value.
     pub fn read(service: &ServiceSettings, own: &ServiceSettings) -> (ServiceTerms, Vec<String>) {
         let mut settings = Settings::defaults();
         let mut complaints = Vec::new();

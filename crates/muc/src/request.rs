@@ -118,7 +118,7 @@ pub struct Service {
     pub room_messages_per_second: u32,
     /// The resource limits of each account. See [`Service::budgets_of`].
     pub budgets: Budgets,
-    /// The milliseconds after which a new room unlocks if its creator has not configured it. With 0, it unlocks immediately.
+    /// How long a new room stays locked while waiting for its first configuration, in milliseconds. 0 unlocks it immediately.
     pub lock_milliseconds: u64,
     /// The configuration that new rooms start with.
     pub room_defaults: RoomDefaults,

@@ -31,8 +31,8 @@ impl<H> Default for Seats<H> {
 }
 
 impl<H> Seats<H> {
-    /// Applies one change. `find` returns the caller's handle for a session. If it returns `None`, the session's seat is not
-    /// recorded.
+    /// Applies one change. For a new seat, `find` must supply the session's handle. If `find` returns `None`, the seat is left
+    /// out.
     pub fn apply(&mut self, change: &SeatChange, find: impl FnOnce(&Session) -> Option<H>) {
         match change {
             SeatChange::Taken { session, nick, moderator, versioned, .. } => match find(session) {
@@ -81,8 +81,8 @@ impl<H> Seats<H> {
         self.seated.get(&session.jid).filter(|place| place.id == session.id)
     }
 
-    /// Calls `send` with the handle and the view of each seated session in `audience`. `shown_nick` is the occupant that the
-    /// stanza is about. Sessions without a seat are skipped, so the caller must deliver to such a session itself.
+    /// Calls `send` for each session in `audience`, passing its handle and its view of the stanza. `shown_nick` names the
+    /// occupant that the stanza is about. Skips sessions without a seat; the caller must deliver to those.
     pub fn each(&self, audience: &Audience, shown_nick: Option<&Nick>, mut send: impl FnMut(&H, View)) {
         let send = |place: &SeatLocation<H>| send(&place.handle, self.view(place, shown_nick));
         match audience {

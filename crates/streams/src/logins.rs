@@ -16,8 +16,8 @@ use crate::client::RemoteEnd;
 
 const MINUTE: Duration = Duration::from_secs(60);
 
-/// The limit on log lines a minute about failed logins from one address. It is high enough to trigger fail2ban, and keeps one
-/// address from using up `LINES_MAX`.
+/// The maximum number of failed logins logged per minute for one address. This is enough to trigger fail2ban, but too few to
+/// exhaust the overall limit `LINES_MAX`.
 const LINES_PER_ADDRESS_MAX: u32 = 30;
 
 /// The maximum number of log lines per minute about failed logins, over all addresses. It keeps a botnet from filling the disk.
@@ -39,7 +39,8 @@ impl Logins {
         Logins { metrics, began: Instant::now(), brake, lines: Mutex::default(), delayed, not_logged }
     }
 
-    /// Delays a login attempt if needed, to slow password guessing. Returns false if the client must not learn the result.
+    /// Delays a login attempt if needed, to slow password guessing. Returns false if the attempt still exceeds the rate limit.
+    /// The client must then not learn whether its password was right.
     pub(crate) async fn admit(&self, client: RemoteEnd, attempt: &Attempt) -> bool {
         let source = client.address().map(LoginSource::of);
         let at_once = self.brake.locked().admit(source, attempt, self.began.elapsed());
@@ -57,8 +58,9 @@ impl Logins {
     }
 
     /// Counts and logs a failed login. The filter in `deploy/fail2ban` depends on the format of the line. The address comes
-    /// first, so that a crafted account name cannot pose as the address. The level is `info`, because repeated warnings are
-    /// suppressed and fail2ban must see the repeats.
+    /// first, so that a crafted account name cannot pose as the address.
+    ///
+    /// fail2ban must see every repeat, but the logger suppresses repeated warnings. The level is therefore `info`.
     fn note_failure(&self, client: RemoteEnd, account: &str) {
         self.metrics.login_failures.inc();
         if !self.lines.locked().take(LoginSource::of(client.peer()), self.began.elapsed()) {
@@ -66,7 +68,8 @@ impl Logins {
         }
         match client.address() {
             Some(address) => info!(name: "login_failed", %address, account, "login failed"),
-            // Log the proxy's IP as `proxy`: fail2ban bans the IP in `address`, and that would lock out all the proxy's clients.
+            // Log the proxy's IP in the field `proxy`, not `address`. Otherwise fail2ban would ban the proxy, and with it all its
+            // clients.
             None => info!(name: "login_failed", proxy = %client.peer(), account, "login failed"),
         }
     }

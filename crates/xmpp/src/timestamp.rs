@@ -16,7 +16,8 @@ impl Timestamp {
         Timestamp::of_nanoseconds(nanoseconds(text)?)
     }
 
-    /// Like `parse`, but rounds up. A range that starts at the result then includes no time before `text`.
+    /// Like `parse`, but rounds up to a whole millisecond. Use it for the start of a range, so that the range never starts too
+    /// early.
     pub fn parse_lower_bound(text: &str) -> Option<Timestamp> {
         Timestamp::of_nanoseconds(nanoseconds(text)? + NANOSECONDS_PER_MS - 1)
     }

@@ -1,7 +1,7 @@
 //! WebSocket (RFC 6455) framing for a client's stream (RFC 7395). Each element is sent as one text message.
 //!
-//! A library would copy each stanza into its own buffer. Here a stanza is encoded once for all receivers, and only gets a small
-//! frame header.
+//! This module uses no WebSocket library, because a library would copy every stanza. Here all receivers share one encoded stanza,
+//! and each connection adds only a small header.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -68,7 +68,8 @@ pub fn message_head(start: &[u8], length: usize) -> Vec<u8> {
     frame(TEXT, length + declaration.len(), &[name, declaration, rest])
 }
 
-/// Builds the beginning of a WebSocket frame: the header for a payload of `length` bytes, then the payload's `first` parts.
+/// Builds the start of a WebSocket frame: its header, followed by the slices in `first`. `length` is the size of the whole
+/// payload.
 fn frame(opcode: u8, length: usize, first: &[&[u8]]) -> Vec<u8> {
     let mut frame = Vec::with_capacity(10 + first.iter().map(|part| part.len()).sum::<usize>());
     frame.push(FINAL | opcode);

@@ -1,5 +1,5 @@
-//! Recovers an edge that is astray, that is, has permanently missed frames. The occupants on that edge cannot know which stanzas
-//! they missed, so the home removes them from their rooms. Each occupant is notified once.
+//! Recovers an edge that has permanently missed frames (is *astray*). Its occupants cannot know which stanzas they missed, so the
+//! home removes them from their rooms. Each occupant is notified once.
 
 use std::collections::BTreeMap;
 
@@ -8,20 +8,20 @@ use conclave_xmpp::{BareJid, Encoded, Nick, Session};
 
 use crate::delivery::{EncodedFrame, RoomEvent};
 
-/// The state of an edge that is astray. It lasts until the edge receives the frame that removes its occupants from their rooms.
+/// The state of an edge that has permanently missed frames. It lasts until a frame removes the edge's occupants from their rooms.
 ///
-/// That frame tells each removed session. It omits the sessions that had already lost their seats in the missed frames, so the
-/// edge tells those itself.
+/// That frame notifies the sessions that it removes. Other sessions may have lost their seats earlier, in the missed frames. The
+/// edge must notify those itself.
 #[derive(Debug)]
 pub(super) struct Astray<H> {
-    /// The incarnation number with which the edge last subscribed. The home removes the edge's occupants one incarnation at a
-    /// time, and this incarnation comes last.
+    /// This node's incarnation number when the edge last subscribed. The home sends one removal frame for each incarnation with
+    /// occupants to remove. The frame with this number is the last one.
     life: u32,
     /// The seats that the edge had before it missed frames, by room and session id. A seat stays here until its session has been
     /// told that it is no longer in the room.
     believed: BTreeMap<(BareJid, u64), Believed<H>>,
-    /// The seats that the edge dropped when it went astray, and has yet to report through `Sessions::seated`. An unreported seat
-    /// still counts against its session's limit of rooms.
+    /// The seats that the edge dropped after missing frames. Each still counts against its session's room limit, until the edge
+    /// reports the loss through `Sessions::seated`.
     vacated: Vec<(BareJid, H)>,
 }
 
@@ -42,8 +42,8 @@ impl<H: Clone> Astray<H> {
         self.life = life;
     }
 
-    /// Empties `rooms`, because the missed frames may have made its seats stale. Remembers the seats, so that their sessions can
-    /// be notified later.
+    /// Moves all seats out of `rooms`, because they may be stale after the missed frames. Keeps them in `self`, so that their
+    /// sessions can be notified later.
     pub fn take(&mut self, rooms: &mut BTreeMap<BareJid, Seats<H>>) {
         for (room, seats) in std::mem::take(rooms) {
             for (session, nick, handle) in seats.sitting() {
@@ -54,19 +54,19 @@ impl<H: Clone> Astray<H> {
         }
     }
 
-    /// Returns the seats that `take` has removed since the last call, each as its room and its session's handle.
+    /// Drains the list of seats that `Self::take` has removed. Each item is the seat's room and the session's handle.
     pub fn take_vacated(&mut self) -> Vec<(BareJid, H)> {
         std::mem::take(&mut self.vacated)
     }
 
-    /// Whether the session has yet to be told that it was removed from the room. While this is true, the only stanzas that it
-    /// gets from the room are replies to its earlier requests.
+    /// Whether the session is still unaware of its removal from `room`. Until it is told, it receives nothing from the room
+    /// except replies to its earlier requests.
     pub fn believes(&self, room: &BareJid, session: &Session) -> bool {
         self.believed.contains_key(&(room.clone(), session.id))
     }
 
-    /// Handles a frame that removes the occupants of this node's incarnation number `life`, and records which sessions the frame
-    /// tells of their removal. Returns `true` if the edge expects no further such frame.
+    /// Handles a frame that removes this node's occupants from their rooms. `life` is the incarnation that they belonged to.
+    /// Records which sessions the frame notifies. Returns `true` if this was the last removal frame.
     pub fn hears(&mut self, frame: &EncodedFrame, life: u32) -> bool {
         for (room, parts) in &frame.sections {
             for part in parts {
@@ -78,7 +78,7 @@ impl<H: Clone> Astray<H> {
         life == self.life
     }
 
-    /// The sessions that have not been told of their removal from a room, each with the presence that tells it.
+    /// The sessions that still need to learn of their removal from a room. Each comes with its handle and the presence to send.
     pub fn untold(self) -> impl Iterator<Item = (Session, H, Encoded)> {
         self.believed.into_iter().map(|((room, _), seat)| (seat.session, seat.handle, removed_untold(&room, &seat.nick)))
     }

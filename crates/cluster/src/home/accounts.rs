@@ -49,7 +49,7 @@ impl Home {
         }
     }
 
-    /// Returns the occupant's account if the stanza requests an occupant's vCard; `None` if the room handles the stanza itself.
+    /// If `stanza` asks for an occupant's vCard, returns that occupant's account. `None` means that the room handles the stanza.
     pub(super) fn account_asked(
         &self,
         shard: &Shard,
@@ -61,8 +61,8 @@ impl Home {
         self.speculative_room(shard, room).account_asked(iq, asker, context)
     }
 
-    /// Whether the feature level allows accounts to store any data. vCards were the first kind of account data, so their level is
-    /// the minimum. The router checks the higher levels that other kinds need.
+    /// Whether the feature level allows accounts to store any data. This checks the level of vCards, the oldest kind of account
+    /// data. The router checks the levels of newer kinds.
     fn has_account_data(&self) -> bool {
         self.settings.feature_level >= vcard::FEATURE.since_level
     }

@@ -14,15 +14,16 @@ use crate::delivery::answer::{Answer, Verdict};
 use crate::home::barrier::Unlogged;
 use crate::shard::{AppliedEntry, Shard};
 
-/// From this feature level on, the home returns letters in its answer to the request that caused them, and the requester's node
-/// delivers them. At lower levels, the home's node delivers them.
+/// From this feature level on, letters travel in the home's answer, and the requester's node delivers them. At lower levels, the
+/// home's node delivers them.
 ///
 /// An edge retries a request until it is answered, and accepts only one answer. So a crash of the home neither loses nor
 /// duplicates the letters in an answer.
 const IN_ANSWERS_SINCE_LEVEL: u32 = 4;
 
 impl Home {
-    /// Sends `letters`. If they depend on a room change (`first`), proposes that change, and the letters wait for its commit.
+    /// Sends `letters`. `first` is the room change that they depend on, if any. It is proposed here, and must commit before the
+    /// letters go out.
     pub(super) fn send_letters(
         &mut self,
         shard: &Shard,
@@ -48,8 +49,8 @@ impl Home {
     }
 }
 
-/// The letters that forward a committed message to mentioned members who are not in the room (XEP-0452). A crash of the home can
-/// lose these letters, but the message stays in the history.
+/// Builds the letters that notify absent members of a mention (XEP-0452). Each letter forwards the committed message. A crash of
+/// the home can lose the letters, but the message stays in the history.
 pub(super) fn to_mentioned(shard: &Shard, applied: &AppliedEntry) -> Vec<HomeOutput> {
     let sections = applied.frame.iter().flat_map(|frame| &frame.sections);
     let copies = sections.flat_map(|section| {

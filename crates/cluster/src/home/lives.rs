@@ -1,5 +1,5 @@
-//! Updates an edge's seats when its incarnation ends or is replaced, or when the edge is astray. This includes the seats that
-//! uncommitted entries create.
+//! Updates the seats on a node that has stopped, has a new incarnation, or has permanently missed frames. Seats from uncommitted
+//! entries are included.
 
 use std::collections::BTreeSet;
 
@@ -19,8 +19,8 @@ impl Home {
     /// Stores meta's list of live incarnations, and detaches the sessions of incarnations that have ended.
     pub fn living(&mut self, shard: &Shard, living: Lives, out: &mut Vec<HomeOutput>) {
         if self.settings.feature_level >= journal::SINCE_LEVEL {
-            // Make the rings keep frames for each dead node, even if it has no seats in this shard. When one of its sessions
-            // resumes elsewhere, the session fetches missed stanzas from every shard that it has used.
+            // Make the rings keep frames for each dead node, even one without seats in this shard. Its sessions may resume
+            // elsewhere. Each of them then fetches missed stanzas from every shard that it has used.
             living.ended_since(&self.living).for_each(|ended| self.absent.gone(ended.node));
         }
         self.living = living;
@@ -45,10 +45,11 @@ impl Home {
         self.acknowledged.retain(|node, _| kept.contains(node));
     }
 
-    /// Detaches the seats of an edge whose node is stopping, before the node closes its client streams. Otherwise a client could
-    /// rejoin through another node while its old seat is still attached, and would be in the room twice.
+    /// Detaches the seats of a stopping node's edge. This must happen before the node disconnects its clients. Otherwise a client
+    /// could rejoin through another node while its old seat is attached, and be in the room twice.
     ///
-    /// Seats that the edge gains after this call are detached when meta ends its incarnation.
+    /// Sessions on that edge may still join rooms after this call. Their seats are detached when meta ends the node's
+    /// incarnation.
     pub(super) fn edge_ends(&mut self, shard: &Shard, asking: Asking<'_>, out: &mut Vec<HomeOutput>) {
         let edge = asking.at;
         if self.attachments(shard).contains(&edge) {
@@ -57,7 +58,8 @@ impl Home {
         self.done(asking, out);
     }
 
-    /// Moves the seats and bound sessions of an edge that was wrongly declared dead to its new incarnation.
+    /// Moves a node's seats and bound sessions to its new incarnation, `to`. This is needed after the node was wrongly declared
+    /// dead.
     pub fn moved(&mut self, shard: &Shard, from: Incarnation, to: Incarnation, out: &mut Vec<HomeOutput>) {
         if self.epoch.is_some() && self.has_any_of(shard, from.attachment()) {
             self.ending.insert(from.attachment());
@@ -66,8 +68,8 @@ impl Home {
         }
     }
 
-    /// Removes the occupants of an astray edge, including the occupants of its `former` incarnations. Does nothing if that
-    /// removal is already in flight.
+    /// Removes an edge's occupants from their rooms, after the edge has permanently missed frames. Includes occupants from the
+    /// node's earlier incarnations, listed in `former`. Does nothing if the removal is already in flight.
     pub fn lost(
         &mut self,
         shard: &Shard,
@@ -100,11 +102,11 @@ impl Home {
         !shard.rooms_of(attachment).is_empty() || ahead()
     }
 
-    /// The log index up to which all nodes have acknowledged their frames, so that the rings may drop them. This includes nodes
-    /// that were declared dead but may be alive. A node that has not subscribed to this home yet counts as 0.
+    /// The highest log index that every node has acknowledged. The rings may drop the frames up to it. Nodes declared dead still
+    /// count, because they may be alive. Returns 0 while any node has yet to subscribe to this home.
     pub(super) fn acknowledged_by_all(&self) -> u64 {
-        // Keep all frames during the grace period of a dead node, because its sessions may need any of them to resume elsewhere.
-        // This holds even if the node has restarted: its new acknowledgements do not cover its former sessions.
+        // Keep all frames during a dead node's grace period, because its sessions may need them to resume elsewhere. Do so even
+        // if the node has restarted. Its acknowledgements then say nothing about the sessions from before the restart.
         if self.settings.feature_level >= journal::SINCE_LEVEL && self.absent.nodes().next().is_some() {
             return 0;
         }

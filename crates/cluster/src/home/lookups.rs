@@ -13,11 +13,11 @@ use crate::home::barrier::Unlogged;
 use crate::incarnation::Incarnation;
 use crate::shard::Shard;
 
-/// How long a retraction waits for its message to be looked up in the archive, in milliseconds. After that, the room searches
-/// only its history. This is shorter than the edge's request timeout, so the sender gets no error.
+/// The timeout of a retraction's archive lookup, in milliseconds. When it expires, the room looks for the message only in its
+/// recent history. The edge's request timeout is longer, so the sender gets no error.
 const LOOKUP_MS_MAX: u64 = 3_000;
 
-/// A search for a message that is being retracted, and for its corrections. The home's node runs it on the archive files.
+/// An archive search for a retraction. It finds the retracted message and its corrections. The home's node runs the search.
 #[derive(Clone, PartialEq, Debug)]
 pub struct LookingUp {
     /// Identifies the message to find in the archive.
@@ -35,7 +35,7 @@ struct Held {
     from: Incarnation,
     request: Request,
     context: Context,
-    /// When a tick first saw this request queued, in monotonic milliseconds. The timeout of the archive lookup counts from then.
+    /// The start of the archive lookup's timeout, in monotonic milliseconds. `None` until a tick finds this request in the queue.
     since: Option<u64>,
 }
 
@@ -111,8 +111,8 @@ impl Home {
 }
 
 impl LookingUp {
-    /// Updates the lookup's archive id from the room's committed state. The id may have been unknown when the lookup was
-    /// requested, if the entry that creates the archive was still in flight.
+    /// Refreshes the lookup's archive id from the room's committed state. When the lookup was requested, the archive's creation
+    /// may have been uncommitted, and its id unknown.
     pub(super) fn of_committed(mut self, shard: &Shard) -> LookingUp {
         self.lookup.archive = shard.room(&self.lookup.room).and_then(|room| room.archive()).unwrap_or(self.lookup.archive);
         self

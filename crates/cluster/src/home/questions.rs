@@ -1,6 +1,6 @@
-//! Tracks the open IQs: those that the home has relayed between occupants, and that have no reply yet. They are not logged, so a
-//! failover loses them. Otherwise the sender gets the addressee's reply, or an error if the addressee leaves or has too many open
-//! IQs.
+//! Tracks open IQs. An IQ between occupants is open from when the home relays it until the reply arrives.
+//!
+//! The sender gets an error if the addressee leaves or has too many open IQs. Open IQs are not logged, so a failover loses them.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -39,8 +39,10 @@ pub struct Settled {
 }
 
 impl RelayedIqs {
-    /// Records a relayed IQ. The `bool` is `false` for a retry of an open IQ, which must not be relayed again. The `Settled` is
-    /// the addressee's oldest IQ, if it was evicted to stay within `OPEN_MAX`.
+    /// Records a relayed IQ as open, and returns `(is_new, evicted)`.
+    ///
+    /// `is_new` is false for a retry, which must not be relayed again. If the addressee already has `OPEN_MAX` open IQs, the
+    /// oldest one is dropped and returned as `evicted`.
     pub fn ask(&mut self, room: &BareJid, iq: RelayedIq, number: u64, at: Attachment) -> (bool, Option<Settled>) {
         let of_room = self.open.entry(room.clone()).or_default();
         // Check whether this is a retry of an open IQ, because an IQ `set` must not run twice. Search all sessions of the
@@ -68,14 +70,14 @@ impl RelayedIqs {
         Some(Settled { asker: iq.asker, at, number, reply: None })
     }
 
-    /// Fails the open IQs whose addressee matches `is_there`. Call this when IQs may have been lost on the way to those sessions,
-    /// for example because their edge has opened a new stream.
+    /// Fails the open IQs to every session that matches `is_there`. Call this when IQs to those sessions may have been lost, for
+    /// example after an edge reconnects.
     pub fn reconnected(&mut self, is_there: impl Fn(&BareJid, &Session) -> bool) -> Vec<Settled> {
         let rooms: Vec<BareJid> = self.open.keys().cloned().collect();
         rooms.iter().flat_map(|room| self.settle(room, |asked| is_there(room, asked))).collect()
     }
 
-    /// Fails the unanswered IQs whose addressee has left `room` or is detached. `is_there` returns false for those sessions.
+    /// Fails the open IQs to sessions that have left `room` or are detached. `is_there` tells whether a session is still present.
     pub fn changed(&mut self, room: &BareJid, is_there: impl Fn(&Session) -> bool) -> Vec<Settled> {
         self.settle(room, |asked| !is_there(asked))
     }

@@ -37,8 +37,8 @@ impl Home {
         let (holder, may_move) = if resume.of_account {
             let bound = self.ahead.sessions(shard).get(session);
             let holder = bound.and_then(|bound| Some(Holder { node: bound.attachment.node(), moves: bound.resumption?.moves }));
-            // The session snapshot lists the shards that the session uses. It is stale if the session has since used a further
-            // shard. That shard would not learn of the new holder, and would still accept requests from the former one.
+            // The session snapshot is stale if it lists fewer shards than the session has used. An unlisted shard would not learn
+            // of the move, and would keep accepting requests from the former holder.
             let is_stale = bound.and_then(|bound| bound.resumption).is_some_and(|resumption| resumption.shards > resume.shards);
             (holder, !is_stale && holder.is_some_and(|holder| holder.moves.checked_add(1) == Some(next.moves)))
         } else {
@@ -81,7 +81,7 @@ impl Home {
     }
 }
 
-/// Builds the answer to [`RequestKind::Resume`], with the session's stanzas from the entries after index `after`. The home calls
+/// Builds the answer to [`RequestKind::Resume`]. It holds the stanzas sent to the session after log index `after`. The home calls
 /// this once the request's barrier has passed.
 pub(super) fn caught_up(shard: &Shard, session: &Session, after: u64) -> Verdict {
     shard.said_to(session, after).map_or(Verdict::Missed, |stanzas| Verdict::CaughtUp { upto: shard.applied(), stanzas })

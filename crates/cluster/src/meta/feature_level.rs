@@ -20,9 +20,10 @@ impl Meta {
         self.feature_level.max(FEATURE_LEVEL_FIRST)
     }
 
-    /// The level that an upgrade should request: the highest that all nodes support. If the cluster is already at that level,
-    /// returns the highest that any node supports. If some nodes lack that level, meta refuses the request and names them, which
-    /// tells the operator what to upgrade.
+    /// The feature level that an upgrade should request. Normally this is the highest level that all nodes support.
+    ///
+    /// If the cluster is already there, returns the highest level of any single node. Meta refuses that level if some nodes lack
+    /// it. The refusal names those nodes, so the operator knows what to upgrade.
     pub fn feature_level_to_ask_for(&self) -> u32 {
         let spoken = || self.came().map(|(_, entry)| entry.speaks());
         let all = spoken().min().unwrap_or_default();

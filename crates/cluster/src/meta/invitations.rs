@@ -35,8 +35,8 @@ impl Meta {
     }
 }
 
-/// For each node that is invited to the cluster and has not joined: when the meta leader first saw the invitation. A new leader
-/// starts afresh. Times are the leader's monotonic time, because the wall clocks of two nodes may be hours apart.
+/// The unused invitations to join the cluster, each with the time when meta's leader first saw it. A new leader restarts these
+/// timers. They use its monotonic clock, because the nodes' wall clocks may be hours apart.
 #[derive(Debug, Default)]
 pub struct OpenInvitations {
     term: Option<u64>,
@@ -44,8 +44,8 @@ pub struct OpenInvitations {
 }
 
 impl OpenInvitations {
-    /// Returns the nodes whose invitation to the cluster has expired: they have been in `open` for at least `max`. A new Raft
-    /// `term` restarts all timers.
+    /// Returns the nodes whose invitations have expired. `open` lists the nodes that are invited but have not joined. An
+    /// invitation expires after the duration `max`. A new Raft `term` restarts all timers.
     pub fn look(&mut self, term: u64, now: Duration, open: &BTreeSet<u32>, max: Duration) -> Vec<u32> {
         if self.term != Some(term) {
             *self = OpenInvitations { term: Some(term), since: BTreeMap::new() };

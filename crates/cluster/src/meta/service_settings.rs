@@ -8,7 +8,7 @@ use super::{Meta, MetaChange, MetaDone, MetaRefusal};
 /// The settings as strings, by key. Meta does not validate the values: the caller does, and so does each node that uses them.
 pub type ServiceSettings = BTreeMap<String, String>;
 
-/// The settings that can never change, because they are part of the JID of every account and room.
+/// The immutable settings. These domains are part of the JIDs of accounts and rooms, so they can never change.
 const LASTING: [&str; 2] = ["domain", "service_domain"];
 
 impl Meta {
@@ -28,7 +28,8 @@ impl Meta {
         }
     }
 
-    /// Fills in the service settings that meta has no value for yet. The values come from `said`, which a node has reported.
+    /// Returns a change that copies into meta the settings that it lacks, or `None` if it lacks none. `said` holds the settings
+    /// that a node has reported.
     pub(super) fn learn_service(&self, said: &ServiceSettings) -> Option<MetaChange> {
         let unknown = said.iter().filter(|(key, _)| !self.service.contains_key(*key));
         let new: ServiceSettings = unknown.map(|(key, value)| (key.clone(), value.clone())).collect();

@@ -80,7 +80,7 @@ pub enum KnownLeader<O> {
     Nobody,
 }
 
-/// The context that the driver gets with an event: the current time, and whether a disk is full or the room limit is reached.
+/// What the driver needs to know with each event: the current time, and which capacity limits have been reached.
 #[derive(Clone, Copy, Debug)]
 pub struct Moment {
     /// This node's monotonic time, in milliseconds.
@@ -101,7 +101,7 @@ pub struct ReplicaDriver<O> {
     service: Arc<Service>,
     me: Incarnation,
     leader: KnownLeader<O>,
-    /// This node's period of Raft leadership; `None` unless its replica is the home or is about to become it.
+    /// This node's current Raft leadership. `Some` only while this replica is the home or is becoming the home.
     leadership: Option<O>,
     subscribers: Vec<Subscriber>,
     /// Subscriptions that wait until this home has committed its `Activate` entry. Each has its edge and stream id.
@@ -150,7 +150,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         self.out.pop_front()
     }
 
-    /// This node's period of Raft leadership; `None` unless its replica is the home or is about to become it.
+    /// This node's current Raft leadership. `Some` only while this replica is the home or is becoming the home.
     pub fn leadership(&self) -> Option<O> {
         self.leadership
     }
@@ -178,8 +178,8 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         Ok(())
     }
 
-    /// Returns the archive changes of the entries applied since the last call. Entries that are replayed after a restart yield
-    /// their changes again.
+    /// Drains the archive changes that applied entries have produced. After a restart, replayed entries produce their changes
+    /// again.
     pub fn take_archived(&mut self) -> Vec<Archived> {
         self.replica.take_archived()
     }
@@ -232,8 +232,8 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         self.work(at);
     }
 
-    /// Ends the activation after the log has refused a proposal, because later decisions depend on the refused entry. If this
-    /// node still leads, it begins a new activation at the next tick; the log would refuse an immediate attempt too.
+    /// Handles the log's refusal of a proposal. Later decisions depend on the refused entry, so the activation ends. If this node
+    /// still leads, it begins a new one. It waits for the next tick, because the log would refuse an immediate attempt.
     pub fn refused(&mut self, leadership: O, at: Moment) {
         if self.leadership == Some(leadership) {
             self.resign();
@@ -241,8 +241,8 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         }
     }
 
-    /// Sets the shard's entry timestamps back to the wall clock, by beginning a new activation. Does nothing unless this replica
-    /// is the home and the timestamps are ahead of the wall clock.
+    /// Resets the time for new entries to the wall clock, if that time has run ahead. The reset begins a new activation. Does
+    /// nothing unless this replica is the home.
     pub fn rewind_time(&mut self, at: Moment) {
         if let Some(leadership) = self.leadership.filter(|_| self.replica.serves().is_some() && self.replica.may_rewind(at.time))
         {
@@ -271,15 +271,15 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         }
     }
 
-    /// Takes two lists from meta: the live incarnations, and the deleted accounts that some shard has yet to remove from its
-    /// rooms.
+    /// Passes meta's state to the replica. `living` lists the live incarnations. `deleted_accounts` lists each deleted account
+    /// until all shards have removed it from their rooms.
     pub fn note_meta(&mut self, living: Lives, deleted_accounts: Vec<DeletedAccount>, at: Moment) {
         self.replica.living(living, &mut self.decided);
         self.replica.note_deleted_accounts(deleted_accounts);
         self.work(at);
     }
 
-    /// Uses these settings from now on. If the feature level has risen, the activation ends, so that the next `Activate` entry
+    /// Replaces the settings. A higher feature level ends the current activation. That forces a new `Activate` entry, which
     /// upgrades the existing rooms.
     pub fn set(&mut self, settings: HomeSettings, service: Arc<Service>) {
         if settings.feature_level > self.replica.feature_level() && self.leadership.is_some() {

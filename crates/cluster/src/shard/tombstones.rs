@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use conclave_muc::Room;
 use conclave_xmpp::{BareJid, Timestamp};
 
-/// The maximum number of room tombstones in a shard. A tombstone lasts a month, so 16 shards allow for a thousand destroyed
-/// persistent rooms a day. Each holds a reason of up to 4 KiB in memory.
+/// The maximum number of room tombstones in a shard. Each tombstone keeps up to 4 KiB of reason text in memory for a month. With
+/// 16 shards, the limit suffices for destroying a thousand persistent rooms a day.
 const TOMBSTONES_MAX: usize = 2000;
 
 /// Destroyed rooms that have a tombstone.
@@ -41,7 +41,8 @@ impl RoomTombstones {
         Some(room)
     }
 
-    /// Removes and returns the tombstone that expires first, if it has expired or the shard has more than `TOMBSTONES_MAX`.
+    /// Removes and returns the tombstone with the earliest expiry. Returns `None` instead if that tombstone is still valid and
+    /// the shard is within `TOMBSTONES_MAX`.
     pub fn take_over(&mut self, now: Timestamp) -> Option<Room> {
         let (until, jid) = self.ends.first()?;
         let is_over = *until <= now || self.rooms.len() > TOMBSTONES_MAX;

@@ -44,7 +44,7 @@ impl<'a> Found<'a> {
         Ok(Found { complete, reached, count, ..self })
     }
 
-    /// Counts the query's matches on all pages. The count stays unknown if it needs more messages than one search may scan.
+    /// Counts the query's matches on all pages. Gives up at the scan limit `LOOKED_AT_MAX`, and then leaves the count unknown.
     pub fn counted<S: MessageSource>(self, wanted: Wanted, source: &Retained<S>) -> Result<Found<'a>, S::Damage> {
         let mut count = 0;
         let (is_all, _) = search(wanted, LOOKED_AT_MAX, source, |kept| {

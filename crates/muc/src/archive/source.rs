@@ -112,7 +112,8 @@ impl Wanted {
 /// How many messages `scan` reads at a time. This bounds its memory use.
 pub(super) const SCANNED_AT_ONCE: usize = 100;
 
-/// Visits the messages in `wanted`, up to `max` rounded up to whole pages. Returns whether it visited the whole range.
+/// Visits the messages in `wanted`, page by page. Stops after the page that reaches `max` messages. Returns true if it visited
+/// the whole range.
 pub(super) fn scan<E>(
     mut wanted: Wanted,
     max: usize,

@@ -10,7 +10,7 @@ use crate::request::{Context, RoomIq, RoomRequest};
 use crate::role::Role;
 use crate::room::{Outcome, Room};
 
-/// The feature level from which nodes can read the log entries of requests that only the MUC service may send.
+/// The feature level that this module's requests require. Older nodes cannot read their log entries.
 const SINCE: u32 = 3;
 
 pub(crate) fn decide(

@@ -144,8 +144,8 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     Ok(Outcome::Log(Change::Configure(with_consequences(room, config, ranks, context))))
 }
 
-/// Builds the change for a new configuration, including its consequences for occupants. Affiliations change first, so a new admin
-/// stays in a room that becomes members-only.
+/// Builds the log change for a new configuration, including its consequences for occupants. Affiliations are updated first. If
+/// the room becomes members-only, a newly appointed admin is therefore not removed.
 fn with_consequences(room: &Room, config: RoomConfig, ranks: Option<Moderation>, context: &Context) -> Configuration {
     let mut room = room.clone();
     ranks.iter().for_each(|ranks| drop(admin::apply(&mut room, ranks)));
@@ -156,7 +156,8 @@ fn with_consequences(room: &Room, config: RoomConfig, ranks: Option<Moderation>,
     Configuration { config: Box::new(config), removed, roles, ranks }
 }
 
-/// The service may allow only its admins to make a room persistent or public. A room that already has the property keeps it.
+/// Checks that `owner` may make the room persistent or public; the service can restrict each to its admins. A room that is
+/// already persistent or public may stay so.
 fn check_kind(old: &RoomConfig, new: &RoomConfig, owner: &BareJid, service: &Service) -> Result<(), FormError> {
     let is_admin = || service.admins.contains(owner);
     if service.persistence_restricted && new.persistent && !old.persistent && !is_admin() {
@@ -168,8 +169,8 @@ fn check_kind(old: &RoomConfig, new: &RoomConfig, owner: &BareJid, service: &Ser
     Ok(())
 }
 
-/// The role changes that give visitors voice when the room becomes unmoderated, since nobody expects to grant voice in such a
-/// room. Muted visitors stay visitors.
+/// Returns role changes that give the visitors voice, if `config` makes the room unmoderated. In such a room, nobody would think
+/// of granting voice by hand. Muted visitors stay visitors.
 fn voices(existing: &Existing, config: &RoomConfig) -> impl Iterator<Item = (Nick, Role)> {
     let opens = existing.config.moderated && !config.moderated;
     let silent = existing.occupants.values().filter(move |occupant| opens && occupant.role == Role::Visitor);
@@ -177,8 +178,8 @@ fn voices(existing: &Existing, config: &RoomConfig) -> impl Iterator<Item = (Nic
     silent.map(|occupant| (occupant.nick.clone(), Role::Participant))
 }
 
-/// §10.1.3: destroys a new room when its owner cancels the first configuration. A cancellation by a service admin who is not an
-/// owner does nothing. An unlocked room is never destroyed this way, because it may have other occupants.
+/// §10.1.3: handles a cancelled configuration form. Destroys the room if it is still locked and the sender is an owner. Being a
+/// service admin is not enough. An unlocked room stays, because it may have other occupants.
 fn cancelled(iq: &RoomIq) -> Outcome {
     let RoomIq { existing, request, context, .. } = *iq;
     let is_its_own = existing.affiliation(&request.session.jid.to_bare()) == Affiliation::Owner;
@@ -193,8 +194,8 @@ fn cancelled(iq: &RoomIq) -> Outcome {
     }
 }
 
-/// Returns the effects in this order: affiliations change, occupants leave, occupants appear or disappear, roles change, the
-/// owner gets the result, everybody gets the status codes.
+/// Applies a new configuration. The effects come in this order: affiliation changes, removals of occupants, changes in occupants'
+/// visibility, role changes, the owner's IQ result, status codes for everybody.
 pub(crate) fn apply(room: &mut Room, configuration: &Configuration, entry: &Entry) -> Vec<Effect> {
     let config = configuration.config.as_ref();
     let jid = room.jid().clone();

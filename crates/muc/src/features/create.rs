@@ -72,8 +72,8 @@ fn occupant_key(room: &Room, context: &Context) -> [u8; 32] {
     room.kept_archive(context.now).map_or_else(new, |kept| kept.occupant_key)
 }
 
-/// Decides a request from the service itself to create a room with its configuration and affiliations in one log entry. The
-/// affiliations are validated against a temporary, empty room.
+/// Decides the service's own request to create a room. One log entry holds the whole room, with its configuration and
+/// affiliations. The affiliations are validated against a temporary, empty room.
 pub(crate) fn decide_whole(room: &Room, asked: &Element, request: &RoomRequest, context: &Context) -> Result<Outcome, Refusal> {
     by_service::check_level(context)?;
     if !room.is_absent() {
@@ -126,10 +126,10 @@ pub(crate) fn open(creation: &Creation, seat: &Seat, entry: &Entry) -> Existing 
     existing
 }
 
-/// Clears `locked` in a public room whose creation lock has expired, so that the room directory lists the room. The directory has
-/// no clock and cannot see the expiry itself.
+/// Clears `locked` in a public room once the creation lock has expired. The room directory has no clock, so it lists the room
+/// only after `locked` is cleared.
 ///
-/// Replaying entries from before feature level 6 gives the same result as ever, because a locked room could not be public then.
+/// This does not affect the replay of entries from before feature level 6. A locked room could not be public then.
 pub(crate) fn list_if_open(existing: &mut Existing, now: Timestamp) {
     if existing.config.public && !existing.is_locked_at(now) {
         existing.locked = None;

@@ -34,8 +34,8 @@ pub(crate) fn info(iq: &RoomIq) -> Result<Outcome, Refusal> {
         Some(OWN_NICK) => own_nick(iq.existing, iq.request),
         Some(node) => {
             let of_command = commands::info(node, &iq.asker());
-            // Keep the condition `service-unavailable`. A query for the room's allowable traffic (§18.1.1) also ends here, and
-            // this condition tells the client that all extensions are allowed.
+            // The error must be `service-unavailable`, because a query for allowable traffic (§18.1.1) takes this branch. For
+            // that query, the error means that the room allows all extensions.
             of_command.ok_or_else(|| Refusal::service_unavailable("the room has no such node"))??
         }
     };

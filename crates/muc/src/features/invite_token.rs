@@ -105,8 +105,8 @@ fn valid(existing: &Existing, now: Timestamp) -> impl Iterator<Item = &InviteTok
     existing.invite_tokens.iter().filter(move |token| token.until > now)
 }
 
-/// The valid invite token that an unaffiliated user sent with its join, if any. A token becomes invalid when its creator loses
-/// the right to invite.
+/// Returns the invite token given in the join presence, if the token is valid and the user has no affiliation. A token becomes
+/// invalid when its creator loses the right to invite.
 pub(crate) fn given<'a>(
     existing: &'a Existing,
     stanza: &Presence,
@@ -119,7 +119,7 @@ pub(crate) fn given<'a>(
     valid(existing, context.now).find(|token| token.token == password).filter(may_still_invite)
 }
 
-/// The change for a join with an invite token: the user becomes a member of the room, and the session joins.
+/// Builds the `Change` for a join with an invite token. It makes the user a member and seats the session.
 pub(crate) fn admitted(existing: &Existing, token: &InviteToken, join: Join, context: &Context) -> Change {
     let jid = join.seat.session.jid.to_bare();
     let membership = affiliation_change::with_consequences(existing, &context.service, jid, Affiliation::Member, None, None);

@@ -1,5 +1,5 @@
-//! Expires the invitations of nodes that never join the cluster. The leader of meta withdraws an invitation after seeing it
-//! unused for an hour.
+//! Expires unused invitations to join the cluster. The leader of meta withdraws an invitation after waiting an hour for the
+//! invited node.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -30,8 +30,7 @@ pub(super) async fn withdraw(inner: Arc<Inner>) {
                 Outcome::Judged { .. } => {
                     info!(node, "an invitation expired before the node joined; invite the node again")
                 }
-                // This node retries at the next tick if it still leads meta. A new leader waits the full expiry time again before
-                // it tries.
+                // This node retries at the next tick if it still leads meta. Otherwise the new leader restarts the expiry timer.
                 other => debug!(node, ?other, "could not withdraw an expired invitation"),
             }
         }

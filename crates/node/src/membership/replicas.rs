@@ -1,6 +1,7 @@
-//! Starts and deletes this node's replicas of shards, following the placements in meta. A replica is deleted only after the
-//! group's leader confirms that this node has left the group. Otherwise the node could forget its vote, and vote twice in one
-//! term.
+//! Starts and deletes this node's replicas of shards, following the placements in meta.
+//!
+//! Deleting a replica erases its Raft vote, so a group member could then vote twice in one term. Deletion therefore waits until
+//! the leader confirms that this node has left the group.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,8 +17,8 @@ use super::{Inner, META, group_of, leader_duties, raft_id};
 /// The timeout for asking a leader for its group's members.
 const ANSWER_MAX: Duration = Duration::from_secs(1);
 
-/// Starts and stops replicas whenever a placement changes. An unwanted replica cannot be deleted while it is a member of its
-/// group, so the deletion is retried.
+/// Starts and stops this node's replicas as meta's shard placement changes. A replica can be deleted only after its Raft group
+/// has removed it, so deletions are retried.
 pub(super) async fn follow(inner: Arc<Inner>) {
     let mut meta = inner.places.clone();
     loop {

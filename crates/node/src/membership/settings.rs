@@ -21,8 +21,8 @@ pub struct ClusterSettings {
     /// The address (`host:port`) at which other nodes reach this one. With `None`, the node uses the address stored in its data
     /// directory, or its listening address.
     pub peer_advertise: Option<String>,
-    /// How this node forms or joins a cluster through seeds. `None` if it uses no seeds: it then joins with a token from `cluster
-    /// invite`, or creates a new cluster.
+    /// The settings for forming or joining a cluster through seed nodes. With `None`, the node either creates a new cluster or
+    /// joins with a token from `cluster invite`.
     pub entering: Option<Entering>,
     /// The number of shards. Used only when the cluster is created.
     pub shards: u16,
@@ -44,19 +44,19 @@ pub struct ClusterSettings {
 
 #[derive(Debug, Clone, Copy)]
 pub struct ClusterTiming {
-    /// A node that has sent no heartbeat for this long counts as dead, and its sessions are detached. The cluster-wide setting
-    /// `node_silent_ms` overrides this.
+    /// The heartbeat timeout. When it expires, the silent node counts as dead and its sessions are detached. The cluster-wide
+    /// setting `node_silent_ms` overrides this value.
     pub silent_max: Duration,
-    /// How long meta waits before it declares a node dead whose process is known to have exited. A node that restarts within this
-    /// time ends its old incarnation itself.
+    /// The delay between learning that a node's process has exited and declaring the node dead in meta. If the node restarts
+    /// sooner, it ends its old incarnation itself.
     pub dead_max: Duration,
-    /// A group's leader hands over to the node that meta prefers only after that preference has lasted this long. The delay
-    /// avoids transfers right after a change of the cluster, when all nodes are busy.
+    /// The delay before a group's leader hands over to meta's preferred node. The preference must stay the same throughout. This
+    /// avoids transfers right after a cluster change, when all nodes are busy.
     pub calm: Duration,
     /// How often a node rechecks a Raft group whose replicas or leader are not yet where meta wants them.
     pub look_again: Duration,
-    /// How long an invited node has to join the cluster. The leader of meta then withdraws the invitation. A new leader restarts
-    /// the timer.
+    /// The time limit for an invited node to join the cluster. When it expires, the leader of meta withdraws the invitation. A
+    /// new leader restarts the timer.
     pub invitation_max: Duration,
     /// How long a node must be down before a new node with the same address may replace it. The delay allows for a restart.
     pub succeed_after: Duration,

@@ -52,7 +52,7 @@ impl Barrier {
 }
 
 async fn round(raft: &Raft, timing: Timing) -> Result<u64, GroupRefusal> {
-    // The timeout allows for two heartbeats: a follower gets one at a time, so ours may have to wait for an earlier one.
+    // Allow time for two heartbeats. A follower gets one at a time, so this barrier's heartbeat may wait behind an earlier one.
     let read_index = LinearizerOption::from(ReadPolicy::ReadIndex).with_wait_timeout(2 * timing.election_min);
     match tokio::time::timeout(ROUND_MAX, raft.ensure_linearizable(read_index)).await {
         Ok(Ok(read)) => Ok(read.index()),

@@ -23,7 +23,7 @@ pub(crate) const IN_FLIGHT_BYTES_MAX: usize = 8 * 1024 * 1024;
 /// The bytes added to each proposal's size, so that `IN_FLIGHT_BYTES_MAX` also bounds the number of proposals.
 const ENTRY_BYTES: usize = 256;
 
-/// The timeout of a proposal. Its outcome is then unknown, because an unreachable majority may or may not have the entry.
+/// The timeout of a proposal. After a timeout the outcome is unknown: the unreachable nodes may or may not have stored the entry.
 const OUTCOME_MAX: Duration = Duration::from_secs(5);
 
 type Receiver = openraft::alias::OneshotReceiverOf<Types, ClientWriteResult<Types>>;

@@ -18,10 +18,10 @@ use crate::node::Inner;
 use crate::wire::{self, to_leader::Answer};
 use crate::{GroupId, NodeId};
 
-/// The number of pulses between two checks that openraft still responds in each group that this node leads.
+/// How often a leader checks that its openraft task still responds, counted in pulses.
 const CORE_ASKED_EVERY: u64 = 5;
 
-/// The groups in a pulse to one peer: for each, the local replica and the group's item in the pulse message.
+/// The groups that one pulse covers. Each pair holds a group's local replica and that group's part of the message.
 type Named = Vec<(Arc<Replica>, wire::Led)>;
 
 /// Sends this node's pulses, and starts a failover in each group whose leader has stopped sending pulses.
@@ -139,8 +139,8 @@ pub(super) fn answer(replicas: &Replicas, from: NodeId, pulse: wire::Pulse) -> V
     pulse.groups.into_iter().filter_map(grant).collect()
 }
 
-/// Triggers a heartbeat before an idle leader writes, because openraft refuses writes unless a majority has recently acknowledged
-/// one. This needs no round trip: this node answers the heartbeat on behalf of each follower whose lease is valid.
+/// Triggers a heartbeat before an idle leader writes. openraft refuses writes unless a majority has recently acknowledged a
+/// heartbeat. No round trip is needed: this node answers on behalf of each follower with a valid lease.
 pub(super) async fn wake(replica: &Replica) {
     let pulse = replica.timing.pulse();
     let is_awake = |metrics: &openraft::RaftMetrics<Types>| {
@@ -156,7 +156,7 @@ pub(super) async fn wake(replica: &Replica) {
     }
 }
 
-/// Turns openraft's timer off if the replica leads or receives a leader's pulses. Otherwise turns the timer on.
+/// Switches openraft's timer on or off. It is off in a leader, and in a follower that is receiving its leader's pulses.
 pub(super) fn set_clock(replica: &Replica) {
     let leases = replica.leases();
     let server = replica.server.borrow_watched();

@@ -57,8 +57,8 @@ async fn a_barrier_passes_between_distant_nodes_but_not_without_a_majority() {
         loop {
             let leader = trial.leader().await;
             let group = &trial.groups[&leader];
-            // Pass three barriers. The first alone would not test heartbeats, because the replies to the new leader's first
-            // appends may confirm it.
+            // Pass three barriers, to make sure that heartbeats are tested. The first barrier may need no heartbeat: replies to
+            // the new leader's initial appends can confirm it.
             if group.read_barrier().await.is_ok() && group.read_barrier().await.is_ok() && group.read_barrier().await.is_ok() {
                 return leader;
             }

@@ -36,11 +36,11 @@ impl Index {
         Some(oldest.remove().segment.number)
     }
 
-    /// Selects live entries to copy out of the oldest segment, about `bytes_max` in total. Selects none if the log has at most
-    /// `SEGMENTS_HELD_MAX` segments, or if at least half of its bytes are live.
+    /// Selects about `bytes_max` of live entries to copy out of the oldest segment. Selects entries only if the log exceeds
+    /// `SEGMENTS_HELD_MAX` segments and is less than half live.
     ///
-    /// With these thresholds, copying at most doubles the bytes written. They also bound the log's size to twice its live bytes
-    /// or five segments, whichever is more.
+    /// Copying therefore at most doubles the bytes written. The log stays within five segments or twice its live bytes, whichever
+    /// is more.
     fn worth_moving(&self, bytes_max: usize) -> Vec<Run> {
         let used = self.live_bytes();
         let is_worth = self.segments.len() > SEGMENTS_HELD_MAX && used * 2 < self.disk_bytes();

@@ -13,7 +13,7 @@ use super::error::LogError;
 use super::index::Index;
 use super::op::{self, Op};
 
-/// The state of reading the log from disk. If the log is corrupt, this still holds all that was read before the corruption.
+/// Reads the log from disk and accumulates the result. After a corruption error, it still holds everything read up to that point.
 pub(super) struct Replay<'a> {
     settings: &'a LogSettings,
     pub index: Index,
@@ -31,8 +31,7 @@ pub(super) struct Tail {
     /// torn write, or both.
     pub rubbish_end: u64,
     pub next_frame: u64,
-    /// The number of a segment that was created but never used, because the process stopped before it closed the previous
-    /// segment.
+    /// The number of a leftover, unused segment, if any. The process created it, but stopped before closing the previous segment.
     pub unused: Option<u64>,
 }
 
@@ -91,8 +90,8 @@ impl<'a> Replay<'a> {
         Ok(Tail { segment: loaded.segment.clone(), end, rubbish_end, next_frame, unused })
     }
 
-    /// Whether segment `number` was created but never used. Such a segment holds only its `Start` disk frame, whose sequence
-    /// number must continue those of the previous segment.
+    /// Whether segment `number` was created but never used. Such a segment holds only its `Start` disk frame. That frame must
+    /// continue the previous segment's frame numbering.
     fn is_unused(&self, number: u64) -> Result<bool, LogError> {
         let loaded = Loaded::load(self.settings, number)?;
         let first = frame::read(&loaded.bytes, HEADER_BYTES, &loaded.binding);
@@ -166,8 +165,8 @@ impl<'a> Replay<'a> {
         Ok(End::Last)
     }
 
-    /// Checks the bytes after the segment's valid data. A torn write is allowed there. A valid segment frame further on proves
-    /// that the bytes before it are corrupt.
+    /// Checks the invalid bytes after `valid_end`. They are accepted as a torn write, unless a valid segment frame follows them.
+    /// In that case the segment is corrupt.
     fn open_end(&self, loaded: &Loaded, end: usize, valid_end: usize) -> Result<End, LogError> {
         let content_end = frame::content_end(&loaded.bytes);
         let next = self.next_frame.unwrap_or(1);

@@ -19,8 +19,8 @@ pub(super) struct Writer {
     pub output: Output,
     /// The segment frame being built. The buffer is kept to reuse its allocation.
     buffer: Vec<u8>,
-    /// Whether the writer should check if it can free old segments by copying their remaining entries to the end of the log. Set
-    /// after a purge, and after starting a new segment.
+    /// Asks the writer to look for old segments to free. It frees a segment by copying the remaining entries to the end of the
+    /// log. Set after a purge, and when a new segment starts.
     pub crowded: bool,
     /// The bytes of queued writes that were written since the writer last checked the free disk space.
     pub unthrottled: usize,

@@ -11,8 +11,8 @@ use std::{io, thread};
 use super::StateError;
 use crate::{directory, fatal};
 
-/// The size of sled's page cache. Values are read only at startup, so the cache mainly serves writes. It is sized for a
-/// checkpoint of a thousand keys, which takes twice as long with a smaller cache, and is hardly faster with a larger one.
+/// The size of sled's page cache. Values are read only at startup, so the cache mainly serves writes. With a smaller cache, a
+/// checkpoint of a thousand keys takes twice as long. A larger cache hardly helps.
 const CACHE_BYTES: u64 = 16 * 1024 * 1024;
 
 /// How long to wait for an exiting process to release the database's lock.
@@ -106,7 +106,8 @@ impl Database {
 
 impl Drop for Database {
     fn drop(&mut self) {
-        // Sled writes when it is dropped, and may panic on a corrupt database. That must not hide the caller's error.
+        // Sled writes when it is dropped, and may panic on a corrupt database. Catch the panic, so that the caller can still
+        // report its own error.
         let sled = self.sled.take();
         if catch_unwind(AssertUnwindSafe(|| drop(sled))).is_err() {
             tracing::warn!(path = %self.path.display(), "sled panicked while closing the state database");
@@ -114,8 +115,8 @@ impl Drop for Database {
     }
 }
 
-/// Runs `work`, and reports a panic as damage, because some corruption makes sled fail an assertion. The caller must not use the
-/// database after that error. Release builds also unwind, so they catch the panic too.
+/// Runs `work`, and turns a panic into a damage error. Sled panics on some kinds of corruption. The caller must not use the
+/// database after that error. This works in release builds too, because they unwind on panic.
 pub(super) fn guarded<T>(path: &Path, work: impl FnOnce() -> Result<T, StateError>) -> Result<T, StateError> {
     catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(|panic| {
         let text = panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref::<&str>().copied());
@@ -160,8 +161,8 @@ const LOOK_EVERY: Duration = Duration::from_millis(500);
 
 /// A watchdog thread that exits the process once sled has recorded a failure. Dropping this value stops the thread.
 ///
-/// Sled writes on its own threads. If a write fails, for example the first part of a batch, sled does not always wake the waiting
-/// thread. A flush would then hang forever, and the node would neither save checkpoints nor exit.
+/// A flush waits for sled's own writer threads. After a failed write (for example, early in a batch), sled does not always wake
+/// the flush. Without the watchdog the node would hang, neither saving checkpoints nor exiting.
 struct Alarm {
     _raised: Sender<Infallible>,
 }

@@ -84,8 +84,8 @@ pub(super) fn take<const N: usize>(bytes: &mut &[u8]) -> Option<[u8; N]> {
     Some(*taken)
 }
 
-/// The key that marks an unfinished or obsolete copy of a group's state for deletion. `generation` is the copy's number. Startup
-/// deletes every marked copy.
+/// The key of a deletion marker for one copy of a group's state. `generation` is the copy's number. Unfinished and obsolete
+/// copies get a marker, and startup deletes them.
 pub(super) fn sweep_key(group: u32, generation: u32) -> Vec<u8> {
     [SWEEP_TAG, &group.to_be_bytes(), &generation.to_be_bytes()].concat()
 }

@@ -1,12 +1,11 @@
-//! Stores a key-value pair in sled as a sequence of small chunks. Sled's pages must stay below 128 KiB, because sled moves a
-//! larger page to a file that it never syncs.
+//! Stores a key-value pair in sled as a sequence of small chunks. This keeps sled's pages below 128 KiB. Sled would move a larger
+//! page to a file that it never syncs.
 //!
-//! A chunk's key consists of the byte `r`, the group, `Head::generation`, the first 20 bytes of the SHA-256 of the pair's key,
-//! and the chunk's number. Hashing keeps these keys short, because an inner page of sled holds up to 256 of them.
+//! A chunk's key has five parts: the byte `r`, the group, `Head::generation`, a hash of the pair's key, and the chunk's number.
+//! The hash is the first 20 bytes of SHA-256. Chunk keys must be short, because an inner page of sled holds up to 256 of them.
 //!
-//! The chunks hold the pair's key and then its value. The first chunk starts with the pair's digest, which the writer subtracts
-//! from the state hash when it replaces or deletes the pair. So the writer need not read the other chunks, or keep digests in
-//! memory.
+//! The chunks hold the pair's key and then its value. When the writer replaces or deletes a pair, it subtracts the pair's digest
+//! from the state hash. The first chunk stores that digest, so the writer need not read the other chunks or cache digests.
 
 use bytes::{Bytes, BytesMut};
 use sha2::{Digest, Sha256};
@@ -41,7 +40,8 @@ pub(super) struct PairLocation {
     id: [u8; ID_BYTES],
 }
 
-/// The key prefix of all chunks in one copy of a group's state. `generation` is the copy's number.
+/// The key prefix shared by all chunks of one copy of a group's state. The state store may hold several copies, numbered by
+/// `generation`.
 pub(super) fn generation_prefix(group: u32, generation: u32) -> [u8; PREFIX_BYTES] {
     let mut prefix = [0; PREFIX_BYTES];
     prefix[..5].copy_from_slice(&group_prefix(group));
@@ -199,7 +199,7 @@ pub(super) fn seal(place: &[u8], bytes: &[u8]) -> Vec<u8> {
     sealed
 }
 
-/// Verifies and strips the checksum that [`seal`] has prefixed. `place` is the storage key under which `sealed` was found.
+/// Verifies and strips the checksum at the start of `sealed`, which undoes [`seal`]. `place` is the value's storage key.
 pub(super) fn unseal<'a>(place: &[u8], sealed: &'a [u8]) -> Result<&'a [u8], String> {
     let (crc, bytes) = sealed.split_first_chunk::<CRC_BYTES>().ok_or("a record has no checksum")?;
     if u32::from_be_bytes(*crc) == checksum(place, bytes) { Ok(bytes) } else { Err("checksum mismatch in a record".to_owned()) }

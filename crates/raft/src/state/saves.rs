@@ -20,7 +20,7 @@ const MAGIC: &[u8; 8] = b"cnclsvs1";
 /// layout of `state.saves`, so that older programs can still read the version.
 const FORMAT: u8 = MAGIC[7];
 const SLOT_BYTES: usize = 20;
-/// The file has two slots for the count of database writes. They are this many bytes apart, so that they share no disk sector.
+/// The distance in bytes between the file's two copies of the write count. It keeps them in different disk sectors.
 const SLOT_DISTANCE: u64 = 4096;
 
 pub(super) struct Saves {
@@ -91,7 +91,7 @@ fn slot(count: u64) -> Vec<u8> {
     [MAGIC.as_slice(), &seal(&place, &count.to_be_bytes())].concat()
 }
 
-/// Reads one of the file's two copies of the count of database writes; `None` if that copy is empty or corrupt.
+/// Reads the write count from slot `number`, one of the file's two slots. Returns `None` if the slot is empty or corrupt.
 fn read_slot(magic: &[u8; 8], file: &File, number: u64) -> io::Result<Option<u64>> {
     let mut bytes = [0; SLOT_BYTES];
     match file.read_exact_at(&mut bytes, number * SLOT_DISTANCE) {

@@ -102,8 +102,8 @@ impl Peer {
     pub fn arrived(&self, met: Remembered, from: IpAddr, accepted: Instant, cut: CancellationToken) {
         self.standing.send_modify(|standing| {
             standing.came_from = Some(from.to_canonical());
-            // The peer stays marked as dead only if this connection comes from the dead process and was accepted before the death
-            // was proven.
+            // A new connection normally shows that the peer is alive. The exception is a connection that the dead process opened:
+            // if we accepted it before proving the death, the peer stays marked as dead.
             let same = standing.met.as_ref().is_some_and(|before| before.life == met.life);
             standing.dead = standing.dead.filter(|since| same && *since > accepted);
             standing.met = Some(met);
@@ -121,8 +121,8 @@ impl Peer {
         }
     }
 
-    /// Shows in the peer's status why we rejected its incoming connection, which is more useful than "unreachable". Does nothing
-    /// while our outgoing connection is up.
+    /// Records that we rejected a connection from the peer. The peer's status then shows `reason` instead of just "unreachable".
+    /// Does nothing while our own connection to the peer is up.
     pub fn is_refused(&self, reason: String) {
         self.standing.send_if_modified(|standing| {
             let tells_more = !matches!(standing.link, Link::Up(_));
@@ -146,8 +146,8 @@ impl Peer {
         })
     }
 
-    /// Returns the addresses to dial. `named` holds the DNS results, which may be stale. If they lack the address from which the
-    /// peer last connected, that address is put first. The peer must authenticate at any address.
+    /// Returns the addresses to dial, based on the DNS results in `named`. DNS may be stale, so the peer's last source address is
+    /// prepended if it is missing. That is safe, because the peer must still authenticate.
     pub fn places(&self, port: Option<u16>, mut named: Vec<SocketAddr>) -> Vec<SocketAddr> {
         let came_from = self.standing.borrow().came_from;
         let place = came_from.zip(port).map(SocketAddr::from);
@@ -169,7 +169,8 @@ impl Peer {
         self.standing.borrow().dead.is_some()
     }
 
-    /// Whether the peer is proven dead. Waits up to `within` for the proof, but only while the link is `Up` or `Checking`.
+    /// Returns whether the peer is proven dead. While the link is `Up` or `Checking`, waits for a proof, with the timeout
+    /// `within`.
     pub async fn dies(&self, within: Duration) -> bool {
         let mut standing = self.standing.subscribe();
         let known =

@@ -20,12 +20,12 @@ use crate::node::held;
 /// The size of a chunk, equal to that of an HTTP/2 frame. Sending one takes 130 ms at 1 Mbit/s.
 const CHUNK_BYTES: usize = 16 * 1024;
 
-/// The most by which a call's timeout is extended for data that is still in send buffers. HTTP/2 and the kernel buffer about 300
-/// kB, which takes 2.5 s to send at 1 Mbit/s.
+/// The maximum extra time that a call gets for its send buffers to drain. HTTP/2 and the kernel buffer about 300 kB, which takes
+/// 2.5 s to send at 1 Mbit/s.
 const DRAIN_MAX: Duration = Duration::from_secs(5);
 
-/// When a gRPC call on a `TrackedChannel` last sent or received data. Dropping this value cancels the messages that the channel
-/// is still sending.
+/// Holds the time at which a `TrackedChannel` last sent or received data. Dropping this value cancels the channel's unfinished
+/// outgoing messages.
 #[derive(Debug)]
 pub struct Progress(Arc<Mutex<Instant>>);
 
@@ -36,15 +36,15 @@ impl Default for Progress {
 }
 
 impl Progress {
-    /// Wraps `channel`, so that its calls record the time in this `Progress` whenever they send or receive data.
+    /// Wraps `channel`, so that this `Progress` records when the channel last sent or received data.
     pub fn track(&self, channel: Channel) -> TrackedChannel {
         TrackedChannel { channel, passed: Arc::downgrade(&self.0) }
     }
 
-    /// Waits for a call on a tracked channel. Returns `None` if no chunk is sent or received for the duration `patience`.
+    /// Waits for `call`, which must use a channel from `track`. Returns `None` if the transfer stalls for longer than `patience`.
     ///
-    /// The last chunks wait in buffers, where their progress is invisible. To allow for that, the timeout is extended by the time
-    /// that the transfer has taken so far, up to `DRAIN_MAX`.
+    /// The last chunks may still be draining from buffers, which looks like a stall. The timeout therefore grows by the
+    /// transfer's duration so far, but by at most `DRAIN_MAX`.
     pub async fn timeout<T>(&self, patience: Duration, call: impl Future<Output = T>) -> Option<T> {
         let (began, mut call) = (Instant::now(), pin!(call));
         let deadline = || {

@@ -129,6 +129,6 @@ pub(super) fn is_broken(error: &io::Error) -> bool {
 pub(super) async fn connect(address: SocketAddr, limits: &TransportLimits) -> io::Result<TcpStream> {
     let limited = tokio::time::timeout(limits.connect_max, TcpStream::connect(address)).await;
     let tcp = limited.unwrap_or_else(|_| Err(io::Error::new(io::ErrorKind::TimedOut, "no response from the host")))?;
-    // If nothing listens on a local port, TCP may pick that port as the source port, so that the socket connects to itself.
+    // Detect a socket that has connected to itself. If the target is an unused local port, TCP may pick it as the source port.
     if tcp.local_addr()? == address { Err(io::ErrorKind::ConnectionRefused.into()) } else { Ok(tcp) }
 }

@@ -150,8 +150,8 @@ pub struct NodeFigures {
     pub disk_reserve: u64,
     /// When the TLS certificate that the node shows to clients expires, in Unix seconds. Null: the node has no certificate.
     pub certificate_end: Option<u64>,
-    /// The version of the program on disk, if that file has been replaced since the node started; otherwise `None`. Empty if the
-    /// new version is unknown.
+    /// The version of the executable on disk, or an empty string if unknown. `None` if the executable has not been replaced since
+    /// the node started.
     pub installed: Option<String>,
     /// The node's raised alarms, as a map from alarm name to message.
     #[serde(default)]
@@ -182,8 +182,8 @@ impl NodeLine {
 
 #[cfg(test)]
 impl ClusterStatus {
-    /// A status with one node for each item of `stands`, numbered from 1. All nodes vote in meta and in the only shard. Node 1
-    /// leads both groups.
+    /// Builds a status for tests. `stands` gives the states of nodes 1, 2, 3 and so on. There is one shard. All nodes vote in
+    /// both meta and the shard, and node 1 leads both.
     pub(crate) fn for_tests(stands: &[NodeStands]) -> ClusterStatus {
         let nodes: Vec<NodeLine> = (1..).zip(stands).map(|(node, stands)| NodeLine::for_tests(node, *stands)).collect();
         let voters: Vec<u32> = nodes.iter().map(|line| line.node).collect();
@@ -228,8 +228,8 @@ pub struct Behind {
 }
 
 impl GroupLine {
-    /// Whether the group has a leader that itself responded to the status request. Another node's word is not enough, because it
-    /// may be stale.
+    /// Whether the group's leader answered the status request. Another node's report of a leader does not count, as it may be
+    /// stale.
     pub fn is_led(&self) -> bool {
         self.leader.is_some() && self.applied.is_some()
     }

@@ -54,8 +54,8 @@ pub(super) async fn ask(node: &Node, request: MetaRequest) -> Result<(), String>
     node.cluster.ask(request).await.map(|_| ()).map_err(|error| error.to_string())
 }
 
-/// The cluster status, after a brief wait for elections in progress. If an election takes longer, its group lacks a quorum, and
-/// more waiting would not help.
+/// Returns the cluster status, after waiting briefly for elections to finish. A longer wait would not help: a group that is still
+/// without a leader lacks a quorum.
 async fn cluster_status(node: &Node) -> ClusterStatus {
     let until = Instant::now() + PAUSE_MAX;
     loop {
@@ -109,8 +109,8 @@ fn node_line(node: u32, entry: &NodeEntry, answer: Option<Option<NodeFigures>>) 
         NodeState::Invited => NodeStands::Invited,
         _ if !entry.runs() => NodeStands::Down,
         NodeState::Leaving => NodeStands::Leaving,
-        // `Silent` takes precedence over `Drained`. If a drained node crashes while meta has no quorum, `entry.drained` stays
-        // true.
+        // Check `Silent` before `Drained`, because `entry.drained` can be stale. It stays true if the node crashes while meta has
+        // no quorum.
         _ if answer.is_none() => NodeStands::Silent,
         _ if entry.drained => NodeStands::Drained,
         _ if entry.draining => NodeStands::Draining,
@@ -121,8 +121,8 @@ fn node_line(node: u32, entry: &NodeEntry, answer: Option<Option<NodeFigures>>) 
     NodeLine { node, stands, version, feature_level: entry.speaks(), incarnation, peer, clients_at, http, figures }
 }
 
-/// Describes a group from the local replica's state, because its leader did not respond. The leader is then unconfirmed, and the
-/// lag of the replicas is unknown.
+/// Describes a group from the local replica's state. This is the fallback when the leader does not respond. The result names an
+/// unconfirmed leader, and does not show how far the replicas lag.
 fn group_line(shard: Option<u16>, group: Option<&Group>, voters: Vec<u32>, home: Option<u32>) -> GroupLine {
     let said = GroupLine { shard, leader: home, voters, ..GroupLine::default() };
     let Some(status) = group.map(Group::status) else { return said };

@@ -33,8 +33,8 @@ pub enum AdminResponse {
     /// The response to `DrainWhenSafe`. `waits` says why the drain cannot begin yet. `is_done` is true when the node has no
     /// clients left.
     Drains { waits: Vec<String>, is_done: bool },
-    /// The response to `Undrain`, which restarts a drained node. `ending` is the node's incarnation before that restart, or
-    /// `None` if the node is not drained.
+    /// The response to `Undrain`, which restarts a drained node. `ending` is the incarnation number that the restart will end. It
+    /// is `None` if the node was not drained.
     Undrains { ending: Option<u32> },
     /// A list of node events, sorted by time.
     Events { events: Vec<NodeEvent> },

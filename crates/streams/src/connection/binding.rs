@@ -56,8 +56,8 @@ impl Connection {
         let jid = session.handle().session.jid.clone();
         debug!(session = %jid, "bound");
         if self.is_deleted(account, session.handle()) {
-            // The account was deleted after the login. The task that ends the sessions of deleted accounts may have run before
-            // this session existed.
+            // The account was deleted after the login. A separate task ends a deleted account's sessions, but it may have run too
+            // early to see this one.
             session.handle().end(EndCause::AccountDeleted);
         }
         self.session = Some(session);
@@ -71,8 +71,8 @@ impl Connection {
         self.answer(|stream, out| block_in_place(|| stream.credentials(found.as_ref().map(|found| &*found.credentials), out)));
     }
 
-    /// Waits for the delay, if any, that slows down password guessing. The connection reads nothing meanwhile, so it does not
-    /// notice a disconnect: a guesser cannot free its connection slot by hanging up.
+    /// Waits out any delay against password guessing. The connection reads nothing meanwhile, so it does not notice a disconnect.
+    /// An attacker therefore cannot free a connection slot by hanging up.
     pub(super) async fn admit(&mut self, attempt: Attempt) -> Result<(), StreamError> {
         let (began, admitted) = (Instant::now(), self.terms.logins.admit(self.client, &attempt));
         let is_admitted = self.terms.shutdown.run_until_cancelled(admitted).await.ok_or_else(shutting_down)?;

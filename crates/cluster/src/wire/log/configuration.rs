@@ -6,9 +6,10 @@ use conclave_xmpp::BareJid;
 
 use super::{Decoded, lacks, proto};
 
-/// Encodes a room's configuration without checking the feature level. A field of a later level must not be written, so its
-/// default must encode to no bytes. That suffices, because rooms keep the default until the cluster reaches the field's level.
-/// The test `levels` checks this.
+/// Encodes a room's configuration without checking the feature level.
+///
+/// A new field must not be written before the cluster reaches that field's level. Until then, rooms keep the field at its
+/// default. The default must therefore encode to no bytes, which the test `levels` checks.
 pub(crate) fn encode_config(config: &RoomConfig) -> proto::RoomConfig {
     let allow_pm = match config.allow_pm {
         AllowPm::Anyone => proto::AllowPm::Anyone,

@@ -42,8 +42,8 @@ impl PresenceVersions {
     pub(super) fn note(&mut self, before: &Existing, entry: &Entry, what: &What) {
         let from = self.current;
         self.current = next(before, entry, from);
-        // Any other `what` is the presence of an affiliated user who is not in the room. That user may have no nick to record the
-        // change under. So drop the recorded changes, which makes clients get the full list.
+        // The `else` case is the presence of an affiliated user who is not in the room. Changes are recorded by nick, but that
+        // user may have none. So drop all recorded changes; clients then get the full list.
         let What::Presence(shown) = what else { return self.forget() };
         let Occupant { nick, jid, .. } = shown.occupant.as_ref();
         let was_shown = shown.unavailable || shown_occupant(before, nick).is_some();
@@ -58,8 +58,8 @@ impl PresenceVersions {
         self.changes = QueueSync::default();
     }
 
-    /// The presences that have changed since `known`, the version that the joining client has cached. `None` if the room does not
-    /// know that version. Users who both joined and left since then are omitted.
+    /// Returns the presences that have changed since the client's cached version, `known`. Omits users who joined and left again
+    /// in between. Returns `None` if the room does not recognise that version.
     pub(super) fn since(
         &self,
         room: &BareJid,
@@ -78,7 +78,8 @@ impl PresenceVersions {
         changed.remove(&newcomer.nick);
         let now = |(nick, bearer): (&Nick, &Option<BareJid>)| match shown_occupant(existing, nick) {
             Some(occupant) => Some(What::Presence(Box::new(Shown::of(room, existing, occupant)))),
-            // The nick's occupant has left. Hide its real JID, which the joining user may never have been allowed to see.
+            // The occupant with this nick has left. Omit its real JID, because the joining user may never have had the right to
+            // see it.
             None => bearer.clone().map(|jid| {
                 let left = presence::absent(room, existing, &jid, existing.affiliation(&jid), Some(nick.clone()));
                 What::Stanza(left.encode(View::Plain))
@@ -92,20 +93,21 @@ fn shown_occupant<'a>(existing: &'a Existing, nick: &Nick) -> Option<&'a std::sy
     existing.occupants.get(nick).filter(|occupant| existing.config.presence_broadcast.shows(occupant.role))
 }
 
-/// The version of the presence list that follows `from`. The hash includes the entry's time, because log indexes can repeat after
-/// a restore from a backup, and versions must not.
+/// Computes the next version of the presence list after `from`. Versions must be unique, but log indexes can repeat after a
+/// restore from a backup. The hash therefore includes the entry's time.
 fn next(existing: &Existing, entry: &Entry, from: ListVersion) -> ListVersion {
     ListVersion::of(&existing.occupant_key, &format!("presences {from} {} {}", entry.index, entry.time.0))
 }
 
-/// Converts the room's version of the presence list to the version that a client gets, or back. It flips one bit for clients that
-/// may see real JIDs. When that right changes, the client's cached version no longer matches, so it gets the full list.
+/// Converts a presence list version between the room's form and a client's form, in either direction. One bit is flipped if the
+/// client may see real JIDs. Gaining or losing that right thus invalidates the client's cached version, and it gets the full
+/// list.
 pub(super) fn as_seen(version: ListVersion, sees_jids: bool) -> ListVersion {
     ListVersion(version.0 ^ u64::from(sees_jids))
 }
 
-/// Whether the presence list changed in a way that cannot be recorded per nick. There are two cases: the set of broadcast roles
-/// changed, or affiliations changed in a room that broadcasts presences for absent affiliated users.
+/// Whether the presence list changed in a way that cannot be recorded per nick. That happens when `presence_broadcast` changes.
+/// It also happens when affiliations change, if the list includes affiliated users who are not in the room.
 pub(super) fn cannot_be_told_by_nicks(before: &Existing, after: &Existing) -> bool {
     let broadcast = &after.config.presence_broadcast;
     before.config.presence_broadcast != *broadcast || (broadcast.none && !before.affiliates.ptr_eq(&after.affiliates))

@@ -28,7 +28,7 @@ mod wire {
     include!(concat!(env!("OUT_DIR"), "/conclave.entering.v1.rs"));
 }
 
-/// Builds the description that this node sends to other nodes before it has joined or created a cluster.
+/// Describes this node to other nodes while it is not in a cluster yet.
 pub(super) fn newcomer(settings: &ClusterSettings) -> Newcomer {
     let said = |key: &str| settings.service.get(key).cloned().unwrap_or_default();
     Newcomer {
@@ -50,6 +50,6 @@ fn from_wire(new: wire::Newcomer) -> Newcomer {
     Newcomer { id, peer, seeds, domain, service_domain }
 }
 
-/// When each node was first seen down, by node number and incarnation. A joining node with the same address may replace a node
-/// that has been down long enough.
+/// The time at which each node was first seen down, keyed by node number and incarnation. After a node has been down for
+/// `succeed_after`, a new node with its address may replace it.
 type Absences = BTreeMap<(u32, u32), tokio::time::Instant>;

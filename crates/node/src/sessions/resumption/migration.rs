@@ -1,6 +1,7 @@
-//! A stopping node migrates its sessions to a target node, which resumes them as if their clients had reconnected. The client of
-//! a migrated session has its full resumption timeout to reconnect. If no node accepts a session, the client has only the grace
-//! period, during which the standby keeps the session.
+//! A stopping node migrates its sessions to a target node, which resumes them as if their clients had reconnected. Each client
+//! then has its full resumption timeout to reconnect.
+//!
+//! If no node accepts a session, only the standby keeps it. Its client must then reconnect within the grace period.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,8 +28,8 @@ const MIGRATION_MAX: Duration = Duration::from_secs(10);
 /// to its own standby. Each shard that the session uses also logs the new holder.
 const MOVE_ROUND_TRIPS: u32 = 12;
 
-/// The assumed rate at which a migration transfers queued stanzas, for computing its timeout. This assumes a link of 16 Mbit/s
-/// that carries each stanza twice: to the target node, and on to that node's standby.
+/// The transfer rate of queued stanzas, used to compute a migration's timeout. It assumes a 16 Mbit/s link. Each stanza crosses
+/// the link twice: to the target node, and then to the target's standby.
 const BYTES_PER_MS: usize = 1000;
 
 /// How long a stopping node waits for its standby to acknowledge the last journal batch.

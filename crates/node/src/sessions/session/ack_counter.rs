@@ -13,10 +13,10 @@ use super::handle::SessionHandle;
 use crate::locks::Locked;
 use crate::planted::{self, Bug};
 
-/// How many stanzas a client may send beyond the count that the standby has confirmed.
+/// The maximum number of a client's stanzas that the standby has not yet confirmed as handled.
 ///
-/// After a resumption the client may resend them all, and the shards must detect the duplicates. A shard stores only
-/// `UNANSWERED_MAX` request numbers per session for that. Of those, 8 are left for requests that the node itself makes.
+/// After a resumption the client may resend them all. To detect the duplicates, a shard remembers up to `UNANSWERED_MAX` request
+/// numbers per session. The node reserves 8 of those for its own requests.
 const UNCONFIRMED_MAX: u64 = UNANSWERED_MAX as u64 - 8;
 
 #[derive(Debug, Default)]
@@ -34,8 +34,8 @@ struct Counts {
     open: BTreeSet<u64>,
     /// The stream position of a stanza that will never be handled, because the session ended before routing it.
     given_up: Option<u64>,
-    /// The request numbers of stanzas that were handled out of order, so the handled count does not cover them yet. If the client
-    /// resends such a stanza, it is skipped.
+    /// The request numbers of stanzas that were handled ahead of an earlier stanza. They cannot be acknowledged yet, so the
+    /// client may resend them. Such duplicates are skipped.
     early: BTreeSet<u64>,
     /// The count of handled stanzas that the standby has confirmed; `None` if acknowledgements do not wait for a standby.
     confirmed: Option<u64>,
@@ -48,7 +48,7 @@ pub struct Unhandled {
     before: u64,
     /// The request number derived from the stanza; `None` unless the session is in this node's journal.
     numbered: Option<Numbered>,
-    /// Set if the stanza is an archive query that has reserved queue space: the session, and the time of the reservation.
+    /// The session in whose queue this stanza has reserved space, and when it did so. Only archive queries reserve space.
     reserved: OnceLock<(Arc<SessionHandle>, Instant)>,
 }
 
@@ -67,10 +67,11 @@ pub struct Turn {
     pub permit: Option<OwnedSemaphorePermit>,
     /// The part of the account's memory budget that is reserved for a long reply, such as the reply to a join.
     pub reply: Option<OwnedSemaphorePermit>,
-    /// The guard of the stanza that caused the request; `None` if the client's stanzas are not counted (XEP-0198).
+    /// Keeps the stanza that caused this request from counting as handled (XEP-0198). `None` if the client's stanzas are not
+    /// counted.
     pub stanza: Option<Arc<Unhandled>>,
-    /// The request number derived from the stanza's position in the stream. With `None`, the session's request counter supplies
-    /// the number.
+    /// The request number, derived from the stanza's position in the stream. `None` means that the session must take the number
+    /// from its own request counter.
     pub numbered: Option<Numbered>,
 }
 
@@ -81,8 +82,8 @@ impl AckCounter {
         AckCounter { counts: Mutex::new(counts), ..AckCounter::default() }
     }
 
-    /// Counts the client's next stanza; pass `None` for a malformed stanza. The stanza counts as handled when the returned guard
-    /// is dropped. Returns no guard for a resent stanza that the session's former holder has already handled.
+    /// Counts the client's next stanza; `stanza` is `None` if it was malformed. Returns a guard, and dropping the guard marks the
+    /// stanza as handled. Returns `None` for a duplicate, which the session's former holder has already handled.
     pub fn begin(self: &Arc<AckCounter>, stanza: Option<&Stanza>) -> Option<Arc<Unhandled>> {
         let mut counts = self.counts.locked();
         let before = counts.begun;
@@ -106,8 +107,8 @@ impl AckCounter {
         self.counts.locked().handled()
     }
 
-    /// The number of handled stanzas that the server may acknowledge to the client. A resumption on another node never falls back
-    /// to a lower number.
+    /// The count of handled stanzas that is safe to acknowledge to the client. If the session resumes on another node, its count
+    /// there is at least as high.
     pub fn acknowledged(&self) -> u64 {
         let counts = self.counts.locked();
         if planted::is(Bug::AcknowledgedUnkept) { counts.handled() } else { counts.acknowledged() }
@@ -174,8 +175,8 @@ impl Counts {
 }
 
 impl Unhandled {
-    /// The request number derived from this stanza's position in the stream. With `None`, the session's request counter supplies
-    /// the number.
+    /// The request number, derived from this stanza's position in the stream. `None` means that the session must take the number
+    /// from its own request counter.
     pub fn numbered(&self) -> Option<Numbered> {
         self.numbered
     }

@@ -23,7 +23,8 @@ const BARRIER_PAUSE: Duration = Duration::from_millis(50);
 pub(super) struct Proposals {
     group: Group,
     waiting: VecDeque<(Leadership, Bytes)>,
-    /// How many entries of `waiting` may be submitted now. The rest wait to form a batch, at most until the timer `alarm` fires.
+    /// How many entries of `waiting` may be submitted now. The rest are held back to form a batch. The timer `alarm` limits that
+    /// delay.
     released: usize,
     batch_delay: BatchDelay,
     alarm: Pin<Box<Sleep>>,
@@ -49,8 +50,8 @@ impl Proposals {
         }
     }
 
-    /// Queues an entry. `in_flight` is the home's number of entries in flight. The home limits that number, so this queue needs
-    /// no bound of its own.
+    /// Queues an entry. `in_flight` is how many entries the home has in flight. The home caps that number, which bounds this
+    /// queue.
     pub fn push(&mut self, leadership: Leadership, entry: Bytes, in_flight: usize) {
         self.batch_delay.add(in_flight, ticks::now());
         self.waiting.push_back((leadership, entry));
@@ -59,9 +60,8 @@ impl Proposals {
     /// Submits the queued proposals while this future is polled. When the log refuses a proposal, returns that proposal's
     /// `Leadership`. Cancel-safe.
     ///
-    /// A refusal ends the activation, because the home decided the later entries on a state that includes the refused one. The
-    /// node may still be the leader: a leader also refuses when it has lost contact with the majority, or is about to transfer
-    /// leadership.
+    /// The later proposals build on the refused one, so a refusal ends the activation. The node may still be the Raft leader. A
+    /// leader refuses proposals when it cannot reach a majority, or is about to transfer leadership.
     pub async fn submit_until_refused(&mut self) -> Leadership {
         loop {
             if self.batch_delay.due().is_some() {
@@ -108,10 +108,10 @@ async fn submitted(submitting: &mut Option<Submitting>) -> (Leadership, Result<P
     submitted
 }
 
-/// Runs Raft's ReadIndex. Returns true if a majority confirms that this node still led the shard at some moment after the call.
+/// Runs Raft's ReadIndex. Returns true if a majority confirms this node's leadership after this call began.
 pub(super) async fn barrier(group: Group) -> bool {
-    // ReadIndex normally also waits until the returned index is applied. The home need not: it has applied everything up to its
-    // `Activate` entry, and proposed all later entries itself.
+    // Unlike a normal ReadIndex, this does not wait until the returned index is applied. The home already knows every entry: it
+    // applied those up to its `Activate` entry, and proposed the rest itself.
     let passed = group.read_barrier().await.is_ok();
     if !passed {
         tokio::time::sleep(BARRIER_PAUSE).await;

@@ -67,8 +67,8 @@ async fn obtain<'a>(
     if voters.is_empty() {
         return Ok((state, None));
     }
-    // Prefers the archive of the node that supplied the state. That node has already erased every message that the state counts
-    // as retracted.
+    // Prefer to copy the archive from the node that supplied the state. Its archive already reflects every retraction in that
+    // state.
     voters.sort_by_key(|voter| *voter != state.from());
     if !voters.contains(&state.from()) {
         voters.insert(0, state.from());

@@ -12,23 +12,23 @@ use tracing::{debug, warn};
 
 use crate::membership::raft_dir;
 
-/// The size of the placeholder file that the node deletes when the disk is full. The freed space must suffice for the files
-/// written at startup, and for the small segments that the Raft log then uses.
+/// The size of the placeholder file. On a full disk, the node deletes this file to free space. That space must hold the files
+/// written at startup, and the Raft log's segments, which are small on a full disk.
 const BYTES_MAX: u64 = 8 * 1024 * 1024;
 
 /// On a tiny disk, the placeholder file takes at most the disk's size divided by this.
 const DISK_PARTS: u64 = 16;
 
-/// Deletes the placeholder file that reserves space, if the disk is too full for the node to start. Call this before writing to
-/// the data directory.
+/// If the disk is too full for the node to start, frees space by deleting the placeholder file. Call this before writing to the
+/// data directory.
 pub fn make_room_to_start(dir: &Path) {
     if let Ok(volume) = Volume::of(dir) {
         adjust(dir, volume, u64::MAX);
     }
 }
 
-/// Deletes the placeholder file that reserves disk space, if the free space is less than the file's size. Creates the file if at
-/// least `enough` bytes would remain free afterwards.
+/// Deletes or creates the placeholder file, which reserves disk space. Deletes it if the free space is less than its size.
+/// Creates it only if at least `enough` bytes would stay free.
 pub(super) fn adjust(dir: &Path, volume: Volume, enough: u64) {
     let (path, bytes) = (path(dir), BYTES_MAX.min(volume.size / DISK_PARTS));
     if volume.free < bytes {

@@ -1,5 +1,4 @@
-//! Rate-limits the logging of events that come in floods but differ in detail. One line a minute shows the last event and the
-//! count.
+//! Rate-limits the logging of floods of similar events. Logs one line a minute, with the latest event and the number of events.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;

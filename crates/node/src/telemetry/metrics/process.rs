@@ -16,8 +16,10 @@ use rustix::process::{Resource, getrlimit};
 /// `/proc` reports CPU time in hundredths of a second, whatever the kernel's tick rate.
 const TICKS_A_SECOND: f64 = 100.0;
 
-/// The boot time, in seconds since the Unix epoch. It is the current time minus the start time of a new thread, which the kernel
-/// counts from boot. `/proc/stat` and `/proc/uptime` would be simpler, but systemd's `ProcSubset=pid` hides them.
+/// The boot time, in seconds since the Unix epoch: the current time minus the uptime.
+///
+/// Systemd's `ProcSubset=pid` hides `/proc/stat` and `/proc/uptime`. The kernel counts a thread's start time from boot, so a new
+/// thread's start time serves as the uptime.
 static BOOTED: LazyLock<Option<f64>> = LazyLock::new(|| {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).ok()?;
     let stat = thread::Builder::new().spawn(|| fs::read_to_string("/proc/thread-self/stat")).ok()?.join().ok()?.ok()?;
