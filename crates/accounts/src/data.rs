@@ -19,7 +19,8 @@ pub struct AccountIq {
     pub account: BareJid,
     /// The authenticated sender.
     pub sender: FullJid,
-    /// The IQ with its original `to`, which is absent, the account's JID, or the account's occupant JID in a room.
+    /// The IQ, with the `to` that the sender gave it. `to` can be the account's JID, the account's occupant JID in a room, or
+    /// absent.
     pub iq: Iq,
 }
 
@@ -66,7 +67,7 @@ impl AccountIq {
     /// The first feature level at which homes understand an `AccountIq`.
     pub const SINCE_LEVEL: u32 = 8;
 
-    /// Whether the sender addressed a nick in a room. The reply must then not reveal the account's JID.
+    /// Whether the IQ was sent to an occupant JID (`room@service/nick`). If so, the reply must not reveal the account's JID.
     pub fn is_through_room(&self) -> bool {
         self.iq.head.to.as_ref().is_some_and(|to| to.resource().is_some())
     }

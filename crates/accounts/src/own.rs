@@ -33,8 +33,8 @@ fn info() -> Element {
     Element::new("query", ns::DISCO_INFO).with_child(identity).with_children(features.map(feature))
 }
 
-/// The priority that a presence without `to` sets for its session. `Some(None)` if the session becomes unavailable; `None` if the
-/// presence is neither available nor unavailable.
+/// Reads the session's new priority from a presence without `to`. Returns `Some(Some(priority))` for an available presence,
+/// `Some(None)` for an unavailable one, and `None` for any other type.
 pub fn priority(presence: &Presence) -> Option<Option<i8>> {
     match presence.kind {
         PresenceKind::Available => {

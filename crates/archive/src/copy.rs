@@ -67,8 +67,8 @@ pub struct Remains {
     read: BTreeMap<Position, Record>,
     /// Files with damaged records. Another node's archive directory may have intact copies of those records.
     pub damaged: Vec<PathBuf>,
-    /// A replica that started from a snapshot may lack the archive records before that snapshot. If every archive directory has
-    /// such a gap, this is the log index at which the shortest gap ends.
+    /// The log index up to which records may be missing in every archive directory; `None` if some directory has no gap. A gap
+    /// arises when a replica starts from a snapshot.
     pub missing: Option<u64>,
     /// The log index of the newest record that was ever synced to any of the archive directories. That record may have expired.
     pub newest: u64,
@@ -94,7 +94,7 @@ impl Remains {
     /// Adds a record for the iterator to return. The record need not come from one of the archive directories.
     pub fn add(&mut self, record: Record) {
         let known = self.read.entry((record.index, record.part)).or_insert_with(|| record.clone());
-        // An empty body means that the record was wiped. Prefer that copy, because the other nodes should have wiped theirs too.
+        // An empty body means that the record was wiped. The wiped copy wins, because a wipe applies to every replica.
         if record.body.is_empty() {
             *known = record;
         }

@@ -9,15 +9,17 @@ use crate::shared::SegmentsSnapshot;
 /// The range of a room's or account's records that is within the limits on age and count.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RecordExtent {
-    /// The `(index, part)` of the newest record that the age limit or the count limit excludes; `None` if they exclude none.
+    /// The `(index, part)` of the newest record outside the age limit or the count limit. `None` if all records are within both
+    /// limits.
     pub after: Option<(u64, u32)>,
     /// How many records are within the age and count limits; `None` if missing or damaged segments make that uncertain.
     pub count: Option<u64>,
 }
 
 impl ArchiveReader {
-    /// Finds the newest `max` records of the room or account `owner` that are dated `start_ms` or later. The search assumes
-    /// ascending timestamps, but tolerates segments that a wrong clock dated after `now_ms`.
+    /// Finds the newest `max` records of `owner`, a room or an account. Records from before `start_ms` are excluded.
+    ///
+    /// The search assumes ascending timestamps. It tolerates segments dated after `now_ms`, which a wrong clock can produce.
     pub fn extent(&self, owner: u64, (start_ms, now_ms): (u64, u64), max: u64) -> Result<RecordExtent, Damage> {
         let is_whole = self.missing().is_none();
         let extent = self.read(|view| extent(view, owner, (start_ms, now_ms), max))?;

@@ -75,8 +75,8 @@ impl Archive {
         Ok(firsts)
     }
 
-    /// Opens the last segment for appending, even if it was already closed. The writer still closes it after the same record as
-    /// the other replicas do.
+    /// Opens the last segment for appending, even if it was already closed. This is safe: the writer will close it again, at the
+    /// same record as the other replicas.
     ///
     /// If a crash left the segment without a record, removes the segment and returns `None`.
     fn load_last(&self, first: u64) -> io::Result<Option<(Tail, Position)>> {
@@ -88,8 +88,8 @@ impl Archive {
         let damage = read.err().map(Damage::lasting).transpose()?;
         let index = if bytes < synced_bytes {
             let damage = damage.unwrap_or_else(|| Damage::new(&path, bytes, "the file is truncated before its last record"));
-            // Synced records were lost. Append after the place where they ended, so that offsets stay equal on all replicas.
-            // Another replica will supply an intact copy of the segment.
+            // The file has lost records that were already synced. Continue at its former length, so that offsets stay equal on
+            // all replicas. Another replica will supply an intact copy of the segment.
             (bytes, last) = (synced_bytes, synced_last);
             if !path.exists() {
                 File::create(&path)?;
@@ -110,7 +110,8 @@ impl Archive {
         Ok(Some((Tail { segment, file, bytes, day }, last)))
     }
 
-    /// For the segment that starts at log index `first`: how many bytes are known to be synced, and the last synced record.
+    /// Returns how many bytes of a segment are known to be synced, and the position of its last synced record. `first` is the log
+    /// index at which the segment starts.
     fn synced_of(&self, first: u64) -> (u64, Position) {
         let (open, bytes) = self.synced.open;
         let marked = self.synced.last.filter(|_| open == first).map_or((0, (0, 0)), |last| (bytes, last));
@@ -136,8 +137,8 @@ impl Archive {
             Ok(length) => Ok(length),
             Err(error) => Err(Damage::lasting(error)?),
         };
-        // Calling `owners()` verifies the index's table of rooms and accounts. That costs little, because `SegmentsSnapshot`
-        // reads the same table anyway to count records.
+        // `owners()` is called only to verify the index's table of rooms and accounts. This costs little, because
+        // `SegmentsSnapshot` reads that table anyway.
         if let Ok(stored) = Stored::open(&index_path).and_then(|stored| stored.owners().map(|_| stored)) {
             let bytes = stored.summary.bytes;
             let damage = match &length {

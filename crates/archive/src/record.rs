@@ -25,7 +25,7 @@ pub const WIPED: [u8; 4] = *b"gone";
 /// The offset of the `wiped` field in the header.
 pub const WIPED_AT: u64 = 4;
 
-/// The bytes of a record's header from this offset on are equal on all replicas. Wiping the body does not change them.
+/// The offset of the part of a record's header that a wipe does not change. That part is equal on all replicas.
 const LASTING_AT: usize = 8;
 
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -32,7 +32,8 @@ pub struct EncodedFrame {
     pub direct: Vec<Direct>,
     /// The home's answers to the requests of sessions.
     pub answers: Vec<Answer>,
-    /// The incarnation whose seats are all removed by this frame's entry, because its edge is astray.
+    /// Set if this frame's entry removes all seats of one node incarnation. The home does that when the node's edge has
+    /// permanently missed frames.
     pub unseated: Option<Incarnation>,
 }
 
@@ -50,8 +51,9 @@ impl SharedFrame {
         Arc::new(SharedFrame { encoded, bytes: OnceLock::new() })
     }
 
-    /// The frame for `node`, without the stanzas that are addressed to single sessions on other nodes. Such stanzas can be large,
-    /// like the history sent on a join. In a slow edge's queue they would hold memory that no limit counts.
+    /// Returns this frame as `node` needs it: stanzas for single sessions on other nodes are removed. Such stanzas can be large,
+    /// like the history sent on a join. Otherwise they would occupy memory in a slow edge's queue, without counting against any
+    /// limit.
     pub fn narrowed_to(self: &Arc<Self>, node: u32) -> Arc<SharedFrame> {
         let is_foreign = |part: &RoomEvent| matches!(part, RoomEvent::Send { only: Some(only), .. } if *only != node);
         let EncodedFrame { index, time, sections, direct, answers, unseated } = &self.encoded;
@@ -147,8 +149,8 @@ impl EncodedFrame {
         }
     }
 
-    /// Whether this frame is logged and holds a private message or a direct stanza between users. The edge acknowledges such a
-    /// frame at once: if the edge's node crashes, the home bounces the unacknowledged stanzas as undelivered.
+    /// Whether this frame is logged and holds a private message or a direct stanza between users. If an edge's node crashes, the
+    /// home bounces all such stanzas that the edge has not acknowledged. So the edge acknowledges these frames at once.
     pub fn is_for_one(&self) -> bool {
         let whisper = |part: &RoomEvent| matches!(part, RoomEvent::Send { to: Audience::Occupant(_), views: Views::Same(stanza), .. } if stanza.name == StanzaName::Message);
         self.index.is_some() && (!self.direct.is_empty() || self.sections.iter().any(|(_, parts)| parts.iter().any(whisper)))

@@ -31,7 +31,7 @@ impl Room {
 }
 
 impl Context {
-    /// The context for a request that the service itself sends on behalf of an operator. In this context, the sender has owner
+    /// The context for an operator's request, which has the service itself as its sender. This context gives the sender owner
     /// rights in every room, even if `admins_own_rooms` is off.
     pub(crate) fn of_the_service(&self, request: &RoomRequest) -> Context {
         let mut service = Service::clone(&self.service);

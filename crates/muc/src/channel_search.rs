@@ -148,8 +148,8 @@ pub(crate) fn item(room: &Listing) -> Element {
         .with_children((!lang.is_empty()).then(|| text("language", lang)))
         .with_child(text("nusers", &occupants.to_string()))
         .with_child(text("service-type", MUC))
-        // For a closed room, omit `<is-open/>` instead of sending `false`. Some clients ignore its text and take its presence as
-        // true, as the XEP's example suggests.
+        // For a closed room, omit `<is-open/>` instead of sending `false`. Some clients treat the element as true whatever its
+        // text, as the XEP's example suggests.
         .with_children(open.then(|| text("is-open", "true")))
         .with_child(text("anonymity-mode", if *non_anonymous { NOT_ANONYMOUS } else { SEMI_ANONYMOUS }))
 }

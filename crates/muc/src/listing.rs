@@ -106,8 +106,10 @@ const PAGE_ROOMS_MAX: usize = 100;
 /// because any shard could hold all preceding rooms. Paging with `after` or `before` has no such cost.
 const INDEX_MAX: usize = 2000;
 
-/// A page of the room list is merged from all shards. Each shard is first asked for its average share of the page's rooms, plus a
-/// margin of this many standard deviations. With 16 shards, only about 0.3% of pages then need more rooms from some shard.
+/// The margin, in standard deviations, on the number of rooms requested from each shard.
+///
+/// A page of the room list is merged from all shards. Each shard first supplies its average share of the page, plus this margin.
+/// With 16 shards, only about 0.3% of pages then need a second request.
 const SHARE_DEVIATIONS: usize = 4;
 
 /// The page of rooms that a client asks for.
@@ -145,10 +147,10 @@ impl RoomQuery {
         RoomPage { index: range.start, count: found.len(), rooms: found[range].to_vec() }
     }
 
-    /// The query to send to each shard. Its result includes every room of that shard that could be on the merged page.
+    /// The query to send to each shard. It asks for all of the shard's rooms that could end up on the merged page.
     pub fn of_one_shard(&self) -> RoomQuery {
         let page = match self.page.place {
-            // Start at index 0, because the number of this shard's rooms that precede the page is not known yet.
+            // We do not know yet how many of this shard's rooms come before the page, so start at index 0.
             PageAnchor::Index(index) => PageRequest { place: PageAnchor::Index(0), max: index.saturating_add(self.page.max) },
             PageAnchor::After(_) | PageAnchor::Before(_) | PageAnchor::Last => self.page.clone(),
         };
@@ -164,12 +166,13 @@ impl RoomQuery {
         query
     }
 
-    /// Whether the merged page `joined` is complete. It is not if the shards' `pages` may lack a room that belongs on it.
+    /// Whether the merged page `joined` is certainly complete. False if a shard may have a room that belongs on it but is missing
+    /// from `pages`.
     pub fn has_enough(&self, pages: &[RoomPage], joined: &RoomPage) -> bool {
         let is_forwards = matches!(self.page.place, PageAnchor::Index(_) | PageAnchor::After(_));
         let is_full = joined.rooms.len() == self.page.max;
-        // A shard has returned enough if it has no more rooms, if its rooms reach the far end of a full merged page, or if it
-        // returned as many rooms as one shard can contribute.
+        // A shard has returned enough rooms in three cases. It has no more rooms. Or the merged page is full, and the shard's
+        // remaining rooms would fall outside it. Or the shard has returned the most that one shard can contribute.
         pages.iter().all(|page| {
             let (has_more, ends) = match is_forwards {
                 true => (page.index + page.rooms.len() < page.count, joined.rooms.last().zip(page.rooms.last())),

@@ -74,8 +74,9 @@ impl Occupant {
         occupant
     }
 
-    /// A copy of this occupant in which `seat` replaces the seat of the session `replaced`. `seats` is ordered by the last
-    /// presence change, so the new seat goes last only if its presence differs from the old seat's.
+    /// Returns a copy of this occupant, with `seat` instead of the old seat of the full JID `replaced`. Seats are ordered by
+    /// their last presence change. So the new seat goes last if its presence differs, and otherwise takes the old seat's
+    /// position.
     pub fn with_return(&self, replaced: &FullJid, seat: Seat) -> Occupant {
         let mut occupant = self.clone();
         occupant.seats.retain(|other| other.session.jid == *replaced || other.session.jid != seat.session.jid);

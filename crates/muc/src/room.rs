@@ -37,8 +37,8 @@ pub struct Room {
     pub(crate) generations: Generations,
 }
 
-/// The generation of each bare JID whose account was ever deleted. It distinguishes accounts that had the same name. A JID that
-/// is not in the map has generation 0.
+/// Maps a bare JID to its current generation, which distinguishes accounts of the same name. A JID enters the map when its
+/// account is first deleted. All other JIDs have generation 0.
 pub type Generations = RedBlackTreeMapSync<BareJid, u64>;
 
 /// What the caller must do for a request that the room has accepted.
@@ -118,8 +118,8 @@ impl Room {
         self.existing.is_none()
     }
 
-    /// Checks a request against all rules except the rate limits, which the home enforces for all its rooms. The home calls this
-    /// once per request, on a room to which all earlier changes are applied.
+    /// Checks a request against all rules except the rate limits, which the home enforces itself. The home calls this once per
+    /// request. All earlier changes must already be applied to the room.
     pub fn decide(&self, request: &RoomRequest, context: &Context) -> Result<Outcome, Refusal> {
         if self.is_superseded(request) {
             return Ok(Outcome::Nothing);
@@ -201,8 +201,8 @@ impl Room {
 
     /// Applies a change. This is deterministic and checks no rules. Send the effects in the order in which they are returned.
     pub fn apply(&mut self, entry: &Entry) -> Vec<Effect> {
-        // Keep the old state, to version the changes of presences and affiliations. Skip that for messages, which are most
-        // entries and change neither.
+        // Keep the old state, because versioning needs it to see how presences and affiliations have changed. Skip the copy for
+        // messages: they are frequent, and change neither list.
         let is_talk = matches!(entry.change, Change::Message(_) | Change::Private(_));
         let before = self.existing.as_ref().filter(|existing| !is_talk && existing.versions.is_some()).cloned();
         self.existing.iter_mut().for_each(|existing| existing.index.changed = Default::default());
@@ -312,7 +312,7 @@ impl Room {
         }
     }
 
-    /// The room's state, if `session` may know that the room exists. A locked room appears not to exist to everyone but its
+    /// The room's state, if `session` is allowed to know that the room exists. A locked room is hidden from everyone but its
     /// owners (§10.1.1).
     pub(crate) fn visible_to(&self, session: &Session, context: &Context) -> Result<&Existing, Refusal> {
         let existing = self.existing.as_deref().ok_or_else(|| Refusal::no_room("§6.4: there is no such room"))?;
@@ -335,10 +335,10 @@ impl Room {
         self.occupant_of(session).map(|(_, occupant)| &occupant.nick)
     }
 
-    /// Whether a newer session with the same full JID has a seat in the room, which makes the request stale.
+    /// Whether the request is stale, because a newer session with the same full JID has a seat in the room.
     ///
-    /// A higher session id normally means a newer session. But ids derive from each node's clock, so ids from different nodes can
-    /// be out of order. Therefore a seat is ignored if it is detached and its attachment differs from the request's.
+    /// A higher session id normally means a newer session. But each node derives ids from its own clock, so ids from different
+    /// nodes can be out of order. Therefore a detached seat counts only if it has the same attachment as the request.
     fn is_superseded(&self, request: &RoomRequest) -> bool {
         let session = &request.session;
         let existing = self.existing.as_deref();

@@ -15,16 +15,16 @@ use crate::letter::LETTERS_MAX;
 use crate::request::Service;
 use crate::room::{Existing, Outcome, Room};
 
-/// The bytes of XML that count as one unit against a rate limit. One short message fits, including the metadata that clients add,
-/// such as ids and receipt requests.
+/// The bytes of XML that count as one unit against a rate limit. One unit covers a short message with its usual metadata, such as
+/// ids and receipt requests.
 const SHORT_BYTES_MAX: usize = 1024;
 
 /// The maximum cost of one message, in units of `SHORT_BYTES_MAX`. All occupants share the room's rate limit, so one long message
 /// must not block them for long.
 const LINES_MAX: usize = 10;
 
-/// The rate limits for presences and for messages without text (such as chat markers), as a multiple of the limit for text
-/// messages. Every reader sends such stanzas, so they outnumber the text messages in a busy room.
+/// Presences and messages without text, such as chat markers, get this multiple of the rate limit for text messages. Even
+/// occupants who only read send such stanzas, so a busy room has more of them.
 const SIGNALS_PER_LINE: u64 = 4;
 
 /// The rate limit for declined invitations is the limit for messages divided by this number. It is low because declines are rare,
@@ -41,8 +41,8 @@ enum Budget {
     /// Archive lookups for a message that a user wants to retract. A lookup counts even if the room then refuses the retraction.
     Lookups,
     Declines,
-    /// Invitations to the room. Affiliated users have a separate budget, which other users cannot exhaust. They are not exempt:
-    /// any user could create a room and, as its owner, flood the queue of letters that all rooms on the node share.
+    /// Invitations to the room. Affiliated users have a separate budget, which other users cannot exhaust. Even owners need a
+    /// limit, because any user can create a room. An owner could otherwise flood the node's letter queue, which all rooms share.
     Invitations {
         of_affiliates: bool,
     },
@@ -54,8 +54,8 @@ enum Budget {
 }
 
 impl Budget {
-    /// Returns this budget's limit per second, and a description of what it counts, for error messages. `lines` is the room's
-    /// limit of messages per second.
+    /// Returns this budget's limit per second, and the name that error messages use for the counted stanzas. `lines` is the
+    /// room's limit of messages per second.
     fn rate(self, lines: u64) -> (u64, &'static str) {
         match self {
             Budget::Talk => (lines, "messages"),
@@ -78,8 +78,8 @@ impl Budget {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Cost {
     budget: Budget,
-    /// The amount to charge. For invitations and mentions, this is their number. For messages and presences, it is their size in
-    /// units of `SHORT_BYTES_MAX`.
+    /// The amount to charge. Each invitation or mention costs one unit. A message or presence costs one unit per
+    /// `SHORT_BYTES_MAX` bytes.
     units: u64,
 }
 
@@ -96,10 +96,11 @@ impl Cost {
 }
 
 impl Room {
-    /// The two rate-limit costs of a stanza: one for the stanza itself, and one for the letters that it causes.
+    /// Returns what a stanza costs against the room's rate limits. The first cost is for the stanza itself, and the second for
+    /// the letters that it causes. `None` means no cost.
     ///
-    /// Members, admins and owners are exempt from the first cost, because the per-session rate limit is enough for them. A
-    /// membership that was granted to the sender's whole domain does not exempt the sender.
+    /// Members, admins and owners do not pay the first cost, because the per-session rate limit is enough for them. A sender who
+    /// is a member only through its domain does pay.
     pub fn costs(&self, outcome: &Outcome, stanza: &Stanza, sender: &BareJid, service: &Service) -> [Option<Cost>; 2] {
         let Some(existing) = self.existing.as_deref() else { return [None, None] };
         let needed = if existing.affiliates.contains_key(sender) { Affiliation::Member } else { Affiliation::Admin };
@@ -127,8 +128,8 @@ fn own_cost(room: &Room, outcome: &Outcome, stanza: &Stanza) -> Option<Cost> {
         Outcome::Log(Change::Message(said) | Change::Subject { said, .. }) => Some(Cost::of(message, &said.content)),
         Outcome::LookUp(_) => Some(Cost { budget: Budget::Lookups, units: 1 }),
         Outcome::Log(Change::Private(private)) => Some(Cost::of(message, &private.content)),
-        // A message that declines an invitation is charged even if the room does not deliver it. Otherwise an outsider could tell
-        // from the rate limit whether the addressee is in the room.
+        // Charge a declined invitation even if the room does not deliver the decline. Otherwise the rate limit would reveal to an
+        // outsider whether the addressee is in the room.
         Outcome::Send(_) | Outcome::Nothing => {
             non_groupchat::said(message, "decline").next().map(|_| Cost { budget: Budget::Declines, units: 1 })
         }
@@ -144,8 +145,8 @@ fn letters(existing: &Existing, outcome: &Outcome, stanza: &Stanza, of_affiliate
         (Outcome::Log(Change::Message(_) | Change::Subject { .. }), Stanza::Message(message))
             if existing.config.forward_mentions =>
         {
-            // Every mention counts against the rate limit, even if the room does not forward it. Only mentions of absent accounts
-            // are forwarded, so counting just those would reveal whether an account is in the room.
+            // Charge for every mention, forwarded or not. The room forwards only mentions of absent accounts. If only those were
+            // charged, the rate limit would reveal whether an account is in the room.
             let mentions = message.payloads.iter().filter(|payload| mention::is_mention(payload)).take(LETTERS_MAX);
             Some(Cost { budget: Budget::Mentions { of_affiliates }, units: mentions.count() as u64 })
         }
@@ -188,8 +189,8 @@ impl Levels {
         let Some(unit) = SECOND.checked_div(per_second) else { return Ok(()) };
         let now = now.0.saturating_mul(1000);
         self.sweep(now);
-        // `level` is the time at which the room's bucket will be empty. The upper bound keeps a clock that was set back from
-        // blocking the room for long.
+        // `level` is the time at which the room's bucket will be empty. If the clock was set back, that time may lie far ahead.
+        // Cap it, so that the room is not blocked for long.
         let level = self.levels.get(room).copied().unwrap_or(0).clamp(now, now + SECOND + cost.budget.units_max() * unit);
         let ahead = level - now;
         let refused = ahead > SECOND;
@@ -197,8 +198,8 @@ impl Levels {
         if refused { Err((ahead - SECOND).div_ceil(1000)) } else { Ok(()) }
     }
 
-    /// Removes the empty buckets once there are `sweep_at` buckets, which keeps the amortized cost low. `count` calls this,
-    /// because the crate has no timer.
+    /// Removes the empty buckets, but only when the map has grown to `sweep_at` entries. This keeps the amortized cost low. The
+    /// crate has no timer, so `count` calls this function.
     fn sweep(&mut self, now: u64) {
         if self.levels.len() >= self.sweep_at {
             self.levels.retain(|_, level| *level > now);

@@ -48,7 +48,7 @@ pub struct RoomState {
     /// The ids of the latest messages that operators sent in the room's name, oldest first. A request that repeats one of these
     /// ids is a retry.
     pub announced: QueueSync<CompactString>,
-    /// When the room was last used, accurate to an hour; `None` if it has not been used since the cluster reached feature level 3.
+    /// When the room was last used, accurate to an hour; `None` if no use is recorded. Recording begins at feature level 3.
     pub used: Option<Timestamp>,
     /// The id of the room's archive: the log index of the first archived message. `None` if nothing was archived yet.
     pub archive: Option<u64>,
@@ -177,7 +177,7 @@ pub(crate) struct Existing {
     pub occupant_key: [u8; 32],
     /// The ids of the latest messages that operators sent in the room's name. A request that repeats one of these ids is a retry.
     pub announced: QueueSync<CompactString>,
-    /// When the room was last used, accurate to an hour; `None` if it has not been used since the cluster reached feature level 3.
+    /// When the room was last used, accurate to an hour; `None` if no use is recorded. Recording begins at feature level 3.
     pub used: Option<Timestamp>,
     /// The id of the room's archive: the log index of the first archived message. `None` if nothing was archived yet.
     pub archive: Option<u64>,
@@ -261,9 +261,9 @@ impl Existing {
         if self.locked_until.is_some() {
             return self.is_locked_at(context.now);
         }
-        // A room created at feature level 1 does not store its unlock time, so use the service's current timeout. Raising that
-        // timeout must not lock a room again that is already in use. Only owners can join a locked room, so any other occupant
-        // proves that the room has unlocked.
+        // A room created at feature level 1 does not store its unlock time, so use the service's current timeout. If an operator
+        // raises that timeout, a room in use must stay unlocked. Only owners can join a locked room, so any other occupant proves
+        // that the room has unlocked.
         let is_young = |since: Timestamp| since > context.now.minus(context.service.lock_milliseconds);
         let is_owner = |occupant: &Arc<Occupant>| self.authority(&occupant.jid, &context.service) == Affiliation::Owner;
         let owners_only = || self.occupants.values().all(is_owner);

@@ -51,8 +51,8 @@ pub(crate) fn system_offset() -> i64 {
     system_ms() - monotonic_ms()
 }
 
-/// Sets the time that the node has chosen from its peers' clocks, as an offset from the monotonic clock. [`wall_clock`] returns
-/// that time whenever the system clock disagrees.
+/// Stores the time chosen from the peers' clocks, as an offset from the monotonic clock. If the system clock disagrees with the
+/// chosen time, [`wall_clock`] returns the chosen time.
 pub(crate) fn choose_offset(offset: i64) {
     CHOSEN_OFFSET.store(offset, Ordering::Relaxed);
 }

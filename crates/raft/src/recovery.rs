@@ -1,4 +1,5 @@
-//! Fetches a group's state from a peer after this replica has lost its own. Replay is impossible: the log's start is purged.
+//! Fetches a group's state from a peer after this replica has lost its own. The replica cannot rebuild the state from its log,
+//! because the oldest entries are purged.
 
 use std::path::Path;
 use std::time::Duration;
@@ -11,11 +12,11 @@ use crate::state::{Incoming, SnapshotFile};
 use crate::transport::Transport;
 use crate::{GroupId, NodeId, wire};
 
-/// When no peer could supply a replica's lost state, the pause before the replica asks all peers again.
+/// The pause before a replica asks all peers again, if none of them could supply a snapshot.
 const ROUND: Duration = Duration::from_millis(500);
 
-/// A replica stops trying to fetch its lost state after this many consecutive rounds in which no peer runs the group. Each round
-/// asks all peers. This gives the peers half a minute to start.
+/// A replica asks all peers for its lost state, in rounds. It gives up if no peer runs the group for this many rounds in a row.
+/// That leaves the peers half a minute to start.
 const STRANGE_ROUNDS_MAX: u32 = 60;
 
 /// The error with which a peer answers if it does not run the group.
@@ -52,7 +53,7 @@ pub(crate) async fn fetch(transport: &Transport, dir: &Path, group: GroupId, at_
     None
 }
 
-/// Fetches a snapshot from `node` that includes the entry `at_least`. If `at_least` is `None`, the snapshot includes every entry
+/// Asks `node` for a snapshot that includes the log entry `at_least`. If `at_least` is `None`, the snapshot includes every entry
 /// acknowledged before this call.
 pub(crate) async fn fetch_from(
     transport: &Transport,

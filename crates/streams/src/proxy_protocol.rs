@@ -19,16 +19,16 @@ const LINE_BYTES_MAX: usize = 107;
 /// The length of the fixed part of a version 2 header, which precedes the addresses.
 const HEAD_BYTES: usize = 16;
 
-/// The maximum length of the addresses and extensions of a version 2 header. Load balancers add names, ids, and at most a
-/// certificate.
+/// The maximum bytes of addresses and extensions in a version 2 header. This is enough for the extensions that load balancers
+/// send: names, ids and perhaps a certificate.
 const REST_BYTES_MAX: usize = 8 * 1024;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum HeaderProgress {
     /// The header is incomplete. The caller can read this many more bytes without reading past the header's end.
     Lacks(usize),
-    /// The header is complete. Holds the client's address; `None` if the load balancer connected on its own behalf, or the client
-    /// is unknown.
+    /// The header is complete and gives this client address. `None` if the client is unknown, or if the load balancer connected
+    /// on its own behalf.
     Client(Option<SocketAddr>),
 }
 

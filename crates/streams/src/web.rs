@@ -1,7 +1,7 @@
-//! Answers the one HTTP request of a connection to the `websocket` listener: the upgrade (RFC 6455 §4.2), or the discovery of the
+//! Answers HTTP requests on the `websocket` listener. A request either upgrades the connection (RFC 6455 §4.2) or asks for the
 //! WebSocket URL (XEP-0156).
 //!
-//! The request has no body, and no second request follows, so a header parser is enough.
+//! A connection sends only one request, which has no body, so a header parser is enough.
 
 use conclave_config::WebSocket;
 use conclave_xmpp::web_socket;
@@ -18,7 +18,8 @@ const FIELDS_MAX: usize = 100;
 
 pub struct Response {
     pub text: String,
-    /// After an upgrade, the offset in the received bytes at which WebSocket frames begin. `None`: close after the response.
+    /// The offset of the first WebSocket frame in the received bytes. `None` if there is no upgrade; the connection then closes
+    /// after the response.
     pub frames_at: Option<usize>,
 }
 

@@ -8,8 +8,8 @@ use crate::stanza::{Stanza, StanzaFault};
 /// A client's stream header. The parser reads it before a standalone stanza, so that the stream's namespaces are in scope.
 const HEADER: &[u8] = b"<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' version='1.0'>";
 
-/// The parser limits for stanzas from other nodes. Every stanza that was accepted from a client must pass, even if serializing it
-/// again made it longer.
+/// The parser limits for stanzas from other nodes. They must admit every stanza that a node has accepted from a client. Such a
+/// stanza may have grown when it was serialized again.
 const LIMITS: ParserLimits = ParserLimits {
     stanza_bytes_max: usize::MAX / 8,
     depth_max: usize::MAX,
@@ -23,8 +23,8 @@ const LIMITS: ParserLimits = ParserLimits {
 pub struct NoStanza(pub String);
 
 impl Stanza {
-    /// Serializes the stanza with this `from` and `to` in place of its own. If normalisation changed `to`, writes the client's
-    /// original spelling.
+    /// Serializes the stanza with the given `from` and `to`. If `to` is the address that the client wrote, the output keeps the
+    /// client's spelling instead of the normalised one.
     pub fn to_text(&self, from: &FullJid, to: &Jid) -> Vec<u8> {
         let written = self.head().to_written.as_deref().filter(|_| self.head().to.as_ref() == Some(to));
         self.relayed(from).for_receiver(written.unwrap_or(to.as_str()))

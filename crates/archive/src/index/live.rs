@@ -13,7 +13,8 @@ use crate::segment_file::{HEADER_BYTES, Scan};
 #[derive(Debug, Clone)]
 pub struct Live {
     pub owners: BTreeMap<u64, Vec<IndexEntry>>,
-    /// The segment's summary, with its `hash` unset. `summary()` takes the hash from `heads`, a digest of the record headers.
+    /// The segment's summary, except for its `hash` field. `summary()` fills that field from `heads`, the running digest of the
+    /// record headers.
     summary: SegmentSummary,
     heads: Sha256,
 }

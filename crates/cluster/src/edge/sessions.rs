@@ -49,11 +49,11 @@ pub trait Sessions {
         self.replaced(session);
     }
 
-    /// Ends the local copy of a session that another node has resumed. `moves` says how often the session has changed nodes. The
-    /// call is ignored unless `moves` exceeds the local count, because the session may have returned to this node.
+    /// Ends the local copy of a session after another node has resumed it. `moves` counts the session's moves between nodes. The
+    /// session may have returned here since, so the call is ignored unless `moves` exceeds the local count.
     fn moved(&self, _session: &Self::Handle, _moves: u32) {}
 
-    /// Queues the stanzas that a session missed while it moved to this node: all that the shard sent it after the session
-    /// snapshot. They replace any stanzas that this edge has already queued for the session.
+    /// Queues the stanzas that a session missed while it moved to this node. `stanzas` holds everything from this shard since the
+    /// session snapshot. It replaces whatever this edge has already queued for the session.
     fn caught_up(&self, _session: &Self::Handle, _stanzas: Vec<Outgoing>) {}
 }

@@ -94,8 +94,8 @@ impl Ahead {
         *last = self.proposed;
         // Accounts may have been deleted since this copy of the room was made, so give it the current account generations.
         room.learn(shard.sessions.generations());
-        // The entry's log index is only a guess, because Raft may insert an entry of its own first. The copy of the room stores
-        // this guess, so proposals and queries must never take an index from the copy.
+        // `index` is only a guess, because Raft may insert an entry of its own first. The speculative copy of the room stores
+        // this guess. So proposals and queries must never take a log index from that copy.
         let index = shard.applied + self.in_flight.len() as u64;
         let change = since_then(room, change);
         room.apply(&Entry { index, time, origin: None, notes_use: true, archives: shard.has_archives, change });
@@ -108,8 +108,8 @@ impl Ahead {
         sessions.apply(change);
     }
 
-    /// Removes the oldest entry in flight, which is now committed. Drops the speculative copies of rooms and sessions that no
-    /// longer differ from the committed state.
+    /// Removes the oldest entry in flight, which is now committed. If a speculative copy of a room or of the sessions now equals
+    /// the committed state, the copy is dropped.
     pub fn land(&mut self) {
         let Some(entry) = self.in_flight.pop_front() else { return };
         self.bytes -= entry.bytes;
@@ -121,8 +121,10 @@ impl Ahead {
     }
 }
 
-/// Adapts a `Change::Expire` to the speculative copy of a room. The change takes effect only if its `since` equals the log index
-/// at which the seat was detached. The copy may have guessed that index wrongly, so this sets `since` to the guess.
+/// Adapts a `Change::Expire` to the speculative copy of a room.
+///
+/// A seat expires only if `since` equals the log index at which the seat was detached. The speculative copy may hold a wrong
+/// guess of that index. So replace `since` with the copy's value.
 fn since_then(room: &Room, change: &Change) -> Change {
     match change {
         Change::Expire { session, .. } => {

@@ -21,8 +21,8 @@ pub struct Reading {
 }
 
 impl Reading {
-    /// Updates the query's archive id from the room's committed state. The id may be stale, because the entry that creates the
-    /// archive may have been uncommitted when the room authorised the query.
+    /// Updates the query's archive id from the room's committed state. When the room authorised the query, the archive's first
+    /// entry may have been uncommitted. The id was then only a guess.
     pub(super) fn of_committed(mut self, shard: &Shard) -> Reading {
         self.query.archive = self.archive_in(shard).unwrap_or(self.query.archive);
         self
@@ -52,7 +52,8 @@ impl Home {
     /// Answers a query with the stanzas read from the archive, or with the read error.
     pub fn was_read(&mut self, reading: Reading, stanzas: Result<Vec<Encoded>, StanzaError>, out: &mut Vec<HomeOutput>) {
         let Reading { query, session, number, at } = reading;
-        // If the query is not in `self.reading`, an earlier activation began it. Drop the result: the edge retries.
+        // If the query is not in `self.reading`, it began in an earlier activation. Drop the result, because the edge will retry
+        // the query.
         if !self.reading.remove(&(session.id, number)) {
             return;
         }

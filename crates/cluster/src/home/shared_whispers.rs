@@ -1,6 +1,7 @@
-//! Private messages that were sent to several sessions of one nick. A session that ends bounces its unread messages, without
-//! knowing whether the other sessions read them. The home forwards a bounce to the sender only once all those sessions have
-//! bounced the message.
+//! Tracks the bounces of private messages that went to several sessions of one nick.
+//!
+//! When a session ends, it bounces its unread messages. Another session of the nick may have read them, though. So the home
+//! forwards a bounce to the sender only after every receiving session has bounced the message.
 //!
 //! This state is not logged, so after a failover the next home forwards every bounce of an earlier message. The text of a bounce
 //! says that the outcome is unknown.
@@ -13,9 +14,9 @@ use conclave_xmpp::{BareJid, Condition, Message, MessageKind, Nick, Stanza, Stan
 
 use crate::delivery::request::Request;
 
-/// The maximum number of private messages whose bounces are tracked (about a megabyte). A bounce can come five minutes late, when
-/// a parked session expires, so the limit suffices for ten messages a second. Above that rate, a sender may get an error for a
-/// message that another session did read.
+/// How many private messages the home tracks for bounces; they take about a megabyte. A parked session may bounce a message five
+/// minutes later, when it expires. So this limit covers about ten messages a second. At higher rates, a sender may get an error
+/// although another session read the message.
 const REMEMBERED_MAX: usize = 4096;
 
 /// The shard's most recent private messages to nicks that several sessions share, oldest first.
@@ -33,7 +34,7 @@ struct Whisper {
 #[derive(Debug)]
 struct Receiver {
     session: u64,
-    /// If this session has bounced the private message: the sequence number of the request that carried the bounce.
+    /// The number of the request by which this session bounced the private message; `None` if it has not bounced the message.
     bounced_by: Option<u64>,
 }
 
@@ -52,13 +53,13 @@ impl SharedWhispers {
         self.0.push_back(Whisper { room: room.jid().clone(), from: private.from.clone(), id, receivers });
     }
 
-    /// If `stanza` bounces a private message, records the bounce. Returns true if the home should drop the error, because another
-    /// receiving session has not bounced that message.
+    /// Records `stanza` if it is the bounce of a private message. Returns true if another session also received that message and
+    /// has not bounced it. The home then drops the bounce.
     pub fn bounces_in_vain(&mut self, room: &BareJid, stanza: &Stanza, request: &Request) -> bool {
         let Some((sender, id)) = bounced(stanza) else { return false };
-        // Several messages may match, because clients may omit or reuse ids. A session's unread messages are its newest, so take
-        // the newest match that it has not bounced yet. A retry of a bounce has the same request number, and matches the same
-        // message again.
+        // Several messages may match, because clients may omit or reuse ids. A session bounces only unread messages, which are
+        // its newest. So take the newest match that the session has not bounced yet. A retried bounce has the same request
+        // number, and matches the same message again.
         let is_open = |receiver: &Receiver| {
             receiver.session == request.session.id && receiver.bounced_by.is_none_or(|number| number == request.number)
         };
@@ -73,8 +74,8 @@ impl SharedWhispers {
     }
 }
 
-/// If `stanza` is the bounce of a private message, returns that message's sender and id. Only `service-unavailable` counts as a
-/// bounce; any other error comes from a client that did receive the message.
+/// If `stanza` is the bounce of a private message, returns the sender and id of the original message. Only `service-unavailable`
+/// counts as a bounce. Any other error means that a client did receive the message.
 fn bounced(stanza: &Stanza) -> Option<(Nick, Option<&str>)> {
     let Stanza::Message(Message { kind: MessageKind::Error, head, payloads }) = stanza else { return None };
     let error = payloads.iter().find(|payload| payload.is("error", ns::CLIENT))?;

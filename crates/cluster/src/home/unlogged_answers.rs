@@ -1,17 +1,17 @@
 //! Remembers which requests the home has answered without a log entry, so that it does not decide them twice.
 //!
-//! An edge that subscribes again retries its unanswered requests. The home may just have refused one of them on the new stream.
-//! If the home decided the retry too, it could commit a request for which the client gets an error.
+//! When an edge subscribes again, it retries its unanswered requests. The home's refusal of such a request may already be on its
+//! way over the new stream. A second decision could then commit the request, although the client gets an error.
 //!
-//! When an edge opens a new stream, the home forgets that edge's requests, because answers on the old stream may be lost.
+//! Answers on an old stream may be lost. So the home forgets an edge's requests when that edge opens a new stream.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-/// How many answered requests the home remembers per edge, to detect retries. That covers a few seconds in a busy shard, which is
-/// enough: an edge retries only right after it subscribes.
+/// How many answered requests the home remembers per edge, to detect retries. An edge retries only right after it subscribes, so
+/// a few seconds of a busy shard's requests are enough.
 const ANSWERS_MAX: usize = 4096;
 
-/// The requests that the home has answered without a log entry, by the node id of their edge.
+/// The requests that the home has answered without a log entry. The key is the node that sent them.
 #[derive(Debug, Default)]
 pub struct UnloggedAnswers(BTreeMap<u32, Edge>);
 
@@ -36,21 +36,21 @@ impl UnloggedAnswers {
         }
     }
 
-    /// Whether the home has answered request `number` of `session` on its current stream to the edge on `node`.
+    /// Whether the home has answered request `number` of `session`. Only answers on the current stream to `node` count.
     pub fn has(&self, node: u32, session: u64, number: u64) -> bool {
         self.0.get(&node).is_some_and(|edge| edge.known.contains(&(session, number)))
     }
 
-    /// Forgets which requests of `session` were answered at `node`. Call this when the session is resumed on `node`: the client
-    /// then resends its unanswered stanzas, and the home must decide them again.
+    /// Forgets which requests of `session` the home has answered through `node`. Call this when the session is resumed on `node`.
+    /// The client then resends its unacknowledged stanzas, and the home must decide them again.
     pub fn forget(&mut self, node: u32, session: u64) {
         if let Some(edge) = self.0.get_mut(&node) {
             edge.known.retain(|(asker, _)| *asker != session);
         }
     }
 
-    /// Forgets which requests of `node` were answered, because its edge has opened a new stream. The answers may have been lost
-    /// with the old stream.
+    /// Forgets which requests of `node` were answered. Call this when its edge opens a new stream, because answers may have been
+    /// lost with the old stream.
     pub fn note_subscription(&mut self, node: u32) {
         self.0.remove(&node);
     }

@@ -15,13 +15,13 @@ const STANZAS: u64 = 1 << 62;
 /// The requests that end a session are numbered from this value upwards.
 pub const ENDING: u64 = 1 << 63;
 
-/// The first number for the requests that the holder itself makes for a session. `moves` is how often the session has moved
-/// between nodes, so each successive holder gets its own range of numbers.
+/// The first request number for a holder's own requests on behalf of a session. `moves` counts the session's moves between nodes,
+/// and gives each holder a separate range of numbers.
 pub fn of_node(moves: u32) -> u64 {
     (u64::from(moves) << 32) % STANZAS + 1
 }
 
-/// The lowest request number that a client's stanza can get, if the client has sent `before` stanzas before it.
+/// The lowest request number that a client's stanza can get. `before` is the number of stanzas that the client sent earlier.
 pub fn floor(before: u64) -> u64 {
     STANZAS + (before << 16)
 }
@@ -38,8 +38,10 @@ pub fn of_stanza(before: u64, stanza: &Stanza) -> u64 {
     floor(before) + u64::from(u16::from_be_bytes([hash[0], hash[1] & !1]))
 }
 
-/// Derives a session id for the request that delivers a letter. Request `number` of `session` caused a list of letters, and
-/// `place` is this letter's index in the list. Every node derives the same id, so the receiver's shard recognises a duplicate.
+/// Derives a session id for the request that delivers a letter. `session` and `number` identify the request that produced the
+/// letter. `place` is the letter's index among that request's letters.
+///
+/// Every node derives the same id, so the receiver's shard recognises a duplicate.
 pub fn of_letter(session: u64, number: u64, place: usize) -> u64 {
     let hash = Sha256::digest([session, number, place as u64].map(u64::to_be_bytes).as_flattened());
     hash.iter().take(8).fold(0, |id, byte| id << 8 | u64::from(*byte))

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 /// What a new node tells others about itself.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Newcomer {
-    /// A random id of this process. If a seed replies with the same id, the node knows that it is that seed itself.
+    /// A random id of this process. The node recognises itself among the seeds when a reply carries this id.
     pub id: Vec<u8>,
     /// The address at which other nodes will reach this node, as `host:port`.
     pub peer: String,
@@ -68,8 +68,8 @@ impl Forming {
         }
     }
 
-    /// The next step if any seed belongs to a cluster, and `None` otherwise. One such seed is enough, even if the others do not
-    /// reply.
+    /// Decides the next step when some seed already belongs to a cluster; `None` if no seed does. One such seed is enough, even
+    /// if the others do not reply.
     fn enter(&self, answers: &BTreeMap<String, SeedReply>) -> Option<FormationStep> {
         let members = answers.iter().filter_map(|(seed, answer)| match answer {
             SeedReply::Member { cluster, domain, service_domain } => Some((seed, cluster, domain, service_domain)),
@@ -113,8 +113,8 @@ impl Forming {
             answers.iter().filter_map(|(seed, answer)| if let SeedReply::New(new) = answer { Some((seed, new)) } else { None })
         };
         new().try_for_each(|(seed, new)| self.check(seed, new))?;
-        // If two seed addresses reach the same node, the node that one of them should reach was never asked. It may already
-        // belong to a cluster, so creating one is not safe.
+        // If two seed addresses reach the same node, one address is wrong, and some seed was never asked. That seed may already
+        // belong to a cluster, so it is not safe to create one.
         if let Some((one, other)) = new().find_map(|(seed, new_one)| {
             new().find(|(other, new)| *other > seed && new.id == new_one.id).map(|(other, _)| (seed, other))
         }) {

@@ -41,8 +41,8 @@ pub enum MembershipStep {
 }
 
 impl GroupView {
-    /// The next step; `None` if the membership is right, or if the leader must wait for a node. A node is removed only once its
-    /// replacement has caught up, and only if the leader still reaches a majority without it.
+    /// The next membership change. `None` if no change is needed, or if the leader must wait for a node. A node is removed only
+    /// after its replacement has caught up. The leader must also reach a majority of the remaining voters.
     pub fn next_step(&self) -> Option<MembershipStep> {
         self.wanted_step().filter(|step| self.majority_is_reached(*step))
     }
@@ -89,14 +89,14 @@ impl GroupView {
     }
 }
 
-/// The learners that are to be removed from the group, each with the time when the leader first noticed that (monotonic). They
-/// keep replicating for a while, so that they learn of their removal.
+/// The learners that the leader is going to remove. They keep replicating for a while, so that they learn of their removal. The
+/// value is the monotonic time at which the leader first found the learner unwanted.
 #[derive(Debug, Default)]
 pub struct Leaving(BTreeMap<u32, Duration>);
 
 impl Leaving {
-    /// Delays the removal of each unwanted learner by `linger`, so that it can learn of its removal. For that time, the learner
-    /// is added to `view.wanted_learners`, provided that the leader can reach it.
+    /// Delays the removal of each unwanted learner by `linger`, so that the learner hears of its removal. During the delay, a
+    /// reachable learner is added to `view.wanted_learners`.
     pub fn linger(&mut self, view: &mut GroupView, now: Duration, linger: Duration) {
         let unwanted = |node: &u32| {
             view.learners.contains(node) && !view.wanted_learners.contains(node) && !view.wanted_voters.contains(node)

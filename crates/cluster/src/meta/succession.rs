@@ -6,14 +6,16 @@ use super::{Meta, NodeEntry, NodeState};
 const SINCE_LEVEL: u32 = 3;
 
 impl Meta {
-    /// Finds a node that has been replaced and should be removed: it is down, and its successor runs at its address. The
-    /// successor must name it in `succeeds`, so two nodes that merely swapped addresses do not count.
+    /// Finds a node that a new node has replaced, so that meta can remove it. The old node must be down, and the new node must
+    /// run at the same address. The new node must also name the old one in `succeeds`, so a mere swap of addresses does not
+    /// count.
     pub fn succeeded(&self) -> Option<u32> {
         let successors = self.nodes.values().filter(|entry| entry.lives && entry.state == NodeState::Member);
         successors.filter_map(|entry| entry.succeeds.filter(|node| self.is_absent_at(*node, &entry.peer))).min()
     }
 
-    /// The newest node of the cluster that is down and had the address `peer`. Always `None` below feature level `SINCE_LEVEL`.
+    /// Finds a node that is down and had the address `peer`; the newest one if there are several. Always `None` below feature
+    /// level `SINCE_LEVEL`.
     pub(super) fn absent_at(&self, peer: &str) -> Option<u32> {
         let mut nodes = self.nodes.keys().rev().filter(|_| self.feature_level() >= SINCE_LEVEL);
         nodes.find(|node| self.is_absent_at(**node, peer)).copied()

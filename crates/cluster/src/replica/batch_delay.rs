@@ -1,16 +1,16 @@
-//! Batches the entries of a busy shard, because replicating and delivering fifty entries together costs little more than one.
+//! Batches the entries of a busy shard. Fifty entries in one batch cost little more to replicate and deliver than a single entry.
 //!
 //! The home delays a batch briefly, until the batch reaches its expected size. That size is the peak number of entries in flight
-//! during the previous batch, so a quiet shard never waits.
+//! during the previous batch. A quiet shard therefore never waits.
 
-/// The home waits one millisecond for every `ENTRIES_PER_MS` entries that it expects in a batch, up to `WAIT_MS_MAX`. So a batch
-/// fills in time only if the shard gets at least 2000 entries a second.
+/// The assumed arrival rate of entries: 2000 a second. The home waits as long as a batch would take to fill at this rate, but at
+/// most `WAIT_MS_MAX`.
 const ENTRIES_PER_MS: usize = 2;
 
 /// The maximum delay of a batch, in milliseconds. Users do not notice so short a delay in a conversation.
 const WAIT_MS_MAX: u64 = 20;
 
-/// The batch of entries that a home has proposed, but that are not yet submitted to the log.
+/// A batch of proposed entries that wait to be submitted to the log.
 #[derive(Debug, Default)]
 pub struct BatchDelay {
     waiting: usize,

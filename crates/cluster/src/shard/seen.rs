@@ -19,7 +19,8 @@ impl Shard {
         self.directory.page(query)
     }
 
-    /// Describes the room `one`, or all rooms if `None`, for administrators. Uses the time of the newest log entry.
+    /// Describes the room `one` for administrators, or all rooms if `one` is `None`. Takes the time of the newest log entry as
+    /// the current time.
     pub fn room_lines(&self, one: Option<&BareJid>) -> Vec<RoomLine> {
         self.room_lines_at(one, self.time)
     }

@@ -131,8 +131,8 @@ pub(crate) fn info(existing: &Existing) -> Option<Field> {
 
 /// XEP-0153 §4.1: adds an empty `vcard-temp:x:update` element to a presence that lacks one.
 ///
-/// Adds nothing below feature level 4, where the next home may run a version that never adds the element. On a rejoin, that home
-/// would see the element only in the stored presence, and conclude that the presence has changed.
+/// Adds nothing below feature level 4, because the next home may run an older version that never adds the element. On a rejoin,
+/// that home would compare the new presence with the stored one, and wrongly find a change.
 pub(crate) fn with_update(content: Fragment, stanza: &Presence, context: &Context) -> Fragment {
     if context.service.feature_level < SINCE || stanza.payloads.iter().any(|payload| payload.is("x", ns::VCARD_UPDATE)) {
         return content;

@@ -12,8 +12,8 @@ use crate::request::RoomRequest;
 use crate::role::Role;
 use crate::room::{Outcome, Room, addressed_nick};
 
-/// Answers a presence probe with the occupant's presence, if the sender may see it. Otherwise a reserved nick gets an unavailable
-/// presence as the answer, and any other nick gets no answer.
+/// Answers a presence probe to a nick. If the sender may see an occupant with that nick, the answer is the occupant's presence.
+/// Otherwise the answer is an unavailable presence if the nick is reserved. Any other probe is ignored.
 pub(crate) fn decide(room: &Room, stanza: &Presence, request: &RoomRequest) -> Result<Outcome, Refusal> {
     let (existing, asker) = room.must_be_occupant(&request.session)?;
     let Some(nick) = addressed_nick(stanza.head.to.as_ref())? else { return Ok(Outcome::Nothing) };

@@ -17,8 +17,8 @@ const VAR: &str = "muc#roomconfig_slow_mode_duration";
 /// The longest slow-mode wait that a room can set: one day. A room that needs more should be moderated instead.
 const SECONDS_MAX: u32 = 86_400;
 
-/// The maximum number of senders whose slow-mode wait a room tracks. It equals the default occupant limit. Beyond it, the room
-/// forgets the earliest sender, who can then send again without waiting.
+/// How many senders a room tracks for slow mode. This equals the default occupant limit. If there are more, the room forgets the
+/// earliest sender, who can then send again at once.
 const SPEAKERS_MAX: usize = 1000;
 
 pub(crate) const FIELD: ConfigField = ConfigField {
@@ -43,8 +43,8 @@ pub struct SlowedSender {
     pub spoke: ClockTime,
 }
 
-/// Refuses a message if the sender's slow-mode wait is not over. Otherwise returns the start time of the next wait, or `None` if
-/// slow mode does not apply. It applies only to messages with a body.
+/// Refuses a message if slow mode still makes its sender wait. Otherwise returns the current time, at which the next wait begins.
+/// Returns `None` if slow mode is off, the message has no body, or the sender is an admin or owner.
 pub(crate) fn check(
     existing: &Existing,
     occupant: &Occupant,

@@ -117,7 +117,8 @@ fn approve(
     Ok(Outcome::Log(Change::Moderate(admin::decide_items(room, &asker, actor, &items.iter().collect::<Vec<_>>())?)))
 }
 
-/// The occupants that an approval form names. The JID takes precedence over the nick, which another user may hold by now.
+/// Finds the occupants named in a voice approval form. The JID takes precedence over the nick, because another user may have
+/// taken the nick since the request.
 fn who_asked<'a>(existing: &'a Existing, form: &DataForm) -> Result<Vec<&'a Occupant>, Refusal> {
     let nick = form.get(NICK_VAR)?.map(Field::value).transpose()?;
     let occupants = match form.get(JID_VAR)?.map(Field::value).transpose()?.filter(|jid| !jid.is_empty()) {
@@ -136,8 +137,8 @@ fn who_asked<'a>(existing: &'a Existing, form: &DataForm) -> Result<Vec<&'a Occu
     Ok(occupants)
 }
 
-/// The occupants of an account that a voice approval applies to. The visitor may have reconnected or changed its nick since it
-/// asked. So this matches by full JID first, then by nick, and falls back to all occupants of the account.
+/// Selects which of an account's occupants get voice when a moderator approves a request. The visitor may have reconnected or
+/// changed its nick since the request. So look for its full JID, then for its nick. If neither matches, select them all.
 fn of_account<'a>(existing: &'a Existing, jid: &Jid, nick: Option<&Nick>) -> Vec<&'a Occupant> {
     let account = jid.to_bare();
     let all: Vec<&Occupant> = existing.occupants.values().map(Arc::as_ref).filter(|occupant| occupant.jid == account).collect();

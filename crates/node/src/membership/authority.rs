@@ -51,8 +51,8 @@ impl Authority {
     }
 }
 
-/// The parameters of the CA certificate. No version may change them: new node certificates take their issuer from these
-/// parameters, and it must match the cluster's existing CA certificate.
+/// The parameters of the CA certificate. They must never change, because they supply the issuer of each new node certificate.
+/// That issuer must match the cluster's existing CA certificate.
 fn authority_params(cluster: &str) -> CertificateParams {
     let mut params = CertificateParams::default();
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));

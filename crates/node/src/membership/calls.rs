@@ -83,8 +83,8 @@ impl wire::meta_server::Meta for Service {
         let Some(group) = group.filter(|group| matches!(group.leader().now(), Leader::Us(_))) else {
             return Ok(Response::new(wire::MembersReply::default()));
         };
-        // The member list may include uncommitted changes, which the next leader could undo. So report `leads` only after a
-        // barrier, which proves that a majority follows this leader and has its whole log.
+        // The member list may include uncommitted changes, which the next leader could undo. So set `leads` only after a barrier.
+        // The barrier proves that a majority follows this leader and has its whole log.
         let leads = group.read_barrier().await.is_ok();
         let status = group.status();
         let nodes = status.voters.iter().chain(&status.learners).map(|node| node.0).collect();

@@ -8,7 +8,8 @@ use conclave_cluster::wire::meta as codec;
 use conclave_raft::{Applied, KeyChange, Pair, Step};
 use tokio::sync::watch;
 
-/// The values that the task publishes. `applied` is the number of log entries that `meta` reflects. `meta` is published first.
+/// The values that the task publishes. `applied` counts the log entries applied to `meta`. The task updates `meta` first, so
+/// `applied` is never ahead of it.
 #[derive(Default)]
 pub(super) struct Published {
     pub meta: watch::Sender<Arc<Meta>>,

@@ -60,8 +60,8 @@ pub struct EdgeContext {
     pub me: watch::Receiver<Incarnation>,
     pub meta: watch::Receiver<Arc<Meta>>,
     pub homes: Arc<Homes>,
-    /// The shards from which this node has permanently missed frames. A missed frame may have said that a session was replaced,
-    /// so the node must bind the sessions of these shards' accounts again.
+    /// The shards from which this node has permanently missed frames. A missed frame may have reported that a session was
+    /// replaced. So the node must bind a session again if its account is in one of these shards.
     pub missed: watch::Sender<BTreeSet<u16>>,
     /// The queue of the bounce task, for stanzas that a session could not accept.
     pub bounces: mpsc::Sender<Bounce>,
@@ -129,8 +129,8 @@ impl EdgeTask {
             let next = self.driver.deadline();
             if next != deadline {
                 deadline = next;
-                // Without a deadline, the timer is not polled, so leave it as it is. The deadline may vanish after every answered
-                // request, and resetting the timer each time would wake a thread.
+                // Without a deadline, the timer is not polled, so it need not be reset. A reset wakes a thread, and could
+                // otherwise happen after every answered request.
                 if let Some(at) = deadline {
                     alarm.as_mut().reset(ticks::at(at));
                 }
@@ -138,7 +138,8 @@ impl EdgeTask {
         }
     }
 
-    /// Runs `step`. The resulting stanzas, the answers and the edge's new log position all go into the same batch of the journal.
+    /// Runs `step`, and ensures that all its results go into one journal batch. The results are stanzas, answers and the edge's
+    /// new log position.
     fn at_one_moment(&mut self, journal: &JournalWriter, step: impl FnOnce(&mut EdgeTask)) {
         let _moment = journal.moment();
         self.driver.sessions.time = ticks::wall_clock();
@@ -251,8 +252,8 @@ impl Streams {
         self.0.push((link, Stream::Opening(opening)));
     }
 
-    /// Sends the message `word` on the stream with the id `link`. A stream that is still opening would drop the message, but the
-    /// edge sends only on streams on which it has already received something.
+    /// Sends the message `word` on the stream with the id `link`. The stream cannot still be opening, because the edge sends only
+    /// after it has received something there.
     fn say(&self, link: u64, word: ToHome) {
         if let Some((_, Stream::Open(subscribing))) = self.0.iter().find(|(open, _)| *open == link) {
             subscribing.say(word);

@@ -32,14 +32,14 @@ use crate::shards::home_terms::HomeTerms;
 use crate::telemetry::metrics::Metrics;
 use crate::vital;
 
-/// How long the node waits for a shard to answer one of the node's own queries, such as for a list of rooms.
+/// Timeout for a query that the node itself sends to a shard, for example to list rooms.
 const LIST_MAX: Duration = Duration::from_secs(5);
 
 /// The first feature level at which a home can return one page of its rooms instead of all.
 const PAGES_SINCE: u32 = 4;
 
-/// A stopping node does not wait for a shard that has had no home for this long. A mere leadership transfer would have finished
-/// by then.
+/// If a shard has had no home for longer than this, a stopping node does not wait for it. An ordinary leadership transfer takes
+/// less time.
 const HOMELESS_MAX: Duration = Duration::from_secs(2);
 
 /// Receives a home's decision about a request, or `None` if the outcome is unknown.
@@ -174,9 +174,8 @@ impl Hub {
 
     /// Asks the homes to detach all sessions of this node. Call this before ending the client streams.
     ///
-    /// Returns the shards that have not committed the detachment within `limit`. A shard that has had no home for `HOMELESS_MAX`
-    /// is asked too, but is returned without waiting. Shards that are not returned have answered all earlier requests of the
-    /// sessions.
+    /// Returns the shards that failed to commit the detachment within `limit`. All other shards have answered the sessions'
+    /// earlier requests. If a shard has had no home for `HOMELESS_MAX`, it gets the request but counts as failed at once.
     pub async fn detach_all(&self, limit: Duration) -> Vec<u16> {
         let homeless = self.homes.missing_for(HOMELESS_MAX);
         let (mut failed, at_home): (Vec<u16>, Vec<u16>) = self.shards().partition(|shard| homeless.contains(shard));
@@ -191,8 +190,7 @@ impl Hub {
         0..self.map.shards()
     }
 
-    /// Tells this node's sessions in the rooms of `shards` that the service is shutting down. Returns when the notice is queued
-    /// for each of those sessions.
+    /// Sends a shutdown notice to this node's sessions that are in rooms of `shards`. Returns when all notices are queued.
     pub async fn end_service(&self, shards: impl IntoIterator<Item = u16>) {
         let tell = |shard: u16| {
             let (told, is_told) = oneshot::channel();
@@ -283,8 +281,8 @@ impl Hub {
         answer
     }
 
-    /// The rooms that match, sorted by JID. The error lists the shards that are unreachable, or whose homes run a version without
-    /// search.
+    /// The rooms that match, sorted by JID. `Err` lists the shards that could not be searched: their homes are unreachable or too
+    /// old to support search.
     pub async fn search_rooms(&self, search: &Search) -> Result<Vec<FoundRoom>, Vec<u16>> {
         let found = |verdict| match verdict {
             Verdict::Found(rooms) => Some(rooms),
@@ -295,8 +293,8 @@ impl Hub {
         Ok(all)
     }
 
-    /// Bound sessions, sorted by account and resource. The error lists the shards that are unreachable, or whose homes run a
-    /// version without this query.
+    /// The bound sessions, sorted by account and resource. `Err` lists the shards that gave no result: their homes are
+    /// unreachable or too old to support this query.
     pub async fn bound_sessions(&self, which: &WhichSessions) -> Result<Vec<BoundAt>, Vec<u16>> {
         let sessions = |verdict| match verdict {
             Verdict::Sessions(sessions) => Some(sessions),

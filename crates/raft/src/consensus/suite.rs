@@ -1,5 +1,5 @@
-//! Runs openraft's storage test suite on our log and state machine: once with all entries cached, and once with no cache and tiny
-//! segments, so that nearly every read goes to a file.
+//! Runs openraft's storage test suite twice on our log and state machine. One run caches all entries. The other has no cache and
+//! tiny segments, so nearly every read goes to a file.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,5 +1,5 @@
-//! Compacts the log when the disk is short of space. Ordinary checkpoints and purges do not suffice then, because the number of
-//! entries triggers them, not their size.
+//! Compacts the log when the disk is short of space. Ordinary checkpoints and purges may come too late then: they depend on the
+//! number of entries, and ignore their size.
 
 use std::time::Duration;
 
@@ -45,8 +45,8 @@ impl RaftNode {
     }
 }
 
-/// The maximum bytes of unpurged entries. `room` is the disk space available to the log. Normally the limit is a fraction of
-/// `room - reserve`. On a nearly full disk it is a fraction of the remaining reserve, if that is more.
+/// The maximum bytes of unpurged entries. `room` is the disk space available to the log. The limit is a fraction of the space
+/// above the reserve or of the space within it, whichever is larger.
 fn live_bytes_max(room: u64, reserve: u64) -> u64 {
     room.saturating_sub(reserve).max(room.min(reserve)) / ROOM_PARTS
 }
@@ -55,15 +55,15 @@ async fn compact(group: Group) {
     let Ok(Some(saved)) = tokio::time::timeout(CHECKPOINT_MAX, group.checkpoint()).await else { return };
     let status = group.status();
     let followers = status.matched.iter().filter(|(node, _)| status.silent_for.get(node).is_some_and(|time| *time < SILENT_MAX));
-    // Keep no entries for a follower that already lacks purged ones: it needs a snapshot in any case.
+    // Ignore a follower that needs entries which are already purged. It must get a snapshot anyway.
     let matched = followers.map(|(_, matched)| *matched).filter(|matched| *matched >= status.purged);
     let upto = matched.map(|matched| matched.unwrap_or(0)).fold(saved, u64::min);
     let first = || group.status().purged.map_or(0, |purged| purged + 1);
     let (raft, mut misses) = (&group.0.raft, 0);
     while misses < PURGE_MISSES_MAX {
         let from = first();
-        // Purge at most `purge_batch_size` entries at a time. openraft may postpone our request and schedule its own purge of one
-        // batch. That purge must not end at a lower index than our request.
+        // openraft may postpone our request and schedule its own purge of `purge_batch_size` entries. That purge must reach at
+        // least as far as our request, so request no more entries than that.
         if from > upto || raft.trigger().purge_log(upto.min(from + raft.config().purge_batch_size - 1)).await.is_err() {
             return;
         }

@@ -3,9 +3,9 @@
 use bytes::Bytes;
 use thiserror::Error;
 
-/// The contiguous indexes `first..next` that remain after the last purge.
+/// The range `first..next` of a group's unpurged log indexes.
 ///
-/// Both the in-memory `Group` and the `Index` of the files use this type, so an op changes both in the same way.
+/// The in-memory `Group` and the file `Index` both use this type, so every log operation changes their ranges in the same way.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(super) struct Span {
     /// The last purged index, and the caller's metadata about that entry. If set, `first` is that index plus one.

@@ -46,8 +46,8 @@ pub(super) fn load(writer: &Writer, group: u32) -> Result<Option<Stored>, StateE
     Ok(Some(Stored { index: head.index, note: head.note.clone(), hash, pairs }))
 }
 
-/// Fails if the group has records outside its current copy of the state, which the group header `head` names. Startup has already
-/// deleted all other known copies, so such records mean that a group header was lost.
+/// Fails if the state store has records of `group` that do not belong to the group header `head`. Startup has already deleted all
+/// known obsolete copies of the group's state. So a stray record means that a group header was lost.
 fn check_strays(writer: &Writer, group: u32, head: Option<&Head>) -> Result<(), StateError> {
     let database = &writer.database;
     for record in database.scan(&group_prefix(group))? {

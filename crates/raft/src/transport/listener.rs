@@ -120,8 +120,8 @@ async fn serve_calls(local: Arc<Local>, services: Routes, let_in: ReceiverStream
     let limits = &local.limits;
     let served = Server::builder()
         .max_concurrent_streams(u32::try_from(limits.calls_max).unwrap_or(u32::MAX))
-        // While this process is paused, its peers' calls time out. On resuming, it sees all their stream resets at once, and must
-        // not mistake them for an attack.
+        // If this process is paused, its peers time out and reset their HTTP/2 streams. When the process continues, all these
+        // resets arrive at once. The server must not mistake them for a rapid-reset attack.
         .http2_max_pending_accept_reset_streams(Some(limits.calls_max))
         .initial_stream_window_size(limits.call_window_bytes)
         .initial_connection_window_size(limits.connection_window_bytes)

@@ -16,11 +16,10 @@ pub enum AfterDrain {
 }
 
 impl ClusterStatus {
-    /// Decides whether the drained `node` can be stopped. `when_safe` means that the operator wants to wait until stopping is
-    /// safe.
+    /// Decides whether the drained `node` can be stopped. With `when_safe`, the operator wants to wait until stopping is safe.
     ///
-    /// Two drained nodes could then wait for each other forever. To prevent that, drained nodes with a higher number count as
-    /// serving, so the lowest stops first.
+    /// Two drained nodes must not wait for each other forever. So a waiting node treats drained nodes with higher numbers as
+    /// serving, and the node with the lowest number stops first.
     pub fn after_drain(&self, node: u32, when_safe: bool) -> AfterDrain {
         if !self.nodes.iter().any(|line| line.node != node && line.stands == NodeStands::Serving) {
             return AfterDrain::NobodyServes;

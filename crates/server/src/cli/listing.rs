@@ -24,8 +24,8 @@ pub(crate) fn all<T: Row>(node: &WhichNode, ask: impl Fn(Option<String>) -> Admi
     }
 }
 
-/// Formats `lines` as JSON, or as one line of text each. If the text would be empty, prints the message `none` to standard error,
-/// so that standard output stays empty for scripts.
+/// Formats `lines` as JSON, or as one line of text each. Without JSON, an empty list prints the `none` argument to standard
+/// error. Standard output then stays empty, as scripts expect.
 pub(crate) fn print<T: Serialize>(
     lines: &[T],
     form: &AsJson,

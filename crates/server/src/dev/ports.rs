@@ -18,8 +18,8 @@ pub struct BindError {
     cause: io::Error,
 }
 
-/// Tries to bind all ports, so that the error lists every one that is in use. `has_run` is true if the cluster has run before, in
-/// which case its peer ports are stored and cannot change.
+/// Checks that all ports can be bound. The error lists every port that is in use. `has_run` means that the cluster has run
+/// before, so its peer ports are stored and cannot change.
 pub(super) fn check(places: &[NodeLayout], has_run: bool) -> Result<(), DevError> {
     let here = |port: u16| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
     let refused: Vec<BindError> = places

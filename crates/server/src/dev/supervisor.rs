@@ -1,7 +1,8 @@
-//! Tracks which nodes run, kills and restarts them on requests from the web page, and keeps `nodes.json` current.
+//! Supervises the nodes of a development cluster, and keeps `nodes.json` current. The web page can ask the supervisor to kill or
+//! restart a node.
 //!
-//! The supervisor sees the exit of a child process at once. It polls the admin sockets to see when a restarted child is ready,
-//! and to track nodes that the user runs from a terminal.
+//! The supervisor sees the exit of a child process at once. It polls the admin sockets to see when a restarted child is ready.
+//! Polling also finds the nodes that the user runs from a terminal.
 
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -21,8 +22,8 @@ use crate::cli::complaint::complain;
 /// it sees their exit directly.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The timeout for polling a node. It is short because kill and start commands wait during a poll. A timeout leaves the node's
-/// recorded state unchanged.
+/// The timeout for polling a node. It is short, because a poll blocks the commands that kill or start nodes. A timeout leaves the
+/// node's recorded state unchanged.
 const POLL_MAX: Duration = Duration::from_millis(500);
 
 /// How many commands may be queued. Further senders wait.
@@ -102,8 +103,8 @@ impl Supervisor {
         (Supervisor { views, commands }, Control { views: watched, commands: sender })
     }
 
-    /// Supervises the nodes until none is running, and returns the last node's exit as an error. Does not return if the user
-    /// killed the last node from the web page.
+    /// Supervises the nodes until the last running node exits, and returns that exit as an error. If the user kills the last node
+    /// from the web page, supervision continues.
     pub(super) async fn run(mut self, nodes: &mut Nodes) -> DevError {
         let mut polls = interval(POLL_INTERVAL);
         polls.set_missed_tick_behavior(MissedTickBehavior::Delay);

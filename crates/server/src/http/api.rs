@@ -42,16 +42,16 @@ use tracing::{debug, info, warn};
 use super::listener::accept;
 use service::Api;
 
-/// The limits on open connections, in total and per address; further connections are closed. A client needs only a few, and the
-/// second limit keeps one client from taking all.
+/// The limits on open connections, in total and per address. The server closes any further connections. A client needs only a
+/// few, and the limit per address stops it from taking them all.
 const CONNECTIONS_MAX: usize = 256;
 const CONNECTIONS_PER_ADDRESS_MAX: usize = 64;
 
 /// The timeout for the TLS handshake and for the request headers. It also closes idle connections.
 const HEAD_MAX: Duration = Duration::from_secs(15);
 
-/// The maximum lifetime of a connection, so that a client that never reads cannot hold one forever. Working clients just
-/// reconnect.
+/// The maximum lifetime of a connection. Without it, a client could stop reading and hold its connection forever. Normal clients
+/// simply reconnect.
 const CONNECTION_MAX: Duration = Duration::from_secs(300);
 
 /// How long a closing connection may take to finish its last response. This exceeds the timeout of a request to the cluster, so a

@@ -1,4 +1,4 @@
-//! A cache of the cluster status, so that the nodes are queried at most once a second however many viewers there are.
+//! A cache of the cluster status. All viewers share it, so the nodes are queried at most once a second.
 
 use std::pin::Pin;
 use std::sync::Arc;

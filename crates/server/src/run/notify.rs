@@ -9,8 +9,10 @@ use tracing::warn;
 
 use crate::run::health::StartStage;
 
-/// After this long, a listening node reports READY even if it does not serve yet. Otherwise a script that starts nodes one by one
-/// would hang while the first waits for its peers. A single-node cluster serves within this time, so it is usable once READY.
+/// The longest time that a listening node delays its READY notification while it cannot serve yet.
+///
+/// A script may start nodes one by one, and wait for each READY. Without this limit it would hang, because the first node cannot
+/// serve without its peers. A single-node cluster needs less time than this, so there READY means that it serves.
 const READY_AFTER: Duration = Duration::from_secs(3);
 
 /// Notifies the service manager that the node has started. If the node does not serve yet, also reports what it is waiting for.

@@ -130,7 +130,8 @@ pub(super) async fn start(
 /// The capacity of the queue of letters from rooms to accounts. Rate limits bound how fast the queue fills.
 const LETTERS_MAX: usize = 1024;
 
-/// The capacity of the queue in which homes report that they have removed a deleted account's data. If it is full, they retry.
+/// The capacity of the queue of `Cleared` reports. A home sends one when it has removed a deleted account's data. If the queue is
+/// full, the home retries.
 const CLEARED_MAX: usize = 1024;
 
 /// Reports to meta when a shard has removed the data of a deleted account.
@@ -184,8 +185,8 @@ fn edges(
     hub
 }
 
-/// `missed` names the shards whose frames this node has lost. Rebinds the sessions of the accounts in those shards, because a
-/// lost frame may have said that a newer session took the full JID.
+/// Rebinds sessions after this node has lost frames from the shard of their account. A lost frame may have reported that a newer
+/// session took the full JID. `missed` lists the affected shards.
 async fn bind_what_was_missed(missed: watch::Sender<BTreeSet<u16>>, hub: Arc<Hub>) {
     let mut news = missed.subscribe();
     while news.changed().await.is_ok() {

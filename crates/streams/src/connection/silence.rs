@@ -12,8 +12,8 @@ use socket2::SockRef;
 use tokio::net::TcpStream;
 use tokio::time::Instant;
 
-/// The connection ends when sent bytes stay unacknowledged by TCP for this long. That is enough time for a phone to change
-/// networks. Linux's default is about 15 minutes, during which the other occupants would talk to an absent user.
+/// How long sent bytes may wait for a TCP acknowledgement before the connection ends. This gives a phone time to change networks.
+/// With Linux's default, other occupants would talk to an absent user for about 15 minutes.
 pub const UNACKNOWLEDGED_MAX: Duration = Duration::from_secs(60);
 
 /// After this much silence the server sends a whitespace keepalive (RFC 6120 §4.6.1), which the client's TCP must acknowledge. A
@@ -43,8 +43,8 @@ pub struct Pings {
 }
 
 impl Pings {
-    /// Shortens the timeouts for WebSocket. Web clients are often behind a proxy, whose TCP acknowledgements do not prove that
-    /// the client is alive. A silent client gets a WebSocket ping, then an XMPP ping, and is then dropped.
+    /// Shortens the timeouts for WebSocket. Web clients are often behind a proxy, so TCP acknowledgements do not prove that they
+    /// are alive. A silent client gets a WebSocket ping, then an XMPP ping, and is then dropped.
     pub(crate) fn over_web(self) -> Pings {
         Pings { after: self.after.min(2 * WEB_BLANK_AFTER), answer_max: self.answer_max.min(WEB_BLANK_AFTER) }
     }

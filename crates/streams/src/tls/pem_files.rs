@@ -51,8 +51,8 @@ fn text(path: &PathBuf) -> Result<Vec<u8>, TlsError> {
     Ok(with_blocks_apart(&text).into_bytes())
 }
 
-/// Moves each BEGIN marker to the start of a line, because the parser skips the block otherwise. That repairs indented blocks,
-/// and concatenated files where the first lacks its final line break or the second has a byte order mark.
+/// Moves each BEGIN marker to the start of a line, because the parser would otherwise skip its block. A marker can be displaced
+/// by indentation. In concatenated files, a missing line break or a byte order mark can displace it too.
 fn with_blocks_apart(text: &str) -> String {
     let text = text.replace('\u{feff}', "");
     let lines = text

@@ -110,8 +110,8 @@ impl Renewal {
         }
     }
 
-    /// Reads the certificate and key files; `None` if they hold the certificate that is in use. A certificate that was rejected
-    /// earlier is checked again, because its validity period may have begun since.
+    /// Reads the certificate and key files. Returns `None` if their certificate is already in use. A previously rejected
+    /// certificate is checked again, because it may have become valid since.
     fn renewed(&self, now: SystemTime) -> Result<Option<(PemContents, Tls)>, String> {
         let contents = PemContents::read(&self.files).map_err(|cause| cause.to_string())?;
         if contents == self.taken {

@@ -11,8 +11,8 @@ use super::namespaces::Namespaces;
 use crate::element::{Attribute, Element};
 use crate::ns;
 
-/// Parses a stanza with the stream's `namespaces` in scope. `namespace_bytes_max` limits the total length of the namespace URIs,
-/// where a URI counts once for each element or attribute in that namespace.
+/// Parses a stanza with the stream's `namespaces` in scope. `namespace_bytes_max` limits the total length of the namespace URIs.
+/// A URI counts once for each element or attribute that uses it.
 pub(super) fn read(stanza: &str, namespaces: &mut Namespaces, namespace_bytes_max: usize) -> Result<Element, Fault> {
     let mut tree = Tree { open: Vec::new(), namespaces, namespace_bytes: 0, namespace_bytes_max };
     let mut reader = Reader::from_str(stanza);

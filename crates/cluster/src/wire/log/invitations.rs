@@ -1,5 +1,5 @@
-//! The encoding of a room's invite tokens, and of the invitations that it stores to route declines. Log entries and the room's
-//! stored state both use it.
+//! Encodes a room's invite tokens and remembered invitations, for log entries and for the state store. The room remembers
+//! invitations in order to route declines.
 
 use conclave_muc::change::{Invitations, InviteToken, Invited, TokenChange};
 use conclave_xmpp::{BareJid, Nick, Timestamp};

@@ -23,8 +23,8 @@ pub(super) const ANSWER_MAX: Duration = Duration::from_secs(3);
 /// Timeout for a seed to admit this node to the cluster. The seed must commit the admission in meta, which needs a majority.
 const ENTER_MAX: Duration = Duration::from_secs(10);
 
-/// Obtains an identity for the directory: either this node creates the cluster, or a seed admits it. Retries without a timeout,
-/// and reports to `waits` what it is waiting for.
+/// Obtains an identity for the data directory: either this node creates the cluster, or a seed admits it. Retries forever, and
+/// passes the reason for waiting to `waits`.
 pub(in crate::membership) async fn seek(
     settings: &ClusterSettings,
     entering: &Entering,

@@ -9,21 +9,21 @@ use conclave_xmpp::backlog::{Amount, Outgoing};
 use conclave_xmpp::web_socket::{Framing, message_head};
 use tokio::io::{AsyncWrite, AsyncWriteExt};
 
-/// Up to this many bytes at the start of a vectored write are copied into one buffer. A stanza consists of three small slices,
-/// and copying them is faster than passing each to the kernel. Later stanzas are not copied: they share memory with other
-/// receivers, so a slow client costs little.
+/// How many bytes at the start of a vectored write are copied into one buffer. A stanza consists of three small slices, and
+/// copying them is faster than passing each to the kernel.
+///
+/// Stanzas beyond this limit stay shared with their other receivers. A slow client therefore costs little memory.
 const COPIED_BYTES_MAX: usize = 16 * 1024;
 
 /// The maximum number of slices in one vectored write. Linux allows 1024.
 const SLICES_MAX: usize = 1020;
 
-/// A batch is full at this size. A larger batch gains nothing, and would delay closing the stream, because a batch must be
-/// written completely.
+/// A batch is full at this size. Larger batches are no faster. They would also delay a close, because the stream must finish
+/// writing its batch first.
 const BATCH_BYTES_MAX: usize = 128 * 1024;
 
 thread_local! {
-    /// The copy buffer of this thread's last batch, kept for reuse. Allocating one for each write would cost more than filling
-    /// it.
+    /// A buffer into which batches copy their bytes. Each thread reuses one, because allocating it costs more than filling it.
     static SPARE: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
 }
 

@@ -22,13 +22,14 @@ use super::wire::keeper_client::KeeperClient;
 use super::{MESSAGE_BYTES_MAX, wire};
 use crate::sessions::session::arrival::NotResumed;
 
-/// Timeout for each chunk of a node's answer. The snapshot of a session with a long queue has some megabytes.
+/// Timeout for each chunk of another node's answer. It does not cover the whole answer, because a session snapshot can have
+/// several megabytes.
 const ANSWER_MAX: Duration = Duration::from_secs(2);
 
-/// How long this node waits for another node to report the XEP-0198 count of handled stanzas of an ended session. It allows a few
-/// round trips between distant nodes.
+/// Timeout for asking the other nodes how many stanzas they handled for an ended session (XEP-0198). It allows a few round trips
+/// between distant nodes.
 ///
-/// The wait lasts this long only if no node reports the count and an unresponsive node has not been declared dead yet.
+/// It expires only if no node reports the count, and some node hangs but is not yet declared dead.
 const COUNT_MAX: Duration = Duration::from_millis(500);
 
 /// Access to the other nodes of the cluster, and to the standby service of this node.
@@ -145,8 +146,8 @@ impl Peers {
     }
 }
 
-/// Picks the session snapshot with the highest journal batch number. Fails if a node was unreachable: that node may have the
-/// newest snapshot, while a former standby offers an outdated one.
+/// Picks the newest session snapshot, by journal batch number; `None` if no node gave one. Fails if any node was unreachable,
+/// because that node may have the newest snapshot. A former standby's snapshot can be outdated.
 fn newest(answers: Vec<Result<Given, Unreachable>>) -> Result<Option<SessionSnapshot>, Unreachable> {
     let snapshots = answers.into_iter().collect::<Result<Vec<_>, _>>()?.into_iter().filter_map(|given| match given {
         Given::SessionSnapshot(number, snapshot) => Some((number, snapshot)),

@@ -1,5 +1,5 @@
-//! Remembers how many stanzas this node handled for each session that has ended. A client whose resumption comes too late gets
-//! that count (XEP-0198 §5), and so knows which stanzas not to send again.
+//! Remembers the count of handled stanzas for each session that has ended on this node. If a client tries to resume too late, it
+//! gets that count (XEP-0198 §5). The client then knows which stanzas it need not resend.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::Mutex;

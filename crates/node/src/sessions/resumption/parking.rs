@@ -36,8 +36,8 @@ pub struct Parking {
     /// The key for resumption tokens. It is the same on all nodes.
     secret: [u8; 32],
     seconds_max: u32,
-    /// Whether the operator has set `resume_seconds_max` explicitly. If not, resumption is offered only if the cluster's feature
-    /// level lets sessions move between nodes.
+    /// Whether the operator has set `resume_seconds_max` explicitly. Without that setting, resumption requires a feature level at
+    /// which sessions can move between nodes.
     is_asked_for: bool,
     pace: Pace,
     hub: Arc<Hub>,
@@ -70,8 +70,8 @@ pub struct Ticket {
     place: ClaimTicket,
 }
 
-/// A connection's position in the queue of connections that want to resume one session. If it is dropped without a handover, the
-/// next connection in the queue learns that the session is not on this node.
+/// A connection's position in the queue to resume one session. If the ticket is dropped without a handover, the next connection
+/// learns that the session is not on this node.
 struct ClaimTicket {
     parking: Arc<Parking>,
     session: u64,
@@ -122,12 +122,12 @@ impl Parking {
         Some(ClaimTicket { parking: self.clone(), session, claims, successor: None })
     }
 
-    /// Requests the session from the connection or task that claimed it last, and waits for the answer. Returns the ticket
-    /// through which the caller receives later claims, and the session if it was handed over.
+    /// Requests the session from the connection or task that claimed it last, and waits for the answer. Returns a ticket and the
+    /// session; the session is `None` if it was not handed over. Later claims reach the caller through the ticket.
     async fn take(self: &Arc<Self>, session: u64) -> (ClaimTicket, Option<Box<Parked>>) {
         let ((holder, claims), (successor, handed)) = (oneshot::channel(), oneshot::channel());
-        // Insert and send under one lock. Otherwise the previous owner, still unaware of this claim, could mark our new entry as
-        // parked.
+        // Insert our entry and notify the previous owner under one lock. Otherwise that owner could park the session in between,
+        // and wrongly mark our entry as parked.
         drop(self.holders.locked().insert(session, (holder, None)).map(move |(former, _)| former.send(successor)));
         let place = ClaimTicket { parking: self.clone(), session, claims, successor: None };
         (place, handed.await.ok())

@@ -32,14 +32,15 @@ const LIGHT_EVERY: Duration = Duration::from_secs(1);
 /// or confirm the batch.
 const PATIENCE_MIN: Duration = Duration::from_millis(250);
 
-/// How long the holder withholds unmirrored stanzas from clients. The time suffices to fail over to a second standby.
+/// The longest time that the holder delays a stanza while it waits for a standby to mirror it. This is long enough to fail over
+/// to another standby.
 const WITHHELD_MAX: Duration = Duration::from_millis(500);
 
-/// The maximum timeout for a standby. The timeout doubles each time it expires, so that slow links still work.
+/// The upper limit of the timeout for a standby's reply. The timeout doubles each time it expires, so that slow links still work.
 const PATIENCE_MAX: Duration = Duration::from_secs(5);
 
-/// A journal batch of at least this size may get a longer timeout. At 2 Mbit/s, sending this much already takes about
-/// `PATIENCE_MIN`.
+/// A journal batch of at least this size may get a longer timeout. On a 2 Mbit/s link, such a batch would use up the shortest
+/// timeout, `PATIENCE_MIN`.
 const LONG_BYTES: usize = 64 * 1024;
 
 /// The pause before the holder looks for a standby again, after it has tried all nodes without success.
@@ -126,7 +127,8 @@ impl Replicator {
         self.journal.is_touched() || self.link.as_ref().is_some_and(has_moved)
     }
 
-    /// Sends one journal batch, and waits for its confirmation. Without a current standby, tries the next of `candidates`.
+    /// Sends one journal batch to the standby, and waits for the confirmation. If there is no standby, tries the next node in
+    /// `candidates`.
     async fn tell(&mut self, candidates: &[Incarnation]) -> Result<(), Status> {
         let link = self.link.take();
         let mut positions = link.as_ref().map(|link| link.positions.clone()).unwrap_or_default();

@@ -1,5 +1,5 @@
-//! The gRPC service of `proto/keeper.proto`. It stores the journals of other nodes as their standby, hands out session snapshots,
-//! and accepts migrated sessions.
+//! The gRPC service of `proto/keeper.proto`. Through it, this node acts as a standby and stores other nodes' journals. The
+//! service also hands out session snapshots and accepts migrated sessions.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::Pin;
@@ -25,12 +25,12 @@ use crate::shards::delivery::caller;
 use crate::telemetry::alarms::{Alarm, Alarms};
 use crate::ticks;
 
-/// How long a holder waits for the answers to a session's pending requests before it gives the session snapshot to the next
-/// holder. A stanza that is still pending could be lost, because some clients do not resend unacknowledged stanzas.
+/// How long a holder delays a session snapshot so that the session's pending requests can be answered. An unanswered request
+/// could be lost in the move, because some clients do not resend unacknowledged stanzas.
 pub(crate) const SETTLING_MAX: Duration = Duration::from_millis(100);
 
-/// After a holder disconnects, the standby keeps its journal for the grace period plus this margin. The margin covers the time
-/// until meta notices the holder's failure, because the grace period begins only then.
+/// After a holder disconnects, the standby keeps the journal for the grace period plus this margin. The grace period begins only
+/// when meta notices the holder's failure. The margin covers that delay.
 const KEPT_BEYOND_GRACE: Duration = Duration::from_secs(60);
 
 /// The sessions that a stopping node migrates to this one.
@@ -57,10 +57,10 @@ struct StandbyState {
 struct Held {
     journal: Journal,
     of: Incarnation,
-    /// This node's incarnation when it began to store the journal. If this node has been declared dead since then, the holder may
-    /// have chosen another standby, so the journal may be stale.
+    /// This node's incarnation when it began to store the journal. A different incarnation now means that this node was declared
+    /// dead meanwhile. The holder may then have chosen another standby, so the journal may be stale.
     by: Incarnation,
-    /// The sessions whose snapshots another node has fetched in order to resume them. Their stanzas must not bounce when the
+    /// The sessions that another node has fetched from this journal for resumption. Their stanzas must not bounce when the
     /// journal expires.
     given: BTreeSet<u64>,
 }
@@ -77,8 +77,8 @@ impl Standby {
         tokio::spawn(watch_alarm(hub.journal.clone(), hub.metrics.alarms.clone()));
     }
 
-    /// Returns the receiver of the sessions that other nodes migrate here. The node accepts migrations until the receiver is
-    /// dropped.
+    /// Returns a channel that yields sessions as other nodes migrate them here. This node accepts migrations until the receiver
+    /// is dropped.
     pub fn migrations(&self) -> mpsc::Receiver<Migration> {
         let (target, migrations) = mpsc::channel(1);
         // `set` cannot fail, because a node starts to accept clients only once.
@@ -139,9 +139,10 @@ impl Standby {
         Ok(wire::Nothing {})
     }
 
-    /// Drops a holder's journal after the grace period plus `KEPT_BEYOND_GRACE`, unless a batch numbered above `last` has
-    /// arrived. If the holder is dead, also bounces the stanzas that other users sent to its sessions and that were not
-    /// delivered.
+    /// Waits for the grace period plus `KEPT_BEYOND_GRACE`, then drops a holder's journal. Keeps the journal if a batch numbered
+    /// above `last` has arrived meanwhile.
+    ///
+    /// If the holder is dead, the dropped journal's undelivered stanzas bounce to the users who sent them.
     async fn expire(self, process: u64, last: u64) {
         let Ok(grace) = self.hub().map(|hub| hub.grace()) else { return };
         sleep(grace + KEPT_BEYOND_GRACE).await;

@@ -14,7 +14,7 @@ pub struct EdgeStream {
 }
 
 impl EdgeStream {
-    /// Creates a stream with a buffer capacity of `room`, in messages. Returns the replica's end and the edge's end.
+    /// Creates a stream that buffers up to `room` messages. Returns the replica's end and the edge's end.
     pub fn new(room: usize) -> (EdgeStream, mpsc::Receiver<ToEdge>) {
         static STREAM_IDS: AtomicU64 = AtomicU64::new(1);
         let (said, receiver) = mpsc::channel(room);

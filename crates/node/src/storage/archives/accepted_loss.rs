@@ -13,8 +13,8 @@ use crate::membership::group_of;
 /// Drops the unreadable parts of a stopped node's archives, and keeps every intact message. Returns what was lost. Call it only
 /// if no other node has an intact copy.
 ///
-/// In a single-node cluster, pass the node's Raft log as `log`. Messages with an index beyond the log's end are then dropped too,
-/// because new entries will reuse those indexes.
+/// In a single-node cluster, pass the node's Raft log as `log`. New entries will reuse the indexes beyond the log's end, so
+/// messages with those indexes are dropped too.
 pub fn accept_loss(node: &Path, log: Option<&Stopped>) -> io::Result<Vec<Damage>> {
     let mut lost = Vec::new();
     let all = match std::fs::read_dir(node.join(DIR)) {

@@ -31,8 +31,8 @@ impl Files {
         Files { dir, shards: BTreeMap::new(), freeing: Freeing::default(), names: BTreeMap::new(), wipes: BTreeMap::new() }
     }
 
-    /// Records a gap if the archive lacks messages, as it does when the replica started from another replica's snapshot.
-    /// `archived` is the log index of the newest message that the archive should have.
+    /// Records a gap if the archive ends before `archived`, the log index of the newest message that it should have. That happens
+    /// when the replica has started from another replica's snapshot.
     pub fn begin(&mut self, shard: u16, archived: u64) {
         let (dir, archive) = self.of(shard);
         let has = archive.last().map_or(0, |(index, _)| index);
@@ -57,10 +57,10 @@ impl Files {
         self.names.values_mut().for_each(RoomNames::save);
     }
 
-    /// Executes the `Wipe`s collected since the last call. Some may have run before, because a restart replays the log.
+    /// Executes the `Wipe`s collected since the last call. A `Wipe` may run twice, because a restart replays the log.
     ///
-    /// Erasing the messages of an ended room is left to [`Files::free_some`]. That is not urgent, because no query can reach
-    /// them.
+    /// The messages of an ended room are erased later, by [`Files::free_some`]. The delay is safe, because no query can reach
+    /// these messages.
     pub fn finish_wiping(&mut self) {
         for (shard, wipes) in std::mem::take(&mut self.wipes) {
             let (dir, archive) = self.of(shard);
@@ -139,8 +139,8 @@ impl Files {
     pub fn adopt(&mut self, shard: u16, name: &str, file: &Path) -> Result<(), String> {
         let (dir, archive) = self.of(shard);
         archive.adopt_segment(name, file).map_err(|damage| damage.to_string())?;
-        // The segment may hold deleted messages that the peer had not erased yet, so repeat the erasures. While the archive has a
-        // gap, nothing reads the segment, and `Files::complete` repeats them when it closes the gap.
+        // The fetched segment may hold messages that the peer had not wiped yet, so repeat all wipes. Skip this while the archive
+        // has a gap. Nothing reads the segment then, and `Files::complete` will repeat the wipes.
         if archive.missing().is_none() {
             repeat_wipes(archive).unwrap_or_else(|cause| stop(dir, "wipe messages in", &cause));
         }
@@ -148,8 +148,8 @@ impl Files {
         Ok(())
     }
 
-    /// Marks the gap that ends at `upto` as filled, unless a newer gap has opened since. First executes every stored `Wipe`
-    /// again, because a fetched segment may contain `Wipe`s for messages in other segments.
+    /// Marks the archive's gap as filled, if the gap still ends at log index `upto`. The fetched segments may contain `Wipe`
+    /// records for messages in other segments, so all stored `Wipe`s are executed again first.
     pub fn complete(&mut self, shard: u16, upto: Option<u64>) {
         let (dir, archive) = self.of(shard);
         if upto.is_some() && archive.missing() == upto {

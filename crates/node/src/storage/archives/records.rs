@@ -5,12 +5,12 @@ use conclave_cluster::wire::archive::{decode, encode};
 use conclave_muc::archive::{Archived, ArchivedMessage, Tombstone};
 use conclave_xmpp::BareJid;
 
-/// A record whose `owner` is at least this value is a `Wipe`, an instruction to erase other records. Message records stay below
-/// it, because their `owner` is a log index that identifies the room.
+/// The lowest `owner` value that marks a record as a `Wipe`, an instruction to erase other records. In a message record, `owner`
+/// identifies the room by a log index, which is always lower.
 pub(super) const WIPES: u64 = 1 << 63;
 
-/// The `Record::owner` of the tombstone that replaces the retracted message at log index `index`. The value is unique to that
-/// message, so a lookup by owner finds the tombstone.
+/// Returns the `Record::owner` for the tombstone of a retracted message. `index` is the message's log index. Each message gets a
+/// different value, so a lookup by owner finds its tombstone.
 pub(super) fn tombstones_of(index: u64) -> u64 {
     WIPES | index
 }
@@ -70,8 +70,8 @@ pub(crate) enum Wipe {
 }
 
 impl Wipe {
-    /// Decodes the `Wipe` in a record. Returns `None` for a message record. Also returns `None` for a retraction record whose own
-    /// body was erased when its room ended.
+    /// Decodes the `Wipe` in a record. Returns `None` if the record is a message or an erased retraction. A retraction is erased
+    /// when its room ends.
     pub fn of(record: &Record) -> Option<Wipe> {
         match record.owner {
             ENDINGS => Some(Wipe::Room { archive: record.id_hash, index: record.index }),

@@ -9,11 +9,10 @@ use conclave_xmpp::{BareJid, Fragment, Timestamp};
 
 use super::records::{Wipe, stanza_id, tombstones_of};
 
-/// How many tombstones are read to find the one for a retracted message. Tombstones are looked up by the log index in their
-/// stanza id, and normally the first one matches.
+/// The maximum number of tombstones to read when searching for the tombstone of a retracted message.
 ///
-/// A room cannot verify stanza ids from before feature level 4. So a moderator can create a tombstone whose id has the right
-/// index but is otherwise wrong.
+/// The search goes by the log index in the stanza id, and normally finds one tombstone. But a room cannot verify stanza ids from
+/// before feature level 4. A moderator can therefore retract a made-up id with the same index, which adds another tombstone.
 const TOMBSTONES_MAX: usize = 4;
 
 pub(super) struct Room<'a> {

@@ -34,7 +34,7 @@ pub enum BackupSection {
 pub struct ArchiveChunk {
     pub group: GroupId,
     pub records: Vec<Record>,
-    /// Describes the archive records that are missing because they could not be read when the backup was created.
+    /// Describes the archive records that the backup lacks, if any. They were unreadable when the backup was created.
     pub lacks: Option<String>,
 }
 

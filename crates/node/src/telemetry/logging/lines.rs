@@ -58,7 +58,7 @@ where
     }
 }
 
-/// Appends the count of suppressed repeats, the event name, the node and the cluster to a plain-text log line, after the message.
+/// Appends these fields to a plain-text log line: the count of suppressed repeats, the event name, the node and the cluster.
 fn add_to_text(line: &mut String, name: Option<&str>, named: Option<&Named>, left_out: u64) -> fmt::Result {
     line.truncate(line.trim_end().len());
     if left_out > 0 {

@@ -17,16 +17,16 @@ use crate::admin::node_states;
 /// Homes that move within this time are reported as one event. It is long enough for all shards of a failed node to fail over.
 const TOGETHER: Duration = Duration::from_millis(1500);
 
-/// The timeout for asking the former home's node whether it is alive. A short one suffices: if that node hangs, it has already
-/// been silent for a whole election timeout.
+/// The timeout for asking the former home's node whether it is alive. It can be short, because a hung node has already been
+/// silent for a whole election timeout.
 const ANSWER_MAX: Duration = Duration::from_millis(500);
 
-/// Tells a clean shutdown from a crash. After a clean shutdown, meta marks the node as down within this time of the node losing
-/// its homes. After a crash, meta takes at least a second.
+/// Distinguishes a node's clean shutdown from a crash. The measure is the time between the node losing its homes and meta marking
+/// it as down. A clean shutdown stays below this limit; a crash takes at least a second.
 const GOODBYE_MAX: Duration = Duration::from_millis(900);
 
-/// If a shard recovers with its home on the same node, only an outage of at least this length is reported as an event. A shorter
-/// one means only that the edge had to subscribe again.
+/// The shortest outage that is reported as an event when the shard's home stays on the same node. A shorter outage means only
+/// that the edge had to subscribe again.
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 
 /// The maximum number of shard ranges that an event's text lists. With more ranges, the text only counts the shards.
@@ -75,7 +75,7 @@ async fn why(node: &Node, ended: &Ended, moved: &Move) -> Why {
     if node_states::answers(raft, moved.from, ANSWER_MAX).await {
         return Why::HandedOver;
     }
-    // The former home's node does not answer. Wait, because its shutdown notice or the proof of its crash may still arrive.
+    // The former home's node does not answer. Wait a little: we may still learn whether it shut down or crashed.
     sleep(ANSWER_MAX).await;
     let said_goodbye = ended.of(moved.from).is_some_and(|at| at + GOODBYE_MAX > moved.lost && at < moved.lost + GOODBYE_MAX);
     let is_dead = raft.peers().iter().any(|peer| peer.node.0 == u64::from(moved.from) && peer.state == PeerState::Dead);
@@ -119,7 +119,7 @@ fn text(me: u32, from: u32, why: Why, moves: &[Move]) -> String {
     let (reason, pause) = match why {
         Why::HandedOver => (format!("node {from} handed over; "), seconds(pause)),
         Why::Died => (format!("node {from} crashed; "), seconds(pause)),
-        // `pause` omits the time for which the old leader was silent before the election began, so add `silence()`.
+        // The old leader was already silent before the election began. `pause` does not include that time, so add `silence()`.
         Why::Silent => (format!("node {from} stopped responding; "), format!("at least {}", seconds(pause + silence()))),
         Why::Back => (String::new(), seconds(pause)),
     };

@@ -36,8 +36,8 @@ type Identity = (u64, u64, i64, i64);
 /// Caches the last executable that was searched, and the version found in it.
 static LAST: Mutex<Option<(Identity, String)>> = Mutex::new(None);
 
-/// The version of the executable that replaced the running one on disk, or an empty string if that version is unknown. `None` if
-/// the executable was not replaced.
+/// If this program's executable was replaced on disk, returns the new file's version; otherwise `None`. The string is empty if
+/// the new version is unknown.
 pub(super) async fn instead_of_this_program() -> Option<String> {
     let (path, new) = replaced(&path()?, Path::new(RUNNING))?;
     let identity = (new.dev(), new.ino(), new.mtime(), new.mtime_nsec());
@@ -86,8 +86,8 @@ fn version_in(mut file: impl Read) -> io::Result<Option<String>> {
     }
 }
 
-/// Finds the version that follows the prefix `BEFORE`. An executable also contains the bare prefix, as this function's search
-/// pattern, so matches without a version are skipped.
+/// Finds the version that follows the prefix `BEFORE`. Skips matches without a version, because the constant `BEFORE` is itself
+/// stored in the executable.
 fn find(bytes: &[u8]) -> Option<String> {
     let starts = bytes.windows(BEFORE.len()).enumerate().filter(|(_, window)| *window == BEFORE);
     let mut versions = starts.filter_map(|(at, _)| version_at(&bytes[at + BEFORE.len()..]));

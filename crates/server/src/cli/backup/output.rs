@@ -19,7 +19,8 @@ pub(super) struct Output {
 enum To {
     /// A destination that is written directly: standard output, a pipe or a device.
     Through(Box<dyn Write>),
-    /// A temporary file that only its owner can read, and the path to rename it to when the backup is complete.
+    /// A temporary file, readable only by its owner, and the backup's final path. The file is renamed when the backup is
+    /// complete.
     File(BufWriter<NamedTempFile>, PathBuf),
 }
 

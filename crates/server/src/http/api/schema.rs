@@ -1,7 +1,7 @@
 //! The JSON Schemas of requests and responses, derived from their structs.
 //!
-//! To accept fewer values than its Rust type allows, a field names one of the types below in `#[schemars(with = "…")]`. The
-//! field's doc comment then replaces the description of the named type.
+//! The types below restrict the values that a field accepts. A field selects such a type with `#[schemars(with = "…")]`. The
+//! field's doc comment then replaces the type's description.
 
 use std::borrow::Cow;
 
@@ -117,8 +117,8 @@ pub fn fields_of<T: JsonSchema>() -> Vec<CallField> {
         CallField { name, key: key.clone(), schema, is_required: position(&object, key).is_some(), is_logged, example }
     };
     let mut fields: Vec<CallField> = object["properties"].as_object().into_iter().flatten().map(field).collect();
-    // Restore the struct's field order, because `properties` is sorted by name. In the serialization schema, `required` lists all
-    // fields in struct order, even optional ones.
+    // `properties` is sorted by name, so restore the struct's field order. Take that order from the `required` list of the
+    // serialization schema, which includes even optional fields.
     let written = SchemaSettings::draft2020_12().for_serialize().into_generator().into_root_schema_for::<T>().to_value();
     fields.sort_by_key(|field| position(&written, &field.key).unwrap_or(usize::MAX));
     fields
