@@ -19,8 +19,7 @@ const NAME: &str = "missing";
 
 const BYTES: usize = 12;
 
-/// Means that the end of the gap is unknown, because the file `missing`, which stores it, is corrupt. No log entry has this
-/// index.
+/// Stands for an unknown end of the gap. It is used when the file `missing` is corrupt. No log entry has this index.
 const UNKNOWN: u64 = u64::MAX;
 
 /// A gap in the archive: records up to the log index `upto` may be missing.
@@ -45,8 +44,8 @@ impl Archive {
         Ok(())
     }
 
-    /// Declares that all missing records were fetched or have expired. If the archive's last position (`self.last`) is before the
-    /// end of the gap, advances it to that end.
+    /// Removes the gap. Call this once all missing records have been fetched or have expired. Advances `self.last` at least to
+    /// the end of the gap.
     pub fn close_gap(&mut self) -> io::Result<()> {
         self.last = self.last.max(self.missing().map(|upto| (upto, 0)));
         self.sync()?;
@@ -79,8 +78,8 @@ impl Archive {
     }
 }
 
-/// Reads the index up to which the archive in `dir` may lack records. `None` if it lacks none; [`UNKNOWN`] if the file `missing`
-/// is corrupt.
+/// Reads the log index at which the gap of the archive in `dir` ends. Returns `None` if there is no gap, and [`UNKNOWN`] if the
+/// file `missing` is corrupt.
 pub fn in_directory(dir: &Path) -> io::Result<Option<u64>> {
     let path = path(dir);
     if !path.exists() {

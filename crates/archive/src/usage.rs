@@ -54,8 +54,8 @@ pub fn usage_by_owner(dir: &Path) -> io::Result<BTreeMap<u64, OwnerUsage>> {
     Ok(owners)
 }
 
-/// Lists the records of the segment that starts at log index `first`: the offset of each, and the room or account that owns it.
-/// Also returns the offset at which the last record ends.
+/// Returns `(offset, owner)` for each record of a segment, and the end offset of the last record. An owner is a room or an
+/// account. `first` is the segment's first log index.
 fn offsets(dir: &Path, first: u64) -> (Vec<(u32, u64)>, u64) {
     let stored = Stored::open(&names::path(dir, first, names::INDEX));
     stored.and_then(|stored| Ok((stored.offsets()?, stored.summary.bytes))).unwrap_or_else(|_| {

@@ -1,8 +1,8 @@
 //! The home of a shard: requests go in, proposals and frames come out.
 //!
 //! The home decides each request against the committed state plus all entries in flight. Sessions see only the effects of
-//! committed entries. An answer that is not logged waits for all earlier proposals to commit, and for proof that this replica is
-//! still the home. Each room therefore has a single order of events.
+//! committed entries. Some answers are not logged. The home holds those back until all earlier proposals have committed and a
+//! barrier has passed. Each room therefore has a single order of events.
 
 mod absent;
 mod accounts;
@@ -120,14 +120,15 @@ pub struct Home {
     me: Incarnation,
     activation: u64,
     settings: HomeSettings,
-    /// The index of this activation's `Activate` entry. `None` until that is committed; only then does the home serve.
+    /// The log index of this activation's `Activate` entry. It is `None` until the entry commits, and the home serves no requests
+    /// before then.
     epoch: Option<u64>,
     ahead: Ahead,
     barrier: Barrier,
     pace: RoomPace,
     voice_pace: VoicePace,
     questions: RelayedIqs,
-    /// The parked sessions that share a nick with another session. Maps the id of each to the node that holds it.
+    /// Maps the id of a parked session to its node. It lists only sessions that share their nick with another session.
     parked: BTreeMap<u64, u32>,
     shared_whispers: SharedWhispers,
     presences: Presences,
@@ -137,7 +138,7 @@ pub struct Home {
     /// When the home next checks the rooms' histories for expired messages, in monotonic milliseconds.
     next_trim: u64,
     grace: Grace,
-    /// Bound sessions whose node's incarnation has ended, in the order in which their grace periods began.
+    /// Bound sessions of nodes that have stopped or were declared dead. They are ordered by the start of their grace period.
     detached_sessions: VecDeque<DetachedSession>,
     /// The new holder of each session that an uncommitted entry moves to another node, by session id.
     moving: BTreeMap<u64, Holder>,
@@ -148,16 +149,18 @@ pub struct Home {
     clock: ClockTime,
     /// The live incarnations, according to meta.
     living: Lives,
-    /// The attachments whose sessions this home has proposed to detach, or to move to a new incarnation.
+    /// The attachments of nodes that have stopped or were declared dead. This home has already proposed to detach their sessions,
+    /// or to move the sessions to the node's next incarnation.
     ending: BTreeSet<Attachment>,
-    /// For each attachment whose incarnation has ended, the last log index that its node acknowledged. After detaching the node's
+    /// The last log index that each dead node acknowledged; `None` if this home does not know it. After detaching the node's
     /// sessions, the home uses this index to decide which stanzas to bounce.
     last_heard: BTreeMap<Attachment, Option<u64>>,
     /// The wall-clock time at which the home began to serve requests in this activation.
     served_since: Timestamp,
     /// The astray edges for which the removal of occupants is proposed but not yet committed.
     losing: BTreeSet<Incarnation>,
-    /// Nodes that were declared dead but may be alive. Replicas keep their frames during the grace period, in case they return.
+    /// Nodes that were declared dead but may still run. Replicas keep the frames for such a node during the grace period, in case
+    /// it returns.
     absent: Absent,
     /// By node id: the log index up to which that node's edge has acknowledged its frames.
     acknowledged: BTreeMap<u32, u64>,
@@ -243,7 +246,7 @@ impl Home {
         self.ahead.len() < IN_FLIGHT_MAX && self.ahead.bytes() < IN_FLIGHT_BYTES_MAX && self.barrier.len() < IN_FLIGHT_MAX
     }
 
-    /// Decides a request that the edge `from` has forwarded. The home ignores edges whose incarnation is not live.
+    /// Decides a request from the edge `from`. Ignores it if that edge's node has stopped or was declared dead.
     pub fn request(&mut self, shard: &Shard, from: Incarnation, request: &Request, context: &Context, out: &mut Vec<HomeOutput>) {
         if !self.holds_back(from, request, context) {
             self.judge(shard, from, (request, None), context, out);
@@ -277,8 +280,9 @@ impl Home {
             return;
         }
         if self.ahead.has(session, number) {
-            // The request's entry is in flight, and its answer will go to the node that first sent the request. The sender of a
-            // direct stanza may have changed nodes since, which the receiver's shard does not track. So answer this retry too.
+            // This is a retry, and the original's entry is in flight. The answer will go to the node that sent the original. But
+            // the session may have moved since. For a direct stanza, this shard would not know of the move, so answer the retry
+            // too.
             if matches!(request.ask, RequestKind::User(..)) && self.settings.feature_level >= journal::SINCE_LEVEL {
                 self.done(asking, out);
             }
@@ -325,7 +329,7 @@ impl Home {
         }
     }
 
-    /// Answers a request as done without executing it. This is for a request that a later one of its session has superseded.
+    /// Answers `request` as done without executing it. Use this when a later request of the same session has made it obsolete.
     pub fn superseded(&mut self, from: Incarnation, request: &Request, out: &mut Vec<HomeOutput>) {
         if self.epoch.is_some() {
             self.done(Asking { request, at: from.attachment() }, out);
@@ -352,7 +356,8 @@ impl Home {
                 shard.rooms.values().for_each(|room| self.endings.note(room));
                 true
             }
-            // An `Activate` entry after our own means that another home has taken over. One before our own is ignored.
+            // If `epoch` is set, this home's `Activate` entry is already applied, so another home has taken over. Otherwise this
+            // `Activate` is an older one and is ignored.
             ShardChange::Activate { .. } if self.epoch.is_some() => return false,
             ShardChange::Activate { .. } => false,
             // The log lost an earlier proposal of this activation. The activation must end, because all its later decisions
@@ -401,8 +406,8 @@ impl Home {
         true
     }
 
-    /// Handles a new subscription of an edge. IQs that the home relayed to the edge's sessions may have been lost with the old
-    /// stream, so the senders of unanswered IQs get an error.
+    /// Handles a new subscription from the edge on `node`. The edge's old stream may have lost relayed IQs. So each unanswered IQ
+    /// to that edge's sessions gets an error reply.
     pub fn note_subscription(&mut self, shard: &Shard, node: u32, out: &mut Vec<HomeOutput>) {
         self.answered.note_subscription(node);
         let node_of = |room: &BareJid, session: &Session| {
@@ -418,9 +423,10 @@ impl Home {
         self.acknowledged.insert(node, index);
     }
 
-    /// Removes seats whose grace period has expired, ends expired bans, and continues to clear deleted accounts. `now` is the
-    /// home's monotonic time in milliseconds. `time` is the wall-clock time, for entries that no request causes. `clock` is the
-    /// shard clock, by which bans expire.
+    /// Removes seats whose grace period has expired, ends expired bans, and continues the cleanup after deleted accounts.
+    ///
+    /// `now` is the home's monotonic time in milliseconds. `time` is the wall-clock time; it dates the entries that the home
+    /// proposes by itself. `clock` is the shard clock, which expires bans.
     pub fn tick(&mut self, shard: &Shard, now: u64, (time, clock): (Timestamp, ClockTime), out: &mut Vec<HomeOutput>) {
         (self.time, self.clock) = (self.time.max(time), clock);
         self.announce_availability(shard, out);

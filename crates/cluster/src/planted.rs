@@ -20,58 +20,59 @@ pub(crate) use switch::is;
 
 switch::bugs! {
     pub enum Bug {
-        /// The home treats its proposals as committed before Raft has committed them.
+        /// Planted bug: the home treats its proposals as committed before Raft has committed them.
         AcknowledgeBeforeCommit = "acknowledge-before-commit",
-        /// Replicas apply entries that were decided in a former epoch.
+        /// Planted bug: replicas apply entries that were decided in a former epoch.
         EpochCheckOff = "epoch-check-off",
-        /// The home answers without a barrier, so it may no longer be the leader.
+        /// Planted bug: the home answers without a barrier, although it may no longer be the leader.
         BarrierOff = "barrier-off",
-        /// Answers and refusals do not wait for entries that were proposed before them.
+        /// Planted bug: the home sends answers and refusals without waiting for earlier proposals to commit.
         RefusalOvertakes = "refusal-overtakes",
-        /// The home decides a retried request again, although the request is already in the log.
+        /// Planted bug: the home decides a retried request again, although it is already in the log.
         DuplicateCheckOff = "duplicate-check-off",
-        /// The home decides requests on the committed state, without the entries in flight.
+        /// Planted bug: the home ignores the entries in flight when it decides a request.
         JudgedByCommitted = "judged-by-committed",
-        /// An edge loses a frame now and then, and counts it as applied.
+        /// Planted bug: an edge sometimes drops a frame, but counts it as applied.
         FrameDropped = "frame-dropped",
-        /// A ring keeps only four frames, and does not report that older frames are missing.
+        /// Planted bug: a ring keeps only four frames, and does not report that older frames are missing.
         RingTooShort = "ring-too-short",
-        /// An edge is told that the frames it missed are lost, although other replicas still have them.
+        /// Planted bug: an edge is told that its missed frames are lost, although other replicas still have them.
         GapPullOff = "gap-pull-off",
-        /// A replica assumes that a subscribing edge has all frames.
+        /// Planted bug: a replica assumes that a subscribing edge has missed no frames.
         MissedFramesSkipped = "missed-frames-skipped",
-        /// An edge whose stream to the home ends does not look for the next home.
+        /// Planted bug: after losing its stream to the home, an edge does not look for the next home.
         HomeClungTo = "home-clung-to",
-        /// Replicas that are not the home do not apply bans, so the next home does not know them.
+        /// Planted bug: only the home applies bans, so they are lost in a failover.
         #[cfg(debug_assertions)]
         BanUnseen = "ban-unseen",
-        /// The grace period of a detached session never ends.
+        /// Planted bug: the grace period of a detached session never ends.
         DetachEndless = "detach-endless",
-        /// The home ends the grace period of a session even if the session has come back.
+        /// Planted bug: the home expires a detached session although the session has come back.
         ExpireStale = "expire-stale",
-        /// The home treats a new incarnation of a node as the old one.
+        /// Planted bug: the home mistakes a node's new incarnation for the old one.
         IncarnationIgnored = "incarnation-ignored",
-        /// Sessions of nodes that died are not detached.
+        /// Planted bug: the home does not detach the sessions of dead nodes.
         GhostSweepOff = "ghost-sweep-off",
-        /// A shard's snapshot omits the occupants of its rooms.
+        /// Planted bug: a shard's snapshot omits the occupants of its rooms.
         SnapshotWithoutOccupancy = "snapshot-without-occupancy",
-        /// A shard's snapshot omits the request numbers by which the home detects retries of logged requests.
+        /// Planted bug: a shard's snapshot omits the numbers of logged requests, so the home cannot detect their retries.
         SnapshotWithoutRepeats = "snapshot-without-repeats",
-        /// A busy shard forgets a logged request's number too early, while the client can still resume at another node and retry
-        /// it.
+        /// Planted bug: a busy shard forgets a logged request's number too early. The client can still resume at another node and
+        /// retry the request.
         RepeatsForgotten = "repeats-forgotten",
-        /// The home accepts requests from a node that no longer holds their session.
+        /// Planted bug: the home accepts a session's requests from a node that the session has left.
         FormerNodeHeard = "former-node-heard",
-        /// The answer to a presence probe is sent after the next entry, although that entry may make the answer stale.
+        /// Planted bug: the home answers a presence probe only after the next entry. By then the answer may be stale.
         ProbeOvertaken = "probe-overtaken",
-        /// The home bounces a session's messages as undelivered, even though the session has since been resumed.
+        /// Planted bug: the home bounces a session's messages as undelivered, although the session has been resumed.
         UntakenAfterResume = "untaken-after-resume",
-        /// When a session's queue is half full, the edge refuses single messages of an archive page instead of the whole page.
+        /// Planted bug: a session with a half-full queue gets only part of an archive page. The edge should refuse the whole
+        /// page.
         PageTorn = "page-torn",
     }
 }
 
-/// With `Bug::FrameDropped`, edges lose one in this many frames.
+/// Planted bug: with `Bug::FrameDropped`, edges drop one frame in every `FRAME_LOST_EVERY`.
 #[cfg(debug_assertions)]
 const FRAME_LOST_EVERY: usize = 97;
 
@@ -87,7 +88,7 @@ pub fn plant(name: &str) -> bool {
     switch::plant(name)
 }
 
-/// Whether the planted `Bug::FrameDropped` makes the edge drop the current frame.
+/// Planted bug: with `Bug::FrameDropped`, returns true now and then. The edge then drops the current frame.
 #[cfg(debug_assertions)]
 pub(crate) fn loses_frame() -> bool {
     is(Bug::FrameDropped) && FRAMES.fetch_add(1, Ordering::Relaxed) % FRAME_LOST_EVERY == FRAME_LOST_EVERY - 1
@@ -98,7 +99,7 @@ pub(crate) const fn loses_frame() -> bool {
     is(Bug::FrameDropped)
 }
 
-/// If `Bug::AcknowledgeBeforeCommit` is planted, applies the proposals in flight as if they were committed.
+/// Planted bug: with `Bug::AcknowledgeBeforeCommit`, applies the proposals in flight as if they were committed.
 #[cfg(debug_assertions)]
 pub(crate) fn acknowledge_before_commit(replica: &mut Replica, out: &mut Vec<HomeOutput>) {
     if !is(Bug::AcknowledgeBeforeCommit) || replica.serves().is_none() {
@@ -116,7 +117,7 @@ pub(crate) fn acknowledge_before_commit(replica: &mut Replica, out: &mut Vec<Hom
     }
 }
 
-/// The entry as a replica applies it. With `Bug::BanUnseen`, replicas other than the home leave out bans.
+/// Planted bug: with `Bug::BanUnseen`, strips the bans from `entry` on all replicas but the home. Otherwise changes nothing.
 #[cfg(debug_assertions)]
 pub(crate) fn as_applied(mut entry: ShardEntry, is_home: bool) -> ShardEntry {
     if is(Bug::BanUnseen)

@@ -1,5 +1,5 @@
-//! The clock for durations, such as those of timed bans. The wall clocks of nodes may be hours apart, and a ban must not end
-//! early because the home moves to another node.
+//! The clock for durations, such as timed bans. The wall clocks of nodes may be hours apart. With wall time, a ban could
+//! therefore end early when the home moves to another node.
 
 use conclave_xmpp::Timestamp;
 

@@ -1,4 +1,4 @@
-//! The service's own domain (XEP-0045 §6.1-6.3): its features, the list of public rooms, and names for new ones.
+//! Handles requests to the MUC service's domain (XEP-0045 §6.1-6.3): for its features, its public rooms, or an unused room name.
 
 pub mod commands;
 
@@ -95,7 +95,8 @@ fn info(contacts: &Contacts) -> Element {
         .with_children(contacts.to_element())
 }
 
-/// Builds the IQ result that lists the rooms in `page`. `query` is what [`reply`] returned for `stanza`; `page` is its result.
+/// Builds the IQ result for `stanza`, a request to list or search rooms. `query` comes from [`reply`], and `page` holds the rooms
+/// that the query found.
 pub fn list(stanza: &Stanza, query: &RoomQuery, page: &RoomPage) -> Option<Encoded> {
     let Stanza::Iq(iq) = stanza else { return None };
     let asked = iq.payload()?;

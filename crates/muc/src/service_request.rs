@@ -1,6 +1,6 @@
-//! Requests that the service sends to a room on behalf of operators: their encoding as stanzas, and the parsing of the replies.
+//! Encodes operators' requests to a room as stanzas, and parses the replies. The MUC service is the sender.
 //!
-//! The room treats these requests as an owner's. `features::by_service` handles those that no owner can make.
+//! The room gives the service an owner's rights. Some requests go beyond those rights; `features::by_service` handles them.
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,7 @@
-//! The response to a disk failure: the process exits.
+//! Exits the process when the disk fails.
 //!
-//! After a failed write or sync, the contents of the disk are unknown: the kernel may have dropped the page and marked it clean,
-//! so a successful retry proves nothing. The node restarts through recovery, which reads what is really there.
+//! After a failed write or sync, the contents of the disk are unknown. The kernel may have dropped the page and marked it clean,
+//! so a successful retry proves nothing. On restart, recovery reads what is really on disk.
 
 use std::fmt::Display;
 use std::io::Write as _;
@@ -18,7 +18,7 @@ pub const EXIT_IO: i32 = 74;
 /// The directory of a restore in progress. It is useless until complete, so a fatal disk failure removes it.
 static UNFINISHED: Mutex<Option<PathBuf>> = Mutex::new(None);
 
-/// Registers a directory to remove if a disk failure ends the process. Pass `None` once it is complete or removed.
+/// Registers an unfinished directory, which is removed if a disk failure ends the process. `None` clears the registration.
 pub(crate) fn set_unfinished(dir: Option<PathBuf>) {
     *held(&UNFINISHED) = dir;
 }

@@ -39,8 +39,8 @@ impl fmt::Display for Loss {
 
 /// Discards the corrupt data of a stopped node without peers, so that it can start again. Keeps a copy of the corrupt files.
 ///
-/// # Errors
-/// Refuses a node that has had peers: they have all the data, and a node must not vote after losing entries that it acknowledged.
+/// Fails if the node has ever had peers. Such a node must not vote after losing acknowledged entries, and its peers still have
+/// all the data.
 pub fn accept_loss(dir: &Path) -> Result<Loss, OpenError> {
     let data_dir = DataDir::inspect(dir)?;
     formats::refuse_newer(dir)?;
@@ -69,8 +69,8 @@ fn repair_log(data_dir: &DataDir, loss: &mut Loss) -> Result<Log, OpenError> {
     }
 }
 
-/// Repairs the state store. A group gets an empty state if its checkpoint is lost and its log is too far purged to rebuild the
-/// state.
+/// Repairs the state store. A lost checkpoint must be rebuilt from the group's log. If the needed entries have been purged, the
+/// group gets an empty state.
 ///
 /// Nothing is salvaged from a corrupt database: in tests with flipped bits, sled returned either everything or nothing.
 fn repair_state(data_dir: &DataDir, log: &Log, loss: &mut Loss) -> Result<(), OpenError> {
@@ -87,8 +87,8 @@ fn repair_state(data_dir: &DataDir, log: &Log, loss: &mut Loss) -> Result<(), Op
     };
     for group in log.groups().into_iter().filter(|group| *group < GroupId::RESERVED) {
         let extent = log.extent(group);
-        // A group that has lost its whole log and its state has no voters. It could neither elect a leader nor be created again.
-        // Mark its log as purged, so that the code below makes this node its only voter.
+        // A group that has lost its log and its state has no voters. It could neither elect a leader nor be created again. So
+        // mark its log as purged. The code below then makes this node the group's only voter.
         if extent.purged.is_none() && extent.last.is_none() && !stored.contains_key(&group) {
             log.purge(group, 0, consensus::beginning_at(0), None).map_err(|error| disk::log_error(error, ""))?;
         }

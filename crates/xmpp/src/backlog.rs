@@ -89,8 +89,8 @@ pub struct Excerpt {
     pub stanzas: VecDeque<Outgoing>,
     /// When each of `stanzas` was sent; zero if unknown.
     pub times: VecDeque<Timestamp>,
-    /// Whether the presences held back in earlier excerpts have been released. If true, `held` is the complete new list. If
-    /// false, `held` has only updates to the earlier list.
+    /// If true, `held` replaces the list from earlier excerpts, because those presences have been released. If false, `held`
+    /// updates that list.
     pub is_held_over: bool,
     /// Presences that are held back while the client is inactive.
     pub held: Vec<Held>,
@@ -137,8 +137,8 @@ pub struct Backlog {
     acknowledged: u64,
     /// Stanzas with a higher sequence number than this must not be written to the client yet.
     released: u64,
-    /// For a session from another node: the number of the last stanza that may be written before the client has sent data to this
-    /// node. `u64::MAX` means no limit. [`Backlog::of`] gives the reason.
+    /// The number of the last stanza that may be written; `u64::MAX` means no limit. The limit applies after a move from another
+    /// node, until the client sends data to this node. [`Backlog::of`] gives the reason.
     proven: u64,
     /// The length of the session's XML-escaped JID, which is inserted into shared stanzas as `to`.
     to_len: usize,
@@ -172,7 +172,7 @@ struct Told {
 }
 
 impl Backlog {
-    /// An empty backlog of a session whose escaped JID has `to_len` bytes.
+    /// Creates an empty backlog. `to_len` is the length in bytes of the session's JID after XML escaping.
     pub fn new(to_len: usize) -> Backlog {
         Backlog {
             stanzas: VecDeque::new(),
@@ -194,9 +194,9 @@ impl Backlog {
 
     /// Rebuilds a backlog from another node's excerpt. The client may already have received any stanza in `excerpt.stanzas`.
     ///
-    /// Newer stanzas wait until the client sends data to this node ([`Backlog::prove`]), because the client may have gone back to
-    /// the other node. If both nodes wrote, different stanzas would get the same numbers. This node could then accept an `h` that
-    /// counts the other node's stanzas.
+    /// Newer stanzas wait until the client sends data to this node ([`Backlog::prove`]). Until then, the client may have gone
+    /// back to the other node. If both nodes wrote, different stanzas would get the same numbers. An acknowledgement of the other
+    /// node's stanzas could then be mistaken for one of ours.
     pub fn of(excerpt: Excerpt, to_len: usize) -> Backlog {
         let written_bytes = excerpt.stanzas.iter().map(|stanza| stanza.len_with(to_len)).sum();
         let (before, written) = (excerpt.before, excerpt.before + excerpt.stanzas.len() as u64);
@@ -250,7 +250,8 @@ impl Backlog {
         (self.is_counted, self.before, self.written) = (true, 0, 0);
     }
 
-    /// Ends stream management. Discards the written stanzas, which the client will not need again. All others may now be written.
+    /// Ends stream management. Discards the written stanzas, because they will never be resent. Releases all waiting stanzas for
+    /// writing.
     pub fn end_counting(&mut self) {
         self.forget(self.written);
         (self.is_counted, self.released, self.proven) = (false, u64::MAX, u64::MAX);
@@ -271,21 +272,21 @@ impl Backlog {
         self.released = self.released.max(end);
     }
 
-    /// Call when the client sends data after resuming a session from another node. That proves that the client uses this
-    /// connection, so the stanzas queued since the session snapshot may now be written.
+    /// Lets the backlog write the stanzas queued since the session moved to this node. Call this when the client sends data here,
+    /// which proves that it uses this connection.
     pub fn prove(&mut self) {
         self.proven = u64::MAX;
     }
 
-    /// False if the session came from another node, and its client has sent no data to this node since resuming.
+    /// Whether the client has sent data to this node since the session moved here. Always true for a session that has not moved.
     pub fn is_proven(&self) -> bool {
         self.proven == u64::MAX
     }
 
-    /// If the client's count `h` exceeds the number of written stanzas, returns that number.
+    /// Checks whether the client's count `h` acknowledges more stanzas than were written. If so, returns the number written.
     ///
-    /// Returns `None` if the session came from another node and its client has sent no data here yet: that node may have written
-    /// the extra stanzas.
+    /// After a move from another node, this returns `None` until the client sends data here. The former node may have written the
+    /// extra stanzas.
     pub fn falls_short_of(&self, h: u32) -> Option<u64> {
         match counted(h, self.before, self.written) {
             Err(Miscount::High(sent)) if self.is_proven() => Some(sent),
@@ -309,7 +310,7 @@ impl Backlog {
     }
 
     /// Takes the next stanza to write. The backlog keeps at most `kept_max` written stanzas for a resumption, and discards older
-    /// ones. Discarding does not disconnect the client, but a client that lacks a discarded stanza cannot resume.
+    /// ones. The client stays connected. But if it never received a discarded stanza, it cannot resume later.
     pub fn write_next(&mut self, kept_max: Amount) -> Option<Cow<'_, Outgoing>> {
         if self.written >= self.released.min(self.proven) {
             return None;
@@ -351,8 +352,8 @@ impl Backlog {
         counted(h, self.acknowledged, self.written) == Err(Miscount::Low)
     }
 
-    /// Resumes for a client that has received `h` stanzas. The later ones are written again, with a `<delay/>` from `domain`. The
-    /// client becomes active (XEP-0352 §5.2).
+    /// Resumes the stream. `h` is the number of stanzas that the client has received. All later stanzas are written again, with a
+    /// `<delay/>` from `domain`. The client becomes active (XEP-0352 §5.2).
     pub fn resume(&mut self, h: u32, domain: &str) -> Result<(), Miscount> {
         self.acknowledge(h)?;
         self.written = self.before;

@@ -14,7 +14,8 @@ pub fn acknowledgement(handled: u64) -> Element {
     Element::new("a", ns::SM).with("h", &h(handled))
 }
 
-/// The `<enabled/>` reply (XEP-0198 §3, §5). `resumption` holds the token and the timeout in seconds of a resumable session.
+/// The `<enabled/>` reply (XEP-0198 §3, §5). `resumption` is `(token, timeout in seconds)`, or `None` if the session is not
+/// resumable.
 pub fn enabled(resumption: Option<(&str, u32)>) -> Element {
     let enabled = Element::new("enabled", ns::SM);
     match resumption {

@@ -1,5 +1,5 @@
-//! Bound sessions that have lost their node, but that clients may still resume (XEP-0198). Stanzas to these sessions wait in the
-//! ring for the grace period, and then bounce.
+//! Handles bound sessions whose node is gone. Their clients may still resume them (XEP-0198). Stanzas to these sessions wait in
+//! the ring until the grace period ends, and then bounce.
 
 use conclave_accounts::{BoundSession, SessionChange};
 
@@ -39,7 +39,8 @@ impl Home {
                     let change = SessionChange::Unbound { session: session.clone() };
                     self.change_sessions(shard, None, change, out);
                 }
-                // The session was not resumed, and a newer session has taken its resource. Only the bouncing remains to be done.
+                // The session was not resumed, and a newer session has taken its resource. It is already unbound, so only bounce
+                // its stanzas.
                 None if shard.repeats.holder(session.id).map(|holder| holder.moves) <= moves => {}
                 Some(_) if planted::is(Bug::UntakenAfterResume) => {}
                 Some(_) | None => continue,

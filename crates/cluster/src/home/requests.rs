@@ -140,9 +140,9 @@ impl Home {
 
     /// Removes a session from all rooms of the shard.
     ///
-    /// This logs one entry per room. None of them carries the request's number, so the home cannot recognise a retry. A late
-    /// retry must not undo a newer join, so the home ignores this request if it has already logged a later request of the
-    /// session.
+    /// This logs one entry per room. These entries lack the request's number, so the home cannot recognise a retry. A late retry
+    /// could therefore undo a newer join. To prevent that, the home ignores the request once a later request of the session is
+    /// logged.
     pub(super) fn leave_all(
         &mut self,
         shard: &Shard,

@@ -1,4 +1,4 @@
-//! The rules by which the leader of meta turns a request into changes, or refuses it.
+//! Decides requests on meta's leader. Each request either yields changes or is refused.
 
 use std::collections::BTreeSet;
 
@@ -107,8 +107,8 @@ impl Meta {
     fn end(&self, incarnation: Incarnation, why: EndReason) -> Vec<MetaChange> {
         let drained = why == EndReason::Drained;
         match self.nodes.get(&incarnation.node) {
-            // Update `drained` even if the incarnation has already ended: a node that was wrongly declared dead can still report
-            // that it has drained.
+            // Meta may have wrongly declared the node dead. Such a node still runs and can report a finished drain. So update
+            // `drained` even if `lives` is already false.
             Some(entry) if entry.incarnation == incarnation.number && (entry.lives || entry.drained != drained) => {
                 vec![MetaChange::Node(incarnation.node, NodeEntry { lives: false, drained, ..entry.clone() })]
             }
@@ -144,8 +144,8 @@ impl Meta {
         Ok(leaving)
     }
 
-    /// Records the voters of a shard's group, and clears `maker`, the node assigned to create the group. An empty list is
-    /// ignored, because the shard would then have neither voters nor a `maker`.
+    /// Records that a shard's Raft group exists with these `voters`. Clears `maker`, which names the node that had to create the
+    /// group. Ignores an empty `voters`, because the shard would be left without any node.
     fn made(&self, shard: u16, voters: &[u32]) -> Vec<MetaChange> {
         let voters: Vec<u32> = voters.iter().copied().collect::<BTreeSet<u32>>().into_iter().collect();
         let Some(placement) = self.placements.get(&shard).filter(|placement| !voters.is_empty() && placement.voters != voters)
@@ -180,8 +180,8 @@ impl Meta {
         self.nodes.get(&node).is_some_and(NodeEntry::runs)
     }
 
-    /// Appends the consequences of `changes`: new placements, new meta voters, and the removal of leaving nodes that no shard
-    /// uses.
+    /// Appends the consequences of `changes`. It updates the placement of shards and meta's voters. It also removes each node in
+    /// state `Leaving` once no shard uses that node.
     fn follow_up(&self, changes: &mut Vec<MetaChange>) {
         let mut after = self.clone();
         changes.iter().for_each(|change| after.apply(change));

@@ -1,4 +1,4 @@
-//! How a node with an outdated copy of meta learns from its peers which nodes have joined and which were removed.
+//! Lets a node learn about joined and removed nodes from its peers. The node needs this when its copy of meta is outdated.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use super::invitations::INVITED_MAX;
 pub struct Acquaintance {
     /// The address of each node.
     pub nodes: BTreeMap<u32, String>,
-    /// The highest node id ever assigned. A node up to this id that is not in `nodes` was removed.
+    /// The highest node id ever assigned. If an id up to this one is missing from `nodes`, that node was removed.
     pub last_node: u32,
 }
 
@@ -20,11 +20,11 @@ fn is_gone<T>(node: u32, nodes: &BTreeMap<u32, T>, last_node: u32) -> bool {
 }
 
 impl Meta {
-    /// The addresses of nodes that peers know, but this copy of meta does not know yet. `told` has the addresses that peers
-    /// reported earlier, and `by` has their current reports.
+    /// Returns the addresses of new nodes, which peers know but this copy of meta does not. `by` holds the peers' current
+    /// reports, and `told` holds the addresses from earlier reports.
     ///
-    /// The result omits nodes that any peer knows to be removed. It also omits ids up to `self.last_node`, because this copy
-    /// knows those. It has at most `INVITED_MAX` nodes.
+    /// A node is new if its id is above `self.last_node`. It is left out if any peer reports it as removed. The result has at
+    /// most `INVITED_MAX` nodes.
     pub fn introduced(&self, told: &BTreeMap<u32, String>, by: &[Acquaintance]) -> BTreeMap<u32, String> {
         let gone = |node: &u32| by.iter().any(|other| is_gone(*node, &other.nodes, other.last_node));
         let all = told.iter().chain(by.iter().flat_map(|other| &other.nodes));

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use crate::incarnation::Incarnation;
 
-/// If two checks are further apart than this, the leader itself was paused or starved. Missing heartbeats from that time prove
-/// nothing about the nodes.
+/// The longest normal gap between two liveness checks. A longer gap means that meta's leader itself was paused or starved. The
+/// heartbeats that it missed meanwhile prove nothing about the other nodes.
 const LOOK_MAX: Duration = Duration::from_secs(1);
 
 /// When the meta leader last heard from each node. A new leader restarts the timers, because it cannot know what the previous one
@@ -25,8 +25,8 @@ pub struct Liveness {
 pub struct LivenessLimits {
     /// How long a node may send no heartbeat before the meta leader declares it dead.
     pub silent: Duration,
-    /// The timeout for a node whose process is proven dead. It gives the process time to restart, in which case the node's new
-    /// incarnation replaces the old one anyway.
+    /// The timeout for a node whose process is proven dead. The wait gives the process time to restart. A restart ends the old
+    /// incarnation anyway.
     pub dead: Duration,
 }
 
@@ -55,8 +55,8 @@ impl Liveness {
         }
     }
 
-    /// The incarnations that the leader of this term should end, each with the cause. `living` are the incarnations that meta
-    /// lists as live. `dead` are the nodes whose process is proven dead.
+    /// Returns the nodes that meta's leader should declare dead, each as its incarnation and the cause. `living` holds the
+    /// incarnations that meta lists as live. `dead` holds the nodes whose process is proven dead.
     pub fn look(
         &mut self,
         term: u64,

@@ -25,7 +25,7 @@ impl Lives {
         self.nodes.get(&incarnation.node) == Some(&(incarnation.number, true))
     }
 
-    /// Whether an incarnation is known to have ended. False for an incarnation that is newer than this node's copy of meta.
+    /// Whether `incarnation` is known to have ended. Returns false if this node's copy of meta does not know it yet.
     pub fn has_ended(&self, incarnation: Incarnation) -> bool {
         match self.nodes.get(&incarnation.node) {
             Some((_, lives)) if planted::is(Bug::IncarnationIgnored) => !lives,

@@ -59,9 +59,11 @@ impl Meta {
     }
 }
 
-/// Computes which nodes should have the replicas of each shard. A shard keeps its former nodes that are still in `nodes`, and its
-/// missing replicas go to the least loaded nodes. Then replicas move from the fullest node to the emptiest until the shares are
-/// even. Rendezvous hashing breaks ties, so the result is deterministic.
+/// Computes which nodes should have the replicas of each shard.
+///
+/// Existing replicas first stay in place if their node is still in `nodes`. Missing replicas go to the least loaded nodes. Then
+/// replicas move from the fullest node to the emptiest until the shares are even. Rendezvous hashing breaks ties, so the result
+/// is deterministic.
 fn targets<'a>(shards: u16, nodes: &[u32], former: impl Fn(u16) -> Option<&'a [u32]>) -> BTreeMap<u16, Vec<u32>> {
     let replicas = REPLICAS.min(nodes.len());
     let mut targets = Targets { of: BTreeMap::new(), load: nodes.iter().map(|node| (*node, 0)).collect() };

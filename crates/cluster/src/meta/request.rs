@@ -74,7 +74,7 @@ pub enum MetaRequest {
     DrainWhenSafe {
         /// The id of the node to drain.
         node: u32,
-        /// Whether every Raft group of the node keeps a majority without the node, according to the groups' leaders.
+        /// Whether the node can stop without costing any Raft group its majority, according to the groups' leaders.
         is_safe: bool,
         /// The nodes that have recently requested `DrainWhenSafe`. The leader of meta fills this in.
         leaving: Vec<u32>,
@@ -97,8 +97,8 @@ pub enum MetaRequest {
     Cleared {
         /// The deleted account.
         account: BareJid,
-        /// The shards that have removed the account from their rooms. It also has the deletion's number, because an account name
-        /// can be deleted more than once.
+        /// The number of the deletion, and the shards that have removed the account from their rooms. The number is needed
+        /// because the same account name can be deleted more than once.
         cleared: Deletion,
     },
     /// Changes a service setting.

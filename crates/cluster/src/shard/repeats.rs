@@ -8,16 +8,16 @@ use conclave_xmpp::Timestamp;
 
 use crate::planted::{self, Bug};
 
-/// How many request numbers of one session the shard keeps to detect retries. Only unanswered requests are retried, and a session
-/// never has more of them than this.
+/// The maximum number of unanswered requests of one session. Only unanswered requests are retried. So the shard keeps the same
+/// count of request numbers per session to detect retries.
 pub const UNANSWERED_MAX: usize = 64;
 
-/// To detect retries, the shard keeps a session's request numbers until this many entries have followed the session's last entry.
-/// That is long enough: an edge retries within seconds, and no shard logs so many entries in that time.
+/// How long the shard keeps a session's request numbers to detect retries. It is counted in log entries after the session's last
+/// entry. An edge retries within seconds, and a shard logs fewer entries than this in that time.
 const REMEMBERED_ENTRIES: u64 = 100_000;
 
-/// If sessions are resumable, the shard keeps a session's request numbers for at least this many milliseconds, to detect
-/// duplicates. A client resends stanzas when it resumes, which may be long after the grace period.
+/// The minimum time for which the shard keeps a session's request numbers, if sessions are resumable. A resuming client resends
+/// stanzas, and the shard needs the numbers to detect the duplicates. The client may resume long after the grace period.
 const REMEMBERED_MS: u64 = 600_000;
 
 /// The logged requests that an edge may still retry. The home uses them to detect duplicates.
@@ -26,7 +26,7 @@ pub struct Repeats {
     sessions: BTreeMap<u64, Logged>,
     /// Maps the index of each session's newest log entry to the session's id.
     by_age: BTreeMap<u64, u64>,
-    /// The sessions whose request numbers have expired here, but must still be deleted from the state store.
+    /// The ids of sessions that have expired from memory. Their records must still be deleted from the state store.
     forgotten: Vec<u64>,
 }
 
@@ -114,7 +114,7 @@ impl Repeats {
     }
 
     /// Caps the `time` of each session's record at `now`, and returns the ids of the changed sessions. Records expire strictly in
-    /// log order, so one that is dated in the future would keep all later ones from expiring.
+    /// log order. A record with a future `time` would therefore block the expiry of all later records.
     pub fn rewind(&mut self, now: Timestamp) -> Vec<u64> {
         let mut changed = Vec::new();
         for (session, logged) in self.sessions.iter_mut().filter(|(_, logged)| logged.time > now) {

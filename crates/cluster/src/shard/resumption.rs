@@ -44,12 +44,12 @@ impl Shard {
         seat.or_else(|| Some(self.sessions.get(session)?.attachment)).map(Attachment::node)
     }
 
-    /// The stanzas that the entries after index `after` sent to a session, whichever node held it. Each stanza gets a `<delay/>`
-    /// with the time of its entry. Returns `None` if the ring does not reach back that far.
+    /// Rebuilds from the ring the stanzas that `session` was sent after log index `after`, on any node. Each stanza gets a
+    /// `<delay/>` with the time of its entry. Returns `None` if the ring does not reach back to `after`.
     pub fn said_to(&self, session: &Session, after: u64) -> Option<Vec<Outgoing>> {
         let frames = self.ring.after(after)?;
-        // Find the seats that each room had at index `after`. A frame that changes a room's seats keeps the previous ones in
-        // `section.before`, so take the earliest such frame.
+        // Find each room's seats as of index `after`. When a frame changes the seats, `section.before` holds the old ones. So the
+        // room's earliest such frame has the answer.
         let mut first: BTreeMap<&BareJid, &Seated> = BTreeMap::new();
         for section in frames.clone().flat_map(|frame| &frame.sections) {
             if let Some(before) = &section.before {

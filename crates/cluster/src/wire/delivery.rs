@@ -305,7 +305,8 @@ fn decode_request(request: proto::Request) -> Decoded<Request> {
     Ok(Request { session, generation: request.generation, number: request.number, floor: request.floor, ask })
 }
 
-/// Decodes a request, with default values for its attachments. Edges send none; the home derives them from the connection.
+/// Decodes a request. Edges do not send the `attachment` fields, so these get a default value here. The home derives the real
+/// value from the connection.
 fn decode_ask(ask: proto::request::Ask, session: &Session) -> Decoded<RequestKind> {
     use proto::request::Ask as From;
     let at = Attachment::default();

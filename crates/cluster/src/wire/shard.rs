@@ -1,5 +1,5 @@
-//! Encodes a shard's header, and the request numbers by which the shard detects retries (`proto/shard.proto`). The generated
-//! types never leave this file.
+//! Encodes a shard's header and the numbers of its logged requests, which serve to detect retries. The types generated from
+//! `proto/shard.proto` never leave this file.
 
 use conclave_muc::ClockTime;
 use conclave_xmpp::Timestamp;

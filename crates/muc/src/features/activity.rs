@@ -27,7 +27,8 @@ pub(crate) fn field(existing: &Existing, now: Timestamp) -> Option<Field> {
     })
 }
 
-/// The room's messages per hour over the last day. If the history is full and covers less than a day, uses that shorter period.
+/// The room's messages per hour, averaged over the last day. A busy room's history may not reach back a whole day. Then the
+/// average covers only the span of the history.
 fn per_hour(existing: &Existing, now: Timestamp) -> f64 {
     let day_ago = now.minus(COUNTED_MS);
     let oldest = existing.history.peek().filter(|_| history::is_full(existing));

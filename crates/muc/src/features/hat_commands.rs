@@ -27,7 +27,7 @@ const HUE_CHARS_MAX: usize = 32;
 /// The size limit of the reply that lists who wears which hat. That reply is one stanza, with one row per hat and wearer. About
 /// 6,000 typical rows fit.
 const ASSIGNED: Limit = Limit::xml_bytes("the list of who wears which hat", 2 * 1024 * 1024);
-/// The size of the XML markup in one row of the reply that lists who wears which hat.
+/// The bytes of XML markup in each row of the list of hat wearers.
 const ROW_TAGS_BYTES: usize = 200;
 
 const TITLE: &str = "hats#title";

@@ -1,5 +1,5 @@
-//! §7.8.2: the room remembers who invited whom, in order to route declines. A decline names the inviter by nick, and another user
-//! may have taken that nick since the invitation.
+//! §7.8.2: the room remembers who invited whom, so that a decline reaches the inviter. The nick in the decline is not enough:
+//! another user may have taken it since the invitation.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -65,8 +65,8 @@ pub(crate) fn decide(
     Some(Change::Invite(Invitations { memberships, remembered, forgotten }))
 }
 
-/// Chooses the invitations to evict when the room has too many, and returns their `number` fields. The inviter with the most
-/// invitations loses its oldest first. So an account cannot push out the invitations of an account that has fewer.
+/// Chooses the invitations to evict when the room has too many, and returns their `number` fields. Each eviction takes the oldest
+/// invitation of the inviter who has the most. So an inviter who floods the room evicts its own invitations first.
 fn evicted(all: Vec<&Invited>) -> Vec<u64> {
     let mut counts: BTreeMap<&BareJid, usize> = BTreeMap::new();
     // Rank each inviter's invitations separately: the newest gets rank 1, the one before it rank 2, and so on.
@@ -81,7 +81,7 @@ fn evicted(all: Vec<&Invited>) -> Vec<u64> {
     ranked.into_iter().skip(REMEMBERED_MAX).map(|(_, number)| number).collect()
 }
 
-/// The change that removes the room's invitations from or to a deleted account; `None` if there are none.
+/// Builds a `Change` that removes all invitations sent or received by the deleted `account`. Returns `None` if there are none.
 pub(crate) fn forgetting(existing: &Existing, account: &BareJid) -> Option<Change> {
     let concerned = existing.invitations.values().filter(|invited| invited.inviter == *account || invited.invitee == *account);
     let forgotten: Vec<u64> = concerned.map(|invited| invited.number).collect();
@@ -100,8 +100,8 @@ pub(crate) fn apply(room: &mut Room, change: &Invitations, entry: &Entry) -> Vec
     change.memberships.iter().flat_map(|memberships| audit::apply(room, memberships, entry)).collect()
 }
 
-/// Drops the expired invitations. Lower-numbered invitations always expire first, because the timestamps of log entries never
-/// decrease.
+/// Drops the expired invitations, starting at the lowest number. Invitations expire in that order, because the timestamps of log
+/// entries never decrease.
 pub(crate) fn expire(existing: &mut Existing, now: Timestamp) {
     while let Some(number) = existing.invitations.first().filter(|(_, oldest)| oldest.until <= now).map(|(number, _)| *number) {
         existing.invitations.remove_mut(&number);

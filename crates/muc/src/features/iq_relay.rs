@@ -33,8 +33,8 @@ pub(crate) fn decide(room: &Room, iq: &Iq, nick: &Nick, request: &RoomRequest, c
     }
     let target = existing.occupants.get(nick).ok_or_else(|| Refusal::item_not_found("no occupant has that nickname"))?;
     if iq.payload().is_some_and(|payload| matches!(payload.namespace(), ns::VCARD | ns::PUBSUB)) {
-        // vCard and PubSub requests address the occupant's account, not its client. Accounts do not support PubSub. A vCard
-        // request gets here only if it is not permitted; the home handles the others (see `Room::account_asked`).
+        // vCard and PubSub requests are for the occupant's account, not its client. Accounts do not support PubSub. The home
+        // answers permitted vCard requests itself (`Room::account_asked`), so only forbidden ones get here.
         return Err(Refusal::new(Condition::ServiceUnavailable, "this account does not support the request"));
     }
     // Skip detached sessions: they cannot answer until they reconnect, which may never happen.
@@ -56,8 +56,8 @@ fn question(room: &Room, (existing, sender): (&Existing, &Occupant), iq: &Iq, as
 }
 
 impl Room {
-    /// If the session `chosen.asked` is parked (XEP-0198), readdresses the IQ to a connected session of the same nick. Returns
-    /// `None` if it is not parked, or if no such session exists; the IQ then keeps its recipient.
+    /// Redirects an IQ from a parked session (XEP-0198) to a connected session with the same nick. Returns `None` to keep the
+    /// recipient `chosen.asked`: either it is not parked, or its nick has no connected session.
     ///
     /// The caller supplies `is_parked`, because the room's state does not record parking.
     pub fn redirected(&self, iq: &Iq, chosen: &RelayedIq, is_parked: impl Fn(&Session) -> bool) -> Option<RelayedIq> {
@@ -72,9 +72,10 @@ impl Room {
         self.occupant_of(session).is_some_and(|(_, occupant)| occupant.seats.len() > 1)
     }
 
-    /// Returns the account of the occupant that this IQ get addresses. The server answers vCard requests from that account's
-    /// data, even while the occupant is disconnected. `None` if the request is not allowed; [`Room::decide`] then returns the
-    /// refusal.
+    /// Returns the account of the occupant to whom `iq`, an IQ of type `get`, is addressed. The server answers vCard requests
+    /// from that account's data, even while the occupant is disconnected.
+    ///
+    /// Returns `None` if the request is not allowed. [`Room::decide`] then returns the refusal.
     pub fn account_asked(&self, iq: &Iq, asker: &Session, context: &Context) -> Option<BareJid> {
         let nick = addressed_nick(iq.head.to.as_ref()).ok()?.filter(|_| iq.kind == IqKind::Get)?;
         self.check_visible_to(asker, context).ok()?;
@@ -83,7 +84,7 @@ impl Room {
     }
 }
 
-/// An IQ that one session sends another through the room. It is not logged. The home makes sure that the sender gets a reply.
+/// An IQ that the room relays between two sessions. It is not logged. The home makes sure that the sender gets a reply.
 #[derive(Clone, PartialEq, Debug)]
 pub struct RelayedIq {
     /// The session that sent the IQ.

@@ -21,8 +21,8 @@ use crate::request::{Context, RoomRequest};
 use crate::room::{Existing, Outcome, Room, addressed_nick};
 use crate::status::StatusCode;
 
-/// The size limit for an occupant's presence. The room stores it, and a newcomer gets all occupants' presences at once. A status
-/// with capabilities and a signature takes about one kilobyte.
+/// The size limit for an occupant's presence. It is needed because the room stores all presences and sends them to each newcomer
+/// at once. A presence with a status, capabilities and a signature takes about one kilobyte.
 const PRESENCE: Limit = Limit::xml_bytes("a presence in a room", 8 * 1024);
 
 /// Decides a join by running the admission checks in order. The nick is already a valid resourcepart, but is refused here if it
@@ -106,10 +106,10 @@ pub(crate) fn seat(stanza: &Presence, request: &RoomRequest, context: &Context) 
     Ok(Seat { session, attachment: request.attachment, detached: None, presence, lang, follows: Follows::of(stanza) })
 }
 
-/// If a client rejoins with an unchanged presence, returns `seat` with the stored presence instead of the new one.
+/// Keeps the stored presence in `seat` if the client rejoins with an unchanged presence.
 ///
-/// The two can still differ: since feature level 4, [`avatar::with_update`] adds an element to new presences. Other occupants
-/// would see that difference as a change of presence.
+/// Since feature level 4, [`avatar::with_update`] adds an element to each new presence. An older stored presence lacks that
+/// element. Replacing it would look like a presence change to the other occupants.
 fn as_before(existing: &Existing, nick: &Nick, replaces: Option<&FullJid>, seat: Seat, stanza: &Presence) -> Seat {
     match replaces.and_then(|jid| existing.occupants.get(nick)?.seat(jid)) {
         Some(former) if former.presence == cleaned(&stanza.payloads) => Seat { presence: former.presence.clone(), ..seat },
@@ -167,8 +167,8 @@ fn codes(existing: &Existing, join: &Join) -> Vec<StatusCode> {
     [created, anonymity, logging, renamed].into_iter().flatten().collect()
 }
 
-/// Frees the seat that the joining full JID has under another nick, if any. If the seat belongs to the same session, the join is
-/// a change of nick. If it belongs to an earlier session, that session leaves the room.
+/// The joining full JID may already have a seat under another nick. This frees that seat. If the seat belongs to the joining
+/// session, the join is a change of nick. Otherwise it belongs to an earlier session, which leaves the room.
 fn leave_former_nick(room: &BareJid, existing: &mut Existing, join: &Join) -> Vec<Effect> {
     let session = &join.seat.session;
     let Some(nick) = existing.sessions.get(&session.jid).filter(|nick| **nick != join.nick).cloned() else { return Vec::new() };

@@ -1,7 +1,7 @@
 //! Versioning of affiliation lists (XEP-0463) and presences (XEP-0436): a client that rejoins gets only the changes.
 //!
-//! A room starts to track versions when a client first requests them, and sends them only to clients that did. The other features
-//! are unaware of versions: `add` rewrites the effects of each entry for those clients.
+//! A room starts to track versions when the first client asks for them. Only clients that ask receive versions. The other
+//! features know nothing of versions: `add` inserts them into each entry's effects afterwards.
 
 mod affiliations;
 mod presences;
@@ -54,7 +54,7 @@ pub struct Follows {
     pub presences: bool,
 }
 
-/// The versions of the affiliation and presence lists that a presence stanza carries, from a client or from the room.
+/// The list versions in a presence stanza: one for affiliations and one for presences. Both clients and the room send them.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct NamedVersions {
     /// The version of the affiliation lists (XEP-0463).
@@ -150,8 +150,8 @@ struct Rewriting<'a> {
     entry: &'a Entry,
     join: Option<&'a Join>,
     versions: Versions,
-    /// Whether the joining session has been sent the presence changes since its cached version. If so, it is not sent the full
-    /// presence list.
+    /// Whether the joining session has been sent an incremental update of its cached presence list. If so, it does not get the
+    /// full list.
     has_list: bool,
     out: Vec<Effect>,
 }
@@ -165,8 +165,8 @@ impl Rewriting<'_> {
                 self.welcome();
             }
             Effect::Send { to, what: What::Presence(shown) } if is_own(&to, &shown) => self.send_own(to, *shown),
-            // The presences of the occupant list carry no version. Otherwise a client that disconnects midway would cache the
-            // version with an incomplete list.
+            // A joining client gets one presence per occupant, and may disconnect halfway through. It must not cache a version
+            // for an incomplete list, so these presences carry none.
             Effect::Send { to: Audience::Session(ref to), what: What::Presence(_) | What::Absent { .. } } => {
                 if !(self.has_list && Some(to) == newcomer) {
                     self.out.push(effect);
@@ -177,8 +177,8 @@ impl Rewriting<'_> {
         }
     }
 
-    /// Sends a joining session the affiliation and presence changes since the versions that it has cached. They precede all other
-    /// presences.
+    /// Tells a joining session which affiliations and presences have changed since its cached versions. These stanzas precede all
+    /// other presences.
     fn welcome(&mut self) {
         let Some((join, occupant)) = self.join.and_then(|join| Some((join, self.after.occupants.get(&join.nick)?))) else {
             return;
@@ -205,17 +205,17 @@ impl Rewriting<'_> {
         self.out.push(Effect::Send { to: part(true), what: What::Versioned(Box::new(what), named) });
     }
 
-    /// Sends the self-presence to each session of an occupant. Adds the versions of the affiliation and presence lists for the
-    /// sessions that requested them.
+    /// Sends the self-presence to each session of an occupant. If a session asked for versioning, its copy carries the versions
+    /// of the affiliation list and the presence list.
     fn send_own(&mut self, to: Audience, shown: Shown) {
         let occupant = shown.occupant.clone();
-        // A session that is removed with status 333 may have missed stanzas. Send it no version, or it would take its cached
-        // affiliation and presence lists for complete.
+        // Status 333 means that the removed session may have missed stanzas, so its cached lists may be incomplete. Send no
+        // version, because a version would tell the client that they are complete.
         if shown.codes.contains(&StatusCode::Failure) || !occupant.seats.iter().any(|seat| seat.follows.any()) {
             return self.out.push(Effect::Send { to, what: What::Presence(Box::new(shown)) });
         }
-        // The presence list has two versions: one with real JIDs and one without. A newly promoted moderator receives the real
-        // JIDs only after this presence, so it still gets the version without them.
+        // The presence list has two versions: one with real JIDs and one without. A newly promoted moderator has not received the
+        // real JIDs yet. So this presence still names the version without real JIDs.
         let saw_jids = self.before.occupants.get(&occupant.nick).is_none_or(|former| self.before.shows_jids_to(former.role));
         let presences = presences::as_seen(self.versions.presences.current, saw_jids && self.after.shows_jids_to(occupant.role));
         let stays = self.after.occupants.get(&occupant.nick).filter(|_| shown.role != Role::None);

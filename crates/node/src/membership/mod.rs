@@ -106,8 +106,8 @@ struct Inner {
     applied: watch::Receiver<u64>,
     me: watch::Sender<Incarnation>,
     failure: watch::Sender<Option<String>>,
-    /// Locked while this node decides a request as meta's leader. Holds the current `Leadership` if all earlier proposals are
-    /// known to be applied to `meta`. With any other value, the next decision first waits for those proposals.
+    /// Meta's leader holds this lock while it decides a request. If the value is the current `Leadership`, `meta` includes all
+    /// earlier proposals. Otherwise the leader must first wait until they are applied.
     settled: tokio::sync::Mutex<Option<Leadership>>,
     /// Tracks the heartbeats of the other nodes. Used only while this node leads meta.
     liveness: Mutex<Liveness>,
@@ -150,10 +150,10 @@ impl Cluster {
         requests::ask(&self.0, &request, ASK_MAX).await
     }
 
-    /// Invites a node with the peer address `address` (`host:port`). Returns the token that turns a directory into the new node.
+    /// Invites a node with the peer address `address` (`host:port`). Returns the token that the new node needs to join.
     ///
     /// # Errors
-    /// [`InviteError`]. No node is invited then, but a node number may be left unused.
+    /// [`InviteError`]. No node is invited, but a node number may have been used up.
     pub async fn invite(&self, address: String) -> Result<JoinToken, InviteError> {
         registration::invite(self, address).await
     }
@@ -177,8 +177,7 @@ impl Cluster {
         self.0.listening
     }
 
-    /// Hands over the leadership of all groups that this node leads to other living nodes. Returns when that is done, or after
-    /// `limit`.
+    /// Hands over each group that this node leads. Another living node becomes its leader. Waits at most `limit`.
     pub async fn hand_over(&self, limit: Duration) {
         if tokio::time::timeout(limit, balance::hand_over(&self.0)).await.is_err() {
             warn!(

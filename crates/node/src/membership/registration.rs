@@ -26,7 +26,7 @@ pub fn says_removed(reason: &str) -> bool {
 /// The timeout of one attempt to register this node with meta. Between attempts the node reports what it waits for.
 const ATTEMPT_MAX: Duration = Duration::from_secs(3);
 
-/// Tells the operator what this node waits for before it is registered. The text lists the peers that are not connected.
+/// Returns a text for the operator that says why registration is still pending. It lists the unconnected peers.
 pub(super) fn awaited(raft: &conclave_raft::RaftNode) -> String {
     let away = raft.peers().into_iter().filter(|peer| peer.state != PeerState::Connected);
     let away: Vec<String> = away.map(|peer| format!("node {} at {}", peer.node.0, peer.address)).collect();
@@ -85,7 +85,8 @@ fn current(meta: &Meta, node: u32) -> Option<Incarnation> {
     meta.is_current(incarnation).then_some(incarnation)
 }
 
-/// Registers this node again whenever the cluster wrongly declares it dead. Fails the node when it is removed from meta.
+/// Registers this node again whenever the cluster wrongly declares it dead. Reports a fatal failure if this node has been removed
+/// from the cluster.
 pub(super) async fn stay_registered(inner: Arc<Inner>) {
     let mut meta = inner.meta.clone();
     loop {

@@ -30,8 +30,8 @@ pub(super) async fn ask(inner: &Inner, request: &MetaRequest, limit: Duration) -
     }
 }
 
-/// Sends a request to the leader, and returns when the outcome is committed. The `u64` is the number of meta's log entries that a
-/// node must apply to see the outcome.
+/// Sends a request to meta's leader, and waits until the outcome is committed. Returns `(count, outcome)`. A node sees the
+/// outcome once it has applied `count` entries of meta's log.
 pub(super) async fn decided(inner: &Inner, request: &MetaRequest, limit: Duration) -> Result<(u64, MetaDone), MetaError> {
     let deadline = Instant::now() + limit;
     let mut way = Way::default();

@@ -1,8 +1,8 @@
 //! Elections when a leader is proven dead, or has fallen silent.
 //!
-//! A follower neither votes nor campaigns while its leader may be alive, which delays an election by a second or more. But if the
-//! leader's address refuses a reconnect, that proves that its process is gone. One of the remaining voters (the *survivors*) then
-//! campaigns at once. Another voter may vote for it if that voter's own reconnect was refused too.
+//! A follower neither votes nor campaigns while its leader may be alive. This normally delays an election by a second or more.
+//! But a refused reconnect proves that the leader's process is gone. One of the remaining voters (the *survivors*) then campaigns
+//! at once. Each other survivor may vote as soon as its own reconnect to the leader is refused.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,8 +24,8 @@ const ROUNDS: usize = 5;
 /// The timeout for asking another voter for its last log id.
 const ANSWER_MAX: Duration = Duration::from_millis(50);
 
-/// How long a voter delays its answer to a candidate while its connection to the leader is still up or has just broken. In that
-/// time, a refused reconnect may prove that the leader is dead.
+/// How long a voter waits for proof of the leader's death before it answers a candidate. The proof is a refused reconnect. The
+/// voter waits only if its connection to the leader is still up or has just broken.
 pub(crate) const OWN_PROOF_MAX: Duration = Duration::from_millis(50);
 
 /// Starts a failover if `dead` was the leader of this group.
@@ -48,9 +48,10 @@ pub(crate) async fn on_death(replica: Arc<Replica>, dead: NodeId) {
     }
 }
 
-/// Starts a failover because the leader, identified by `vote`, has been silent since `since`. All followers notice the silence at
-/// the same moment, so they choose a single candidate. The candidate starts with a pre-vote, because other nodes may still hear
-/// the leader.
+/// Starts a failover when the leader is silent. `vote` identifies the leader, and `since` is when the silence began.
+///
+/// All followers notice the silence at once, so they choose a single candidate to avoid a split vote. The candidate starts with a
+/// pre-vote, because other nodes may still hear the leader.
 pub(super) async fn on_silence(replica: Arc<Replica>, vote: Vote, since: Instant) {
     let timing = replica.timing;
     // Wait at least one pulse interval: if this node itself stalled, a pulse may be waiting in its socket.
@@ -69,11 +70,11 @@ pub(super) async fn on_silence(replica: Arc<Replica>, vote: Vote, since: Instant
     pulse::set_clock(&replica);
 }
 
-/// Chooses a single candidate among the surviving voters, because two would split the vote. The candidate is the voter with the
-/// longest log, since no other could win. The group id breaks ties, so that one node does not get all groups of the dead node.
+/// Chooses one candidate among the surviving voters, because two would split the vote. The voter with the longest log is chosen,
+/// since no other could win. The group id breaks ties, which spreads the dead node's groups over the survivors.
 ///
-/// If a voter does not report its last log id in time, the voters take turns by `round` instead. With incomplete reports, two
-/// voters could each choose themselves in every round.
+/// A voter may fail to report its last log id in time. Comparing logs could then make two voters choose themselves in every
+/// round. So in that case the voters take turns by `round`.
 async fn first_in_line(replica: &Replica, gone: NodeId, round: usize) -> NodeId {
     let survivors: Vec<NodeId> =
         replica.voters().into_iter().filter(|voter| *voter != gone && !replica.transport.is_dead(*voter)).collect();

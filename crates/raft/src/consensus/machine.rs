@@ -1,8 +1,8 @@
 //! openraft's state machine. It forwards entries to the application, and asks the application for checkpoint and snapshot data.
 //!
-//! openraft's "snapshot" is two things here. To purge old entries, openraft needs to know that the state up to an entry is
-//! durable: that is a checkpoint in the state store. To catch up a replica that is behind the start of the log, openraft needs
-//! the state itself: that is a file written from memory, on demand.
+//! openraft uses a "snapshot" for two purposes, which this crate separates. Before a log purge, the state only has to be durable,
+//! so a checkpoint is enough. A replica that lacks purged entries needs the state itself. It gets a snapshot file, which is
+//! written from memory on demand.
 
 use std::io;
 use std::path::PathBuf;

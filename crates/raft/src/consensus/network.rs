@@ -30,10 +30,10 @@ use crate::wire::raft_client::RaftClient;
 /// The size of a snapshot chunk, well below the gRPC message limit.
 pub(crate) const CHUNK_BYTES: usize = 1024 * 1024;
 
-/// The timeout after which entries and snapshot chunks are sent again. A link of 1 Mbit/s can carry all messages in flight in
-/// half this time.
+/// The timeout for resending entries and snapshot chunks. It is twice the time that a 1 Mbit/s link needs for all messages in
+/// flight.
 ///
-/// It matters only if the peer is alive but its Raft group hangs. A silent peer is disconnected within seconds.
+/// The timeout matters only if the peer is alive but its Raft group hangs. A silent peer is disconnected within seconds.
 pub(crate) const DELIVERY_MAX: Duration = Duration::from_secs(60);
 
 /// The group id of meta. Every node reads meta from its local replica, so the leader announces meta's commits at once.
@@ -186,8 +186,8 @@ fn limited<T>(message: T, limit: Duration) -> Request<T> {
 impl RaftNetworkV2<Types> for Link {
     type SnapshotData = Snapshot;
 
-    /// Ignores openraft's timeout, which is one heartbeat interval whatever the message size. With that timeout, a replica on a
-    /// slow link would never receive its entries. For heartbeats, openraft enforces the timeout itself.
+    /// Sends an append, and ignores the timeout that openraft passes in. That timeout is always one heartbeat interval, too short
+    /// for large appends on a slow link. For heartbeats, openraft enforces the timeout itself.
     async fn append_entries(
         &mut self,
         rpc: AppendEntriesRequest<Types>,

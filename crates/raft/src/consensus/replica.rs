@@ -46,8 +46,8 @@ pub(crate) struct Replica {
     pub leading_changed: Notify,
     /// Held while a checkpoint or a snapshot is written to the state store.
     pub saving: Arc<Mutex<()>>,
-    /// The replica's start time, or `None` if it found no stored vote. A replica with a vote may have granted a lease before the
-    /// restart.
+    /// When this replica started. A lease that it granted before the restart may stay valid for a short time after that. `None`
+    /// if the replica had never voted, and so had granted no lease.
     pub voted_before: Option<Instant>,
     /// If this node once deleted its replica of the group, the last log id of that replica.
     pub forgotten_last: Option<LogId>,
@@ -95,8 +95,9 @@ impl Replica {
         self.voted_before.is_some_and(|started| started.elapsed() < self.timing.election_max)
     }
 
-    /// Whether this node once had, and deleted, a replica of this group with a newer log than a candidate's. `last` is the
-    /// candidate's last entry. The deleted replica would have refused its vote, so this replica must refuse too.
+    /// Whether this node has deleted log entries newer than `last`, a candidate's last entry. That can happen when the node
+    /// deletes an earlier replica of this group. The earlier replica would not have voted for the candidate, so this one must not
+    /// either.
     pub fn forgot_more_than(&self, last: Option<LogId>) -> bool {
         self.forgotten_last > last
     }
@@ -106,8 +107,8 @@ impl Replica {
         self.leaving.load(Ordering::Acquire) > 0
     }
 
-    /// Writes checkpoints until the group stops. A checkpoint is due when enough entries are unsaved, and every `interval`
-    /// counted from `began`. All groups of a node share `began`, so their periodic checkpoints coincide.
+    /// Writes checkpoints until the group stops. It writes one every `interval`, and whenever enough entries are unsaved. All
+    /// groups of a node count the intervals from the same instant, `began`, so their periodic checkpoints coincide.
     pub async fn checkpoints(self: Arc<Self>, began: Instant, interval: Duration) {
         while self.stop.run_until_cancelled(self.next_checkpoint(began, interval)).await == Some(true) {}
     }

@@ -36,7 +36,8 @@ impl Retention {
         Self { keep_entries, outgoing, metrics: OnceLock::new(), told: Mutex::default() }
     }
 
-    /// Returns the checkpoint to report to openraft: `checkpoint`, or the previously reported one while a replica is catching up.
+    /// Chooses the checkpoint to report to openraft, normally `checkpoint`. While a replica is catching up, this repeats the
+    /// previous report, so that openraft purges no further entries.
     pub fn tell(&self, checkpoint: &SnapshotMeta) -> SnapshotMeta {
         let mut told = held(&self.told);
         let matched = self.matched();

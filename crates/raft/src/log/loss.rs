@@ -34,8 +34,8 @@ struct LaterFrames {
 /// Rewrites a corrupt log so that it opens again. Each group keeps the entries before its first lost entry. The log must be
 /// closed. The files are first copied into `keep_copy_in`.
 ///
-/// Of the readable ops after the corruption, only `Set`, `Purge` and `Forget` are kept. They stay valid whatever the lost writes
-/// before them contained.
+/// Some ops after the corruption may still be readable. Only `Set`, `Purge` and `Forget` are kept, because they do not depend on
+/// the lost writes.
 pub(crate) fn accept_loss(settings: LogSettings, keep_copy_in: &Path) -> Result<Report, LogError> {
     let settings = settings.within_limits();
     let mut replay = Replay::new(&settings);

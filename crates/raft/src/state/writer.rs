@@ -94,8 +94,8 @@ impl Writer {
         Ok(generation)
     }
 
-    /// Makes the copy of the group's state that `head` describes the current one. Marks the previous copy for deletion, if there
-    /// is one, and returns that copy's number.
+    /// Switches the group to a new copy of its state, described by `head`. Marks the old copy for deletion and returns its
+    /// number. Returns `None` if there was no old copy.
     pub(super) fn switch(&mut self, group: u32, head: Head) -> Result<Option<u32>, StateError> {
         let mut batch = Batch::default();
         batch.remove(head::sweep_key(group, head.generation));

@@ -1,4 +1,4 @@
-//! Durable records of peers, by which the handshake detects a peer that restarts with lost data.
+//! Durable records of peers. The handshake uses them to detect that a restarted peer has lost data.
 
 use std::collections::BTreeMap;
 use std::pin::Pin;
@@ -22,7 +22,7 @@ pub(crate) struct Remembered {
     pub incarnation: u64,
     /// The random id that the peer's latest known process generated at startup.
     pub life: [u8; 16],
-    /// The sequence number of the last disk frame that the peer has reported as synced in its Raft log.
+    /// How far the peer has synced its Raft log, by its own report. The value is a disk frame's sequence number.
     pub synced: u64,
 }
 
@@ -58,7 +58,7 @@ impl Heard {
         Self { synced, written: Instant::now(), due: false }
     }
 
-    /// Notes that the peer's record is being stored now. Another write is scheduled when the peer next reports a higher `synced`.
+    /// Notes that a write of the peer's record has begun. Clears `due`, so the peer's next higher `synced` schedules a new write.
     fn write(&mut self, synced: u64) {
         *self = Self::written(self.synced.max(synced));
     }
@@ -103,8 +103,8 @@ impl Acquaintances {
         });
     }
 
-    /// Raises a peer's synced log position in memory. Returns the time of the last disk write if the caller must schedule another
-    /// one, and `None` otherwise.
+    /// Raises a peer's `synced` in memory. `Some` tells the caller to schedule a disk write, and holds the time of the previous
+    /// write. `None` means that nothing changed or a write is already scheduled.
     fn raise(&self, node: NodeId, synced: u64) -> Option<Instant> {
         let mut heard = held(&self.heard);
         // Ignore peers that have not passed a handshake.

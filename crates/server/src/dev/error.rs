@@ -41,7 +41,7 @@ pub enum DevError {
     Incomplete(String),
     #[error("node {0} {how}", how = describe_exit(.1))]
     Ended(usize, ExitStatus),
-    /// A node that the user had restarted from a terminal has exited. It is not a child process, so its exit status is unknown.
+    /// A node has exited with an unknown status. The user had restarted it from a terminal, so it was not our child process.
     #[error("node {0} has exited")]
     Gone(usize),
     #[error("{0}")]

@@ -10,7 +10,7 @@ use conclave_node::membership;
 use super::DevError;
 use crate::cli::args::DevArgs;
 
-/// Each kind of port has a range that starts at `--port` plus its offset. A range has one port for each node.
+/// Offsets from `--port`, one for each kind of port. From each offset on, the nodes get consecutive ports.
 const TLS_OFFSET: u16 = 100;
 const HTTP_OFFSET: u16 = 200;
 const PEER_OFFSET: u16 = 300;
@@ -64,8 +64,8 @@ pub(super) fn places(
     let places: Vec<NodeLayout> = (1..=dev.nodes).zip(peers.iter().copied()).map(place).collect();
     check(&places, known.is_some())?;
     if known.is_none() {
-        // Store the peer addresses only after `check` has accepted the ports. Later runs reuse the stored addresses, so storing
-        // unusable ones would keep the user from retrying with other ports.
+        // Store the peer addresses only after `check` has accepted the ports. Later runs reuse the stored addresses. If those
+        // were unusable, the user could not retry with other ports.
         store_peers(dir, &peers)?;
     }
     Ok(places)

@@ -156,8 +156,8 @@ impl Node {
 /// Creates the directory of a node and writes its configuration file.
 pub(super) fn write_settings(place: &NodeLayout, dev: &DevArgs, certificates: &CertificateFiles) -> Result<(), DevError> {
     create_directory(&place.dir)?;
-    // Delete the stored time, so that the node trusts the system clock after any downtime. A development cluster may be off for
-    // months.
+    // A node distrusts a system clock that is far ahead of its stored time. A development cluster may be off for months, so
+    // delete the stored time.
     let _ = std::fs::remove_file(place.dir.join(conclave_node::shards::probes::TIME_FILE));
     write_file(&place.settings(), &settings_text(place, dev, certificates), 0o600)
 }

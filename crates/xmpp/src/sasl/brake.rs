@@ -1,31 +1,32 @@
 //! The login rate limiter, which slows down password guessing. It decides when a client learns whether its password was right.
 //!
 //! While the IP address and the account are within the allowed failure rate, the client gets the result at once. Otherwise the
-//! client waits, and then gets either the result or an error to try later. That choice depends neither on the password nor on
-//! whether the account exists. An attempt is counted only when the client gets its result. So an attacker gains nothing by
-//! disconnecting early, or by watching from another connection.
+//! client waits, and then gets either the result or a "try later" error. Neither the password nor the account's existence affects
+//! which one it gets. An attempt is counted only when the client gets its result. So an attacker gains nothing by disconnecting
+//! early, or by watching from another connection.
 //!
-//! An attacker who shares the account owner's address is indistinguishable from the owner. So an attempt may be delayed, but is
-//! never refused, if its address is private, is hidden by a proxy, or has had a recent successful login.
+//! Three kinds of address are only delayed, never refused: private ones, those hidden by a proxy, and those with a recent
+//! successful login. An attacker may share such an address with the account's owner, so a refusal would lock out both.
 
 use std::time::Duration;
 
 use super::{Buckets, LoginSource};
 use crate::jid::BareJid;
 
-/// The burst size of the rate limit: all login failures that are allowed in one minute may occur at once.
+/// The capacity of a leaky bucket, as the time it takes to drain. So one minute's allowance of failed logins may come in one
+/// burst.
 const MINUTE: Duration = Duration::from_secs(60);
 
-/// The longest time that the leaky bucket of an address or an account needs to drain. Throttling therefore ends at most this long
-/// after the last failure.
+/// The maximum level of a leaky bucket, as the time it takes to drain. So throttling ends at most `LEVEL_MAX` after the last
+/// failed login.
 const LEVEL_MAX: Duration = Duration::from_secs(10 * 60);
 
-/// The number of login attempts that an IP address may still make for each account when the failure rate is exceeded. They keep a
-/// few typos from locking out a legitimate user.
+/// Extra login attempts beyond the rate limit, for each pair of IP address and account. Without them, a few typos could lock out
+/// a legitimate user.
 const SPARE_TRIES: u32 = 3;
 
-/// How long an IP address waits to regain one of its `SPARE_TRIES`. The wait is long, because a botnet gets these tries once for
-/// each of its many addresses.
+/// How long an IP address waits to regain one of its `SPARE_TRIES`. Each address has its own tries, and a botnet has many
+/// addresses. So the wait must be long.
 const SPARE_TRY_EVERY: Duration = Duration::from_secs(5 * 60);
 
 /// The longest delay of a throttled login while its IP address has `SPARE_TRIES` left. With none left, the delay is
@@ -54,8 +55,8 @@ pub struct Brake {
     by_source: Buckets,
     by_account: Buckets,
     by_both: Buckets,
-    /// IP addresses with a recent successful login to any account. If they were tracked per account, an attacker at such an
-    /// address could tell from the delays which accounts exist.
+    /// IP addresses with a recent successful login to any account. These addresses are throttled less. The list is not per
+    /// account, because differing delays would then reveal which accounts exist.
     familiar: Buckets,
 }
 
@@ -108,8 +109,8 @@ impl Brake {
         !self.familiar.level(source, now).is_zero()
     }
 
-    /// A successful login clears no failures. Otherwise an attacker could reset the rate limit by logging in to their own account
-    /// between guesses.
+    /// Records a login attempt. A success does not clear earlier failures. Otherwise an attacker could reset the rate limit by
+    /// logging in to their own account between guesses.
     fn count(&mut self, source: Option<LoginSource>, attempt: &Attempt, now: Duration) {
         if self.interval.is_zero() {
             return;

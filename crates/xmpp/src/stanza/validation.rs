@@ -12,12 +12,12 @@ use crate::limit::Limit;
 use crate::ns;
 use crate::stanza_error::{Condition, StanzaError};
 
-/// Limits `to` before normalisation, because rooms and error replies echo it as the client wrote it. The three parts of a JID
-/// have up to 1,023 bytes each (RFC 7622 §3.1).
+/// The length limit of `to`: three JID parts of up to 1,023 bytes each (RFC 7622 §3.1), plus separators. It applies before
+/// normalisation, because rooms and error replies echo the original text.
 const TO: Limit = Limit::bytes("to", 3071);
 
-/// Limits the size of a client's stanza as the server serializes it, as a multiple of the stanza size limit. Logs and queues
-/// store that form. Without this limit, escapes and expanded namespaces could make it over twenty times as long as the input.
+/// A client's stanza may be at most `GROWTH_MAX` times the stanza size limit after the server serializes it. Logs and queues
+/// store the serialized form. Without a limit, escapes and expanded namespaces could inflate a stanza more than twentyfold.
 const GROWTH_MAX: usize = 2;
 
 /// A top-level element that is not a valid stanza.
@@ -25,8 +25,8 @@ const GROWTH_MAX: usize = 2;
 pub enum StanzaFault {
     /// The element is not a stanza. The stream ends with `unsupported-stanza-type` (RFC 6120 §4.9.3.24).
     Unsupported,
-    /// The stanza is invalid. Holds the error reply for the sender. `None` if the invalid stanza is itself an error or an IQ
-    /// result.
+    /// The stanza is invalid. Holds the error reply for the sender. An error stanza or an IQ result must not be answered, and
+    /// gets `None`.
     Faulty(Option<Encoded>),
 }
 

@@ -79,14 +79,15 @@ impl Secrets {
         self.0.first().map_or("", String::as_str)
     }
 
-    /// The secret with which `side` computed the HMAC `proof`; `None` if no secret matches. `exported` is the TLS connection's
-    /// exported keying material.
+    /// Finds the secret that `side` used for `proof`, an HMAC over the TLS keying material `exported`. Returns `None` if no
+    /// secret matches.
     pub fn proved(&self, side: Side, exported: &[u8], proof: &[u8]) -> Option<&str> {
         self.0.iter().map(String::as_str).find(|secret| mac(secret, side, exported).verify_slice(proof).is_ok())
     }
 }
 
-/// Whether `line` is a comment. After `;` or `//` it must also contain a space, because a base64 secret may begin with `//`.
+/// Whether `line` is a comment. A line that starts with `;` or `//` is a comment only if it contains a space. The reason is that
+/// a base64 secret may start with `//`.
 fn is_comment(line: &str) -> bool {
     line.starts_with('#') || ((line.starts_with(';') || line.starts_with("//")) && line.contains(' '))
 }

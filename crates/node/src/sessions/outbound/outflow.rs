@@ -57,8 +57,8 @@ impl Outflow {
         queue.given.is_none() && (!self.framed.is_empty() || queue.is_ready())
     }
 
-    /// Waits until there is something to write, and returns true. Returns false if the session is moving to another node, which
-    /// has fetched the session snapshot. Cancel-safe.
+    /// Waits until there is something to write, and returns true. Returns false if another node has fetched the session snapshot
+    /// to take over the session. Cancel-safe.
     pub async fn ready(&self, outbound: &Outbound) -> bool {
         while !self.is_ready(outbound) {
             if outbound.given().is_some() {
@@ -73,7 +73,7 @@ impl Outflow {
     pub fn batch(&mut self, outbound: &Outbound, to: &Bytes, framing: Framing) -> WriteBatch {
         let mut queue = outbound.queue();
         let mut batch = WriteBatch::new();
-        // Becomes true if the batch has a stanza that would bounce to its sender without the client's acknowledgement.
+        // Whether the batch has a stanza that needs a prompt acknowledgement. Such a stanza bounces if it is never acknowledged.
         let mut is_urgent = false;
         while !batch.is_full() && queue.given.is_none() {
             if self.framed.front().is_some_and(|(before, _)| *before <= queue.backlog.progress().0) {

@@ -15,11 +15,10 @@ use super::ack_counter::{Numbered, Turn};
 use super::handle::SessionHandle;
 use crate::sessions::hub::Hub;
 
-/// After a session has moved to another node, this node waits for the grace period plus this margin. Then it vacates those of the
-/// session's seats that no other node has taken over.
+/// A margin on top of the grace period. It gives meta time to notice a crash.
 ///
-/// If the new holder crashes midway, the wait lets the client resume on a third node, which takes over the remaining seats. The
-/// margin is the time that meta needs to notice the crash.
+/// When a session moves away, this node waits for the grace period plus this margin. Then it vacates any seats that the session
+/// left behind. The wait matters if the new holder crashes during the move: the client can still resume on a third node.
 const LEFT_BEYOND_GRACE: Duration = Duration::from_secs(10);
 
 /// Removes a session that has moved to another node, and drops its pending requests. A second call does nothing.
@@ -27,8 +26,8 @@ pub(super) fn let_go(hub: &Arc<Hub>, handle: &Arc<SessionHandle>) {
     let Some(header) = handle.stop_mirroring() else { return };
     hub.sessions.forget(handle);
     drop(handle.outbound().close());
-    // If the session has unanswered requests, notify the edges of all shards: a stanza to another user goes to the receiver's
-    // shard, which can be any. Otherwise notify only the shards that know the session.
+    // An unanswered request can be at any shard, because a stanza to another user goes to the receiver's shard. So if one exists,
+    // notify the edges of all shards. Otherwise notify only the shards that know the session.
     match handle.unanswered.available_permits() < UNANSWERED_MAX {
         true => hub.shards().for_each(|shard| hub.let_go(shard, handle.session.id)),
         false => header.shards.keys().for_each(|shard| hub.let_go(*shard, handle.session.id)),

@@ -1,4 +1,4 @@
-//! The edge's end of the stream by which it subscribes to a shard's replica, on this node or another.
+//! The edge's end of a subscription stream. The other end is a replica of the shard, on this node or another.
 
 use std::sync::Arc;
 use std::task::{Context, Poll};

@@ -14,8 +14,8 @@ use crate::membership::Cluster;
 use crate::membership::LAG_MAX;
 use wire::archives_client::ArchivesClient;
 
-/// How many times a backup asks all replicas for archive data, because a replica may be lagging or restarting. After that, the
-/// backup fails or goes on with an incomplete archive.
+/// How many times a backup asks the replicas for archive data. Retries help if a replica is lagging or restarting. After the last
+/// attempt, the backup fails or continues with an incomplete archive.
 const ATTEMPTS: usize = 10;
 
 const ROUND: Duration = Duration::from_secs(1);
@@ -55,11 +55,11 @@ enum Way {
 }
 
 impl Archives {
-    /// Begins to copy a shard's archive from the replicas on `nodes`, up to the log index `upto`. The first node has applied the
-    /// log that far. `archived` is the log index of the newest archived message; a replica that lacks it is incomplete.
+    /// Begins to copy a shard's archive from the replicas on `nodes`, up to the log index `upto`. The first of `nodes` has
+    /// applied the log up to `upto`. `archived` is the log index of the newest archived message. A replica without that message
+    /// is incomplete.
     ///
-    /// # Errors
-    /// None of the nodes answers.
+    /// Fails if no node answers.
     pub async fn copy<'a>(
         &'a self,
         raft: &RaftNode,
@@ -79,8 +79,8 @@ impl Archives {
             }
             let has_all = |replica: &Replica| replica.missing.is_none() && replica.last >= archived;
             if replicas.iter().any(has_all) {
-                // Use only the replicas with a complete archive. Segments are fetched by name, and on a replica with a gap the
-                // same name may cover different records.
+                // Use only the replicas with a complete archive. Segments are fetched by name. If a replica has a gap, its
+                // segment of that name may hold different records.
                 replicas.retain(has_all);
             } else if attempts < ATTEMPTS {
                 sleep(ROUND).await;
@@ -101,8 +101,8 @@ impl Archives {
         }));
     }
 
-    /// Whether the replica on node `old` may be removed. It may if a node in `staying` has the archive data that is still intact
-    /// on `old`, or if `old` cannot be queried.
+    /// Whether the shard's replica on node `old` may be removed. This requires that one node in `staying` has all of `old`'s
+    /// intact archive data. If `old` cannot be queried, the removal is allowed.
     pub async fn may_go(&self, raft: &RaftNode, shard: u16, old: NodeId, staying: &[NodeId]) -> bool {
         let Ok(old) = self.replica(raft, shard, old).await else { return true };
         for node in staying {

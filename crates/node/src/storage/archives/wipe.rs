@@ -18,8 +18,8 @@ pub(crate) fn repeat_wipes(archive: &mut Archive) -> io::Result<()> {
     Ok(())
 }
 
-/// Erases retracted messages, and the message tombstones of ended rooms. For the other messages of an ended room it only returns
-/// an `OwnerWipe`, which the caller must run to completion.
+/// Erases retracted messages at once. For an ended room, it erases only the message tombstones and returns an `OwnerWipe`. The
+/// caller must run each `OwnerWipe` to completion to erase the room's messages.
 pub(super) fn wipe(archive: &mut Archive, wipes: impl IntoIterator<Item = Wipe>) -> io::Result<Vec<OwnerWipe>> {
     let (mut records, mut rooms, mut ended, mut last) = (Vec::new(), Vec::new(), BTreeSet::new(), 0);
     for wipe in wipes {

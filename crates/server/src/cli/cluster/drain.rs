@@ -85,7 +85,8 @@ pub(super) fn drain(asked: &ClusterDrain, which: &WhichNode, out: &mut impl Writ
     }
 }
 
-/// Retries until the node can be drained safely or the optional timeout expires, and prints what it waits for.
+/// Asks to drain node `number`, and retries until draining is safe. Prints the reasons for waiting. Gives up after `seconds`, if
+/// set.
 pub(super) fn drain_when_safe(
     number: u32,
     seconds: Option<u64>,
@@ -129,7 +130,7 @@ pub(super) fn await_drained(number: u32, which: &WhichNode) -> Result<(), CliErr
 /// Reports whether a drained node can be stopped safely. With `when_safe`, first waits up to `seconds` for temporary obstacles to
 /// clear.
 ///
-/// Under Kubernetes, only waiting delays the stop: the pod stops when its preStop hook returns, even with an error.
+/// Kubernetes stops a pod as soon as its preStop hook returns, even with an error. So the hook must wait instead of failing.
 pub(super) fn after_drain(
     number: u32,
     when_safe: bool,

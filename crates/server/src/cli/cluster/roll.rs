@@ -62,8 +62,10 @@ pub(super) fn roll(asked: &ClusterRoll, which: &WhichNode, out: &mut impl Write)
     }
 }
 
-/// All nodes of the cluster, in restart order. Nodes that an interrupted `cluster roll` left drained or stopped come first,
-/// because no other node can drain until they serve again. Meta's leader comes last, so that meta changes its leader only once.
+/// All nodes of the cluster, in restart order.
+///
+/// An interrupted `cluster roll` may have left a node drained or stopped. That node comes first, because it blocks all other
+/// drains. Meta's leader comes last, so that meta changes its leader only once.
 fn in_turn(status: &ClusterStatus) -> Vec<NodeLine> {
     let leader = status.groups.iter().find(|group| group.shard.is_none()).and_then(|group| group.leader);
     let belongs = |node: &&NodeLine| !matches!(node.stands, NodeStands::Invited | NodeStands::Leaving);
@@ -75,7 +77,7 @@ fn in_turn(status: &ClusterStatus) -> Vec<NodeLine> {
 fn restart(node: &NodeLine, asked: &ClusterRoll, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let number = node.node;
     let command = filled_in(&asked.run, node)?;
-    // Require only the other nodes to be up. An interrupted `cluster roll` may have left the node to restart drained or stopped.
+    // Only the other nodes must be up. Node `number` may still be drained or stopped from an interrupted `cluster roll`.
     let others_serve = |status: &ClusterStatus| {
         let down = status.nodes.iter().find(|line| line.node != number && line.stands == NodeStands::Down);
         down.map_or(Ok(()), |line| Err(format!("node {} is down", line.node)))
@@ -84,8 +86,8 @@ fn restart(node: &NodeLine, asked: &ClusterRoll, which: &WhichNode, out: &mut im
         until(asked.timeout, which, out, others_serve)?;
         drain_when_safe(number, Some(asked.timeout), which, out)?;
         await_drained(number, which)?;
-        // Wait as long as waiting can make the stop safe. Then restart the node regardless: in a cluster of two nodes, for
-        // example, stopping one is never safe.
+        // Wait for temporary obstacles to a safe stop to clear. Permanent ones do not prevent the restart. For example, stopping
+        // a node is never safe in a cluster of two.
         after_drain(number, true, asked.timeout, which, out)?;
     }
     say(out, &format!("node {number} is drained; running: {command}"))?;
@@ -127,7 +129,8 @@ fn filled_in(command: &str, node: &NodeLine) -> Result<String, CliError> {
     }
 }
 
-/// Extracts the host from `host:port`. Returns `None` if a shell could read the address as code, or a program as an option.
+/// Extracts the host from `host:port`. Returns `None` if the address is unsafe in a command line: it could be read as shell code
+/// or as an option.
 fn plain_host(address: &str) -> Option<&str> {
     let (host, port) = address.rsplit_once(':')?;
     let is_name = host.chars().all(|letter| letter.is_alphanumeric() || ".-_:".contains(letter));

@@ -19,7 +19,8 @@ pub(super) fn list(days: u32, node: &WhichNode, form: &AsJson) -> Result<String,
     })
 }
 
-/// Prints each room as soon as it is destroyed, so that the output is accurate even if a later one fails.
+/// Destroys the rooms that have been idle for `days`. Prints each room at once, so that a later failure does not hide what was
+/// destroyed.
 pub(super) fn destroy(days: u32, node: &WhichNode, form: &AsJson, out: &mut impl Write) -> Result<String, CliError> {
     let rooms = rooms(days, node)?;
     let mut client = connect(node)?;

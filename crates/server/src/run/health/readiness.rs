@@ -104,8 +104,7 @@ impl Health {
         }
     }
 
-    /// The liveness check. A node that is still waiting for its peers passes it, because after a restart it would only wait
-    /// again.
+    /// The liveness check. It passes while the node is still waiting for its peers, because a restart would not end that wait.
     fn is_alive(&self) -> Result<String, String> {
         let failure = self.node.get().and_then(Weak::upgrade).and_then(|node| node.cluster.failure());
         failure.map_or_else(|| Ok("ok".to_owned()), Err)
@@ -145,8 +144,10 @@ fn is_home_in_vain(node: &Node, shard: u16) -> bool {
     node.hub.home_of(shard) == Some(node.cluster.me().borrow().node) && !leads()
 }
 
-/// Decides readiness. If most shards have no known home, the node is on the minority side of a partition and is not ready. If
-/// only a few have none, it stays ready, because those shards are unavailable through other nodes too.
+/// Decides whether this node is ready. `homeless` holds the shards without a known home.
+///
+/// If most shards lack a home, this node is cut off from the majority and is not ready. If only a few do, it stays ready: other
+/// nodes cannot serve those shards either.
 fn judge(homeless: &BTreeSet<u16>, shards: u16) -> Result<String, String> {
     let Some(first) = homeless.first() else { return Ok("ok".to_owned()) };
     let missing = format!("{} of {shards} shards have no known home, including shard {first}", homeless.len());
