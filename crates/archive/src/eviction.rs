@@ -17,17 +17,17 @@ const STEP_RECORDS_MAX: usize = 100_000;
 /// free no space.
 const HOLE_BYTES_MIN: u64 = 2 * BLOCK_BYTES;
 
-/// Runs one step of freeing `bytes` of disk space, by evicting the oldest records. Returns whether it deleted anything.
+/// Evicts the oldest records, as one step towards freeing `bytes` of disk space. Returns whether it deleted anything.
 ///
-/// The order is not exact within a day: if the oldest closed segment is no larger than `bytes`, all of it is deleted, although
-/// other archives may have older records of that day.
+/// Within one day, the order is not exact. The oldest closed segment is deleted whole if its size is at most `bytes`. Other
+/// archives may then still have older records of that day.
 pub fn evict(archives: &mut [&mut Archive], bytes: u64, now_ms: u64) -> io::Result<bool> {
     let closed = archives.iter().enumerate().filter_map(|(at, archive)| Some((archive.oldest_closed()?, at)));
     match closed.min() {
         Some(((newest_ms, size), at)) if size <= bytes => {
             archives[at].forget_oldest(1)?;
-            // In all archives, also delete the segments from days before the one just deleted. That includes segments that are
-            // still open because their shard is idle. `min(now_ms)` protects today's segments if `newest_ms` lies in the future.
+            // Now delete the segments of earlier days from all archives. This includes open segments, which an idle shard can
+            // keep for days. `min(now_ms)` protects today's segments if `newest_ms` lies in the future.
             archives
                 .iter_mut()
                 .try_for_each(|archive| archive.forget_before(day_of(newest_ms.min(now_ms)) * DAY_MS).map(drop))?;
@@ -103,9 +103,11 @@ impl Front {
         if self.offset + bytes >= self.length {
             return Ok(false);
         }
-        // Do not count a record whose space is already free. For a wiped record, ask the file system: older versions wrote zeros
-        // instead of punching a hole. A record owned by `NOBODY` is the filler of an earlier eviction. Treat it as free, or this
-        // eviction could count the same bytes again and make no progress.
+        // Count the record's bytes only if they still take disk space. A wiped record may still do so, because older versions
+        // wrote zeros instead of punching a hole. So ask the file system.
+        //
+        // A record owned by `NOBODY` is a placeholder for records that are already evicted. Treat it as free, or eviction could
+        // count the same bytes again and make no progress.
         let is_freed = || self.head.owner == NOBODY || self.file.is_hole(self.offset + bytes / 2);
         let is_hole = self.head.wiped && bytes >= HOLE_BYTES_MIN && is_freed();
         self.head = self.segment.head(&self.file, self.offset + bytes)?;
@@ -125,8 +127,8 @@ impl Archive {
         Some((newest_ms.into_iter().chain(self.later_ms()).min().unwrap_or(0), oldest.disk_bytes()))
     }
 
-    /// The earliest timestamp in the segments after the oldest one. A later timestamp in the oldest segment comes from a wrong
-    /// clock, so eviction uses this value in its place.
+    /// The earliest timestamp in all segments except the oldest; `None` if none is known. Eviction caps the oldest segment's
+    /// timestamps at this value, because only a wrong clock can produce later ones.
     fn later_ms(&self) -> Option<u64> {
         self.shared.view().segments.iter().skip(1).filter_map(|segment| Some(segment.summary()?.oldest_ms)).min()
     }

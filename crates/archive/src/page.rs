@@ -25,8 +25,8 @@ struct Hit {
 pub fn page(shared: &SharedArchive, view: &SegmentsSnapshot, query: &RecordQuery) -> io::Result<RecordPage> {
     let missing = shared.missing().filter(|missing| query.after.is_none_or(|after| after < (missing.upto, u32::MAX)));
     let Some(missing) = missing else { return page_of_whole(view, query) };
-    // This replica may lack records up to `missing.upto`, and the query's range includes them. The query succeeds only if it
-    // pages backwards and newer records fill the whole page.
+    // The query's range overlaps a possible gap in this replica's archive, which ends at `missing.upto`. The query succeeds only
+    // if it pages backwards and fills its page before reaching the gap.
     let after = RecordQuery { after: Some((missing.upto, u32::MAX)), ..query.clone() };
     let page = if query.backwards { page_of_whole(view, &after)? } else { RecordPage::default() };
     if page.records.len() < query.max || !query.backwards {
@@ -57,7 +57,8 @@ fn find(view: &SegmentsSnapshot, query: &RecordQuery) -> io::Result<(Vec<Hit>, b
             continue;
         }
         match &segment.index {
-            // The page is already full, so return it. The query for the next page will fail on this damaged segment.
+            // This segment is damaged, but the page is already full, so return the page. The query for the next page will fail
+            // instead.
             Index::Lost { .. } if hits.len() >= query.max => return Ok((hits, false)),
             Index::Stored(_) if left == 0 && !view.is_uncounted => continue,
             _ => {}
@@ -86,8 +87,8 @@ fn read(view: &SegmentsSnapshot, owner: u64, hits: &[Hit]) -> io::Result<Vec<Rec
     Ok(records)
 }
 
-/// Reads one record. Fails if this replica may lack records at or after `position`: one of them could be a retraction that
-/// requires this record to be erased.
+/// Reads one record. Fails if this replica's archive may have a gap at or after `position`. The gap could hide a retraction of
+/// this record.
 pub fn get(shared: &SharedArchive, view: &SegmentsSnapshot, owner: u64, position: Position) -> io::Result<Option<Record>> {
     match shared.missing().filter(|missing| position.0 <= missing.upto) {
         Some(missing) => Err(missing.damage.clone().into()),

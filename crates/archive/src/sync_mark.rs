@@ -60,8 +60,10 @@ impl Synced {
         })
     }
 
-    /// Replaces the file `synced` durably. The files in `segments` were created earlier, and file systems persist directory
-    /// changes in order. So a power loss cannot leave `synced` listing a segment whose creation was lost.
+    /// Replaces the file `synced` durably.
+    ///
+    /// Every segment listed in `synced` must survive a power loss. It does, because the segment files were created first, and
+    /// file systems persist directory changes in order.
     pub fn write(&self, dir: &Path) -> io::Result<()> {
         let (index, part) = self.last.unwrap_or(NOTHING);
         let mut bytes = vec![0; 4];

@@ -1,4 +1,5 @@
-//! Removes records at either end of the archive: the newest if the Raft log has lost their entries, the oldest when they expire.
+//! Removes records at either end of the archive. The oldest records go when they expire. The newest go if the Raft log has lost
+//! their entries.
 
 use std::io;
 use std::sync::Arc;
@@ -47,8 +48,9 @@ impl Archive {
         self.expire(time_ms, u64::MAX)
     }
 
-    /// Removes the oldest segments whose records are all older than `time_ms`, and returns how many it removed. A segment dated
-    /// after `now_ms` was written with a wrong clock, and does not keep later segments from expiring.
+    /// Removes expired segments, oldest first, and returns their number. A segment has expired if all its records are older than
+    /// `time_ms`. A segment dated after `now_ms` was written with a wrong clock, so it does not block the removal of later
+    /// segments.
     pub fn expire(&mut self, time_ms: u64, now_ms: u64) -> io::Result<u64> {
         let mut count = 0;
         for (at, segment) in self.shared.view().segments.iter().enumerate() {
@@ -93,7 +95,7 @@ struct Cut {
     path: std::path::PathBuf,
     /// The content of the file `synced` after the truncation.
     synced: Synced,
-    /// Whether the offset to truncate at was found. If false, the segment is damaged, and stays unchanged until another replica's
+    /// Whether the scan found the truncation offset. If not, the segment is damaged, and stays unchanged until another replica's
     /// copy replaces it.
     is_whole: bool,
 }

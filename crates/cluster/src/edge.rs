@@ -26,8 +26,8 @@ pub use sessions::Sessions;
 /// The timeout of a request, in milliseconds. After it, the edge tells the session that the outcome is unknown.
 pub const PATIENCE_MS: u64 = 4_500;
 
-/// The edge sends an acknowledgement each time it has advanced by this many log entries. Replicas can then drop the acknowledged
-/// frames.
+/// The number of log entries between two acknowledgements from the edge. An acknowledgement lets replicas drop the frames that it
+/// covers.
 const ACKNOWLEDGE_EVERY: u64 = 64;
 
 /// Actions for the edge's driver, which must execute them in the order in which the edge emits them.
@@ -98,7 +98,7 @@ pub struct Edge<H> {
     next: u64,
     /// The keys of `waiting`, by session id and request number.
     places: BTreeMap<(u64, u64), u64>,
-    /// The IQs that the home has relayed to other sessions and that await a reply, by the sender's session id and request number.
+    /// The relayed IQs that still await a reply from another session. The key is the sender's session id and request number.
     relayed: BTreeMap<(u64, u64), Request>,
 }
 
@@ -176,14 +176,14 @@ impl<H: Clone> Edge<H> {
     /// the replica is not the home.
     pub fn subscribed(&mut self, epoch: Option<u64>, from: u64, reset: bool, life: u32, out: &mut Vec<EdgeOutput>) {
         if reset {
-            // An edge that has never received a frame has no occupants that must be removed, so it does not go astray.
+            // Go astray only if the edge has received a frame before. Otherwise it has no occupants to remove.
             if self.have.is_some() {
                 self.astray.get_or_insert_with(Astray::new).take(&mut self.rooms);
                 self.waiting.values_mut().for_each(|waiting| waiting.has_missed_frames = true);
             }
             self.rooms.clear();
-            // Never move `have` back. Another replica may have sent frames after `from` meanwhile, and they must not be applied
-            // twice.
+            // Never lower `have`, the index of the newest frame received. Another replica may already have sent frames newer than
+            // `from`, and those must not be applied twice.
             self.have = self.have.max(Some(from));
         }
         if let Some(astray) = &mut self.astray {
@@ -310,8 +310,8 @@ impl<H: Clone> Edge<H> {
                     let why = match sessions.find(session) {
                         Some(handle) if send(sessions, &handle, bytes) => continue,
                         Some(_) => Undelivered::Crowded,
-                        // `NO_NODE` marks a stanza for a detached session, so do not bounce it here. It stays in the ring until
-                        // the session is resumed or the home bounces it.
+                        // `NO_NODE` means that the session is detached, so do not bounce the stanza here. The stanza stays in the
+                        // ring, to be delivered on resumption or bounced by the home.
                         None if *node == Direct::NO_NODE => continue,
                         None => Undelivered::Gone,
                     };
@@ -336,7 +336,8 @@ impl<H: Clone> Edge<H> {
         let mut seats = self.rooms.remove(room).unwrap_or_default();
         for part in parts {
             match part {
-                // The edge is astray and has yet to tell this session of its removal from the room. Ignore a new seat until then.
+                // The edge is astray, and this session must first learn of its removal from the room. Until then, ignore any new
+                // seat for the session.
                 RoomEvent::Seat(SeatChange::Taken { session, .. }) if self.is_to_hear(room, session) => {}
                 RoomEvent::Seat(change) => {
                     let (former, is_here) = match change {
@@ -354,9 +355,9 @@ impl<H: Clone> Edge<H> {
                     if let Audience::Session(session) = to
                         && seats.get(session).is_none()
                     {
-                        // A session without a seat here still gets replies, and the presence that announces its removal. There is
-                        // one exception: the edge is astray and has yet to announce that removal. Then the session gets only the
-                        // IQs from the frames of log entries.
+                        // A session without a seat still gets replies and the presence that announces its removal. But while the
+                        // edge is astray, the session may not know of its removal yet. Until it does, drop its stanzas from log
+                        // entries, except IQs.
                         let found = sessions.find(session).zip(views.single());
                         let lacks = logged && self.is_to_hear(room, session);
                         if let Some((handle, stanza)) = found.filter(|(_, stanza)| !lacks || stanza.name == StanzaName::Iq) {
@@ -377,15 +378,15 @@ impl<H: Clone> Edge<H> {
         self.astray.as_ref().is_some_and(|astray| astray.believes(room, session))
     }
 
-    /// If the edge is astray, checks whether the frame removes this node's occupants from their rooms. Returns `true` if no
-    /// further removal is expected, so that the astray state can end.
+    /// Whether `frame` ends the astray state. An astray edge waits for frames that remove this node's occupants from their rooms.
+    /// The state ends with the last such frame.
     fn hears_that_it_is_unseated(&mut self, frame: &EncodedFrame) -> bool {
         let unseated = frame.unseated.filter(|unseated| unseated.node == self.node);
         let heard = self.astray.as_mut().zip(unseated).map(|(astray, unseated)| astray.hears(frame, unseated.number));
         heard.unwrap_or(false)
     }
 
-    /// Ends the astray state. Sessions that lost their seats in the missed frames are now told of their removal.
+    /// Ends the astray state. Some sessions may have missed the frame that removed them from a room, so this tells them now.
     fn begin_again(&mut self, sessions: &impl Sessions<Handle = H>) {
         for (session, handle, farewell) in self.astray.take().into_iter().flat_map(Astray::untold) {
             // Send the removal presence only if the session still exists.
@@ -438,8 +439,8 @@ impl<H: Clone> Edge<H> {
         out.push(EdgeOutput::Answered { session, number, verdict: Some(verdict) });
     }
 
-    /// Drops the pending `Rebind` requests of a session that ends. A retry after its `Unbind` would bind the session again, and
-    /// nothing would ever unbind it.
+    /// Drops the pending `Rebind` requests of an ending session. Otherwise the edge could retry one after the session's `Unbind`,
+    /// and the session would stay bound forever.
     fn forget_rebinding(&mut self, of: &Session, out: &mut Vec<EdgeOutput>) {
         let is_rebinding = |ask: &RequestKind| matches!(ask, RequestKind::Session(SessionRequest::Rebind { .. }));
         for request in self.take_waiting(of.id, u64::MAX, is_rebinding) {
@@ -447,9 +448,10 @@ impl<H: Clone> Edge<H> {
         }
     }
 
-    /// Gives up on the unanswered requests that a session sent before `gone`, its request to leave all rooms. The home decides
-    /// requests in order, so their answers must have been lost. They are not retried, because a retry would take effect after the
-    /// session has left.
+    /// Gives up on a session's unanswered requests from before `gone`, its request to leave all rooms.
+    ///
+    /// The home answers in order and has now answered `gone`, so the earlier answers must be lost. The edge does not retry,
+    /// because a retry would take effect after the session has left.
     fn forget_before(&mut self, gone: &Request, sessions: &impl Sessions<Handle = H>, out: &mut Vec<EdgeOutput>) {
         let is_of_node = |ask: &RequestKind| ask.is_repeated_until_answered() && !matches!(ask, RequestKind::LeaveRooms(_));
         for request in self.take_waiting(gone.session.id, gone.number, |ask| !is_of_node(ask)) {
@@ -458,8 +460,8 @@ impl<H: Clone> Edge<H> {
         }
     }
 
-    /// Removes and returns a session's unanswered requests. Takes only requests with a number below `below` and a kind that
-    /// matches `which`.
+    /// Removes and returns unanswered requests of `session`. It takes a request if its number is less than `below` and `which`
+    /// accepts its kind.
     fn take_waiting(&mut self, session: u64, below: u64, which: impl Fn(&RequestKind) -> bool) -> Vec<Request> {
         let places: Vec<((u64, u64), u64)> =
             self.places.range((session, 0)..(session, below)).map(|(key, place)| (*key, *place)).collect();

@@ -1,8 +1,9 @@
 //! Counts each account's use of its budgets, over all replicas on a node. No shard can check a budget alone, because an account's
 //! rooms are spread over many shards.
 //!
-//! The ledger is not stored: each replica derives its part from its rooms. A home reserves budget for each proposal, so the homes
-//! of one node never exceed a budget together. Decisions of other nodes count once the local replicas apply them.
+//! The ledger is not stored: each replica computes the usage from its own rooms. A home reserves budget for each proposal, so
+//! concurrent proposals on one node cannot exceed a budget. Changes from homes on other nodes count once the local replicas apply
+//! them.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -79,8 +79,8 @@ impl Replica {
         }
     }
 
-    /// Sets the ledger in which all replicas of this node count each account's rooms, seats and affiliations. Before this call,
-    /// the limits of an account are checked against this shard alone.
+    /// Sets the ledger that all replicas of this node share. It counts each account's rooms, seats and affiliations. Until this
+    /// call, only this shard counts towards an account's limits.
     pub fn count_in(&mut self, ledger: Arc<Ledger>) {
         self.shard.count_in(ledger);
     }
@@ -151,8 +151,8 @@ impl Replica {
         self.home.as_ref().map_or(self.shard.time, Home::time)
     }
 
-    /// Whether the shard's entry timestamps are ahead of the wall-clock time `now`, and the feature level allows setting them
-    /// back.
+    /// Whether the shard's time may be set back to the wall-clock time `now`. The shard's time must be ahead of `now`, and the
+    /// feature level must support rewinding.
     pub fn may_rewind(&self, now: Timestamp) -> bool {
         clocks::is_ahead(self.time(), now) && self.settings.feature_level >= clocks::REWINDS_SINCE_LEVEL
     }
@@ -224,8 +224,8 @@ impl Replica {
         {
             return Subscription::Missing;
         }
-        // The home must remove the occupants of an astray edge only once. So check whether a frame that the edge is about to get
-        // already removes them.
+        // The home must remove the occupants of an astray edge only once. `hears` checks whether the frames for the edge already
+        // contain that removal.
         let hears = |frames: &Vec<Arc<Frame>>| frames.iter().any(|frame| frame.unseated == Some(edge));
         let is_lost = match &missed {
             Some((_, frames)) => subscribe.astray && !hears(frames),
@@ -249,8 +249,9 @@ impl Replica {
         if let (Some(home), Subscription::Joined { from, .. }) = (home, &subscription) {
             home.acknowledged(edge.node, *from);
             if at_home {
-                // Reattach the seats of the node's earlier incarnations to this edge. This must follow `home.lost`, which removes
-                // the occupants who missed frames. Otherwise they would get new stanzas before the notice of their removal.
+                // Move the seats from the node's earlier incarnations to this edge. `home.lost` must run first, to remove the
+                // occupants who missed frames. Otherwise those occupants would get new stanzas before the notice of their
+                // removal.
                 former.for_each(|former| home.moved(shard, former, edge, out));
                 home.note_subscription(shard, edge.node, out);
             }
@@ -322,7 +323,8 @@ impl Replica {
         }
     }
 
-    /// Takes the archive changes of the entries applied since the last call. A replay of the log produces the same changes again.
+    /// Removes and returns the archive changes that applied entries have produced since the last call. Replaying the log produces
+    /// the same changes again.
     pub fn take_archived(&mut self) -> Vec<Archived> {
         std::mem::take(&mut self.archived)
     }

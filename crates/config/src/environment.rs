@@ -45,9 +45,9 @@ pub fn variable_of(name: &str) -> String {
     format!("CONCLAVE_{}", name.to_uppercase())
 }
 
-/// Whether a variable comes from Kubernetes, which sets some for each service of the namespace. A service
-/// "conclave-clients" gives `CONCLAVE_CLIENTS_SERVICE_HOST`, `CONCLAVE_CLIENTS_SERVICE_PORT_C2S`,
-/// `CONCLAVE_CLIENTS_PORT_5222_TCP_ADDR` and more.
+/// Whether Kubernetes generated the variable. Kubernetes sets several variables for each service in the namespace. For a service
+/// "conclave-clients", they include `CONCLAVE_CLIENTS_SERVICE_HOST`, `CONCLAVE_CLIENTS_SERVICE_PORT_C2S` and
+/// `CONCLAVE_CLIENTS_PORT_5222_TCP_ADDR`.
 fn is_service_link(name: &str) -> bool {
     name.ends_with("_SERVICE_HOST") || name.ends_with("_PORT") || name.contains("_PORT_")
 }

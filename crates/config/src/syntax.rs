@@ -83,8 +83,8 @@ pub(super) fn log_filter(text: &str) -> Parsed<String> {
     check_directives(text).map(|()| text.to_owned())
 }
 
-/// Parses the default options of new rooms. The service's configured limits may change, so they are applied when a room is
-/// created, not here.
+/// Parses the default options of new rooms. This does not check the service's configured limits, because those can change later.
+/// The limits apply when a room is created.
 pub(super) fn room_defaults(list: &[String]) -> Parsed<RoomDefaults> {
     RoomDefaults::parse(list, &Service::default()).map_err(|why| why.to_string())
 }
@@ -106,8 +106,8 @@ pub(super) fn origin(text: &str) -> Parsed<String> {
     if after_scheme(origin, "http")?.contains('/') { Err(format!("\"{text}\" has a path")) } else { Ok(origin.to_owned()) }
 }
 
-/// Returns the part of `url` after `scheme://` or its TLS variant, such as `wss://` for `ws`. Refuses characters that XML or JSON
-/// must escape, except `&`.
+/// Strips `scheme://` from `url`. The TLS variant of the scheme is accepted too, such as `wss` for `ws`. Fails if the rest has a
+/// character that needs escaping in XML or JSON; `&` is allowed.
 fn after_scheme<'a>(url: &'a str, scheme: &str) -> Parsed<&'a str> {
     let (named, rest) = url.split_once("://").unwrap_or_default();
     let is_plain = !rest.is_empty() && rest.bytes().all(|byte| byte.is_ascii_graphic() && !b"\"'<>\\".contains(&byte));

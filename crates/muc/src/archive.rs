@@ -21,8 +21,8 @@ pub use revisions::{Lookup, Revision, look_up};
 use source::Retained;
 pub use source::{Extent, InMemory, MessagePage, MessageSource, Retention, Wanted};
 
-/// The maximum number of messages that one search scans, such as for a page filtered by sender. Scanning 10,000 takes some tens
-/// of milliseconds.
+/// The maximum number of messages to scan in one search, for example when filtering by sender. Scanning 10,000 takes some tens of
+/// milliseconds.
 const LOOKED_AT_MAX: usize = 10_000;
 
 /// An authorized archive query.
@@ -68,8 +68,8 @@ pub struct Selection {
     pub after_id: Option<String>,
     /// Selects only messages before the one with this stanza id.
     pub before_id: Option<String>,
-    /// The ids from `after_id`, `before_id` and `page` that this room verifiably issued as stanza ids. Such an id may belong to a
-    /// message that is not in the archive.
+    /// Those ids in `after_id`, `before_id` and `page` that are verified as this room's own stanza ids. The archive need not have
+    /// a message for each of them.
     pub issued: Vec<String>,
     /// Selects only the messages with these stanza ids. If empty, this filter does not apply.
     pub ids: Vec<String>,
@@ -90,8 +90,8 @@ impl Selection {
         !bounds && self.ids.is_empty() && self.with.is_none()
     }
 
-    /// Whether the query's `with` field selects a sender. The room's bare JID does not, because it matches all messages (XEP-0313
-    /// §4.1.1).
+    /// Whether the query filters by sender. `with` is such a filter unless it is the room's bare JID, which matches all messages
+    /// (XEP-0313 §4.1.1).
     fn is_by_sender(&self, room: &BareJid) -> bool {
         self.with.as_ref().is_some_and(|with| with.as_str() != room.as_str())
     }
@@ -156,7 +156,7 @@ fn find<'a, S: MessageSource>(query: &'a Query, selection: &'a Selection, source
     Ok(Ok(if counts { found.counted(wanted, source)? } else { found.read(wanted, source)? }))
 }
 
-/// Resolves the stanza ids that bound the page to log indexes. An unknown id is an error, because guessing its position could
+/// Converts the page's boundaries from stanza ids to log indexes. An unknown id is an error, because a guessed position could
 /// make the client miss messages between two pages.
 fn wanted<S: MessageSource>(query: &Query, selection: &Selection, source: &Retained<S>) -> Searched<Wanted, S> {
     let (after, before, newest) = match &selection.page {
@@ -180,8 +180,8 @@ fn wanted<S: MessageSource>(query: &Query, selection: &Selection, source: &Retai
 
 /// The log index that the stanza id `id` refers to; `None` if the id is unknown.
 ///
-/// Clients catch up from the last id that they saw, so the id is accepted even if its message was never archived. But if messages
-/// after it may have expired, the id counts as unknown. The resulting error tells the client that it has missed messages.
+/// Clients catch up from the last id that they saw, so even the id of an unarchived message is accepted. But the id counts as
+/// unknown if later messages may have expired. The client then gets an error, and so learns that it has missed messages.
 fn bound<S: MessageSource>(
     query: &Query,
     selection: &Selection,
@@ -192,8 +192,8 @@ fn bound<S: MessageSource>(
     if !selection.issued.iter().any(|issued| issued == id) {
         return Ok(named(id, source)?.map(|kept| kept.index));
     }
-    // No message after `place` has expired if the archive still has one at or before `place`, or still has its first message.
-    // `query.archive` is the log index of that first message.
+    // Check that no message after `place` has expired. Messages expire oldest first, so finding one at or before `place` proves
+    // it. So does finding the archive's very first message, at the log index `query.archive`.
     let before = Some(place.max(query.archive).saturating_add(1));
     let is_whole =
         query.archive == 0 || !source.page(&Wanted { before, newest: true, max: 1, ..Wanted::default() })?.messages.is_empty();
@@ -247,8 +247,8 @@ fn is_of(query: &Query, selection: &Selection, kept: &ArchivedMessage) -> bool {
     })
 }
 
-/// Returns the sender if the requester may see the sender's real JID. §6.1.2: ordinary users see the JIDs of others only if the
-/// room is non-anonymous now and was so when the message was sent.
+/// Returns the sender if the requester may see the sender's real JID. For an ordinary user to see another's JID, the room must be
+/// non-anonymous both now and at the time of the message (§6.1.2).
 fn shown<'a>(query: &Query, kept: &'a ArchivedMessage) -> Option<&'a Sender> {
     let is_own = kept.message.occupant_id.as_ref() == Some(&query.asker);
     kept.sender.as_ref().filter(|sender| (sender.shown && query.is_non_anonymous) || query.sees_jids || is_own)

@@ -1,7 +1,7 @@
-//! Per-account resource limits (budgets), and the usage in rooms that counts against them.
+//! Per-account resource limits (budgets), and how rooms count against them.
 //!
-//! A room counts against its creator, not its owners, because an account can be made an owner without being asked. If owners were
-//! charged, one account could use up another's budget, or give rooms away and create more.
+//! A room counts against its creator, not its owners. An account can be made an owner without being asked. If owners were
+//! charged, a user could give rooms away, both to exhaust another account's budget and to create more rooms.
 
 use std::ops::{Add, Sub};
 
@@ -16,8 +16,8 @@ use crate::room::Room;
 /// shard and the edge.
 const SEAT_BYTES: usize = 768;
 
-/// The minimum charge for a seat's strings, in bytes. All presences of ordinary size thus cost the same, so an account at its
-/// limit can still change its presence.
+/// A seat's strings count as at least this many bytes in the account's budget. All presences of ordinary size thus cost the same,
+/// so an account at its limit can still change its presence.
 const SEAT_TEXT_BYTES_MIN: usize = 768;
 
 /// The memory overhead of an affiliation in bytes, excluding its strings.
@@ -119,7 +119,8 @@ fn removes_an_occupant(item: &Item) -> bool {
 }
 
 impl Room {
-    /// The room's creator, and the usage that this room counts against the creator's budgets. Seats are not included.
+    /// The room's creator, and how much of the creator's budgets the room uses, excluding seats. `None` if the room does not
+    /// exist or has no known creator.
     pub fn held_for_creator(&self) -> Option<(&BareJid, Holdings)> {
         let existing = self.existing.as_deref()?;
         let affiliation_bytes = (existing.affiliates.size() * AFFILIATE_BYTES + existing.index.bytes) as u64;
@@ -131,7 +132,7 @@ impl Room {
         self.held_for_creator().is_some_and(|(creator, _)| creator == account)
     }
 
-    /// The usage that the seat of `jid` counts against the account's budgets; zero if `jid` has no seat.
+    /// How much of its account's budgets the seat of `jid` uses; zero if `jid` has no seat.
     pub fn held_by_seat(&self, jid: &FullJid) -> Holdings {
         let occupant = self.existing.as_deref().and_then(|existing| existing.occupants.get(existing.sessions.get(jid)?));
         occupant.and_then(|occupant| Some(Holdings::of_seat(&occupant.nick, occupant.seat(jid)?))).unwrap_or_default()
@@ -146,8 +147,8 @@ impl Room {
             Change::Presence(seat) => {
                 return self.nick_of(&seat.session).map(|nick| self.growth_of_seat(nick, seat, None)).unwrap_or_default();
             }
-            // Removing occupants is never refused for lack of budget. Affiliations count against the room's creator, so other
-            // users can exhaust the creator's budget. The creator must still be able to ban them.
+            // Removing occupants needs no budget. All affiliations count against the room's creator, so other users can exhaust
+            // the creator's budget. Even then, the creator must be able to ban those users.
             Change::Moderate(moderation) if moderation.items.iter().all(removes_an_occupant) => return Holdings::default(),
             Change::Moderate(_) | Change::Invite(_) => return self.growth_of_affiliations(change, asker).unwrap_or_default(),
             Change::Configure(configuration) if configuration.ranks.is_some() => {
@@ -159,7 +160,8 @@ impl Room {
         Holdings { rooms, ..self.growth_of_seat(&join.nick, &join.seat, join.replaces.as_ref()) }
     }
 
-    /// Forgets who created the room. Call it when that account is deleted, so that a new account of that name is not charged.
+    /// Forgets who created the room. Call this when the creator's account is deleted. Otherwise the room would count against the
+    /// budget of a new account with the same name.
     pub fn forget_creator(&mut self) {
         self.existing.iter_mut().for_each(|existing| existing.creator = None);
     }
@@ -168,8 +170,8 @@ impl Room {
         Holdings::of_seat(nick, seat) - self.held_by_seat(replaces.unwrap_or(&seat.session.jid))
     }
 
-    /// The memory for affiliations that `change` would add to the usage of the room's creator. Returns `None` if `asker` is not
-    /// the creator, so that other admins can ban a user even when the creator's budget is exhausted.
+    /// The additional memory for affiliations that `change` would charge to the room's creator. Returns `None` if `asker` is not
+    /// the creator. Other admins can thus ban a user even when the creator's budget is exhausted.
     fn growth_of_affiliations(&self, change: &Change, asker: &BareJid) -> Option<Holdings> {
         let (_, before) = self.held_for_creator().filter(|(creator, _)| *creator == asker)?;
         let (mut after, time, change) = (self.clone(), Timestamp::default(), change.clone());

@@ -129,7 +129,8 @@ pub enum Change {
     VCard(Option<Arc<VCard>>),
     /// XEP-0317: an admin changes which hats the room has, or who wears them. Since feature level 4.
     Hat(HatChange),
-    /// A node incarnation has ended, and its connections are gone. Its sessions keep their seats, and no occupant is notified.
+    /// A node has stopped or was declared dead, so its connections are gone. Its sessions keep their seats, and no occupant is
+    /// notified.
     Detach {
         /// The incarnation that has ended.
         attachment: Attachment,
@@ -149,9 +150,9 @@ pub enum Change {
         /// The log index of the entry that detached the session.
         since: u64,
     },
-    /// Stanzas for a node incarnation were lost and cannot be resent. That node's sessions are removed with status 333.
+    /// A node has missed stanzas that cannot be resent. The room removes that node's sessions with status 333.
     Lost {
-        /// The node incarnation whose sessions have missed stanzas and are removed.
+        /// The node that has missed stanzas. The room removes the sessions of this incarnation of the node.
         attachment: Attachment,
     },
 }
@@ -167,7 +168,7 @@ pub struct Join {
     pub role: Role,
     /// Whether the room assigned a different nick than the client requested.
     pub renamed: bool,
-    /// If the join takes over an existing seat under the same nick, that seat's full JID. `None` if the join adds a new seat.
+    /// The full JID of the seat that this join takes over, under the same nick. `None` if the join adds a new seat.
     pub replaces: Option<FullJid>,
     /// The limits that the client set on the discussion history it receives.
     pub history: HistoryWish,
@@ -184,8 +185,8 @@ pub struct Creation {
     pub config: RoomConfig,
     /// The key from which the room derives occupant ids.
     pub occupant_key: [u8; 32],
-    /// When the room unlocks automatically if its creator does not configure it (§10.1.1). `None` in rooms created at feature
-    /// level 1, which use the service's current timeout.
+    /// The time at which a room that is still unconfigured unlocks automatically (§10.1.1). `None` if the room was created at
+    /// feature level 1. The service's current timeout then applies.
     pub locked_until: Option<Timestamp>,
     /// Whether the room records its creation time. False in entries from before feature level 4.
     pub notes_time: bool,
@@ -245,8 +246,8 @@ pub struct Said {
     pub historic: bool,
     /// Whether the message already contains a `<delay/>` from its sender (§7.9). The room then adds none.
     pub dated: bool,
-    /// Whether the stanza id includes a keyed hash, which makes it unguessable. False at feature level 1, where the id is only
-    /// the log index, so that two clusters issue the same ids.
+    /// Whether the stanza id includes a keyed hash, which makes the id unguessable. False at feature level 1. There the id is
+    /// just the log index, so different clusters issue the same ids.
     pub keyed_id: bool,
     /// When the message was sent; set only if slow mode (XEP-0500) applies to the sender. Since feature level 4.
     pub slowed: Option<ClockTime>,
@@ -293,7 +294,7 @@ pub struct Configuration {
     pub config: Box<RoomConfig>,
     /// The occupants that the new configuration removes.
     pub removed: Vec<Nick>,
-    /// The occupants whose role the new configuration changes, each with its new role.
+    /// The role changes that result from the new configuration: each affected occupant's nick and new role.
     pub roles: Vec<(Nick, Role)>,
     /// The affiliation changes that result from the owner and admin lists in the configuration form. They are applied before the
     /// configuration. Since feature level 4.

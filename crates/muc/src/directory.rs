@@ -10,7 +10,8 @@ use crate::listing::{Listing, RoomOrder, RoomPage, RoomQuery};
 /// The public rooms of one shard.
 #[derive(Debug, Default)]
 pub struct Directory {
-    /// The rooms in two sort orders. A reply must state its page's index in the whole list, which a sorted vector gives cheaply.
+    /// The rooms in two sort orders. They are sorted vectors because a reply must state the position of its page in the whole
+    /// list.
     by_address: Vec<Arc<Listing>>,
     by_occupants: Vec<Arc<Listing>>,
 }

@@ -9,11 +9,11 @@ pub use switch::plant;
 
 switch::bugs! {
     pub enum Bug {
-        /// A private message goes to the wrong occupant: the one whose nick sorts next to the receiver's.
+        /// Planted bug: a private message goes to the wrong occupant: the one whose nick sorts next to the receiver's.
         WhisperAstray = "whisper-astray",
-        /// The archive keeps the content of messages that were retracted.
+        /// Planted bug: the archive keeps the content of messages that were retracted.
         RetractionUnwiped = "retraction-unwiped",
-        /// The end of the grace period removes a session that has come back in the meantime.
+        /// Planted bug: the end of the grace period removes a session that has come back in the meantime.
         ExpireStale = "expire-stale",
     }
 }

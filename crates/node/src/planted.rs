@@ -14,23 +14,23 @@ pub(crate) use switch::is;
 
 switch::bugs! {
     pub(crate) enum Bug {
-        /// The node acknowledges a client's stanza before the standby has recorded the stanza as handled.
+        /// Planted bug: the node acknowledges a client's stanza before the standby has recorded the stanza as handled.
         AcknowledgedUnkept = "acknowledged-unkept",
-        /// A stanza is written to the client before the standby has it.
+        /// Planted bug: a stanza is written to the client before the standby has it.
         WrittenUnkept = "written-unkept",
-        /// A shard is told to forget the numbers of requests that the client may still retry, so it cannot detect those retries.
+        /// Planted bug: a shard is told to forget request numbers too early, so it cannot detect a client's retries.
         FloorAhead = "floor-ahead",
-        /// When a session moves to this node, the edges learn of the session only after its seats have moved.
+        /// Planted bug: when a session moves to this node, the edges learn of the session only after its seats have moved.
         DeafAfterMove = "deaf-after-move",
-        /// A session that moves to this node gets new stanzas before the older ones that it has missed.
+        /// Planted bug: a session that moves to this node gets new stanzas before the older ones that it has missed.
         NewBeforeOld = "new-before-old",
-        /// The journal lacks the presences that are held back for an inactive client.
+        /// Planted bug: the journal lacks the presences that are held back for an inactive client.
         HeldUnkept = "held-unkept",
-        /// A target node does not mirror to its standby the parked sessions that a stopping node has migrated to it.
+        /// Planted bug: a target node takes over parked sessions from a stopping node, but does not mirror them to its standby.
         TargetWithoutStandby = "heir-unkept",
-        /// A checkpoint does not wait until the archive is on disk.
+        /// Planted bug: a checkpoint does not wait until the archive is on disk.
         CheckpointAhead = "checkpoint-ahead",
-        /// A client's archive queries do not wait for space in its outbound queue.
+        /// Planted bug: a client's archive queries do not wait for space in its outbound queue.
         PageTorn = "page-torn",
     }
 }

@@ -48,7 +48,7 @@ pub struct NotALeadership;
 /// The leader of a group, from this node's point of view.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Leader {
-    /// This node leads. A majority confirmed that so recently that no other node can have been elected since.
+    /// This node leads. A majority has confirmed its leadership recently, so no other node can have been elected yet.
     Us(Leadership),
     /// Another node is the last known leader. It may have been replaced already.
     Other(NodeId),

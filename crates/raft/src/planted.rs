@@ -12,7 +12,7 @@ pub const PULSE_TRUSTED: &str = "pulse-trusted";
 
 switch::bugs! {
     pub(crate) enum Bug {
-        /// Leaders and followers trust a pulse long after its lease has expired.
+        /// Planted bug: leaders and followers trust a pulse long after its lease has expired.
         PulseTrusted = PULSE_TRUSTED,
     }
 }

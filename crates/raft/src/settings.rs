@@ -28,19 +28,19 @@ pub struct Timing {
     /// The shortest election timeout; it should be three heartbeat intervals. A follower starts an election when its leader has
     /// been silent for `election_max` plus one election timeout.
     pub election_min: Duration,
-    /// Whether followers start an election at once when the leader's connection breaks and a reconnect is refused. The refusal
-    /// counts as proof that the leader's process is gone.
+    /// Whether a refused connection counts as proof that the leader's process is gone. If so, a follower starts an election as
+    /// soon as its reconnect to the leader is refused.
     ///
     /// Turn this off if a refusal can have other causes, such as a firewall that sends resets or an address that moves.
     pub elect_on_death: bool,
-    /// The longest election timeout; see [`Timing::election_min`]. After hearing from its leader, a follower refuses to vote for
-    /// this long.
+    /// The longest election timeout; see [`Timing::election_min`]. It is also the period for which a follower refuses to vote
+    /// after each message from its leader.
     pub election_max: Duration,
 }
 
 impl Timing {
-    /// Once a majority has confirmed a leader, no other leader can be elected for this long. The value is 10% less than
-    /// `election_max`, to allow for clock drift.
+    /// The time during which no other leader can be elected, counted from a majority's confirmation of the leader. It is 10% less
+    /// than `election_max`, to allow for clock drift.
     pub(crate) fn lease(self) -> Duration {
         self.election_max * 9 / 10
     }
@@ -68,9 +68,9 @@ pub struct Sizes {
     /// A group writes a checkpoint after this many entries. After a crash, the group replays at most twice this number of
     /// entries.
     pub checkpoint_entries: u64,
-    /// The time between checkpoints, unless a group reaches `checkpoint_entries` new entries sooner. After a crash, a group
-    /// replays at most one interval's entries. All groups of a node write these checkpoints at the same moment, to share one disk
-    /// sync.
+    /// The time between periodic checkpoints. All groups of a node write them at the same moment, to share one disk sync. After a
+    /// crash, a group replays at most one interval's entries. A group checkpoints early if it reaches `checkpoint_entries` new
+    /// entries.
     pub checkpoint_interval: Duration,
     /// How many entries before the last checkpoint stay in the log for slow followers. A follower further behind gets a snapshot.
     pub keep_entries: u64,

@@ -39,9 +39,9 @@ pub async fn end_deleted(node: Arc<Node>) {
     loop {
         let sessions = &node.sessions;
         for account in sessions.accounts() {
-            // Compare generations, because the account may have been deleted and re-created since the last check. Read the
-            // sessions first: otherwise a session of a just re-created account could be compared with the old generation, and be
-            // ended.
+            // The account may have been deleted and re-created since the last check, so compare generations. Read the sessions
+            // before the generation. In the other order, a new account's session could be checked against the old generation and
+            // wrongly ended.
             let (handles, generation) = (sessions.of(&account), node.accounts.get(&account).map(|account| account.generation));
             handles
                 .iter()
@@ -74,8 +74,8 @@ pub fn take(node: &Arc<Node>, tls: Option<&watch::Receiver<Tls>>, listeners: imp
     }
 }
 
-/// Builds the settings for one listener's connections. A `loopback` listener may allow logins without TLS, but only if no load
-/// balancer is configured: a load balancer would forward remote clients to it.
+/// Builds the settings for one listener's connections. A `loopback` listener may allow logins without TLS, because its clients
+/// are local. That exception does not apply with a load balancer, which could forward remote clients.
 pub fn terms(
     node: &Arc<Node>,
     tls: Option<&watch::Receiver<Tls>>,

@@ -18,7 +18,7 @@ use conclave_xmpp::{BareJid, Encoded, Stanza, StanzaError};
 pub async fn route(requests: &mut Requests, stanza: Stanza, rooms_max: usize) {
     requests.hub().metrics.stanzas_in.inc();
     let Some(stanza) = requests.within_budget(stanza) else { return };
-    // The futures of the rarer destinations are boxed, so that they do not enlarge the task of each connection.
+    // Box the futures for rare destinations. Otherwise they would increase the memory size of every connection's task.
     match destination(requests, stanza) {
         Destination::Reply(answer) => requests.reply(answer),
         Destination::Room(room, stanza) => requests.ask_room(room, stanza, rooms_max).await,
@@ -56,8 +56,8 @@ fn destination(requests: &Requests, stanza: Stanza) -> Destination {
     routing::route(StanzaOrigin::Client(&requests.handle().session.jid), stanza, &context)
 }
 
-/// Runs an ad-hoc command by sending its requests to the rooms. They are sent in the name of `admin`, so each room checks that
-/// account's rights and records it as the actor.
+/// Runs an ad-hoc command by sending its requests to the rooms in the name of `admin`. Each room thus checks the rights of
+/// `admin`, and records `admin` as the actor.
 async fn run_command(hub: &Arc<Hub>, admin: &BareJid, plan: CommandPlan) -> Result<Encoded, StanzaError> {
     for (done, (room, request)) in plan.requests.iter().enumerate() {
         let answer = ask_as(hub, admin, hub.shard_of(room), RequestKind::Room(room.clone(), request.stanza(room))).await;

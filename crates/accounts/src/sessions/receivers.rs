@@ -46,8 +46,8 @@ impl BoundSessions {
         self.of(&from.jid.to_bare()).filter(is_for).cloned().collect()
     }
 
-    /// The error for the sender of a stanza that no session receives (RFC 6121 §8.5.2.2, §8.5.3.2). `None` for presences,
-    /// headlines, results and errors.
+    /// The error reply to an undeliverable stanza (RFC 6121 §8.5.2.2, §8.5.3.2). `None` for presences, headlines, results and
+    /// errors, which get no reply.
     pub fn unreachable(stanza: &Stanza) -> Option<Encoded> {
         match stanza {
             Stanza::Presence(_) | Stanza::Message(Message { kind: MessageKind::Headline, .. }) => None,
@@ -77,18 +77,18 @@ impl BoundSession {
 fn goes_to_account(message: &Message, from: &FullJid, to: &Jid) -> bool {
     match message.kind {
         MessageKind::Chat => true,
-        // There is no federation, so a message from another domain is a room's invitation. The account gets it even if the
-        // inviter named an unbound resource.
+        // There is no federation, so a message from another domain must be an invitation from a room. An invitation reaches the
+        // account even if it is addressed to an unbound resource.
         MessageKind::Normal => to.resource().is_none() || from.domain() != to.domain(),
         MessageKind::Headline => to.resource().is_none(),
         MessageKind::Groupchat | MessageKind::Error => false,
     }
 }
 
-/// The stanza as the server relays it. `from` is the sender's full JID, and `to` is unchanged (§8.5.2.1). Elements that only
-/// servers may send are removed.
+/// Encodes the stanza for relaying, without the elements that only servers may send. The `from` attribute becomes the sender's
+/// full JID, and `to` is unchanged (§8.5.2.1).
 ///
-/// A sender outside the accounts' domain is a room. In that case `from` is the room's bare JID.
+/// A sender outside the accounts' domain is a room. In that case the `from` attribute is the room's bare JID.
 pub fn relayed(from: &FullJid, stanza: &Stanza) -> Encoded {
     let stanza = without_servers_words(stanza);
     let sender = from.to_bare();

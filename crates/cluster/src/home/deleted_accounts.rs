@@ -16,11 +16,11 @@ use crate::incarnation::Incarnation;
 use crate::meta::{DeletedAccount, GENERATIONS_SINCE_LEVEL};
 use crate::shard::Shard;
 
-/// The interval at which the home repeats its report to meta that a deleted account is removed from the shard. A report can be
-/// lost.
+/// The home reports to meta when it has removed a deleted account from the shard. A report can be lost, so the home repeats it at
+/// this interval.
 const TELL_AGAIN_MS: u64 = 2_000;
 
-/// The deleted accounts whose data at least one shard has yet to remove, according to meta.
+/// Meta's list of deleted accounts. An account stays on it until every shard has removed its data.
 #[derive(Debug, Default)]
 pub(super) struct DeletedAccounts(BTreeMap<BareJid, State>);
 
@@ -39,7 +39,7 @@ struct State {
 }
 
 impl Home {
-    /// Stores meta's current list of the deleted accounts whose data at least one shard has yet to remove.
+    /// Stores meta's current list of deleted accounts. An account stays on that list until every shard has removed its data.
     pub fn note_deleted_accounts(&mut self, deleted: &[DeletedAccount]) {
         let known = std::mem::take(&mut self.deleted_accounts.0);
         let state = |one: &DeletedAccount| {
@@ -49,10 +49,11 @@ impl Home {
         self.deleted_accounts.0 = deleted.iter().map(state).collect();
     }
 
-    /// Refuses the request and returns `true` if its account has been deleted. A connection can send such requests until it
+    /// Refuses the request and returns `true` if its account has been deleted. Such requests arrive until the client's connection
     /// learns of the deletion. Error stanzas are not refused, so that bounces still reach their senders.
     ///
-    /// Below feature level 6, a home with a stale copy of meta may also refuse a new account that has the deleted account's name.
+    /// Below feature level 6, a new account that reuses the name may be refused by mistake. This happens while the home's copy of
+    /// meta is stale.
     pub(super) fn declines_deleted(
         &mut self,
         shard: &Shard,
@@ -115,8 +116,8 @@ impl Home {
                     self.end_generation(shard, &account, state.number, out);
                 }
                 self.deleted_accounts.0.insert(account.clone(), State { told: Some(now), ..state });
-                // Tell meta that the account is removed, but only after a barrier. If another home has taken over unnoticed, the
-                // account may be in rooms that this home does not know.
+                // Tell meta that the account is removed, but only after a barrier. Another replica may have become the home
+                // unnoticed, and may have added the account to more rooms.
                 let unlogged = Unlogged { cleared: Some((account, state.number)), ..Unlogged::default() };
                 self.barrier.push(unlogged, self.ahead.proposed());
                 self.begin_barrier(out);
@@ -132,8 +133,8 @@ impl Home {
         }
     }
 
-    /// Unbinds the sessions of a deleted account without waiting for their nodes, which may be stalled. Logs the deletion, so
-    /// that the shard refuses the account's later requests.
+    /// Unbinds the sessions of a deleted account. It does not wait for the sessions' nodes, because a node may be stalled. It
+    /// then logs the deletion, so that the shard refuses the account's later requests.
     fn end_generation(&mut self, shard: &Shard, account: &BareJid, next: u64, out: &mut Vec<HomeOutput>) {
         let sessions = self.ahead.sessions(shard).of(account);
         let mut changes: Vec<_> = sessions.map(|bound| SessionChange::Unbound { session: bound.session.clone() }).collect();

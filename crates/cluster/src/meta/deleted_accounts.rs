@@ -36,7 +36,7 @@ pub struct DeletedAccount {
 }
 
 impl Meta {
-    /// The deleted accounts that some shard has yet to remove from its rooms. Every home declines requests from these accounts.
+    /// The accounts whose deletion is unfinished in at least one shard. Every home declines requests from these accounts.
     pub fn deleted_accounts(&self, shard: u16) -> Vec<DeletedAccount> {
         let seen = |(account, deletion): (&BareJid, &Deletion)| DeletedAccount {
             account: account.clone(),
@@ -51,8 +51,10 @@ impl Meta {
         self.deleted_accounts.contains_key(account)
     }
 
-    /// The generation for a new account: the number of account deletions so far. A deletion's number comes from the same counter.
-    /// So shards accept the new account: they refuse only generations below the number of the name's last deletion.
+    /// The generation for a new account: the number of account deletions so far.
+    ///
+    /// The same counter numbers each deletion. After deletion N, shards refuse generations below N for the deleted name. A new
+    /// account gets at least N, so shards accept it.
     pub(super) fn next_generation(&self) -> u64 {
         if self.feature_level() >= GENERATIONS_SINCE_LEVEL { self.deletions } else { 0 }
     }

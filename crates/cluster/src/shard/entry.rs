@@ -25,8 +25,8 @@ pub struct ShardEntry {
     pub notes_use: bool,
     /// Whether messages go into the archives of rooms. Since feature level 4.
     pub archives: bool,
-    /// Whether sessions are resumable on other nodes. If so, replicas keep frames for replay, and request numbers for duplicate
-    /// detection, for longer. Since feature level 5.
+    /// Whether sessions are resumable on other nodes. If so, replicas keep frames and request numbers longer, to replay stanzas
+    /// and detect duplicates after a resumption. Since feature level 5.
     pub resumes: bool,
     /// The change that this entry makes to the shard.
     pub change: ShardChange,
@@ -54,7 +54,7 @@ pub enum ShardChange {
         /// The change to apply to the room.
         change: Change,
     },
-    /// An incarnation has ended, or is about to end. Its seats in rooms are detached, and its bound sessions are gone
+    /// A node is stopping, has stopped, or was declared dead. The seats of its sessions are detached. The sessions themselves end
     /// unless they can be resumed.
     Ended(Attachment),
     /// The edge of this attachment is astray. Its occupants are removed from their rooms and notified.

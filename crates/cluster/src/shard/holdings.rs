@@ -19,8 +19,8 @@ impl Shard {
         }
     }
 
-    /// Updates the ledger of account budgets after a room has changed. A room may have thousands of seats, so only those that the
-    /// change names are checked.
+    /// Updates the ledger of account budgets after a room has changed. A room may have thousands of seats, so this checks only
+    /// the seats named in `change` or `effects`.
     pub(super) fn note_holdings(&mut self, before: &Room, after: &Room, change: &Change, effects: &[Effect]) {
         let mut seats: BTreeSet<&FullJid> = effects.iter().filter_map(seat_of).collect();
         if let Change::Presence(seat) = change {

@@ -146,8 +146,8 @@ impl Difference {
         }
     }
 
-    /// Compares the message histories of two versions of a room. Each history is already sorted by stanza id, as `differing`
-    /// requires, because a stanza id starts with the fixed-width log index.
+    /// Compares the message histories of two versions of a room. `differing` needs its inputs sorted by stanza id. The histories
+    /// already are, because a stanza id starts with the fixed-width log index.
     fn of_histories(&mut self, before: Option<&RoomState>, after: Option<&RoomState>) {
         let all = [before, after].map(|state| state.into_iter().flat_map(|state| state.history.iter()));
         let [before, after] = all.map(|history| history.map(|message| (&message.stanza_id, message)));
@@ -182,8 +182,8 @@ impl Difference {
         }
     }
 
-    /// Compares the moderation logs of two versions of a room. Each log is already sorted by id, as `differing` requires, because
-    /// an id is a fixed-width sequence number.
+    /// Compares the moderation logs of two versions of a room. `differing` needs its inputs sorted by id. The logs already are,
+    /// because their ids are fixed-width sequence numbers.
     fn of_moderations(&mut self, before: Option<&RoomState>, after: Option<&RoomState>) {
         let all = [before, after].map(|state| state.into_iter().flat_map(|state| state.moderated.iter()));
         let [before, after] = all.map(|all| all.map(|moderated| (moderated.id(), moderated)));
@@ -193,8 +193,8 @@ impl Difference {
     }
 }
 
-/// The items of `after` that are new or changed, and `None` for each key that only `before` has. Both iterators must be sorted by
-/// key.
+/// Compares two maps, given as iterators that must be sorted by key. Returns each new or changed key with its value, and each
+/// deleted key with `None`.
 fn differing<'a, K: Ord, V: 'a>(
     before: impl Iterator<Item = (K, &'a Arc<V>)>,
     after: impl Iterator<Item = (K, &'a Arc<V>)>,
@@ -223,8 +223,8 @@ fn prefix(room: &BareJid) -> Vec<u8> {
     [ROOM, named(room.as_str()).as_bytes(), b"\0"].concat()
 }
 
-/// A JID, nick or URI as it appears in a key. A long one is replaced by a zero byte and its hash. No name contains a zero byte
-/// (RFC 3920, appendices A.5 and B.5), so the two forms never collide.
+/// Encodes a name (a JID, nick or URI) for use in a key. A long name is replaced by a zero byte followed by the name's hash. No
+/// name contains a zero byte (RFC 3920, appendices A.5 and B.5), so the two forms never collide.
 fn named(name: &str) -> Cow<'_, str> {
     if name.len() <= NAME_BYTES_MAX {
         return Cow::Borrowed(name);

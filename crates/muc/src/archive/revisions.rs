@@ -1,5 +1,6 @@
-//! Revisions: a message and its corrections (XEP-0308). Readers see them as one message, so a retraction wipes them all. The
-//! room's state holds only the newest messages, so the home first looks up the other revisions in the archive.
+//! Revisions: a message and its corrections (XEP-0308). Users see all revisions as one message, so a retraction wipes them all.
+//! The room's state holds only the newest messages. Before deciding a retraction, the home therefore searches the archive for
+//! revisions.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -12,8 +13,8 @@ use super::{ArchivedMessage, LOOKED_AT_MAX, MessageSource, Wanted, place_of};
 use crate::change::Retracted;
 use crate::effect::GroupchatMessage;
 
-/// How many of the newest messages are searched when a retraction names its target by a client-assigned id. The limit is low
-/// because any occupant can send an id that matches nothing.
+/// The search limit for a retraction that names its target by a client-assigned id. It counts messages, newest first. The limit
+/// is low because any occupant can force a full search with an unknown id.
 const RECENT_MAX: usize = 1000;
 
 /// The maximum number of revisions (a message and its corrections) that one retraction wipes. Their ids must fit into one log
@@ -47,8 +48,8 @@ pub struct Revision {
     pub(crate) is_retraction: bool,
 }
 
-/// Finds the revisions of a message in the archive. This ignores retention limits, because raising a limit makes hidden messages
-/// visible again.
+/// Finds the revisions of a message in the archive. The search includes messages that a retention limit hides, because those
+/// reappear if the limit is raised.
 ///
 /// # Errors
 /// Fails if the source cannot be read.
@@ -95,8 +96,8 @@ impl Lookup {
 
 /// For each message in `all`, the position of its uncorrected original.
 ///
-/// A correction may name any id of the original or of an earlier correction. Clients reuse ids, so an id means the sender's
-/// latest message with that id.
+/// A correction may refer to the original or to an earlier correction, by any of that message's ids. If the sender has reused an
+/// id, the id refers to the latest such message.
 fn originals(all: &[Revision]) -> Vec<usize> {
     let mut by_id = BTreeMap::new();
     let original = |(place, revision): (usize, &'_ Revision)| {

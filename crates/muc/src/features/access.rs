@@ -1,4 +1,5 @@
-//! Who may read a room's messages without being in it: its archive, its subject in service discovery, and forwarded mentions.
+//! Decides who may read a room's messages without being an occupant. This covers the archive, the subject in service discovery,
+//! and forwarded mentions.
 
 use crate::affiliation::Affiliation;
 use crate::refusal::Refusal;
@@ -22,8 +23,10 @@ impl Viewer {
     }
 }
 
-/// XEP-0313 §6.1.2: only users who could join now may read the room's messages. A password-protected room refuses non-occupants,
-/// because only a join can carry the password. Owners are exempt: they can see the password in the configuration form.
+/// Checks that `viewer` may read the room's messages. Only users who could join now may do so (XEP-0313 §6.1.2).
+///
+/// A password can only be given in a join, so a room with a password refuses non-occupants. Owners are exempt, because they can
+/// see the password in the configuration form.
 pub(crate) fn check(existing: &Existing, viewer: Viewer) -> Result<(), Refusal> {
     match viewer {
         Viewer::Outside(Affiliation::Outcast) => Err(Refusal::forbidden("you are banned from this room")),

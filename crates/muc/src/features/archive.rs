@@ -26,8 +26,8 @@ pub const SINCE_LEVEL: u32 = 4;
 const PAGE_DEFAULT: usize = 50;
 const PAGE_MAX: usize = 250;
 
-/// The `queryid` is limited because every result message repeats it. The limit equals that of an IQ's id, because some clients
-/// use one value for both.
+/// The size limit of `queryid`, which every result message repeats. It equals the limit of an IQ's id, because some clients use
+/// one value for both.
 const QUERY_ID: Limit = Limit::bytes("a queryid", ID_BYTES_MAX);
 
 /// The disco features of a room with an archive.
@@ -236,8 +236,8 @@ impl Room {
             return Vec::new();
         }
         let mut places = existing.history.iter().filter_map(|message| Some((place_of(&message.stanza_id)?, message)));
-        // The first message's log index becomes the archive id. No other room can get that id, because a message's entry concerns
-        // only one room.
+        // The first message's log index becomes the archive id. The id is unique, because that log entry belongs to this room
+        // alone.
         let Some((archive, first)) = places.next() else { return Vec::new() };
         let kept = |(index, message)| ArchivedMessage { archive, index, message: std::sync::Arc::clone(message), sender: None };
         let kept = std::iter::once((archive, first)).chain(places).map(kept).collect();

@@ -59,8 +59,8 @@ pub(crate) fn decide(
     Ok(Outcome::Letters { first, letters: invitations.iter().map(letter).collect() })
 }
 
-/// An invitation to a members-only room grants membership. So only admins and owners may invite there, unless the configuration
-/// lets members do so.
+/// Checks that the occupant may invite others. In a members-only room, an invitation grants membership. So only admins and owners
+/// may invite there, unless `allow_invites` is set.
 fn check_inviter(existing: &Existing, inviter: &Occupant, context: &Context) -> Result<(), Refusal> {
     if inviter.role < Role::Participant {
         return Err(Refusal::forbidden("§7.8.2: you need voice in this room to invite others"));
@@ -86,7 +86,8 @@ fn read<'a>(invite: &'a Element, request: &RoomRequest) -> Result<Invitation<'a>
     Ok(Invitation { to, reason, continued })
 }
 
-/// The change that grants membership to the invitees who need it to join. It is committed before the invitations are sent.
+/// Grants membership to invitees who could not join otherwise; `None` if no invitee needs it. The returned change is committed
+/// before the invitations are sent.
 fn memberships(
     room: &Room,
     existing: &Existing,
@@ -106,16 +107,17 @@ fn memberships(
     if !is_admin {
         admin::check_places(existing, items.len())?;
     }
-    // Treat the inviter as an admin here: a member who may invite may also grant the membership that the invitation needs.
+    // The right to invite includes the right to make the invitee a member. So treat the inviter as an admin for this change.
     let asker = Asker { authority: asker.authority.max(Affiliation::Admin), ..asker };
     let actor = Actor { nick: Some(inviter.nick.clone()), jid: request.session.jid.clone() };
     let moderation = admin::decide_items(room, &asker, actor, &items.iter().collect::<Vec<_>>())?;
-    // Record the new memberships in the moderation log only if the inviter is an admin or owner. That log has a limited size, so
-    // members could otherwise displace the moderators' actions by inviting.
+    // Record the new memberships in the moderation log only if the inviter is an admin or owner. The log has a limited size, so
+    // many invitations from members could push out the moderators' actions.
     Ok(Some(Moderation { is_noted: is_admin, ..moderation }))
 }
 
-/// The invitation that the invitee receives. Clients that do not support §7.8.2 show its body or its XEP-0249 element.
+/// Builds the invitation message for the invitee. It includes a body and a XEP-0249 element as fallbacks for clients that do not
+/// support §7.8.2.
 fn message(
     room: &Room,
     existing: &Existing,

@@ -1,6 +1,6 @@
-//! Archive retention: limits on the age and number of a room's messages. Queries stop returning a message as soon as it exceeds a
-//! limit. The message stays on disk until its segment is older than the service's retention period, so raising the limit before
-//! then makes it visible again.
+//! Archive retention: limits on the age and number of a room's messages. A message beyond a limit is hidden from queries at once.
+//! It stays on disk until its segment is older than the service's retention period. Until then, raising the limit makes the
+//! message visible again.
 
 use conclave_xmpp::{Field, FieldKind, Timestamp};
 

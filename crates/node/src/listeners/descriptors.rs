@@ -18,8 +18,8 @@ const RESERVE_PER_SHARD: usize = 3;
 /// unauthenticated connections to the peer ports.
 const RESERVE_EXTRA_MAX: usize = 512;
 
-/// The maximum difference between the connection limits of two adjacent [`Purpose`] variants. Later variants have higher limits,
-/// so that health checks, for example, still connect when XMPP clients have reached their limit.
+/// Each [`Purpose`] variant has a higher connection limit than the one before; this is the maximum step. Health checks, for
+/// example, can thus connect when XMPP clients have reached their limit.
 const HEADROOM_MAX: usize = 64;
 
 static TAKEN: AtomicUsize = AtomicUsize::new(0);
@@ -32,7 +32,7 @@ static SHARDS: AtomicUsize = AtomicUsize::new(16);
 pub enum Purpose {
     /// An XMPP client, over any transport.
     Client,
-    /// A rejected client whose connection stays open until the server has told it why.
+    /// The connection of a rejected client. It stays open until the server has sent the reason for the rejection.
     Farewell,
     Api,
     /// Metrics and health checks. They are rejected last, because a node that fails its health checks is restarted.

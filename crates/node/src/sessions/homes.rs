@@ -1,4 +1,5 @@
-//! Tracks the home that each edge of this node is subscribed to, how long a shard has had no home, and which homes have moved.
+//! Tracks the current home of each shard, as this node's edges see it. Records when a home moves, and how long a shard has been
+//! without one.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -57,7 +58,7 @@ impl Homes {
         }
     }
 
-    /// Shards whose edges have been without a home for at least `least`.
+    /// The shards that have had no reachable home for the duration `least` or longer.
     pub fn missing_for(&self, least: Duration) -> Vec<u16> {
         let missing = |place: &HomeStatus| match place {
             HomeStatus::At(_) => false,
@@ -66,7 +67,7 @@ impl Homes {
         self.places.locked().iter().filter(|(_, place)| missing(place)).map(|(shard, _)| *shard).collect()
     }
 
-    /// Records the home to which the edge of a shard is now subscribed; `None` if it has lost its home.
+    /// Records which node is now the home for this node's edge of `shard`. `home` is `None` if the edge has lost its home.
     pub fn note(&self, shard: u16, home: Option<u32>) {
         let mut places = self.places.locked();
         let place = places.entry(shard).or_insert(HomeStatus::Nowhere(None));

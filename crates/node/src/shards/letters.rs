@@ -10,15 +10,15 @@ use tracing::warn;
 #[derive(Debug)]
 pub struct Posted {
     pub(crate) letter: Letter,
-    /// The id by which the receiving shard detects a duplicate; see [`conclave_cluster::journal::numbers::of_letter`]. Duplicates
-    /// arise when the request that caused the letter is retried. `None` if that cannot happen.
+    /// The id that lets the receiving shard detect a duplicate letter; see [`conclave_cluster::journal::numbers::of_letter`]. A
+    /// retried request can produce the same letter twice. `None` if no duplicate can occur.
     pub(crate) id: Option<u64>,
-    /// Dropped after the letter is delivered or has bounced. Until then, the stanza that caused the letter does not count as
-    /// handled (XEP-0198).
+    /// A guard that is dropped once the letter is delivered or has bounced. Until then, the client's original stanza does not
+    /// count as handled (XEP-0198).
     pub(crate) _turn: Option<Arc<dyn Any + Send + Sync>>,
 }
 
-/// Queues a letter whose delivery no request waits for. Drops the letter if the queue is full.
+/// Queues a letter for delivery in the background; no request waits for it. Drops the letter if the queue is full.
 pub(super) fn post(queue: &mpsc::Sender<Posted>, letter: Letter) {
     if let Err(refused) = queue.try_send(Posted { letter, id: None, _turn: None }) {
         warn!(

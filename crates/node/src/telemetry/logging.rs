@@ -65,7 +65,8 @@ pub fn change(directives: &str) -> Result<u64, String> {
     Ok(number)
 }
 
-/// Restores the log levels `directives`, if `number` identifies the latest change of the levels. Returns whether it did.
+/// Undoes the log level change `number` by restoring `directives`. Does nothing if the levels have changed again since. Returns
+/// whether it restored them.
 pub fn change_back(number: u64, directives: &str) -> bool {
     let is_last = CHANGES.compare_exchange(number, number + 1, Ordering::SeqCst, Ordering::SeqCst).is_ok();
     is_last && set(directives).is_ok()
@@ -74,8 +75,8 @@ pub fn change_back(number: u64, directives: &str) -> bool {
 fn set(directives: &str) -> Result<(), String> {
     let levels = LEVELS.get().ok_or("logging is not initialized in this process")?;
     levels.reload(targets(directives)).map_err(|cause| cause.to_string())?;
-    // Update the `log` crate's own maximum level too. Libraries that use that crate check it before our filter sees their
-    // messages.
+    // The `log` crate has a separate maximum level, so update that too. It drops the messages of libraries before they reach our
+    // filter.
     log::set_max_level(LevelFilter::current().to_string().parse().unwrap_or(log::LevelFilter::Trace));
     Ok(())
 }
@@ -144,12 +145,12 @@ const MOVED: &[(&str, &str)] = &[
     ("conclave_streams::parking", "conclave_node::sessions::resumption::parking"),
 ];
 
-/// Keeps directives with old module paths working. For each moved module that a directive used to cover, adds a directive with
+/// Keeps log directives working after modules have moved. If a directive matches a module's old path, this adds a directive for
 /// the new path.
 fn with_moved_targets(directives: &str) -> String {
     let mut named: Vec<_> = directives.split(',').filter_map(|directive| directive.split_once('=')).collect();
-    // Of two directives with the same target, the later one wins. Sort by length, so that a directive derived from a specific
-    // module overrides one derived from its parent. The user's original directives go last, and override both.
+    // If two directives have the same target, the later one wins. So sort shorter paths first, to let a module override its
+    // parent. The user's original directives are appended last, and override all generated ones.
     named.sort_by_key(|(target, _)| target.len());
     let mut all = Vec::new();
     for (target, level) in named {

@@ -220,7 +220,7 @@ impl Default for StartTime {
     }
 }
 
-/// The metric `build`. It holds the cluster's name for a label, and that label is empty until the node knows its cluster.
+/// The metric `build`. The field is the value of its `cluster` label, which is empty until the node knows its cluster's name.
 #[derive(Clone, Default, Debug)]
 struct Build(Arc<OnceLock<String>>);
 

@@ -28,7 +28,7 @@ const PULSES_MAX: usize = 8;
 /// The maximum number of unanswered messages on one stream.
 pub(super) const WORDS_MAX: usize = APPEND_BYTES_MAX / APPEND_BYTES_MIN + PULSES_MAX;
 
-/// How long to wait before trying again to open a stream to a peer whose version is too old to support it.
+/// The retry delay for opening a stream if the peer's version is too old to support streams.
 const OLDER_PAUSE: Duration = Duration::from_secs(2);
 
 /// This node's streams, one to each peer.

@@ -12,7 +12,7 @@ pub(crate) struct Progress {
     saved: watch::Sender<u64>,
     /// Notified when entries have been applied that no checkpoint includes yet.
     pub dirty: Notify,
-    /// Notified when so many entries have been applied since the last checkpoint that the next one is due at once.
+    /// Notified when a checkpoint is due early, because too many entries have been applied since the last one.
     pub full: Notify,
 }
 

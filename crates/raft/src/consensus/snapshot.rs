@@ -1,4 +1,4 @@
-//! Snapshots as openraft passes them around: a reference to a checkpoint, an outgoing file, or a received file.
+//! The forms of a snapshot in openraft's API: a reference to a checkpoint, an outgoing file, or a received file.
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -56,8 +56,8 @@ impl Outgoing {
         tokio::spawn(async move {
             let Some(frozen) = frozen.await else { return };
             let written = tokio::task::spawn_blocking(move || {
-                // Only log a failure, such as a full disk. This node does not need the file, and the transfer to the peer is
-                // retried.
+                // A failure, such as a full disk, is only logged. This node does not need the file itself, and the transfer to
+                // the peer will be retried.
                 let failed = |error| tracing::error!(dir = %dir.display(), %error, "could not write a snapshot of group {group}");
                 SnapshotFile::write(&dir, group, index, note, frozen).map_err(failed).ok()
             });

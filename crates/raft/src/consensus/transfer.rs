@@ -47,11 +47,11 @@ async fn hand_over(replica: Arc<Replica>, to: Option<NodeId>, barred: Vec<NodeId
 /// Makes this leader step down after a failed leadership transfer. Otherwise openraft would refuse writes and send no heartbeats
 /// indefinitely. Does nothing if `vote` is no longer this node's vote.
 ///
-/// It passes openraft a fake vote request from another voter, and an election follows. A request from this node itself would not
-/// work: openraft would keep leading under a mismatched vote.
+/// To step down, this node fakes a vote request from another voter, and then starts an election. The request cannot name this
+/// node, because openraft would then keep leading under a mismatched vote.
 ///
-/// Granting the fake request must not elect a voter that never campaigned. So the request uses the term right after `vote`: in
-/// that term, the other voter can only have campaigned for itself.
+/// This node grants the fake request, and that vote must not elect a node that never campaigned. So the request uses the term
+/// right after `vote`. In that term, the other voter can only have campaigned for itself.
 async fn resign(replica: &Replica, vote: Vote) {
     if replica.vote() != vote {
         return;
@@ -71,7 +71,8 @@ async fn resign(replica: &Replica, vote: Vote) {
     .await;
 }
 
-/// The transfer targets in the order to try: `wish` first, then the others, longest log first. Nodes proven dead come last.
+/// The candidates for a leadership transfer, best first. `wish` comes first, and nodes proven dead come last. Otherwise a longer
+/// log ranks higher.
 fn targets(replica: &Replica, wish: Option<NodeId>) -> Vec<NodeId> {
     let metrics = replica.metrics.borrow_watched();
     let reached = |node: NodeId| {

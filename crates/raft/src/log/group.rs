@@ -46,7 +46,8 @@ impl Group {
         })
     }
 
-    /// Drops the entries through index `upto`. Returns the bytes freed in the entry cache; `None` if they were already purged.
+    /// Drops the entries up to and including index `upto`. Returns the number of bytes freed in the entry cache, or `None` if the
+    /// entries were already purged.
     pub fn purge(&mut self, upto: u64, note: Bytes) -> Result<Option<usize>, Gap> {
         if !self.span.purge(upto, note)? {
             return Ok(None);

@@ -51,7 +51,7 @@ pub(super) fn open(settings: &LogSettings) -> Result<Recovered, LogError> {
     Ok(Recovered { index, output })
 }
 
-/// Fails if a group still needs an entry from before the oldest segment on disk, which means that a segment file was lost.
+/// Checks that no segment file was lost. Fails if a group still needs an entry that precedes the oldest segment on disk.
 pub(super) fn check_complete(settings: &LogSettings, index: &Index) -> Result<(), LogError> {
     let Some((group, entry)) = index.first_gone() else { return Ok(()) };
     let oldest = index.segments.keys().next().map_or(0, |oldest| oldest.saturating_sub(1));
@@ -59,8 +59,8 @@ pub(super) fn check_complete(settings: &LogSettings, index: &Index) -> Result<()
     Err(LogError::damaged(&segment::path(&settings.dir, oldest), 0, reason))
 }
 
-/// Zeroes the remains of a torn write. Otherwise a shorter write could cover only their start, and the rest could be misread as
-/// data.
+/// Zeroes the remains of a torn write. The next write may be too short to overwrite them all, and recovery could then misread the
+/// rest as data.
 fn drop_rubbish(tail: &Tail) -> Result<(), LogError> {
     let length = tail.rubbish_end - tail.end;
     if length > 0 {

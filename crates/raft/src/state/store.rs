@@ -49,7 +49,8 @@ impl StateStore {
         Ok(StateStore { shared, thread })
     }
 
-    /// Loads and verifies a group's state; `None` if it has no checkpoint. Blocks the caller and all checkpoints meanwhile.
+    /// Loads and verifies a group's state; `None` if the group has no checkpoint. The call blocks, and no checkpoint can be
+    /// written until it returns.
     pub fn load(&self, group: u32) -> Result<Option<Stored>, StateError> {
         guarded(&self.shared.path, || {
             let writer = self.shared.writer();
@@ -188,15 +189,15 @@ fn open_writer(dir: &Path, path: &Path) -> Result<Writer, StateError> {
     Writer::new(database, saves, found)
 }
 
-/// Moves a damaged database (`dir/state`) and its write counter (`dir/state.saves`) to the first free `dir/state.damaged-<n>`,
-/// where they stay for diagnosis. Returns that path. The store must be closed.
+/// Sets a damaged database aside for diagnosis. Moves `dir/state` and its write counter, `dir/state.saves`, to the first unused
+/// path `dir/state.damaged-<n>`. Returns that path. The store must be closed.
 ///
-/// If the process crashes after moving the database, the next start moves the counter.
+/// If the process crashes between the two moves, the next start moves the counter.
 pub(crate) fn set_aside(dir: &Path) -> io::Result<PathBuf> {
     let aside = (1..).map(|n| dir.join(format!("{DIRECTORY}.damaged-{n}")));
     let aside = aside.into_iter().find(|path| path.symlink_metadata().is_err()).ok_or(io::ErrorKind::AlreadyExists)?;
-    // Move the database before its write counter, `state.saves`. After a crash in between, the next start finds a counter without
-    // a database, and so detects the loss.
+    // Move the database first, and its write counter (`state.saves`) second. A crash in between leaves a counter without a
+    // database, which tells the next start that the database is lost.
     match std::fs::rename(dir.join(DIRECTORY), &aside) {
         Err(cause) if cause.kind() == io::ErrorKind::NotFound => DirBuilder::new().mode(0o700).create(&aside)?,
         moved => moved?,

@@ -61,13 +61,12 @@ async fn speak(local: &Local, stream: TlsStream<Socket>) -> Result<SendRequest<B
     builder.timer(TokioTimer::new());
     builder.initial_stream_window_size(limits.call_window_bytes);
     builder.initial_connection_window_size(limits.connection_window_bytes);
-    // Keep the send buffer small. The sender of a long message sees progress only when the buffer takes another chunk, and times
-    // out without progress.
+    // Keep the send buffer small. A long message times out unless the buffer keeps accepting its chunks. With a large buffer, the
+    // sender would see no progress while the buffer drains.
     builder.max_send_buf_size(limits.unsent_bytes_max as usize);
     builder.keep_alive_interval(limits.ping_interval).keep_alive_timeout(limits.ping_max).keep_alive_while_idle(true);
-    // Cancelling a call resets its HTTP/2 stream, but the peer may still reply. If the client has forgotten the stream by then,
-    // the reply is a protocol error, and many such errors close the connection. So remember as many reset streams as there can be
-    // calls.
+    // Let HTTP/2 remember one reset stream for every possible call. Cancelling a call resets its stream, but the peer may still
+    // reply. A reply on a forgotten stream is a protocol error, and many such errors close the connection.
     builder.max_concurrent_reset_streams(limits.calls_max);
     let made = builder.handshake(TokioIo::new(stream)).await;
     let (sender, connection) = made.map_err(|error| Failure::Other(format!("the HTTP/2 handshake failed: {error}")))?;

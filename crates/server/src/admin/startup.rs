@@ -46,8 +46,8 @@ pub struct Early {
     pub ended: CancellationToken,
 }
 
-/// Creates the admin socket, unless another process listens on it. That is possible because this node has not locked the data
-/// directory yet.
+/// Creates the admin socket, unless another process listens on it. This node has not locked the data directory yet, so another
+/// node may be running there.
 ///
 /// Returns `None` on any error. The node tries again after registering with meta, and reports errors then.
 pub async fn bind(path: &Path) -> Option<(UnixListener, SocketFile)> {
@@ -65,7 +65,8 @@ impl Early {
         }
     }
 
-    /// Serves only one request per connection, so that no client still talks to this startup handler once the node has started.
+    /// Answers one request and closes the connection. Otherwise a client could stay connected to this startup handler after the
+    /// node has started.
     async fn answer_once(self, stream: UnixStream) -> io::Result<()> {
         let mut stream = BufReader::new(stream);
         let Some(asked) = timeout(SILENCE_MAX, read_line(&mut stream)).await?? else { return Ok(()) };

@@ -10,7 +10,7 @@ pub(crate) fn complain(what: &dyn Display) {
     let _ = write_line(&mut io::stderr(), what);
 }
 
-/// Writes the message in one call, so that it does not interleave with other nodes of `conclave dev`, which share standard error.
+/// Writes the message in a single call. The nodes of `conclave dev` share standard error, so separate writes could interleave.
 /// Line feeds are kept, so the caller must escape any user input in the message.
 fn write_line(to: &mut impl Write, what: &dyn Display) -> io::Result<()> {
     let text: String = format!("conclave: {what}").split('\n').map(terminal::line).collect();

@@ -11,7 +11,7 @@ use tokio_rustls::rustls::{CertificateError, Error, RootCertStore};
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// How long before a certificate expires the node starts to log warnings. An automatic renewal should have happened by then, and
+/// The node logs warnings once a certificate has less than this time left. An automatic renewal should have happened by then, and
 /// an operator still has time to renew by hand.
 const WARN_BEFORE: Duration = DAY.saturating_mul(14);
 
@@ -37,8 +37,10 @@ pub(super) fn start_of(certificate: &CertificateDer<'_>) -> Option<SystemTime> {
     bound_seen_from(certificate, 0)
 }
 
-/// Reads `notBefore` or `notAfter` without a second X.509 parser. rustls reveals these dates only in validation errors. So this
-/// validates at an extreme time, in `seconds` since 1970: 0 yields `notBefore`, and `u64::MAX` yields `notAfter`.
+/// Reads the certificate's `notBefore` if `seconds` is 0, or its `notAfter` if `seconds` is `u64::MAX`.
+///
+/// rustls reveals these dates only in validation errors. So this provokes an error by validating at the Unix time `seconds`,
+/// which avoids a second X.509 parser.
 fn bound_seen_from(certificate: &CertificateDer<'_>, seconds: u64) -> Option<SystemTime> {
     let parsed = ParsedCertificate::try_from(certificate).ok()?;
     let moment = UnixTime::since_unix_epoch(Duration::from_secs(seconds));

@@ -124,8 +124,7 @@ fn characters(text: &str, content: bool) -> Result<(), Fault> {
                 return Err(Fault::malformed(at, "]]> is not allowed in text"));
             }
             Some(b']') => 1,
-            // In UTF-8, the forbidden characters U+FFFE and U+FFFF begin with 0xEF. Accept all other characters that begin with
-            // it.
+            // Accept a character that begins with the byte 0xEF, unless it is U+FFFE or U+FFFF. XML forbids those two.
             Some(0xEF) if !matches!(bytes[at..], [_, 0xBF, 0xBE | 0xBF, ..]) => 1,
             Some(_) => return Err(Fault::malformed(at, NOT_ALLOWED)),
         }

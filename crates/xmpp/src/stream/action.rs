@@ -24,8 +24,8 @@ pub enum Action {
         /// The account that the client tries to log in to. It need not exist.
         account: BareJid,
     },
-    /// Ask the login rate limiter whether the client may be told if its login succeeded, then call [`Stream::admitted`]. Only a
-    /// stream made with [`Stream::with_brake`] emits this action.
+    /// Ask the login rate limiter for permission to tell the client the result of its login. Then call [`Stream::admitted`]. Only
+    /// a stream made with [`Stream::with_brake`] emits this action.
     Admit(Attempt),
     /// The client has logged in. From now on, apply the limits that are configured for authenticated clients.
     Authenticated {
@@ -39,8 +39,8 @@ pub enum Action {
     },
     /// Route this stanza. Its `from` is the session's JID.
     Stanza(Stanza),
-    /// The client sent an invalid stanza while XEP-0198 is enabled. Count the stanza as handled, and queue this error reply, if
-    /// any, like any other stanza.
+    /// The client sent an invalid stanza while XEP-0198 is enabled. Count the stanza as handled. If the variant holds an error
+    /// reply, queue that reply as an ordinary stanza.
     Refused(Option<Encoded>),
     /// Handle a step of stream management (XEP-0198).
     Manage(Managing),

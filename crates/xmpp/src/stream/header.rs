@@ -94,8 +94,8 @@ fn check_version(version: Option<&str>) -> Result<(), StreamError> {
     }
 }
 
-/// RFC 6120 §4.7.2: the client must name the domain in `to`. There is no default, because a client that names no domain cannot
-/// have verified our certificate. A missing or invalid `to` is `improper-addressing` (§4.9.3.7).
+/// Checks that the client names this server's domain in `to` (RFC 6120 §4.7.2). A missing or invalid `to` is
+/// `improper-addressing` (§4.9.3.7). There is no default: without a domain, the client cannot have verified our certificate.
 fn check_to(to: Option<&str>, domain: &str) -> Result<(), StreamError> {
     let to = to.ok_or_else(|| error(StreamCondition::ImproperAddressing, format!("to: missing; this server serves {domain}")))?;
     let jid = Jid::parse(to).map_err(|e| error(StreamCondition::ImproperAddressing, format!("to: {e}")))?;

@@ -1,6 +1,6 @@
-//! A SASL2 login, which can also resume a session, or bind a resource and enable stream management (XEP-0388, XEP-0386,
-//! XEP-0198 §9). It emits the same actions as a classic login. One `<success/>` reports all outcomes, and the stream does not
-//! restart.
+//! A SASL2 login (XEP-0388). In the same exchange, the client can resume a session, or bind a resource and enable stream
+//! management (XEP-0386, XEP-0198 §9). The stream emits the same actions as for a classic login. One `<success/>` reports all
+//! outcomes, and the stream does not restart.
 
 use super::management::Managing;
 use super::{Action, Done, Question, Stage, Stream, features, send};

@@ -47,8 +47,8 @@ pub(super) fn decode_event(part: proto::Part) -> Decoded<RoomEvent> {
     })
 }
 
-/// Encodes an audience. The second value narrows it to the sessions that use presence versioning (XEP-0436) if true, or to the
-/// other sessions if false. `None` means the whole audience.
+/// Encodes an audience, and returns it with a filter on presence versioning (XEP-0436). `Some(true)` selects the sessions that
+/// use versioning, `Some(false)` the other sessions, and `None` all sessions.
 fn encode_audience(to: &Audience) -> (proto::send::To, Option<bool>) {
     use proto::send::To;
     let to = match to {

@@ -32,8 +32,8 @@ const CONNECTIONS_OF_ONE_MAX: usize = 8;
 /// The timeout of a whole connection. Admitting a node needs a commit in meta, which may have to elect a leader first.
 const CONNECTION_MAX: Duration = Duration::from_secs(10);
 
-/// A connection that used a wrong cluster secret counts against the connection limits for this much longer. This slows down
-/// guessing.
+/// The pause after a wrong cluster secret. The connection still counts against the connection limits during the pause, which
+/// slows down guessing.
 const WRONG_SECRET_PAUSE: Duration = Duration::from_secs(1);
 
 /// The minimum interval between warnings about nodes that connect to the join port with a wrong secret.
@@ -60,8 +60,8 @@ enum State {
 impl Door {
     /// Opens the join port, and serves it until `stop` is cancelled. Returns `None` if the settings have no cluster secret.
     ///
-    /// `cluster` is the name of this node's cluster. If it is `None`, other nodes that connect get `new` as this node's
-    /// description.
+    /// `cluster` is the name of this node's cluster, or `None` if it has no cluster yet. In that case, `new` describes this node
+    /// to other nodes.
     pub async fn open(
         settings: &ClusterSettings,
         new: Newcomer,
@@ -94,7 +94,7 @@ impl Door {
         Ok(Some(door))
     }
 
-    /// From now on, the join port tells other nodes that this node belongs to `cluster`, even before it has registered with meta.
+    /// Makes the join port report this node as a member of `cluster`. The node need not have registered with meta yet.
     pub fn belongs_to(&self, cluster: &str, settings: &ClusterSettings) {
         *self.state.locked() = joining(cluster, settings);
     }
@@ -174,7 +174,7 @@ impl Door {
         }
     }
 
-    /// This node's state, once it is running. Until then, an error that tells a joining node why it has to wait.
+    /// Returns the running node. While this node is still starting, returns an error message for the node that wants to join.
     fn member(&self) -> Result<Arc<Inner>, String> {
         let inner = match &*self.state.locked() {
             State::New(_) => None,
@@ -221,13 +221,14 @@ impl Door {
         Ok(token.to_string())
     }
 
-    /// The node id that is already reserved for a joining node at the address `peer`; `None` if that node needs a new id. An
-    /// error says why the node has to wait.
+    /// Looks for a node id that is already reserved for the address `peer`. Returns `None` if the joining node needs a new id. If
+    /// the node cannot join yet, the error says why.
     fn place(&self, meta: &Meta, peer: &str, succeed_after: Duration) -> Result<Option<u32>, String> {
         let same = |(_, entry): &(&u32, &NodeEntry)| entry.peer == peer && entry.state != NodeState::Leaving;
         let Some((node, entry)) = meta.nodes().iter().rev().find(same) else { return Ok(None) };
         if entry.incarnation == 0 {
-            // The joining node was given this id before but never registered, so the response must have been lost.
+            // This id was issued for the same address, but no node has registered with it. The response must have been lost, so
+            // return the id again.
             return Ok(Some(*node));
         }
         if entry.runs() {

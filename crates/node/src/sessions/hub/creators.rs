@@ -1,7 +1,7 @@
-//! For the limit on rooms per account, counts an account's rooms in the shards that have no replica on this node. Such shards
-//! exist in clusters of more than three nodes.
+//! Asks remote shards how many rooms an account has, to enforce the limit on rooms per account. A shard is remote if it has no
+//! replica on this node, which happens in clusters of more than three nodes.
 //!
-//! The node counts whenever an account asks a home on this node for a new room. That home decides without waiting for the count.
+//! The count starts whenever an account asks a home on this node for a new room. That home does not wait for the result.
 //! Otherwise one unreachable shard would block the creation of rooms in other shards.
 
 use std::collections::BTreeSet;
@@ -17,8 +17,8 @@ use tokio::sync::mpsc;
 use super::Hub;
 use crate::shards::shard_task::Replicas;
 
-/// The capacity of the queue of accounts whose rooms must be counted. If the queue is full, the account is skipped until it next
-/// creates a room.
+/// How many accounts can queue for a count of their rooms. If the queue is full, an account is skipped until it next creates a
+/// room.
 const WAITING_MAX: usize = 256;
 
 pub(super) async fn count(hub: Weak<Hub>, replicas: Arc<Replicas>) {

@@ -1,4 +1,5 @@
-//! The budgets that the sessions of one account share on this node: a byte rate for sending, and memory for queues and replies.
+//! The budgets of an account on this node: a byte rate for sending, and memory for queues and replies. The account's sessions
+//! share them.
 
 #[cfg(test)]
 mod tests;
@@ -21,13 +22,15 @@ use crate::ticks;
 /// The budget table removes unused budgets only when it has at least this many accounts.
 const SWEEP_MIN: usize = 64;
 
-/// The memory reserved for a reply that may be long, such as the occupants and history sent on a join, or a list of affiliations.
+/// The memory reserved for each potentially long reply. Examples are a list of affiliations, or the occupants and history after a
+/// join.
 const REPLY_BYTES: u64 = 4 * 1024 * 1024;
 
 /// The number of semaphore permits that represent the whole memory limit of an account.
 const PERMITS: u64 = 1 << 20;
 
-/// However low its memory limit is, an account may have this many requests with long replies, such as joins, in flight.
+/// The lowest limit on an account's concurrent requests with long replies, such as joins. It applies even if the account's memory
+/// budget would allow fewer.
 const REPLIES_MIN: u64 = 4;
 
 /// The budgets of all accounts on this node. After an account's last session ends, its budget is kept until its rate limit has
@@ -107,15 +110,16 @@ impl Budget {
         self.replies.clone().acquire_many_owned(permits as u32).await.ok()
     }
 
-    /// Ends the session with the longest queue if the queues of the account's open sessions together exceed the limit. It also
-    /// does so if all queues, including those of ended sessions, exceed 1.5 times the limit.
+    /// Ends the session with the longest queue if the account's queues use too much memory. The queues of open sessions may use
+    /// up to the limit. Together with the queues of ended sessions, they may use 1.5 times the limit.
     ///
-    /// The second threshold is higher because an ended session's queue takes seconds to be freed. A client that logs in again
-    /// meanwhile would otherwise cause the account's other sessions to be ended too.
+    /// The margin is needed because an ended session's queue takes seconds to be freed. Without it, a quick new login could end
+    /// the account's other sessions too.
     pub fn limit_queues(&self) {
         let Some((_, ledger)) = self.node.terms.get() else { return };
         let Some(max) = self.limits().queue_bytes_max(ledger.of(&self.account)) else { return };
-        // Hold the lock until the function returns. Otherwise two edges could each end a session where ending one suffices.
+        // Hold the lock until the function returns. Otherwise two edges could run this at once, and end two sessions instead of
+        // one.
         let sessions = self.sessions.locked();
         let (mut open, mut all, mut longest) = (0, 0, (0, None));
         for handle in sessions.iter().filter_map(Weak::upgrade) {

@@ -25,8 +25,8 @@ pub async fn ask_as(hub: &Arc<Hub>, sender: &BareJid, shard: u16, ask: RequestKi
     ask_once_as(hub, sender, hub.sessions.next_id(), shard, ask).await
 }
 
-/// Like `ask_as`, but the temporary session gets the given `id`. If the shard has already logged a request with that session id,
-/// from any node, it ignores this one as a duplicate.
+/// Like `ask_as`, but the temporary session gets the given `id`. The shard ignores the request as a duplicate if it has already
+/// logged one with that session id. This holds even if the two requests come from different nodes.
 pub(crate) async fn ask_once_as(
     hub: &Arc<Hub>,
     sender: &BareJid,

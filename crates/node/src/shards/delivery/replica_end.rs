@@ -24,7 +24,7 @@ use crate::telemetry::metrics::Metrics;
 
 pub const SUBSCRIBE: &str = "/conclave.delivery.v1.Delivery/Attend";
 
-/// The size limit of a gRPC message. It must fit a frame with the longest room history, or with a long list of rooms.
+/// The size limit of a gRPC message. It must allow for the largest frames: a full room history, or a long list of rooms.
 pub const MESSAGE_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// The gRPC service `conclave.delivery.v1.Delivery`, for the shards that have a replica on this node.

@@ -1,5 +1,5 @@
-//! `conclave cluster repair-time`: rewinds shards whose time lies in the future, or makes nodes trust their system clocks again
-//! after a jump.
+//! `conclave cluster repair-time`. It sets a shard's time back if that time lies in the future. It can also make nodes trust
+//! their system clocks again after a clock jump.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -18,8 +18,8 @@ use crate::ticks;
 /// How long `repair-time` pauses before it asks the nodes again whether their time is repaired.
 const RETRY: Duration = Duration::from_millis(200);
 
-/// How long `accept` waits for all nodes to use their system clocks. It is enough for every node to compare its clock with its
-/// peers again, even if a peer does not answer.
+/// How long `accept` waits for all nodes to use their system clocks. Each node must first compare clocks with its peers again.
+/// The timeout allows for that even if a peer does not answer.
 const COMPARED_MAX: Duration = Duration::from_secs(5);
 
 impl Probes {
@@ -71,8 +71,8 @@ impl Probes {
         }
     }
 
-    /// Makes the nodes trust system clocks that have jumped. Waits until every node uses its system clock again, so that the
-    /// operator can rewind the shards right afterwards.
+    /// Makes the nodes trust their system clocks again after a clock jump. Returns only when every node uses its system clock, so
+    /// the operator can rewind the shards right afterwards.
     async fn accept(&self, cluster: &Cluster) -> Result<String, String> {
         let request = RepairRequest { accept_clock: true };
         let Some(jumped) = nodes(&self.ask_all(cluster, request).await, |reply| reply.has_jumped) else {

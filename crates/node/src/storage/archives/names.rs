@@ -1,5 +1,5 @@
-//! Maps archive numbers to room JIDs, in a text file beside the segments. `conclave disk` has no other source for the JIDs:
-//! archive records do not contain them, and a running node locks its state store.
+//! Maps archive numbers to room JIDs, in a text file beside the segments. `conclave disk` needs this file to name the rooms.
+//! Archive records do not contain the JIDs, and the state store is locked while the node runs.
 
 use std::collections::BTreeMap;
 use std::fs;

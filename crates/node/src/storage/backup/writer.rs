@@ -11,7 +11,8 @@ use super::contents::BackupHeader;
 use super::{MAGIC, META, wire};
 use wire::part::Part;
 
-/// The writer starts a new checksummed part of the file at this size, so that a bad checksum narrows down where the damage is.
+/// The size at which the writer starts a new part of the file. Each part has its own checksum, so small parts help to locate
+/// damage.
 const PAIRS_BYTES: usize = 64 * 1024;
 
 /// The most bytes that an archive record takes in a backup, not counting its body.
@@ -62,8 +63,8 @@ impl<W: Write> Writer<W> {
         self.put(Part::GroupEnd(end))
     }
 
-    /// Writes records of a shard's archive. Call it before writing the shard's state. Even if `records` is empty, the backup then
-    /// shows that the shard has an archive. `lacks` describes any part of the archive that could not be read.
+    /// Writes records of a shard's archive. Call this before writing the shard's state. A call with no records still marks the
+    /// shard as having an archive. If part of the archive was unreadable, `lacks` describes that part.
     pub fn archive(&mut self, group: GroupId, records: Vec<Record>, lacks: Option<String>) -> io::Result<()> {
         let mut part = wire::Records { group: group.0, records: Vec::new(), lacks: lacks.unwrap_or_default() };
         let mut bytes = 0;

@@ -9,7 +9,8 @@ use prometheus_client::metrics::MetricType;
 
 use super::Counter;
 
-/// A fixed set of reasons that serve as the values of a metric label. Each has a counter even before it first occurs.
+/// A fixed set of reasons, used as the values of a metric label. Every reason has a counter, even a reason that has never
+/// occurred.
 pub trait ReasonLabel: Copy + 'static {
     /// The label value of each reason, in the order in which the reasons are declared.
     const WORDS: &'static [&'static str];
@@ -77,8 +78,8 @@ reasons! {
         Lost = "lost",
         /// The client violated the protocol, or exceeded a limit on what it may send.
         Error = "error",
-        /// Another connection bound the same resource. This also counts a resumption that ended the session by acknowledging more
-        /// stanzas than were sent.
+        /// Another connection bound the same resource. Or a resuming client acknowledged more stanzas than were sent, which ends
+        /// the session.
         Replaced = "replaced",
         /// The client read too slowly.
         SlowReader = "slow_reader",

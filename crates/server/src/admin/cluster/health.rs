@@ -19,7 +19,8 @@ impl ClusterStatus {
         status
     }
 
-    /// The highest feature level that all joined nodes support. `None` unless it is above the cluster's current level.
+    /// The feature level to which the cluster can be raised: the highest that all joined nodes support. `None` if the cluster has
+    /// already reached that level.
     pub fn next_feature_level(&self) -> Option<u32> {
         let came = self.nodes.iter().filter(|node| node.incarnation > 0);
         came.map(|node| node.feature_level).min().filter(|all_speak| *all_speak > self.feature_level)
@@ -35,8 +36,8 @@ impl ClusterStatus {
         self.by_text(|_, figures| figures.alarms.values().cloned().collect())
     }
 
-    /// The entries of `reasons` that are not alarms. CLI commands that wait for a healthy cluster wait only for these to clear,
-    /// because an alarm may last until its node is restarted.
+    /// The entries of `reasons` that are not alarms. An alarm may last until its node restarts, so the CLI ignores alarms when it
+    /// waits for a healthy cluster.
     pub fn faults(&self) -> Vec<String> {
         let alarms = self.alarms();
         self.reasons.iter().filter(|reason| !alarms.contains(reason)).cloned().collect()
@@ -87,8 +88,8 @@ impl ClusterStatus {
         })
     }
 
-    /// Whether a node is unreachable and is a voter of a leaderless group. Such a node cannot be removed, because removal needs a
-    /// quorum in each of the node's groups.
+    /// Whether the node is an unreachable voter of a group without a leader. Such a node cannot be removed, because removal needs
+    /// a quorum in each of the node's groups.
     fn is_missed(&self, line: &NodeLine) -> bool {
         line.is_away() && self.groups.iter().any(|group| !group.is_led() && group.voters.contains(&line.node))
     }

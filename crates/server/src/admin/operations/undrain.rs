@@ -29,7 +29,7 @@ impl Undrain {
     }
 }
 
-/// Makes a drained node restart, and returns its incarnation before the restart. `None` if the node is not drained.
+/// Restarts a drained node. Returns the node's incarnation number from before the restart, or `None` if the node is not drained.
 async fn undrain(number: u32, force: bool, node: &Node) -> Result<Option<u32>, String> {
     let entry = node.cluster.meta().borrow().nodes().get(&number).cloned();
     let entry = entry.ok_or_else(|| MetaRefusal::NoSuchNode(number).to_string())?;

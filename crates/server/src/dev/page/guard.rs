@@ -1,4 +1,4 @@
-//! Protects the web page's routes, which kill and start nodes, from other web sites and other local users.
+//! Keeps other web sites and other local users from calling the web page's routes. Those routes can kill and start nodes.
 
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use conclave_node::seed;

@@ -61,7 +61,7 @@ pub async fn serve(call: &'static Call, api: Arc<Api>, slot: Arc<ConnectionSlot>
 /// Discards the unread rest of the request's body, and then responds.
 pub async fn respond(request: Request, reply: Reply) -> Response {
     let (head, mut body) = request.into_parts();
-    // Do not wait for a body that may never arrive. A client that sent `Expect` holds its body back, and `REQUEST_TIMEOUT` means
+    // Skip the unread body, unless it may never arrive. A client that sent `Expect` holds its body back. `REQUEST_TIMEOUT` means
     // that reading the body has already timed out.
     if !head.headers.contains_key(EXPECT) && reply.status != StatusCode::REQUEST_TIMEOUT {
         body::pass_over(&mut body).await;

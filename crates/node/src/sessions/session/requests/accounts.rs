@@ -1,7 +1,8 @@
-//! A session's IQs to accounts.
+//! Handles the IQs that a session sends to accounts.
 //!
-//! A client that joins a room asks for the vCards of all occupants. Each `get` runs in its own task, so that a shard without a
-//! home does not delay the client's messages. The task counts as one unanswered request of the session.
+//! After a join, a client asks for the vCards of all occupants, and these requests go to many shards. One shard without a home
+//! must not delay the client's messages, so each `get` runs in its own task. The task counts as one unanswered request of the
+//! session.
 
 use std::sync::Arc;
 
@@ -31,8 +32,8 @@ impl Requests {
         });
     }
 
-    /// Handles an IQ `get` that an occupant's account must answer. Asks the room which account that is, and then queries that
-    /// account's home.
+    /// Handles an IQ `get` that is addressed to an occupant but answered by the occupant's account. Asks the room for that
+    /// account, and then queries the account's home.
     pub(super) async fn ask_account_through(&self, room: BareJid, iq: Iq) {
         let (turn, hub, handle) = (self.turn().await, self.hub.clone(), self.handle.clone());
         let judged = hub.ask(&handle, hub.shard_of(&room), RequestKind::Room(room, Stanza::Iq(iq.clone())), Default::default());
@@ -70,8 +71,8 @@ fn homes_decide(hub: &Hub) -> bool {
     hub.service().feature_level >= AccountIq::SINCE_LEVEL
 }
 
-/// Sends an IQ `get` to the account's home. If the IQ was addressed to a room occupant, this only fetches the stored vCard, and
-/// this node filters it. Parsing a large vCard at the home for each request would delay the shard.
+/// Sends an IQ `get` to the account's home. For an IQ to a room occupant, the home only returns the stored vCard, and this node
+/// filters it. Filtering means parsing a possibly large vCard, which would delay the shard if the home did it.
 fn get(hub: &Hub, request: &AccountIq) -> HomeDecision {
     let account = &request.account;
     let kind = if homes_decide(hub) && !request.is_through_room() {
@@ -88,8 +89,8 @@ async fn answer_get(handle: &Arc<SessionHandle>, request: AccountIq, decision: H
         Ok(Some(Verdict::VCard(vcard))) => Some(AccountData::default().apply(&DataChange::VCard(vcard)).decide(&request)),
         _ => None,
     };
-    // Send an error instead of a reply that does not fit into the client's queue. Many vCards with avatars could overflow the
-    // queue of a slow client, which would end its session.
+    // If the reply does not fit into the client's queue, send an error instead. Otherwise many vCards with avatars could overflow
+    // a slow client's queue and end its session.
     let fits = |reply: &Encoded| handle.outbound().takes_reply(Amount { stanzas: 1, bytes: reply.rest.len() });
     let result = match outcome {
         Some(Ok(AccountOutcome::Reply(reply))) => Some(reply).filter(fits).ok_or_else(crowded),

@@ -63,8 +63,8 @@ pub(super) fn compare(settings: &Settings, cluster: &ServiceSettings, findings: 
     }
 }
 
-/// The /proc directory of the process that has `lock` open. This does not try to take the lock, because that could make a
-/// starting node fail.
+/// Finds the process that has the file `lock` open, and returns its /proc directory. This never takes the lock, because a node
+/// that starts at that moment would fail.
 fn holder(lock: &Path) -> Option<PathBuf> {
     let lock = lock.canonicalize().ok()?;
     let mut processes = fs::read_dir("/proc").ok()?.flatten().map(|entry| entry.path());
@@ -75,8 +75,8 @@ fn open_files(process: &Path) -> impl Iterator<Item = PathBuf> {
     fs::read_dir(process.join("fd")).into_iter().flatten().flatten().filter_map(|entry| fs::read_link(entry.path()).ok())
 }
 
-/// Reads a process's listening TCP ports from /proc; see proc_net(5). The node's status is no substitute: it omits some ports,
-/// and a starting node does not report its listeners.
+/// Reads a process's listening TCP ports from /proc; see proc_net(5). Asking the node for its status would not be enough. The
+/// status omits some ports, and does not list the listeners during startup.
 fn ports_of(process: &Path) -> Option<BTreeSet<u16>> {
     const LISTEN: &str = "0A";
     let files: BTreeSet<PathBuf> = open_files(process).collect();
