@@ -40,7 +40,8 @@ impl SegmentsSnapshot {
         view
     }
 
-    /// Adds a closed segment's records to `self.closed`, the record counts per room or account. Ignores an open segment.
+    /// Adds the records of `segment` to the counts in `self.closed`, by room or account. Does nothing if the segment is still
+    /// open.
     fn count_closed(&mut self, segment: &ArchiveSegment) {
         if segment.is_open() {
             return;

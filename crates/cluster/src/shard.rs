@@ -189,8 +189,8 @@ impl Shard {
             ShardChange::User { origin, to, stanza } => {
                 for bound in to.iter().filter_map(|session| self.sessions.get(session)) {
                     frame.concern(bound.attachment);
-                    // A stanza for a detached session waits in the ring until the session is resumed. Address it to no node: if
-                    // the session's former node has restarted, that node no longer knows the session and would bounce the stanza.
+                    // A detached session gets the stanza from the ring when it resumes. Until then, send the stanza to no node.
+                    // The session's former node may have restarted and forgotten the session, and would then bounce the stanza.
                     let node = if bound.is_detached() { Direct::NO_NODE } else { Incarnation::of(bound.attachment).node };
                     frame.direct.push(Direct::Stanza { session: bound.session.clone(), node, bytes: stanza.clone() });
                 }
@@ -276,8 +276,8 @@ impl Shard {
         archives
     }
 
-    /// Changes every room that has seats with this attachment. For each room, `changes` gets the sessions in those seats and
-    /// returns the changes to apply.
+    /// Applies changes to every room that has sessions of `attachment`. Calls `changes` once per room with those sessions, and
+    /// applies the result.
     fn apply_all(
         &mut self,
         attachment: Attachment,
@@ -296,8 +296,7 @@ impl Shard {
         }
     }
 
-    /// Sets the time of last use to the shard's current time in all rooms that lack one. Rooms did not record it before feature
-    /// level 3.
+    /// Marks every room without a last-used time as used now. Rooms did not record that time before feature level 3.
     fn begin_to_note_use(&mut self) {
         let lacking: Vec<BareJid> =
             self.rooms.values().filter(|room| room.lacks_time_of_use()).map(|room| room.jid().clone()).collect();
@@ -331,7 +330,8 @@ impl Shard {
         self.rooms.values().filter(sits).map(|room| room.jid().clone()).collect()
     }
 
-    /// Adds to `frame` the answer to the request that caused an entry. Remembers the request, to recognise retries.
+    /// Answers the request `origin`, which caused the entry at `index`. Adds the answer to `frame`, and remembers the request to
+    /// recognise retries.
     fn answer(&mut self, origin: Option<&Origin>, (index, time): (u64, Timestamp), frame: &mut Frame) {
         if let Some(origin) = origin {
             self.repeats.note(origin, index, time);

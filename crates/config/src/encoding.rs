@@ -3,8 +3,8 @@
 /// Why a file cannot be decoded. The messages have no subject, because the caller names the file before them.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
 pub enum EncodingError {
-    /// The number of the first line that is not UTF-8. There is no fallback to 8-bit encodings, because they cannot be told
-    /// apart.
+    /// The file is not UTF-8; the field is the number of the first invalid line. The decoder does not try 8-bit encodings,
+    /// because it cannot tell them apart.
     #[error("is not UTF-8 in line {0}, but perhaps Windows-1252 or Latin-1; save it as UTF-8")]
     NotUtf8(usize),
     /// The number of the first line with a null byte.

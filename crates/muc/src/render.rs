@@ -22,7 +22,7 @@ impl What {
         matches!(self, What::Presence(_) | What::Absent { .. } | What::Versioned(..))
     }
 
-    /// The nick of the occupant whose presence this stanza is, if any. The sessions of that nick get [`View::Own`].
+    /// If this stanza is an occupant's presence, returns the occupant's nick. The sessions of that nick get [`View::Own`].
     pub fn shown_nick(&self) -> Option<&Nick> {
         match self {
             What::Presence(shown) => Some(&shown.occupant.nick),
@@ -81,8 +81,8 @@ impl What {
     }
 }
 
-/// The presence that tells a session that a technical problem has removed it from the room (§11.1). The edge sends it if no frame
-/// has told the session of its removal.
+/// Builds the presence for a session's removal because of a technical problem (§11.1). The edge sends this presence itself if the
+/// session lost its seat without being notified.
 pub fn removed_untold(room: &BareJid, nick: &Nick) -> Encoded {
     removed(room, nick, StatusCode::Failure)
 }
@@ -188,8 +188,7 @@ fn item(shown: &Shown, jid: Option<&FullJid>, view: View) -> Element {
         .with_children(shown.reason.as_deref().map(reason_element))
 }
 
-/// The `<actor/>` of an item. It includes the actor's JID only for viewers who see real JIDs, and never for the affected
-/// occupant.
+/// Builds the `<actor/>` of an item. Only viewers who may see real JIDs get the actor's JID. The affected occupant never gets it.
 fn actor(shown: &Shown, view: View) -> Option<Element> {
     let actor = shown.actor.as_ref()?;
     let jid = (view == View::RealJids).then(|| actor.jid.as_str());
@@ -213,8 +212,8 @@ pub(crate) fn cleaned(payloads: &[Element]) -> Fragment {
     Fragment::of(payloads.iter().filter(|payload| !is_server_only(payload) && !is_stanza_id(payload)))
 }
 
-/// The content of a groupchat or private message, without the elements that only a room may send. Stanza ids that other entities
-/// assigned are kept (XEP-0359 §4). Those that claim to come from the room's service are removed.
+/// Returns the content of a groupchat or private message, without the elements that only a room may send. A `<stanza-id/>` is
+/// removed only if it claims to come from the room's service (XEP-0359 §4).
 pub(crate) fn cleaned_message(stanza: &MessageStanza) -> Fragment {
     let service = stanza.head.to.as_ref().map(Jid::domain);
     let forged = |payload: &Element| {

@@ -12,7 +12,8 @@ use crate::room::Room;
 /// The minimum time between two voice requests from one user in one room, in milliseconds.
 const INTERVAL_MS: u64 = 30 * 60_000;
 
-/// The maximum number of voice requests that `VoicePace` tracks. It then forgets them all, so some users can ask again early.
+/// The maximum number of voice requests that `VoicePace` tracks. At this limit it forgets all of them, so some users can ask
+/// again early.
 const REMEMBERED_MAX: usize = 1000;
 
 /// The time of each user's last voice request, by occupant id, for all rooms of a shard.

@@ -30,8 +30,8 @@ const FAREWELL_MAX: Duration = Duration::from_millis(800);
 /// Timeout for transferring leadership before the node stops.
 pub const HAND_OVER_MAX: Duration = Duration::from_secs(2);
 
-/// How long a stopping node waits for the homes to detach its sessions. It allows for a leadership transfer, which delays a
-/// home's answer.
+/// How long a stopping node waits for the homes to detach its sessions. A leadership transfer can delay a home's answer, so the
+/// two timeouts are equal.
 const DETACH_MAX: Duration = HAND_OVER_MAX;
 
 /// A channel to request an immediate reload of the TLS certificate. Each request carries a sender for the outcome.

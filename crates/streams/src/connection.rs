@@ -130,10 +130,10 @@ enum Stop {
 
 enum Woken {
     Read(usize),
-    /// The connection may have work without reading more: a held-back stanza can proceed, or WebSocket frames arrived together
-    /// with the upgrade request.
+    /// Buffered input can be processed now. It is either a stanza that had to wait, or WebSocket frames that arrived with the
+    /// upgrade request.
     Ready,
-    /// An archive query has waited too long for the client's `<a/>`, which would free queue space for the results.
+    /// An archive query has timed out waiting for queue space. The client did not send the `<a/>` that frees the space.
     Unacknowledged,
     Silence(Measure),
     Outgoing,
@@ -211,8 +211,8 @@ impl Connection {
     /// Waits for the next event. The connection does not read from a client that is over its rate limit.
     async fn woken(&mut self) -> io::Result<Woken> {
         let is_held = !self.actions.is_empty();
-        // Get the end of the rate limit's pause before calling `self.is_held()`. In the other order, the pause could end between
-        // the two calls: the stanza would stay held back, with no timer to wake the connection.
+        // Call `paced_until()` before `is_held()`, because the rate limit's pause may end between the two calls. In the other
+        // order, a stanza could stay held back with no timer to wake the connection.
         let paced_until = self.paced_until();
         if is_held && !self.is_held() {
             return Ok(Woken::Ready);
@@ -280,7 +280,7 @@ impl Connection {
         Ok(woken)
     }
 
-    /// Carries out the actions of the stream machine in order, until there are none, one has to wait, or the connection ends.
+    /// Executes the actions of the XMPP `Stream` in order. Stops early if an action has to wait or the connection ends.
     async fn carry_out(&mut self) -> io::Result<ControlFlow<Stop>> {
         while let Some(action) = self.next_action() {
             match action {
@@ -335,8 +335,8 @@ impl Connection {
         Ok(ControlFlow::Continue(()))
     }
 
-    /// Routes a stanza, which may have to wait for the answers to earlier ones. During the wait, the connection keeps writing the
-    /// session's queue. If the session ends first, returns the stream error to send.
+    /// Routes a stanza from the client. Routing may wait for the answers to earlier stanzas; meanwhile, the connection keeps
+    /// writing to the client. Returns a stream error to send if the session ends during that wait.
     async fn route(&mut self, stanza: Stanza) -> io::Result<Option<StreamError>> {
         // Ignores the stanza if the session has ended or the node is stopping.
         let Some(session) = self.session.as_mut().filter(|session| session.is_heard()) else { return Ok(None) };
@@ -374,8 +374,8 @@ impl Connection {
                     };
                     match written {
                         Ok(None) => {}
-                        // The write has failed, but routing must finish. Stream management has already counted the client's
-                        // stanza, so the client will not resend it after resuming.
+                        // Writing to the client failed. Finish routing its stanza anyway: stream management has already counted
+                        // it, so the client will not resend it.
                         Err(error) if unhandled.get().is_some() => return routed.map(|()| Err(error)).await,
                         ended => break ended,
                     }
@@ -388,7 +388,7 @@ impl Connection {
         ended
     }
 
-    /// Passes the stream machine a result that it was waiting for. The machine's new actions go to the front of the action queue.
+    /// Gives the XMPP `Stream` the answer to its pending action. The resulting actions go to the front of the queue.
     fn answer(&mut self, answer: impl FnOnce(&mut Stream, &mut Vec<Action>)) {
         let mut out = Vec::new();
         answer(&mut self.stream, &mut out);

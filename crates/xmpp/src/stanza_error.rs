@@ -5,8 +5,8 @@ use std::borrow::Cow;
 use crate::element::Element;
 use crate::ns;
 
-/// The most characters in an error's text, which often quotes the request. This is enough for the longest `<reason/>` that a user
-/// may send.
+/// The maximum length of an error's text, in characters. The text often quotes the request, so the limit allows for the longest
+/// valid `<reason/>`.
 const TEXT_CHARS_MAX: usize = 2000;
 
 macro_rules! conditions {

@@ -3,7 +3,7 @@
 
 use crate::{Element, Fragment, stanza_text};
 
-/// Finds the first top-level element in `content` that has this name and declares this namespace. Returns its start tag without
+/// Finds the first top-level element in `content` that is called `name` and declares `namespace`. Returns its start tag without
 /// the angle brackets.
 pub(crate) fn find<'a>(content: &'a str, name: &str, namespace: &str) -> Option<&'a str> {
     if !content.contains(namespace) {

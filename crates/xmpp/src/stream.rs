@@ -66,8 +66,8 @@ pub struct StreamSettings {
     pub tls: TlsPolicy,
     /// Whether PLAIN is allowed without TLS, for experiments on loopback. Has no effect with [`TlsPolicy::Required`].
     pub plain_without_tls: bool,
-    /// Whether the stream features offer stream management. Some client libraries miscount stanzas if it is offered without
-    /// resumption.
+    /// Whether the stream features offer stream management. It is not offered if resumption is disabled, because some client
+    /// libraries would then miscount stanzas.
     pub offers_management: bool,
     /// The parser's limits before login.
     pub before_authentication: ParserLimits,

@@ -7,10 +7,10 @@ use crate::delivery::answer::{Answer, Verdict};
 use crate::delivery::view_set::ViewSet;
 use crate::incarnation::Incarnation;
 
-/// The effects of one entry, or of one answer, for the sessions of some edges.
+/// The effects of one log entry or one reply, addressed to the sessions of some edges.
 ///
-/// Every replica keeps recent frames in its ring in this form, which shares memory with the rooms. Only a replica that sends a
-/// frame encodes it.
+/// This is the unencoded form, which shares memory with the rooms. Every replica keeps it in its ring, and encodes it only for
+/// sending.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct Frame {
     /// The log index of the frame's entry; `None` if the frame has only answers and stanzas that are not logged.
@@ -23,8 +23,8 @@ pub struct Frame {
     pub direct: Vec<Direct>,
     /// The answers to requests.
     pub answers: Vec<Answer>,
-    /// Set if this entry removes all seats of an incarnation, because that node's edge is astray. The edge then starts over
-    /// without seats.
+    /// The node that loses all its seats with this entry, if any. This happens when its edge has missed frames that no replica
+    /// has any more. The edge then starts over without seats.
     pub unseated: Option<Incarnation>,
     /// The attachments of the sessions that receive a private message.
     pub whispered: Vec<Attachment>,
@@ -83,9 +83,9 @@ pub enum Direct {
 }
 
 impl Direct {
-    /// Stands in for the node id in a stanza for a detached session. Real node ids start at 1.
+    /// The placeholder node id for a stanza to a detached session. Real node ids start at 1.
     ///
-    /// Such a stanza may still be delivered: a node that was wrongly declared dead still has the session.
+    /// The stanza may still be delivered, because the session's node may have been wrongly declared dead.
     pub const NO_NODE: u32 = 0;
 
     /// Whether `all` holds copies of one stanza for several sessions of an account.

@@ -13,8 +13,8 @@ pub struct Request {
     pub generation: u64,
     /// The request's sequence number. It increases with each stanza of the client: see [`crate::journal::numbers`].
     pub number: u64,
-    /// The edge will never retry a request of this session with a number below `floor` at this shard. Before sending, the edge
-    /// lowers `floor` to the number of the session's oldest unanswered request.
+    /// The lowest request number that the edge may still retry for this session at this shard. Before sending, the edge lowers
+    /// `floor` to the number of the session's oldest unanswered request.
     pub floor: u64,
     /// What the session asks the home to do.
     pub ask: RequestKind,
@@ -99,7 +99,7 @@ pub struct WhichSessions {
 }
 
 impl RequestKind {
-    /// The stanza of the request, if the edge must answer it with an error when the request fails.
+    /// Returns the stanza to bounce if this request fails. Only `Room` and `User` requests have one.
     pub fn stanza(&self) -> Option<&Stanza> {
         match self {
             RequestKind::Room(_, stanza) | RequestKind::User(_, stanza) => Some(stanza),
@@ -120,8 +120,8 @@ impl RequestKind {
         }
     }
 
-    /// Whether the edge retries the request until it is answered, without a timeout. If the edge gave up on these requests, an
-    /// ended session could keep its JID or its seats, or a live session could become unreachable.
+    /// Whether the edge retries this request until it is answered, without a timeout. These requests must not be lost. An ended
+    /// session could otherwise keep its JID or seats, and a live session could become unreachable.
     pub fn is_repeated_until_answered(&self) -> bool {
         use SessionRequest::{Rebind, Resumable, Unbind};
         matches!(
@@ -139,8 +139,8 @@ impl Request {
         matches!(&self.ask, RequestKind::Room(_, Stanza::Presence(presence)) if is_update(presence))
     }
 
-    /// Whether this request makes an earlier one superfluous: both update the presence of the same occupant, and only the newer
-    /// presence counts.
+    /// Whether this request makes `earlier` unnecessary. That is so if both update the same occupant's presence, because only the
+    /// newer presence matters.
     pub fn supersedes(&self, earlier: &Request) -> bool {
         match (&self.ask, &earlier.ask) {
             (RequestKind::Room(room, Stanza::Presence(newer)), RequestKind::Room(other, Stanza::Presence(older))) => {

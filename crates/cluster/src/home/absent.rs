@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-/// The nodes that were declared dead but may return, each with the end of its grace period in the home's monotonic milliseconds.
+/// Tracks the grace periods of nodes that were declared dead but may return. Times are the home's monotonic milliseconds.
 #[derive(Debug, Default)]
 pub(super) struct Absent {
     /// When the grace period of each dead node ends, by node id. A new entry is `None` until the next `tick` sets the time.

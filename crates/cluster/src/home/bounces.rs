@@ -10,19 +10,20 @@ use crate::edge::{Bounce, Undelivered};
 use crate::incarnation::Incarnation;
 use crate::shard::Shard;
 
-/// The feature level from which the home bounces the unacknowledged stanzas of a dead edge. From this level on, edges acknowledge
-/// each one-to-one stanza at once. Below it, they acknowledge only every 64 entries, which may take days.
+/// From this feature level on, the home bounces the stanzas that a dead edge did not acknowledge. For that, edges must
+/// acknowledge each one-to-one stanza at once. At lower levels they acknowledge only every 64 entries, which may take days.
 const SINCE_LEVEL: u32 = 2;
 
-/// A new home does not know which frames a dead edge acknowledged to the previous home. It assumes that the edge missed those of
-/// the last `UNCERTAIN_MS` before the activation. The value is twice the failover time.
+/// A new home does not know which frames a dead edge acknowledged to the previous home. So it treats the frames from the last
+/// `UNCERTAIN_MS` before its activation as undelivered. The value is twice the failover time.
 pub(super) const UNCERTAIN_MS: u64 = 3_000;
 
 impl Home {
-    /// Bounces the stanzas that a dead edge may not have delivered. `ended` is the index of the entry that ended its incarnation.
-    /// The edge may have delivered some of them before it died, so the error says that the outcome is unknown.
+    /// Bounces the stanzas that a dead node may not have delivered. Some may have arrived, so the error says that the outcome is
+    /// unknown. `ended` is the index of the entry that recorded the node's death.
     pub(super) fn give_back(&mut self, shard: &Shard, attachment: Attachment, ended: u64, out: &mut Vec<HomeOutput>) {
-        // A node that shut down in order is not in `last_heard`. It delivered all its stanzas, so nothing needs to bounce.
+        // `last_heard` has no entry for a node that shut down cleanly. Such a node delivered all its stanzas, so nothing needs to
+        // bounce.
         let Some(had) = self.last_heard.remove(&attachment).filter(|_| self.settings.feature_level >= SINCE_LEVEL) else {
             return;
         };

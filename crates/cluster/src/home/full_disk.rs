@@ -15,8 +15,8 @@ impl Home {
     }
 }
 
-/// Whether the outcome adds a user's data to a room. Always `false` for the operator's commands, which come from a session
-/// without an account.
+/// Whether the outcome adds a user's data to a room. The operator's commands never count. They are recognised by their `sender`,
+/// which has no account.
 pub(super) fn adds_data(outcome: &Outcome, sender: &Session) -> bool {
     let adds = match outcome {
         Outcome::Log(Change::Message(said)) => said.retracts.is_none(),

@@ -48,8 +48,8 @@ impl Meta {
         self.placements == other.placements && leaders(self) == leaders(other)
     }
 
-    /// The nodes that could lead each shard now. Such a node votes in the shard's group, and is meant to keep its replica (it is
-    /// in `placement.target`). If the group does not exist yet, the node need not be a voter.
+    /// For each shard, the nodes that could lead it now. Such a node must be in `placement.target`, so it will keep its replica.
+    /// It must also be a voter, unless the shard's group does not exist yet.
     fn able(&self) -> Candidates {
         let may_lead = |node: &u32| self.nodes.get(node).is_some_and(NodeEntry::may_lead);
         let of = self.placements.iter().map(|(shard, placement)| {
@@ -95,7 +95,7 @@ impl<'a> Homes<'a> {
         }
     }
 
-    /// Makes the candidate node with the fewest shards the home of `shard`. The highest rendezvous hash (`weight`) breaks a tie.
+    /// Chooses the home of `shard`: the candidate with the fewest shards. The highest rendezvous hash (`weight`) breaks a tie.
     fn choose_emptiest(&mut self, shard: u16) {
         let nodes = self.candidates.get(&shard).into_iter().flatten();
         if let Some(home) = nodes.min_by_key(|node| (self.count(**node), Reverse(weight(shard, **node)))) {
@@ -121,8 +121,8 @@ impl<'a> Homes<'a> {
         fullest.into_iter().find_map(|(led, node)| self.chain_from(node, led))
     }
 
-    /// Searches breadth-first for the shortest chain of shard reassignments from node `start`, which leads `most` shards, to a
-    /// node that leads at least two fewer.
+    /// Finds the shortest chain of reassignments that takes one shard off node `start`, by breadth-first search. `most` is the
+    /// number of shards that `start` leads. The chain must end at a node with at least two shards fewer.
     fn chain_from(&self, start: u32, most: usize) -> Option<Vec<(u16, u32)>> {
         // For each node that the search has reached: the shard that would move there, and the node that it would come from.
         let mut reached: BTreeMap<u32, (u16, u32)> = BTreeMap::new();

@@ -10,9 +10,10 @@ use super::{Meta, MetaChange, MetaRefusal, NodeEntry, NodeState};
 const WISH_MAX: Duration = Duration::from_secs(5);
 
 impl Meta {
-    /// Lets one node drain at a time. If all running nodes want to stop, the whole cluster is shutting down, and all may drain.
+    /// Decides whether `node` may start to drain. Normally only one node drains at a time. If all running nodes want to stop, the
+    /// cluster is shutting down, so all may drain.
     ///
-    /// `is_safe` says whether every Raft group keeps a majority without `node`. `leaving` are the nodes that want to stop.
+    /// `is_safe` says whether every Raft group keeps a majority without `node`. `leaving` lists the nodes that want to stop.
     pub(super) fn drain_when_safe(&self, node: u32, is_safe: bool, leaving: &[u32]) -> Result<Vec<MetaChange>, MetaRefusal> {
         let entry = self.nodes.get(&node).ok_or(MetaRefusal::NoSuchNode(node))?;
         if entry.draining {

@@ -27,8 +27,8 @@ pub struct NewCluster {
     /// The highest node id in any restored record. The restored meta may not know this id, if the node joined after meta was
     /// backed up.
     pub last_node: u32,
-    /// The highest account generation in any restored record. The restored meta may not know this generation, if an account was
-    /// deleted after meta was backed up.
+    /// The highest account generation in any restored record. It can be higher than meta's, because an account may have been
+    /// deleted between the backup of meta and that of a shard.
     pub last_generation: u64,
     /// When the backup was made, in seconds since 1970.
     pub backed_up: u64,
@@ -61,8 +61,8 @@ impl Meta {
             last_backup: backed_up,
             ..self
         };
-        // An account that was deleted during the backup may still exist in meta, while the shards already refuse its generation.
-        // Raise the accounts' generations to the highest one in the shards, so that such an account works again.
+        // An account may have been deleted during the backup. It then still exists in meta, but the shards refuse its generation.
+        // To make it usable again, raise all accounts to the highest generation in the shards.
         if new.last_generation > meta.deletions {
             meta.deletions = new.last_generation;
             meta.accounts.raise_generations(new.last_generation);
@@ -81,8 +81,10 @@ pub fn for_backup(key: &[u8], value: &[u8]) -> Result<Vec<u8>, Undecodable> {
     Ok(wire::meta::encode_head(&meta))
 }
 
-/// Returns the value of a shard's state store record, adapted to the restored archive. That archive ends at log index `upto`.
-/// `None` means that the backup has no archive; each room then starts a new one from its recent history.
+/// Adapts one state store record of a shard to the restored archive, and returns the new value.
+///
+/// `upto` is the log index at which that archive ends, or `None` if the backup has no archive. Without one, each room starts a
+/// new archive from its recent history.
 pub fn with_archive(key: &[u8], value: &[u8], upto: Option<u64>) -> Result<Vec<u8>, Undecodable> {
     if is_room(key) && upto.is_none() {
         return room::without_archive(value);
@@ -100,7 +102,8 @@ pub fn with_archive(key: &[u8], value: &[u8], upto: Option<u64>) -> Result<Vec<u
     }))
 }
 
-/// Reads from a shard's header record the index of the last entry that changed the archive; `None` for other records.
+/// If `key` is a shard's header record, returns the log index of the last change to the shard's archive. Otherwise returns
+/// `None`.
 pub fn archived_in(key: &[u8], value: &[u8]) -> Option<u64> {
     wire::shard::decode_head(value).ok().filter(|_| key == HEAD).map(|head| head.archived)
 }
@@ -137,10 +140,10 @@ pub fn last_change(shard: &Shard) -> Timestamp {
     shard.time
 }
 
-/// Whether `key` is the key of a room's record, and contains the record kind `part`.
+/// Whether `key` belongs to a room record of the kind `part`.
 ///
-/// A JID or nick in the key cannot match `part`, which starts with a zero byte. Only hashed names contain a zero byte, and there
-/// only hex digits follow it.
+/// A substring search is safe, because `part` starts with a zero byte. Plain JIDs and nicks contain no zero byte. Hashed ones do,
+/// but only hex digits follow it.
 fn is_room_part(key: &[u8], part: &[u8]) -> bool {
     key.starts_with(b"room/") && key.windows(part.len()).any(|piece| piece == part)
 }

@@ -12,13 +12,14 @@ const FRAMES_MAX: usize = 16_384;
 /// The maximum total memory of the frames in a ring, in bytes.
 const WEIGHT_MAX: usize = 8 * 1024 * 1024;
 
-/// The ring keeps this many frames even if all edges have acknowledged them. This is a safety margin for an edge whose connection
-/// has broken without the home noticing.
+/// The minimum number of frames that the ring keeps, even if all edges have acknowledged them. It is a safety margin, because the
+/// home may not notice that an edge's connection has broken.
 const FRAMES_MIN: usize = 256;
 
-/// How long the ring keeps acknowledged frames if sessions are resumable, in milliseconds. A session that resumes on another node
-/// continues from the frame index in its journal. The holder updates that index only once a second, so it may lag behind the
-/// frames that the holder has acknowledged.
+/// How long the ring keeps acknowledged frames for resumable sessions, in milliseconds.
+///
+/// A session that resumes on another node needs all frames after the index in its journal. The holder updates that index only
+/// once a second. So the session may need frames that the holder has already acknowledged.
 pub const JOURNAL_LAG_MS: u64 = 5_000;
 
 /// A shard's newest frames, in log order. No frame after the log index `floor` is missing.
@@ -46,8 +47,8 @@ impl Ring {
         }
     }
 
-    /// Drops the frames up to index `acknowledged`, which all edges have. Keeps the last `kept_ms` milliseconds of those frames,
-    /// counted back from the newest of them.
+    /// Drops old frames that all edges have, that is, frames up to index `acknowledged`. A frame stays unless it is at least
+    /// `kept_ms` older than the newest acknowledged frame.
     pub fn trim(&mut self, acknowledged: u64, kept_ms: u64) {
         let known = self.frames.partition_point(|frame| frame.index <= Some(acknowledged));
         let Some(last) = known.checked_sub(1).and_then(|last| self.frames.get(last)).map(|frame| frame.time) else { return };
@@ -70,7 +71,7 @@ impl Ring {
         Some(self.after(index)?.filter(move |frame| frame.concerns(node)))
     }
 
-    /// Returns the index after which the ring is complete, and all frames in the ring that concern `node`.
+    /// Returns `floor` and all frames for `node`. The ring has every frame after the log index `floor`.
     pub fn all_of(&self, node: u32) -> (u64, Vec<Arc<Frame>>) {
         (self.floor, self.frames.iter().filter(|frame| frame.concerns(node)).cloned().collect())
     }

@@ -20,7 +20,7 @@ mod proto {
     include!(concat!(env!("OUT_DIR"), "/conclave.room.v1.rs"));
 }
 
-/// Encodes a room's header record, which has all fields that are not stored in records of their own.
+/// Encodes a room's header record. It holds the room's state, except for the parts that have separate records.
 pub(crate) fn encode_head(state: &RoomState) -> Vec<u8> {
     proto::Head {
         jid: state.jid.to_string(),

@@ -5,7 +5,7 @@ use conclave_xmpp::{BareJid, DataForm, Field, FieldKind, FormError, FormKind, ns
 use super::{RoomConfig, fully_named, short_name};
 use crate::request::Service;
 
-/// The room options for which the operator cannot set a default, as pairs of option names and the reason.
+/// The room options for which the operator cannot set a default. Each entry lists some options and gives the reason.
 const WITHOUT_DEFAULT: [(&[&str], &str); 2] = [
     (&["roomname", "roomdesc", "contactjid"], "it describes a single room"),
     (&["roomsecret", "passwordprotectedroom"], "a creator would not know the password of its own room"),
@@ -20,8 +20,8 @@ pub struct RoomDefaults {
 }
 
 impl RoomDefaults {
-    /// The feature level from which the defaults apply. Older nodes do not know them, so applying them earlier would make a new
-    /// room's configuration depend on which node is its home.
+    /// The feature level from which the defaults apply. Below it, the cluster may have older nodes that do not know the defaults.
+    /// A new room's configuration would then depend on which node is its home.
     pub const SINCE_LEVEL: u32 = 6;
 
     /// Parses strings of the form `OPTION=VALUE`, and validates them like a room's configuration form. Repeating an option gives

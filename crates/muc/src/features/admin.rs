@@ -18,9 +18,9 @@ use crate::status::StatusCode;
 
 /// The maximum number of `<item/>` elements in an admin request. They must all fit into one log entry.
 const ITEMS: Limit = Limit::items("the request", 200, "items");
-/// Limits the traffic that one request causes: each item broadcasts the occupant's presence, and may resend all other presences
-/// to that occupant. A legitimate request needs at most three items per occupant: role, account affiliation and domain
-/// affiliation.
+/// How many items of one admin request may concern the same occupant. Each item is costly: it broadcasts the occupant's presence,
+/// and may resend all other presences to the occupant. A legitimate request needs at most three: role, account affiliation and
+/// domain affiliation.
 const ITEMS_PER_OCCUPANT: Limit = Limit::items("the request", 4, "items that concern the same occupant");
 /// The length limit of a `<reason/>`. The room may store the text with an affiliation, archive it, or broadcast it.
 pub const REASON: Limit = Limit::chars("a reason", 1000);
@@ -28,20 +28,19 @@ pub const REASON: Limit = Limit::chars("a reason", 1000);
 /// The maximum number of affiliations in a room, including bans. They stay in memory while the room exists, and each list must
 /// fit into one stanza.
 const AFFILIATES_MAX: usize = 20_000;
-/// Of the `AFFILIATES_MAX` affiliations, this many are reserved for changes by admins and owners. Otherwise members could add
-/// further members up to the limit, and no ban could be added.
+/// How many of the `AFFILIATES_MAX` affiliations only admins and owners can add. Without this reserve, members could fill the
+/// list with new members and leave no space for a ban.
 const AFFILIATES_RESERVE: usize = 200;
 /// The maximum total bytes of the JIDs, nicks and reasons in a room's affiliations. A reply that lists the affiliations must fit
 /// into a session's queue.
 const AFFILIATES_BYTES_MAX: usize = 2 * 1024 * 1024;
-/// Of the [`AFFILIATES_BYTES_MAX`] bytes for a room's affiliations, this many are reserved for changes by admins and owners.
+/// How much of [`AFFILIATES_BYTES_MAX`] only admins and owners can use, in bytes.
 const AFFILIATES_BYTES_RESERVE: usize = 128 * 1024;
 
 /// The feature level from which nodes can read [`Change::Reaffirm`].
 const REAFFIRM_SINCE: u32 = 6;
 
-/// The sender of an admin request. The rights of its affiliation apply even if it has not joined. It has a role only if it has
-/// joined.
+/// The sender of an admin request. Its affiliation always counts, but it has a role only while it is in the room.
 pub(crate) struct Asker<'a> {
     pub jid: BareJid,
     pub authority: Affiliation,
@@ -203,8 +202,8 @@ fn has_owner(existing: &Existing) -> bool {
     existing.index.owners > 0
 }
 
-/// Refuses new members if they would use the list capacity that is reserved for changes by admins. Call this for memberships that
-/// no admin grants, such as those from invite tokens.
+/// Checks that the affiliation lists have space for `members` new entries, without using the space reserved for admins. Call this
+/// when users become members without an admin, for example by invite token.
 pub(crate) fn check_places(existing: &Existing, members: usize) -> Result<(), Refusal> {
     let is_long = existing.index.bytes > AFFILIATES_BYTES_MAX - AFFILIATES_BYTES_RESERVE;
     if is_long || existing.affiliates.size() + members > AFFILIATES_MAX - AFFILIATES_RESERVE {
@@ -248,8 +247,8 @@ pub(crate) fn nick(item: &Element) -> Result<Option<Nick>, Refusal> {
     item.attribute("nick").map(Nick::parse).transpose().map_err(super::nickname::refusal)
 }
 
-/// Builds the role or affiliation list that an admin IQ get requests. `set` is the XEP-0059 element with which a client can page
-/// through an affiliation list, to limit the stanza size.
+/// Answers an admin's request for a role list or an affiliation list. `set` is the request's paging element (XEP-0059), if any.
+/// Paging applies to affiliation lists, and limits the size of the reply.
 fn list(existing: &Existing, asker: &Asker, items: &[&Element], set: Option<&Element>) -> Result<Element, Refusal> {
     let [item] = items else { return Err(bad_item("a list request must have exactly one item")) };
     let listed = match (item.attribute("role"), item.attribute("affiliation")) {

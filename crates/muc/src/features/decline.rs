@@ -65,8 +65,8 @@ fn may_give_reason(existing: &Existing, decliner: &BareJid, context: &Context) -
     role.is_some_and(|role| private_message::may_send(existing, decliner, role))
 }
 
-/// The accounts that should receive a decline addressed to `to`. In semi-anonymous rooms `to` is the inviter's occupant JID; in
-/// others it is a real JID. An occupant JID resolves to the accounts that invited under that nick, whoever has the nick now.
+/// Finds the accounts that should receive a decline. `to` names the inviter: by occupant JID in a semi-anonymous room, and by
+/// real JID otherwise. A nick can change hands, so an occupant JID means the accounts that sent invitations under that nick.
 fn inviters(room: &Room, existing: &Existing, decliner: &BareJid, to: &Jid, context: &Context) -> BTreeSet<BareJid> {
     let mut invitations = inviters::valid(existing, context.now).filter(|invited| invited.invitee == *decliner);
     let account = to.to_bare();

@@ -16,8 +16,8 @@ use crate::planted::{self, Bug};
 use crate::room::{Existing, Room};
 use crate::status::StatusCode;
 
-/// Detaches all sessions of a node incarnation that has ended. Each seat records the log index at which it was detached; a seat
-/// that is already detached keeps its earlier index.
+/// Detaches all sessions of `attachment`, because their node has stopped or was declared dead. Each newly detached seat records
+/// the index of `entry`. Seats that are already detached do not change.
 pub(crate) fn detach(room: &mut Room, attachment: Attachment, entry: &Entry) -> Vec<Effect> {
     let Some(existing) = room.existing.as_deref_mut() else { return Vec::new() };
     for occupant in with_seats_at(existing, attachment) {
@@ -30,8 +30,8 @@ pub(crate) fn detach(room: &mut Room, attachment: Attachment, entry: &Entry) -> 
     Vec::new()
 }
 
-/// Records that a session has reconnected, or has moved to another node. Does nothing if the session is not in the room, or is
-/// already attached there.
+/// Records that a session has reconnected, or has moved to another node. Does nothing if the session has no seat, or if its seat
+/// is already attached to `attachment`.
 pub(crate) fn reattach(room: &mut Room, session: &Session, attachment: Attachment) -> Vec<Effect> {
     let Some((_, occupant)) = room.occupant_of(session) else { return Vec::new() };
     let moved = occupant.with_each_seat(|seat| {
@@ -66,8 +66,8 @@ pub(crate) fn expire(room: &mut Room, session: &Session, since: u64) -> Vec<Effe
     }
 }
 
-/// Removes all sessions of a node incarnation whose edge has missed frames for good. That edge no longer knows who is in the
-/// room, so the effects name each session that it must notify.
+/// Removes all sessions of `attachment` from the room, because their edge has missed frames and cannot get them any more. That
+/// edge's list of occupants is outdated, so the effects address each session directly.
 pub(crate) fn lose(room: &mut Room, attachment: Attachment) -> Vec<Effect> {
     let jid = room.jid().clone();
     let Some(existing) = room.existing.as_deref_mut() else { return Vec::new() };
@@ -97,8 +97,8 @@ pub(crate) fn comes_back(existing: &Existing, session: &Session, nick: &Nick) ->
     Some(seat.session.jid.clone())
 }
 
-/// Tells the replaced session that `join` has taken over its seat. The replaced session may be on another device, or be an
-/// earlier session with the same full JID. No other occupant is notified.
+/// Tells a session that the joining session has taken over its seat. The two may be on different devices, or have the same full
+/// JID. No other occupant is notified.
 pub(crate) fn give_way(room: &BareJid, existing: &mut Existing, occupant: &Arc<Occupant>, join: &Join) -> Vec<Effect> {
     let replaced = join.replaces.as_ref().and_then(|jid| occupant.seat(jid));
     let Some(seat) = replaced.filter(|seat| seat.session != join.seat.session) else { return Vec::new() };

@@ -30,8 +30,8 @@ pub(crate) fn gone(room: &Room, request: &RoomRequest, presence: &[Element], lan
     leave(room, Leave { session: request.session.clone(), presence, lang, failed: false })
 }
 
-/// Handles an error stanza from a session, and removes the session if the error shows that it is unreachable. For a message, that
-/// depends on the error condition. For a presence, any error counts, because a client in a room never rejects a presence.
+/// Handles an error stanza from a session, and removes the session if it is unreachable. A message error proves that only with
+/// certain error conditions. A presence error always does, because a client in a room never rejects a presence.
 pub(crate) fn bounced(room: &Room, payloads: &[Element], request: &RoomRequest) -> Outcome {
     let error = payloads.iter().find(|payload| payload.is("error", ns::CLIENT));
     let condition = error.map_or(Condition::UndefinedCondition, StanzaError::condition_of);
@@ -46,8 +46,8 @@ pub(crate) fn bounced(room: &Room, payloads: &[Element], request: &RoomRequest) 
     leave(room, Leave { session: request.session.clone(), presence: Fragment::of([&status]), lang: None, failed: true })
 }
 
-/// Whether the text of a session's error stanza may be shown to all occupants. Such a text often contains the session's real JID,
-/// which only a non-anonymous room may reveal.
+/// Whether the room may show `text` to all occupants. The text comes from an error stanza of `session`, and often contains its
+/// real JID. Only a non-anonymous room may reveal that JID.
 fn may_be_told(room: &Room, text: &str, session: &Session) -> bool {
     let shows_jids = room.existing.as_deref().is_some_and(|existing| existing.config.non_anonymous);
     let lower = text.to_lowercase();

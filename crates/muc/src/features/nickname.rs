@@ -28,7 +28,8 @@ pub(crate) fn refusal(error: NickError) -> Refusal {
     }
 }
 
-/// The nick under which an account joins: its reserved nick if the room enforces that, otherwise the requested one.
+/// Returns the nick that `jid` gets when it joins. This is normally `asked`. If the room enforces reserved nicks and the account
+/// has one, it is the reserved nick.
 pub(crate) fn admitted(existing: &Existing, jid: &BareJid, asked: &Nick) -> Nick {
     own_reserved(existing, jid).filter(|_| existing.config.enforce_nick).cloned().unwrap_or_else(|| as_read(existing, jid, asked))
 }
@@ -61,7 +62,7 @@ pub(crate) fn is_reserved_for_others(existing: &Existing, jid: &BareJid, nick: &
     existing.reserved.iter().any(|(reserved, owner)| owner != jid && reserved.reads_like(nick))
 }
 
-/// The occupant who uses `nick` or a lookalike and does not belong to the account `jid`, if any.
+/// Finds an occupant who uses `nick` or a lookalike. Occupants of the account `jid` are ignored.
 pub(crate) fn other_bearer<'a>(existing: &'a Existing, jid: &BareJid, nick: &Nick) -> Option<&'a Arc<Occupant>> {
     existing.occupants.values().find(|occupant| occupant.jid != *jid && occupant.nick.reads_like(nick))
 }

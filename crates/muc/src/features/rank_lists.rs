@@ -31,8 +31,8 @@ pub(crate) fn fields(existing: &Existing, context: &Context) -> Vec<Field> {
     vec![field(ADMINS_VAR, "Admins of the room", Affiliation::Admin), field(OWNERS_VAR, "Owners of the room", Affiliation::Owner)]
 }
 
-/// The affiliation changes that make the room's owners and admins match the lists in `form`; `None` if they match already. The
-/// changes are checked like the items of a `muc#admin` request.
+/// Computes the affiliation changes for the owner and admin lists in `form`. Returns `None` if the lists change nothing. The
+/// changes must pass the same checks as a `muc#admin` request.
 pub(crate) fn decide(iq: &RoomIq, form: &DataForm) -> Result<Option<Moderation>, Refusal> {
     if iq.context.service.feature_level < SINCE {
         return Ok(None);
@@ -63,8 +63,8 @@ fn submitted(form: &DataForm, var: &str) -> Result<Option<BTreeSet<BareJid>>, Fo
     values.map(read).collect::<Result<_, _>>().map(Some)
 }
 
-/// One admin item for each account whose affiliation changes. An account in both lists is an owner. An account that is no longer
-/// in either list becomes a member, so that it can still join a members-only room and keeps its nick.
+/// Builds an admin item for each affiliation that the submitted lists change. An account in both lists becomes an owner. A former
+/// owner or admin in neither list becomes a member. It thus keeps its nick and can still join a members-only room.
 fn items(existing: &Existing, owners: Option<BTreeSet<BareJid>>, admins: Option<BTreeSet<BareJid>>) -> Vec<Element> {
     let (present_owners, present_admins) = (bearers(existing, Affiliation::Owner), bearers(existing, Affiliation::Admin));
     let owners = owners.as_ref().unwrap_or(&present_owners);

@@ -81,11 +81,10 @@ fn lookup(room: &Room, existing: &Existing, id: &str) -> Lookup {
     Lookup { room: room.jid().clone(), archive: existing.archive.unwrap_or_default(), id: id.into(), given_by: None }
 }
 
-/// A message's revisions (the original and its corrections), from the archive and the room's history. The one that `lookup` names
-/// comes first. `None` if the archive has yet to be searched.
+/// Lists a message's revisions: the original and its corrections. They come from the archive and the room's history. The revision
+/// named by `lookup` is first. Returns `None` if the archive must be searched first.
 ///
-/// A revision that is not committed yet may be listed with a stanza id other than its final one. Wiping such an id erases
-/// nothing.
+/// An uncommitted revision may still get a different stanza id. Wiping the id listed here then erases nothing.
 fn revisions(existing: &Existing, lookup: &Lookup, request: &RoomRequest) -> Option<Vec<Revision>> {
     let archived = request.revisions.clone().or_else(|| existing.archive.is_none().then(Vec::new))?;
     let recent = existing.history.iter().chain(existing.subject.as_ref().map(|subject| &subject.message));
@@ -97,14 +96,14 @@ fn to_wipe(revisions: Vec<Revision>, context: &Context) -> Vec<Retracted> {
     revisions.into_iter().filter(|revision| can_log && !revision.is_wiped).map(|revision| revision.message).collect()
 }
 
-/// While a disk is full, a retraction with more content than this keeps only the elements that name the retracted message. The
-/// limit allows for the fallback body that clients usually add.
+/// The size limit for a retraction's content while a disk is full. A larger retraction keeps only the elements that identify the
+/// retracted message. The usual fallback body fits within the limit.
 const FULL_DISK_BYTES_MAX: usize = 1024;
 
 /// Decides an occupant's retraction of its own message.
 ///
-/// `turn` is the result of the voice and slow-mode checks for an ordinary message. If they pass and slow mode applies to the
-/// sender, it holds the send time to record.
+/// `turn` says whether the sender could send an ordinary message now. `Err` means that it lacks voice or must wait for slow mode.
+/// `Ok` holds the send time to record for slow mode, or `None` if slow mode does not apply.
 pub(crate) fn decide_own(
     existing: &Existing,
     lookup: Lookup,
@@ -133,8 +132,9 @@ pub(crate) fn decide_own(
     Ok(Outcome::Log(Change::Message(said)))
 }
 
-/// Whether the retraction wipes a message: the target exists, is not yet wiped, and is not itself a retraction. On a full disk,
-/// returns a refusal instead of false, because such a retraction would only grow the archive.
+/// Whether the retraction wipes a message. It does unless its target is missing, already wiped, or itself a retraction.
+///
+/// A retraction that wipes nothing only grows the archive, so it is refused while a disk is full.
 fn wipes_a_message(revisions: &[Revision], context: &Context) -> Result<bool, Refusal> {
     let wipes = revisions.first().is_some_and(|named| !named.is_wiped && !named.is_retraction);
     if context.disk_full && !wipes {
@@ -146,7 +146,8 @@ fn wipes_a_message(revisions: &[Revision], context: &Context) -> Result<bool, Re
     Ok(wipes)
 }
 
-/// A retraction in both versions of XEP-0424, without a fallback body. A body would let the sender bypass a mute or slow mode.
+/// Builds a retraction in both versions of XEP-0424. It has no fallback body, because the sender could use that text to bypass a
+/// mute or slow mode.
 fn without_text(id: &str) -> Fragment {
     let old = Element::new("apply-to", ns::FASTEN).with("id", id).with_child(Element::new("retract", ns::RETRACT_OLD));
     Fragment::of([&Element::new("retract", ns::RETRACT).with("id", id), &old])
@@ -176,8 +177,8 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
         return Err(Refusal::forbidden("only moderators can retract the messages of others"));
     }
     let id = payload.attribute("id").unwrap_or_default();
-    // Stanza ids from before feature level 4 cannot be verified. So a room of that age, which has no `created` time, accepts any
-    // id in such a format.
+    // Stanza ids from before feature level 4 cannot be verified. A room without a `created` time is older than that level, so it
+    // accepts any id in an old format.
     let may_be_old = existing.created.is_none() && stanza_id::is_unsealed(id);
     if shown(existing, id).is_none() && !existing.has_sealed(id) && !may_be_old {
         return Err(Refusal::item_not_found("this room has no message with this id; use the stanza-id that the room assigned"));
@@ -236,10 +237,10 @@ pub(crate) fn apply(room: &mut Room, retraction: &Retraction, entry: &Entry) -> 
     effects
 }
 
-/// Additional moderation notices for a corrected message, naming the original and the latest correction. Clients know the message
-/// by one of those two ids, but the moderator may have named a different revision.
+/// Builds extra moderation notices for a message that has corrections. Clients know such a message by the id of the original or
+/// of the latest correction. The moderator may have used another id, so both of these need a notice.
 ///
-/// These notices have no stanza id, because an entry archives only one message.
+/// The extra notices have no stanza id, because a log entry archives only one message.
 fn further_announcements(room: &Room, existing: &Existing, retraction: &Retraction) -> Vec<Effect> {
     let ids = || retraction.revisions.iter().map(|revision| &revision.stanza_id);
     let ends: BTreeSet<_> = ids().min().into_iter().chain(ids().max()).filter(|id| **id != retraction.id).collect();
@@ -285,10 +286,10 @@ pub(crate) fn tombstones(room: &Room, entry: &Entry) -> Vec<Tombstone> {
     revisions.iter().cloned().chain(unlisted).filter_map(tombstone).collect()
 }
 
-/// The fields for the tombstone of the retracted message `id`, for log entries that do not carry these fields. The sender is
-/// known only if the message is recent or the sender is in the room.
+/// Reconstructs the tombstone fields of the retracted message `id` from the room's state. This is the fallback for log entries
+/// without these fields. The sender is known only if the message is recent or the sender is in the room.
 ///
-/// This reads only the room's state. Some replicas may lack part of the archive, and all must build the same tombstone.
+/// The archive cannot be used here: all replicas must build the same tombstone, and some may lack part of the archive.
 fn as_remembered(existing: &Existing, id: &str) -> Retracted {
     if let Some(message) = shown(existing, id) {
         let GroupchatMessage { stanza_id, nick, occupant_id, id, .. } = GroupchatMessage::clone(message);

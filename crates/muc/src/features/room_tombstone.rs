@@ -64,7 +64,8 @@ impl Room {
         self.tombstone.as_ref()
     }
 
-    /// The archive that a room created at this address at `now` would inherit; `None` once the room tombstone has expired.
+    /// Returns the archive that the destroyed room left behind. A new room at the same address inherits it. `None` if there is no
+    /// such archive, or if the room tombstone has expired by `now`.
     pub(crate) fn kept_archive(&self, now: Timestamp) -> Option<KeptArchive> {
         self.tombstone.as_deref().filter(|tombstone| now < tombstone.until)?.kept
     }

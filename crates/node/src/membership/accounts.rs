@@ -18,8 +18,8 @@ use crate::seed;
 /// The maximum length of an account's JID in bytes. The JID is part of a key in the state store, which limits the length of keys.
 pub const ACCOUNT_BYTES_MAX: usize = 256;
 
-/// How long creating an account waits for the shards to clean up a deleted account of the same name. Long enough for a home's
-/// failover.
+/// Before a deleted account's name is reused, the shards must clean up that account. This is the timeout for the cleanup. It
+/// allows for a home's failover.
 const FORGET_MAX: Duration = Duration::from_secs(5);
 
 pub struct AccountStore {

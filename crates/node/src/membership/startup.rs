@@ -36,7 +36,8 @@ impl Cluster {
     /// connections.
     ///
     /// Returns when the node has registered with meta. That needs a majority of meta's voters, and there is no timeout. The
-    /// callback `waits` is told what the node is waiting for: once the node listens, and then every few seconds.
+    /// callback `waits` reports what the node is waiting for. It is called when the node starts listening, and then every few
+    /// seconds.
     pub async fn start_telling(
         settings: ClusterSettings,
         services: Routes,
@@ -95,8 +96,8 @@ async fn open(
     waits(registration::awaited(&raft));
     // The cluster's first node creates the meta group as its only voter. Meta's leader adds the other nodes later.
     let voters = founding.is_some().then_some(&[FIRST][..]);
-    // If this node has lost its state of meta, `start_group` fetches it from a peer and may wait forever. So also watch for a
-    // failure of Raft.
+    // If this node has lost its copy of meta, `start_group` fetches one from a peer. That has no timeout, so stop waiting if Raft
+    // fails.
     let (meta_group, steps) = tokio::select! {
         started = replicas::start_group(&raft, META, voters) => started?,
         reason = raft.failed() => {

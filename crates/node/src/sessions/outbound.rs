@@ -1,4 +1,5 @@
-//! The bounded queue of stanzas to one session. The stanzas are shared bytes, and each vectored write takes all that are ready.
+//! The bounded queue of a session's outgoing stanzas. Sessions share the encoded bytes of a stanza. The connection sends all
+//! ready stanzas in one vectored write.
 
 mod batch;
 mod capacity;
@@ -19,9 +20,10 @@ use crate::planted::{self, Bug};
 pub use batch::WriteBatch;
 pub use outflow::Outflow;
 
-/// A session is ended as a slow reader if its queue is above the limits and it reads nothing for this long.
+/// How long a client may read nothing while its queue is above the limits. After that, the node ends the session as a slow
+/// reader.
 ///
-/// A full queue alone proves nothing: one room's history or one long list can exceed the limits before the first write.
+/// A full queue alone does not prove a slow reader: one room's history or one long list can exceed the limits at once.
 const STALL_MAX: Duration = Duration::from_secs(2);
 
 /// While a client keeps reading, its queue may grow to this multiple of the configured stanza and byte limits.
@@ -114,7 +116,7 @@ impl Outbound {
         match &mut queue.stage {
             Stage::Closed => return Ok(false),
             _ if is_full => {
-                // This stanza is dropped, so the queue closes: the client must not get later stanzas after a gap.
+                // Drop this stanza and close the queue, so that the client gets no later stanzas after the gap.
                 queue.stage = Stage::Closed;
                 return Err(Full);
             }
@@ -167,8 +169,8 @@ impl Outbound {
         (queue.backlog, queue.stage) = (Backlog::of(backlog, self.to_len), Stage::Arriving(Box::default()));
     }
 
-    /// For a session that arrives from another node: stores `missed`, the replay of all that `shard` has sent since the session
-    /// snapshot. It replaces the stanzas already received from `shard`, because it includes them.
+    /// Stores the stanzas that a session missed while moving to this node. `missed` is everything that `shard` has sent since the
+    /// session snapshot. It includes the stanzas already received from `shard`, so it replaces them.
     pub(crate) fn caught_up(&self, shard: u16, missed: Vec<Outgoing>, time: Timestamp) {
         if let Stage::Arriving(arrived) = &mut self.queue().stage {
             let early = arrived.by_shard.insert(Some(shard), missed.into_iter().map(|stanza| (stanza, time)).collect());
@@ -246,7 +248,7 @@ impl Queue {
         self.step_bytes += length + ENTRY_BYTES;
         let is_complete = self.step_bytes >= STEP_BYTES;
         self.step_bytes %= STEP_BYTES;
-        // A short queue triggers no check of the account's memory. Most queues are short, even under heavy traffic.
+        // Check the account's memory use only if this queue is long. That saves most checks, even under heavy traffic.
         is_complete && self.unread().plus(self.backlog.unacknowledged()).bytes >= STEP_BYTES
     }
 }

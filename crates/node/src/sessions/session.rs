@@ -33,12 +33,12 @@ use ack_counter::AckCounter;
 use handle::{EndCause, SessionHandle};
 use requests::Requests;
 
-/// How long an ending session waits for a home to commit its leave or unbind request. The request stays pending after the
-/// timeout.
+/// When a session ends, it asks the homes to free its seats and its JID. This is how long it waits for such a request to commit.
+/// The request stays pending after the timeout.
 const LEAVE_MAX: Duration = Duration::from_secs(5);
 
-/// When a client enables resumption, the reply waits at most this long for the standby and the account's home to record the
-/// session. After the timeout, the recording continues in the background.
+/// How long the reply to `<enable/>` waits for the standby and the account's home to record a resumable session. After this
+/// timeout, the recording continues in the background.
 const KEEPING_MAX: Duration = Duration::from_secs(1);
 
 /// Owns a client's session. Dropping it ends the session, even during a panic.
@@ -55,7 +55,7 @@ pub enum NotBound {
     Resource(JidError),
     /// The account has reached its limit of sessions.
     TooMany,
-    /// A session with this higher id has bound the full JID. To bind the JID, start a new session with a still higher id.
+    /// A newer session has bound the full JID. The field is that session's id. To take the JID, retry with a higher session id.
     Behind(u64),
     /// The account's shard has no reachable home.
     Unreachable,
@@ -144,8 +144,8 @@ impl OpenSession {
         !self.handle().is_ended() && !self.is_stopped()
     }
 
-    /// Whether the node is shutting down and no longer serves this session. For a resumable session, that holds as soon as the
-    /// shutdown begins. Other sessions are served until the resumable ones have migrated to the target node.
+    /// Whether the node has stopped serving this session because of a shutdown. The node stops serving resumable sessions as soon
+    /// as the shutdown begins. It serves the other sessions until the resumable ones have migrated.
     pub fn is_stopped(&self) -> bool {
         self.shutdown.is_cancelled() && (self.handle().moves().is_some() || self.requests.hub().journal.is_closed())
     }
@@ -153,8 +153,8 @@ impl OpenSession {
 
 impl Drop for OpenSession {
     fn drop(&mut self) {
-        // Mark the session as unbound at once, because the home may be slow to unbind it. Otherwise the node could bind the
-        // session again in the meantime.
+        // Clear `bound` now, without waiting for the home to unbind the session. While the flag is set, the node could rebind the
+        // session.
         self.handle().standing().bound = false;
         if self.handle().why_ended() == Some(EndCause::Moved) {
             return departure::let_go(self.requests.hub(), self.handle());

@@ -84,8 +84,8 @@ pub fn restore(dir: &Path, peer: Option<String>, from: impl Read) -> Result<Rest
     Ok(restored)
 }
 
-/// Writes all groups of the backup into the new directory. Shards are written as they are read. Meta comes last, because it
-/// assigns the new node's number, which must exceed every node number in the shards.
+/// Writes all groups of the backup into the new directory, each shard as soon as it is read. The new node needs a higher number
+/// than any node in the shards. Meta assigns that number, so it is written last.
 fn fill(
     mut built: Restoring,
     into: &Path,
@@ -152,15 +152,15 @@ fn append(archive: &mut Option<(GroupId, Archive)>, into: &Path, archived: &Arch
     archived.records.iter().try_for_each(|record| archive.append(record)).map_err(failed("write", into))
 }
 
-/// Finishes restoring the archive of `group`; in a backup, the archive precedes the group's state. Returns the archive's last log
-/// index; `None` if the group has no archive.
+/// Finishes restoring the archive of `group`. Call this on reaching the group's state, which follows its archive in the backup.
+/// Returns the archive's last log index, or `None` if the group has no archive.
 fn end(archive: Option<(GroupId, Archive)>, group: GroupId) -> Result<Option<u64>, RestoreError> {
     let Some((of, mut archive)) = archive else { return Ok(None) };
     if of != group {
         return Err(unreadable(of, &"the backup has its archive, but not its state"));
     }
-    // Erase the retracted messages again. The backup may have copied a message from a replica that had not erased it yet, and the
-    // retraction from another replica.
+    // Erase all retracted messages again. The backup may combine records from several replicas, and one of them may not have
+    // erased a message yet.
     archives::repeat_wipes(&mut archive)
         .and_then(|()| archive.sync())
         .map_err(|cause| RestoreError::Archive(name_of(group), cause))?;
@@ -184,8 +184,8 @@ fn check_empty(dir: &Path) -> Result<(), RestoreError> {
     let names = entries.map(|entry| entry.map(|entry| entry.file_name())).collect::<io::Result<Vec<_>>>();
     let names = names.map_err(failed("list", dir))?;
     let has = |name: &str| names.iter().any(|found| found == name);
-    // A restore moves the identity into place last. So `UNFINISHED` without an identity means an interrupted restore, and `raft`
-    // and `archive` are its leftovers.
+    // A restore moves the `identity` file into place last. If that file is missing and the `UNFINISHED` directory exists, a
+    // restore was interrupted. The `raft` and `archive` directories are then leftovers of that restore.
     let left: &[&str] = if has(UNFINISHED) && !has("identity") { &[UNFINISHED, RAFT, archives::DIR] } else { &[] };
     let is_data = |name: &&std::ffi::OsString| {
         *name != OF_THE_SYSTEM && !left.iter().any(|left| *name == left) && !is_of_a_waiting_node(&dir.join(name))
@@ -217,12 +217,12 @@ impl Unfinished {
         self.dir.join(UNFINISHED)
     }
 
-    /// Moves the restored files into place. First changes their owner to that of the data directory, because root often runs the
-    /// restore for a node that runs as another user.
+    /// Moves the restored files into place. Root often runs the restore, while the node runs as another user. So the files first
+    /// get the same owner as the data directory.
     fn put_in_place(&self) -> Result<(), RestoreError> {
         let (made, owner) = (self.path(), fs::metadata(&self.dir).map_err(failed("read the metadata of", &self.dir))?);
-        // Never give the files to root. If root owns the data directory, as on a Kubernetes volume, the node still runs as
-        // another user and has access through its Unix group.
+        // Never make root the owner of the files. Root may own the data directory, as on a Kubernetes volume. But the node then
+        // runs as another user, and has access through its Unix group.
         if owner.uid() != 0 && fs::metadata(&made).map_err(failed("read the metadata of", &made))?.uid() != owner.uid() {
             give(&made, owner.uid(), owner.gid()).map_err(failed("change the owner of the files in", &made))?;
         }
@@ -242,8 +242,8 @@ impl Drop for Unfinished {
         // Ignore a failure: the next restore removes any leftovers.
         let _ = fs::remove_dir_all(self.path());
         if !self.was_there {
-            // Remove the data directory that a failed restore has created. After a successful restore it is not empty, so
-            // `remove_dir` leaves it.
+            // This restore created the data directory, so remove it if the restore failed. After a success the directory is not
+            // empty, and `remove_dir` leaves it.
             let _ = fs::remove_dir(&self.dir);
         }
     }

@@ -1,4 +1,5 @@
-//! Watches the leader of a group. The watch reports this node as the leader only while no other node can have been elected.
+//! Tracks which node leads a Raft group. This node counts as the leader only while it is certain that no other node has been
+//! elected.
 
 use std::sync::Arc;
 
@@ -40,8 +41,8 @@ impl LeaderWatch {
         *self.last.insert(self.now())
     }
 
-    /// Waits until the leader differs from the one last seen, and returns the new one; `None` if the group was stopped. The first
-    /// call returns at once. If this node leads and loses its majority, the call returns at the next pulse.
+    /// Waits for a change of leader, and returns the new leader. Returns `None` if the group was stopped. The first call returns
+    /// at once. If this node loses its majority as the leader, the watch notices at the next pulse.
     pub async fn changed(&mut self) -> Option<Leader> {
         loop {
             // Subscribe to notifications before reading the current leader, so that no change is missed.
@@ -76,8 +77,8 @@ impl View {
     }
 }
 
-/// Waits until a majority confirms this node as the leader. A new lease does not update openraft's metrics, so this also polls at
-/// the pulse interval.
+/// Waits until a majority confirms this node as the leader. Watching openraft's metrics is not enough, because a new lease does
+/// not change them. So this function also checks once per pulse.
 async fn confirmed(replica: &Replica) {
     let mut metrics = replica.raft.metrics();
     while matches!(view(replica), View::Unconfirmed) {
@@ -94,10 +95,12 @@ pub(super) fn tell_if_unconfirmed(replica: &Replica) {
     }
 }
 
-/// What this replica knows of the leader. It reports itself as the leader only while no other node can win an election.
+/// Returns what this replica knows about the leader. It reports itself as the leader only while no other node can win an
+/// election.
 ///
-/// After hearing from the leader, a follower refuses other candidates for the longest election timeout. That period must still be
-/// running for a majority. The leader measures it from when it sent its request, and subtracts a margin for clock drift.
+/// After each request from the leader, a follower refuses other candidates for the longest election timeout. So the leader is
+/// safe while a majority is within that period. The leader counts the period from sending the request, minus a margin for clock
+/// drift.
 fn view(replica: &Replica) -> View {
     let us = replica.node;
     let (vote, is_alone) = {

@@ -16,14 +16,14 @@ use crate::{GroupId, InspectedEntry};
 /// The key under which the shared log stores a group's vote.
 const VOTE: u64 = 1;
 
-/// A reserved group id. Under it, the log keeps the vote of each replica that `forget` has deleted, because a replica that
-/// rejoins must not vote twice in a term.
+/// The reserved group id under which the log keeps the votes of deleted replicas (see `forget`). Such a replica may rejoin its
+/// group, and must not vote twice in a term.
 const FORGOTTEN: u32 = GroupId::RESERVED + 1;
 
-/// A reserved group id. Under it, the log keeps the last log id of each replica that `forget` has deleted.
+/// The reserved group id under which the log keeps the last log id of each deleted replica (see `forget`).
 ///
-/// This node may rejoin such a group with an empty log, and a peer with an outdated membership may ask for its vote. The kept id
-/// lets this node refuse a candidate that lacks entries which the deleted replica had acknowledged.
+/// This node may rejoin the group with an empty log. A peer with an outdated membership may then ask for its vote. The kept log
+/// id lets this node refuse candidates that are behind the deleted replica.
 const FORGOTTEN_LAST: u32 = GroupId::RESERVED + 2;
 
 /// The maximum bytes of entries in one message to a peer. It leaves room for overhead below the gRPC message limit.
@@ -49,8 +49,8 @@ impl GroupLog {
         if let Some(vote) = self.log.slot(self.group, VOTE) {
             self.set(FORGOTTEN, u64::from(self.group), vote).await;
         }
-        // An earlier deletion may have stored a higher log id: the replica has rejoined since, but has not caught up. Keep that
-        // id.
+        // The replica may have been deleted before, and may not have caught up since it rejoined. The log id saved by that
+        // deletion is then the higher one, so keep it.
         if let Some(last) = self.last()?.max(self.forgotten_last()?) {
             self.set(FORGOTTEN_LAST, u64::from(self.group), codec::encode_log_id(&last)).await;
         }
@@ -85,8 +85,10 @@ impl GroupLog {
         self.truncate(u64::MAX).await
     }
 
-    /// `state` is the id of the last applied entry. If the group's log has a different entry at that index, drops all its
-    /// entries. Nothing is lost: the entries from the conflict on were never committed, and the earlier ones are already applied.
+    /// Empties the group's log if it conflicts with `state`, the id of the last applied entry. The log conflicts if it has a
+    /// different entry at that index.
+    ///
+    /// Nothing is lost. The entries before the conflict are already applied, and the others were never committed.
     pub async fn agree_with(&self, state: &LogId) -> io::Result<()> {
         let extent = self.log.extent(self.group);
         if extent.last.is_none_or(|last| last < state.index) || state.index < extent.first {
@@ -100,7 +102,8 @@ impl GroupLog {
         self.log.slot(self.group, VOTE).is_some()
     }
 
-    /// If the group has no stored vote, restores the vote that `forget` kept when it deleted an earlier replica.
+    /// Restores the group's vote if it has none. The vote comes from an earlier replica on this node: `forget` saved it when
+    /// deleting that replica.
     pub async fn remember(&self) {
         if let (None, Some(vote)) = (self.log.slot(self.group, VOTE), self.log.slot(FORGOTTEN, u64::from(self.group))) {
             self.set(self.group, VOTE, vote).await;

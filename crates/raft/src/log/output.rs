@@ -59,8 +59,8 @@ impl Output {
         self.end + frame::padded(length) as u64 + LAST_BYTES <= self.segment.size
     }
 
-    /// Completes the segment frame in `buffer`, appends it in place of the log's end marker, and syncs it. Returns the frame's
-    /// offset.
+    /// Appends the segment frame in `buffer` to the log, overwriting the end marker. Fills in the frame's header first, and syncs
+    /// afterwards. Returns the frame's offset.
     pub fn put(&mut self, kind: FrameKind, buffer: &mut Vec<u8>) -> Result<u64, LogError> {
         frame::finish(buffer, kind, self.next_frame, &self.binding);
         let offset = self.end;
@@ -79,8 +79,8 @@ impl Output {
         Ok(self.segment.write(&frame::bare(FrameKind::Seal, self.next_frame, &self.binding), self.end)?)
     }
 
-    /// Switches to a new segment. Syncs the new segment first, and then records in the old one that a successor exists. If
-    /// recovery finds that record but no successor, it knows that a file was lost.
+    /// Switches to a new segment. First syncs the new segment, then writes a marker into the old one to say that another follows.
+    /// Recovery can thus detect that the new segment's file was lost.
     pub fn roll(&mut self, start: Vec<Op>, room: usize) -> Result<(), LogError> {
         let number = self.segment.number + 1;
         let plan = Plan { number, first_frame: self.next_frame + 1, start, room: frame::padded(room) as u64 };

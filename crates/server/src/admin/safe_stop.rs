@@ -16,8 +16,8 @@ use super::{AdminError, AdminResponse};
 /// A replica that lags by at most this many entries counts as up to date, because it catches up almost at once.
 const LAG_MAX: u64 = 100;
 
-/// The first feature level whose nodes understand `MetaRequest::DrainWhenSafe`. The request adds no stored format, so it can be
-/// used once all nodes support this level, even before the cluster's level is raised.
+/// Nodes that support this feature level understand `MetaRequest::DrainWhenSafe`. The request changes no stored format, so the
+/// cluster's level need not be raised first. It is enough that all nodes support the level.
 const SINCE_LEVEL: u32 = 3;
 
 #[derive(Serialize, Deserialize)]
@@ -78,8 +78,8 @@ impl DrainWhenSafe {
                 let waits = if reasons.is_empty() { vec![refusal.to_string()] } else { reasons };
                 AdminResponse::Drains { waits, is_done }
             }
-            // The node to drain is this one, and meta has no reachable leader. Without a quorum this node serves nothing, so
-            // report it as drained. The whole cluster may be shutting down.
+            // This node is asked to drain itself, but cannot reach a meta leader. Perhaps the whole cluster is shutting down. A
+            // node without a quorum serves nothing, so report it as drained.
             Err(MetaError::Late { .. }) if is_us && !status.is_meta_led() => {
                 AdminResponse::Drains { waits: Vec::new(), is_done: true }
             }
@@ -97,14 +97,14 @@ impl ClusterStatus {
         self.reasons_to_stay(node, |left, voters| left * 2 > voters)
     }
 
-    /// The reasons to delay draining `node`; empty if waiting would not help. A group of two voters loses its quorum whenever one
-    /// stops. Such a group delays the drain only until its other voter has caught up.
+    /// Lists the reasons to wait before draining `node`. The list is empty if waiting would not help. A group of two voters
+    /// always loses its quorum when one stops. For such a group, the drain waits only until the other voter has caught up.
     pub(super) fn worth_waiting_for(&self, node: u32) -> Vec<String> {
         self.reasons_to_stay(node, |left, voters| left * 2 > voters || voters <= 2 && left + 1 == voters)
     }
 
-    /// Why `node` should keep running. `is_enough(left, voters)` decides whether a group can do without the node: `left` counts
-    /// the remaining up-to-date voters, and `voters` all voters.
+    /// Lists the reasons why `node` should not stop now. `is_enough(left, voters)` says whether a Raft group can do without it.
+    /// `left` is the number of other up-to-date voters, and `voters` is the number of all voters.
     fn reasons_to_stay(&self, node: u32, is_enough: fn(usize, usize) -> bool) -> Vec<String> {
         let Some(line) = self.nodes.iter().find(|line| line.node == node) else {
             return vec![format!("there is no node {node}")];
@@ -138,8 +138,8 @@ impl ClusterStatus {
         reasons
     }
 
-    /// Whether the cluster is available and has no faults. The status reports a cluster size of two as a fault; that fault is
-    /// ignored here, because waiting cannot fix it.
+    /// Whether the cluster is available and has no faults. One fault is ignored, because waiting cannot fix it: that the cluster
+    /// has only two nodes.
     pub fn is_settled(&self) -> bool {
         let members = || self.nodes.iter().filter(|line| !matches!(line.stands, NodeStands::Invited | NodeStands::Leaving));
         let two_serve = members().count() == 2 && members().all(|line| line.stands == NodeStands::Serving);

@@ -80,7 +80,8 @@ fn where_its_settings_say(node: &WhichNode) -> Option<SocketAddr> {
     settings.http.into_iter().find(|address| address.port() != 0)
 }
 
-/// The addresses to try for a listener. A wildcard address becomes loopback, with IPv4 as a fallback for IPv6.
+/// The addresses at which to try reaching a listener on `address`. A wildcard is replaced by loopback. For the IPv6 wildcard,
+/// IPv4 loopback is tried second.
 fn reachable(address: SocketAddr) -> Vec<SocketAddr> {
     let v4 = SocketAddr::from((Ipv4Addr::LOCALHOST, address.port()));
     match address {

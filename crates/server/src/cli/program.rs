@@ -1,7 +1,6 @@
 //! The program: parses the command line, runs the command, and exits with 0 or 1.
 //!
-//! This code is in the library rather than the binary. The cluster tests are in another package, and can thus run it without
-//! building this package's binary.
+//! This code is in the library, so that the cluster tests in another package can run it without building this package's binary.
 
 mod check;
 

@@ -19,8 +19,8 @@ pub(super) const FAREWELL_MAX: Duration = Duration::from_millis(500);
 /// have in flight. If a client sends more, its connection may be reset.
 const UNDER_WAY_MAX: u64 = 256 * 1024;
 
-/// When a stream ends with an error, how long a slow client gets to read the rest of a half-written stanza. The error can only
-/// follow a complete stanza.
+/// How long a slow client gets to read the rest of a half-written stanza before a stream error. The server cannot send the error
+/// in the middle of a stanza.
 pub(super) const SLOW_FAREWELL_MAX: Duration = Duration::from_secs(5);
 
 impl Connection {
@@ -48,8 +48,8 @@ impl Connection {
     /// unread input would reset the connection, and the client could lose the server's last bytes.
     async fn close(&mut self) -> io::Result<()> {
         self.io.shutdown().await?;
-        // A stopping node does not wait for the client to close, and reads only the bytes that have arrived. The node must exit
-        // quickly, so that its peers know that it has stopped by the time its clients reconnect.
+        // A stopping node reads only the bytes that have arrived, and does not wait for the client to close. It must exit
+        // quickly: the other nodes should know of the stop before the clients reconnect to them.
         let patience = if self.terms.shutdown.is_cancelled() { Duration::ZERO } else { FAREWELL_MAX };
         let (mut under_way, mut nowhere) = ((&mut self.io).take(UNDER_WAY_MAX), sink());
         timeout(patience, copy(&mut under_way, &mut nowhere)).await.map_or(Ok(()), |taken| taken.map(drop))
@@ -66,8 +66,8 @@ impl Connection {
         self.write_what_waits().await
     }
 
-    /// Ends the stream with `error`. The session first leaves its rooms, unless it has moved to another node or this node is
-    /// stopping. The rooms keep the seats of a stopping node's sessions for the grace period.
+    /// Ends the stream with `error`. Normally the session first leaves its rooms. It keeps its seats if it has moved to another
+    /// node. If this node is stopping, the session keeps its seats for the grace period.
     pub(super) async fn end(&mut self, error: StreamError) -> io::Result<Done> {
         self.actions.clear();
         let has_moved = self.session.as_ref().is_some_and(|session| session.handle().why_ended() == Some(EndCause::Moved));
@@ -88,8 +88,8 @@ impl Connection {
         said.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))?.map(|_| Done::Closed)
     }
 
-    /// Writes the session's queued stanzas to the client, batch by batch. If the session has ended, the first batch that blocks
-    /// on the socket is the last one written.
+    /// Writes the session's queued stanzas to the client, batch by batch. If the session has ended, stops early once a batch has
+    /// had to wait for the socket.
     pub(super) async fn write_what_waits(&mut self) -> io::Result<()> {
         while self.session.as_ref().is_some_and(|session| session.outflow.is_ready(session.handle().outbound())) {
             if self.write_outgoing().await?.is_some() {

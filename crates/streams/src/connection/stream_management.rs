@@ -23,12 +23,12 @@ use super::{Connection, Woken};
 /// answer.
 const ACKNOWLEDGING_MAX: Duration = Duration::from_millis(25);
 
-/// How long a resumption waits for the client's earlier stanzas to be answered, and for the standby to confirm their count. An
-/// answer or a timeout error always comes sooner, so this expires only if no standby is reachable.
+/// The timeout for two steps of a resumption: answering the client's earlier stanzas, and getting their count confirmed by the
+/// standby. The stanzas have a shorter timeout of their own, so this one expires only if no standby is reachable.
 const CONFIRMING_MAX: Duration = Duration::from_secs(6);
 
-/// After another node has fetched the session snapshot, a resumption on this node waits this long, so that the other node can
-/// finish moving the session.
+/// How long another node may take to move a session after fetching its snapshot. During that time, an attempt to resume the
+/// session on this node waits.
 const MOVING_MAX: Duration = Duration::from_secs(1);
 
 pub(super) struct Managed {
@@ -166,8 +166,8 @@ impl Connection {
             Err(Unclaimed::NotNow) => return self.cut(),
             Err(Unclaimed::TooHigh(sent)) => return Err(count_too_high(has, sent)),
         };
-        // The client resends every stanza beyond the count in `<resumed/>`, so a stanza that is still being routed would arrive
-        // twice. The code below therefore waits until all such stanzas are handled and counted.
+        // The code below waits until all stanzas from the previous connection are handled. Otherwise the count in `<resumed/>`
+        // would miss some. The client would resend those, and they would be delivered twice.
         let (acks, handle) = (parked.ticket.acks.clone(), parked.session.handle().clone());
         if self.is_deleted(account, &handle) {
             // The account was deleted while no node had the session.
@@ -190,8 +190,8 @@ impl Connection {
             parked.park();
             return self.cut();
         }
-        // Whether the session has just moved here from another node. That node may have sent stanzas that this node does not know
-        // of. The client's count of received stanzas (`has`) may then be correct although it seems too high.
+        // True if the session has just moved here from another node. This node may not know all the stanzas that the other node
+        // sent. So the client's count (`has`) can be correct even if it seems too high.
         let has_come = !handle.outbound().with(|backlog| backlog.is_proven());
         let result = match handle.outbound().resume(has, account.domain()) {
             Ok(()) => {
@@ -206,8 +206,8 @@ impl Connection {
                 Ok((handle.session.jid.clone(), begun))
             }
             Err(miscount) => {
-                // `has` is the count of received stanzas in this `<resume/>`. If the client has already acknowledged more, it did
-                // so on a newer connection, and this request is stale. Then keep the session parked.
+                // If the client has already acknowledged more than `has` stanzas, it did so on a newer connection. This
+                // `<resume/>` is then stale and must not end the session.
                 match handle.outbound().with(|backlog| backlog.is_acknowledged_beyond(has)) {
                     true => parked.park(),
                     false => drop(parked.end()),
@@ -223,8 +223,8 @@ impl Connection {
         Ok(())
     }
 
-    /// Call when bytes arrive from the client. If the session has just moved from another node, the bytes prove that the client
-    /// has resumed here.
+    /// Records that the client has sent bytes. For a session that has just moved to this node, this proves that the client
+    /// completed the resumption.
     pub(super) fn note_life(&mut self) {
         if let (Some(session), Some(managed)) = (&self.session, self.managed.as_mut().filter(|managed| managed.is_unproven)) {
             managed.is_unproven = false;

@@ -30,8 +30,8 @@ const READ_BYTES_MAX: usize = 16 * 1024;
 /// before the kernel would drop the connection silently; see [`UNACKNOWLEDGED_MAX`](super::silence::UNACKNOWLEDGED_MAX).
 const WRITE_STALL_MAX: Duration = Duration::from_secs(50);
 
-/// Writes one batch of stanzas. If the session ends meanwhile, the client gets a short time to receive the rest of the batch, and
-/// the function returns the stream error to send.
+/// Writes one batch of stanzas. Returns a stream error to send if the session ends during the write. In that case the client
+/// first gets a short time to receive the rest of the batch.
 pub(super) async fn write_outgoing(
     io: &mut Io,
     framing: Framing,

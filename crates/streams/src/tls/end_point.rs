@@ -14,8 +14,8 @@ struct Algorithm {
     parameters: Vec<u8>,
 }
 
-/// The channel binding data of a DER certificate. `None` unless the signature uses exactly one hash function (Ed25519 uses none):
-/// RFC 5929 leaves the other cases undefined.
+/// Computes the channel binding data of a DER certificate. RFC 5929 defines it only for signatures that use exactly one hash
+/// function. Returns `None` for other signatures, such as Ed25519.
 pub(super) fn of(certificate: &[u8]) -> Option<Vec<u8>> {
     let signature = signature_algorithm(certificate).ok()?;
     let oid = if signature.oid == RSA_PSS { pss_hash(&signature.parameters)? } else { signature.oid };

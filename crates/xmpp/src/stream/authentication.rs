@@ -149,8 +149,8 @@ impl Stream {
     fn logged_in(&mut self, account: BareJid, additional: Option<String>, out: &mut Vec<Action>) -> Done {
         let Some(negotiation) = &mut self.negotiation else { return Ok(()) };
         let is_inline = negotiation.inline.is_some();
-        // XEP-0388 §2.3: the stream header's `from` must match the account. After an RFC 6120 login, the header of the restarted
-        // stream is checked instead.
+        // XEP-0388 §2.3: with SASL2, the stream header's `from` must match the account. Classic SASL (RFC 6120) restarts the
+        // stream, so there the check applies to the next header.
         if is_inline && negotiation.from.as_ref().is_some_and(|from| *from != account) {
             return self.failed(
                 Failure::new(FailureCondition::InvalidAuthzid, "the account does not match the from attribute of the stream"),

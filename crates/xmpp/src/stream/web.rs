@@ -34,8 +34,8 @@ impl Stream {
         let limits = if self.is_authenticated() { self.settings.authenticated } else { self.settings.before_authentication };
         while let Some(frames) = &mut self.frames {
             let received = frames.next(limits.stanza_bytes_max);
-            // Apply the byte limit to the WebSocket framing separately from the XML, so that the XML can use the whole limit
-            // announced in the stream features.
+            // Count the WebSocket framing bytes separately from the XML bytes. The stream features announce the limit, so the
+            // client may use all of it for XML.
             if let Some(max) = limits.stream_bytes_max.filter(|max| frames.overhead > *max) {
                 let text = format!("WebSocket: more than {max} bytes of framing and blanks were sent before authentication");
                 return Err(error(StreamCondition::PolicyViolation, text));

@@ -23,8 +23,8 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         let at_home = !subscribe.away_from_home;
         match self.replica.subscribe(edge, subscribe, &mut self.decided) {
             Subscription::NotHome => self.refuse(stream_id, ToEdge::NotHome { home: self.known_home() }),
-            // The local copy of meta does not list the edge's incarnation as live yet. Name this node as the home, so that the
-            // edge retries here.
+            // This node's replica of meta does not know yet that the edge's node is alive. Redirect the edge back to this node,
+            // so that it retries here.
             Subscription::Unknown => self.refuse(stream_id, ToEdge::NotHome { home: Some(self.me.node) }),
             Subscription::Missing => self.refuse(stream_id, ToEdge::Missing),
             Subscription::Joined { epoch, from, reset, frames } => {
@@ -47,8 +47,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         self.out.extend([ReplicaDriverOutput::Say { stream_id, said }, ReplicaDriverOutput::Close(stream_id)]);
     }
 
-    /// Answers the subscriptions that arrived while this replica was about to become the home. Does nothing while that is still
-    /// so.
+    /// Answers the subscriptions in `early`. They wait there for as long as this replica is about to become the home.
     pub(super) fn let_in_the_early(&mut self) {
         if !self.is_about_to_serve() {
             for (edge, subscribe, stream_id) in std::mem::take(&mut self.early) {
@@ -76,7 +75,8 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         }
     }
 
-    /// Sends the applied log index to each edge that got no frame for the latest entries, so that it knows it is up to date.
+    /// Tells idle edges the applied log index, so that they know they have missed nothing. An edge is idle if the latest entries
+    /// had no frame for it.
     pub(super) fn say_positions(&mut self) {
         let applied = self.replica.shard().applied();
         for subscriber in self.subscribers.iter_mut().filter(|subscriber| subscriber.last < applied) {
@@ -85,8 +85,8 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         }
     }
 
-    /// Closes the streams of edges that use this replica as the home, so that they look for the new one. Edges that only receive
-    /// frames stay.
+    /// Disconnects the edges that use this replica as the home, so that they look for the new home. Other edges stay connected
+    /// and keep receiving frames.
     pub(super) fn send_away(&mut self) {
         let home = self.known_home();
         let stream_ids: Vec<u64> = self.subscribers.extract_if(.., |edge| edge.at_home).map(|edge| edge.stream_id).collect();
@@ -103,8 +103,10 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
 }
 
 impl Subscriber {
-    /// Records that the edge gets `frame`, and returns the index of the edge's previous frame. Returns `None` if `frame` must not
-    /// be sent: the edge already has it, or it is unlogged and the edge does not use this replica as the home.
+    /// Records that the edge gets `frame`, and returns the index of the edge's previous frame.
+    ///
+    /// Returns `None` if the edge already has `frame`. Also returns `None` for an unlogged frame, unless the edge uses this
+    /// replica as the home.
     fn takes(&mut self, frame: &Frame) -> Option<u64> {
         let previous = self.last;
         match frame.index {

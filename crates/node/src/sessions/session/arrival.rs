@@ -30,8 +30,8 @@ use crate::sessions::hub::Hub;
 use crate::sessions::resumption::fetch::Unreachable;
 use crate::ticks;
 
-/// How long this node's standby may take to confirm a session that arrives from another node. After that the resumption fails:
-/// this node may be isolated, and then must not take the session.
+/// The timeout for this node's standby to confirm an arriving session. Without a confirmation, this node may be cut off from the
+/// cluster. It must not take the session then, so the resumption fails.
 const ARRIVING_MAX: Duration = Duration::from_secs(5);
 
 pub struct Arrived {
@@ -74,8 +74,8 @@ pub async fn locate(hub: &Hub, account: &BareJid, session: u64) -> Result<Option
     }
 }
 
-/// Moves a session to this node from the node that `at` names. `client` is the request to resume; it is `None` if a stopping node
-/// migrates the session.
+/// Moves a session from `at.node` to this node. `client` is the client's request to resume. It is `None` if the session moves
+/// because its node is stopping.
 pub async fn arrive(
     hub: &Arc<Hub>,
     at: BoundAt,

@@ -33,8 +33,8 @@ struct State {
     is_over: bool,
 }
 
-/// A session's two counts at the time of a journal batch: stanzas queued for the client, and stanzas handled from the client.
-/// Once the standby confirms the batch, the node may write and acknowledge up to these counts.
+/// How many stanzas a session had queued and handled when a journal batch was made. Once the standby confirms the batch, the node
+/// may send those queued stanzas and acknowledge those handled ones.
 #[derive(Debug)]
 pub(crate) struct Mark {
     handle: Arc<SessionHandle>,
@@ -95,8 +95,8 @@ impl SessionHandle {
         changed
     }
 
-    /// Marks the session as changed, and sends the next journal batch at once. Use it when output to the client waits for the
-    /// standby's confirmation.
+    /// Marks the session as changed, and sends the next journal batch at once. Use this when the client is waiting for data that
+    /// the standby must confirm first.
     pub fn touch(self: &Arc<Self>) {
         self.touch_lightly();
         self.kept.get().inspect(|kept| kept.journal.hurry());
@@ -124,15 +124,15 @@ impl SessionHandle {
     /// session was removed from the journal.
     pub(crate) fn take_update(self: &Arc<Self>, is_whole: bool) -> Option<(SessionUpdate, Mark)> {
         let kept = self.kept.get()?;
-        // For a session that has left the journal, `is_touched` stays set, which keeps the session out of later batches. The
-        // standby must get the removal only once: if the session returned to this node, a second removal would delete its new
-        // copy.
+        // If the session has left the journal, return without clearing `is_touched`. That keeps the session out of later batches,
+        // so the standby gets its removal only once. The session may return to this node, and a second removal would delete the
+        // standby's new copy.
         let mut state = Some(kept.state.locked()).filter(|state| !state.is_over)?;
         kept.is_touched.store(false, Ordering::SeqCst);
         let is_header_sent = std::mem::replace(&mut state.is_header_sent, true);
         let header = (is_whole || !is_header_sent).then(|| state.header.clone());
-        // Read `handled` first, then the outgoing `backlog`. A client's stanza counts as handled only after its answer is queued,
-        // so in this order `backlog` lacks no answer to a handled stanza.
+        // Read `handled` before `backlog`. A client's stanza counts as handled only after its answer is queued. With this order,
+        // `backlog` covers the answers to all stanzas in `handled`.
         let handled = kept.acks.snapshot();
         let mut backlog = self.outbound().with(|backlog| backlog.excerpt(is_whole));
         if planted::is(Bug::HeldUnkept) {
@@ -142,11 +142,11 @@ impl SessionHandle {
         Some((SessionUpdate { header, handled, backlog, questions: self.questions().news(is_whole) }, mark))
     }
 
-    /// Makes the session snapshot for another node, after waiting up to `settling_max` for answers in flight. The current
-    /// connection stops writing, so that its client gets no stanza that the snapshot lacks.
+    /// Makes a session snapshot for another node. First stops writing to the current connection, so that the snapshot covers all
+    /// stanzas sent. Then waits up to `settling_max` for the answers to pending requests.
     ///
-    /// `has` is the number of stanzas that the resuming client has received. Returns `None` if that number is too high, or if the
-    /// stanzas after it are already discarded. Also returns `None` if the session has ended or is not in the journal.
+    /// `has` is the resuming client's count of received stanzas. Returns `None` if the count is too high, or so low that needed
+    /// stanzas are already discarded. Also returns `None` if the session has ended or is not in the journal.
     pub(crate) async fn give(&self, has: Option<u32>, settling_max: Duration) -> Option<SessionSnapshot> {
         let kept = self.kept.get()?;
         if has.is_some_and(|has| !self.outbound().with(|backlog| backlog.fits(has))) {
@@ -164,8 +164,8 @@ impl SessionHandle {
 }
 
 impl Mark {
-    /// Call when the standby has confirmed the journal batch. Releases the withheld stanzas first, so that the client gets the
-    /// answer to a request before the `<a/>` for that request.
+    /// Lets the connection send what the standby has just confirmed. Stanzas are released before the acknowledgement, so the
+    /// answer to a request reaches the client before the request's `<a/>`.
     pub fn confirm(self) {
         self.handle.outbound().with(|backlog| backlog.release(self.stanzas));
         self.handle.kept.get().inspect(|kept| kept.acks.confirm(self.handled));

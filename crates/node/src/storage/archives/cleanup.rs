@@ -13,8 +13,8 @@ use tracing::info;
 
 use super::files::Files;
 
-/// An eviction shrinks the archives to `limit / SLACK_PARTS` bytes below their size limit, so that the next message does not
-/// trigger another eviction.
+/// An eviction frees an extra `1 / SLACK_PARTS` of the archives' size limit. Otherwise the next message would trigger another
+/// eviction.
 const SLACK_PARTS: u64 = 10;
 
 /// If nothing could be evicted, the next attempt waits until the archives have grown by this many bytes.
@@ -26,15 +26,15 @@ const RECORD_BYTES: u64 = 84;
 /// Queued cleanup work.
 pub(super) enum Pending {
     Wipe(OwnerWipe),
-    /// Syncs the archive for a checkpoint. The shard's queued `Wipe`s must finish first. A restart does not replay the entries
-    /// before a checkpoint, so it would lose an unfinished wipe.
+    /// Syncs the archive for a checkpoint, after the shard's queued `Wipe`s have finished. A restart replays only the entries
+    /// after the checkpoint, so it would not complete an earlier wipe.
     Sync(Box<dyn FnOnce() + Send>),
 }
 
 #[derive(Default)]
 pub(super) struct Freeing {
-    /// The queued work, with its shard. The size of the Raft log bounds this queue, because a shard's checkpoint waits until that
-    /// shard's queued work is done.
+    /// The queued jobs, each with its shard. The queue cannot outgrow the Raft log: purging the log needs a checkpoint, and a
+    /// checkpoint waits for its shard's jobs.
     pub pending: VecDeque<(u16, Pending)>,
     /// The size of each shard's archive: the bytes last measured on disk, plus the bytes appended since.
     bytes: BTreeMap<u16, u64>,
@@ -95,8 +95,8 @@ impl Files {
         then();
     }
 
-    /// Deletes the files that are older than `archive_days`. `now` is capped at the time of the newest message, so that a clock
-    /// that runs ahead deletes nothing early.
+    /// Deletes the files that are older than `archive_days`. The clock may run ahead, which would delete files too early. So
+    /// `now` is capped at the time of the newest message.
     pub fn expire(&mut self, archive_days: u32, now: Timestamp) {
         let newest = self.shards.values().filter_map(Archive::newest_ms).max().unwrap_or(0);
         let service = Service { archive_days, ..Service::default() };

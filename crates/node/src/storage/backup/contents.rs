@@ -108,7 +108,7 @@ impl Contents {
         self.bytes += (key.len() + value.len()) as u64;
     }
 
-    /// The shards of the cluster whose states are not in the backup.
+    /// Lists the shards that are missing from the backup.
     pub fn missing(&self, head: &BackupHeader) -> Vec<u16> {
         (0..head.shards).filter(|shard| !self.groups.contains(&GroupId(u32::from(*shard) + 1))).collect()
     }

@@ -47,7 +47,7 @@ const FORMAT_WITHOUT_ARCHIVES: u32 = 1;
 /// The length of the SHA-256 checksum that ends each part of the backup file.
 const DIGEST_BYTES: usize = 32;
 
-/// The size limit of one checksummed part of the file. It leaves room to add a 16 MiB value to a part that is nearly full.
+/// The size limit of one checksummed part of the file. It is high enough that a nearly full part can still take a 16 MiB value.
 const PART_BYTES_MAX: usize = 32 * 1024 * 1024;
 
 /// Why a backup cannot be read. The messages have no subject, because the caller puts the file name before them.
@@ -69,7 +69,7 @@ pub enum BackupError {
     },
     #[error("is truncated: it ends in {place}. Check that it was copied completely")]
     Cut {
-        /// The name of the Raft group in whose data the file ends prematurely.
+        /// The name of the Raft group that was being read when the file ended.
         place: String,
     },
     #[error("is incomplete: {0}")]

@@ -9,16 +9,16 @@ use crate::membership::raft_dir;
 
 const MIB: u64 = 1024 * 1024;
 
-/// The default disk reserve is the disk's size divided by this. The cluster status and the monitoring alerts warn before it is
-/// reached, at 15 % free space.
+/// The default disk reserve is `1 / DISK_PARTS` of the disk. The cluster status and the monitoring alerts warn earlier, at 15 %
+/// free space.
 const DISK_PARTS: u64 = 10;
 
 /// The lower bound of the default reserve. After the disk alarm is raised, the node still needs space for the requests in flight,
 /// the log, checkpoints and a snapshot.
 const DERIVED_MIN: u64 = 64 * MIB;
 
-/// The upper bound of the default disk reserve. Even a fast disk cannot fill this much space quickly, because the Raft log
-/// throttles its writes once less than the reserve is free.
+/// The upper bound of the default disk reserve. This is enough even for a fast disk: the Raft log throttles its writes when the
+/// free space falls below the reserve.
 const DERIVED_MAX: u64 = 1024 * MIB;
 
 /// On a tiny disk, the default reserve is at most the disk's size divided by this.

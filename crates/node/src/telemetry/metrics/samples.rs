@@ -40,7 +40,8 @@ type Sampler<T> = Box<dyn Fn() -> T + Send + Sync>;
 /// A gauge's help text, its unit, and the function that samples it.
 struct SampledGauge(&'static str, Option<Unit>, Sampler<Option<u64>>);
 
-/// A per-shard metric: its name after `conclave_shard_`, its help text, and the function that reads its value, if any.
+/// A per-shard metric: its name without the prefix `conclave_shard_`, its help text, and its getter. The getter returns `None` if
+/// the shard has no value for the metric.
 type Row = (&'static str, &'static str, fn(&ShardFigures) -> Option<u64>);
 
 const ROWS: [Row; 7] = [

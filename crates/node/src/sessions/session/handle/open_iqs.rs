@@ -1,5 +1,7 @@
-//! Tracks a session's unanswered IQs to other users, so that the session accepts the answers even when its queue is over half
-//! full. A refused answer would be lost: it cannot bounce, and its sender does not retry.
+//! Tracks a session's unanswered IQs to other users.
+//!
+//! A queue that is over half full refuses stanzas from other users, but must accept the answers to these IQs. A refused answer
+//! would be lost: it cannot bounce, and its sender does not retry.
 
 use std::collections::VecDeque;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -14,7 +16,8 @@ const AWAITED_MAX: usize = 256;
 #[derive(Debug, Default)]
 pub(crate) struct Awaited(VecDeque<(u64, Answer)>);
 
-/// Says whether an incoming IQ reply is the client's first reply to that IQ, or follows a timeout error.
+/// Whether an incoming IQ reply is the first that the client gets for that IQ. It is the second if the client already got a
+/// timeout error.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Answer {
     First,
