@@ -11,8 +11,8 @@ mod processes;
 
 use std::sync::RwLock;
 
-/// The tests of `chaos` are judged by recovery times, so each takes the write lock. The tests of `faults` come next in the
-/// harness's order and take the read lock, which keeps the other threads of a small machine idle meanwhile.
+/// Chaos runs are judged by recovery times, and one unoptimised cluster can need more than a core. So the tests that make such runs
+/// take the write lock. The tests next to them in the harness's order take the read lock, which keeps a small machine free.
 static MACHINE: RwLock<()> = RwLock::new(());
 
 /// The program under test.

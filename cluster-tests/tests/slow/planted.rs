@@ -15,11 +15,14 @@ use conclave_node::planted;
 use conclave_testkit::in_own_process;
 use conclave_xmpp::{FullJid, Session, Timestamp};
 
+use crate::MACHINE;
+
 macro_rules! bugs {
     ($($test:ident: $name:literal)*) => {
         $(
             #[test]
             fn $test() {
+                let _turn = MACHINE.read();
                 in_own_process(|| found($name));
             }
         )*
@@ -104,6 +107,7 @@ fn repeats_forgotten() {
 const RUNS: u64 = 3;
 
 fn found_by_runs(name: &str) {
+    let _turn = MACHINE.write();
     let known = Planted::named(name).expect("it is in the table");
     for proof in known.proofs {
         if let Proof::Run { traffic, faults, seed: first, promises, complaint } = proof {
@@ -117,13 +121,8 @@ fn found_by_runs(name: &str) {
                 let complains = complaint.is_some_and(|words| findings.contains(words));
                 complains || promises.iter().all(|promise| broken.contains(*promise))
             };
-            // Runs mostly wait, so the one without the bug is made meanwhile.
-            let (seed, whole) = std::thread::scope(|scope| {
-                let whole = scope.spawn(|| run(*first, &[]));
-                ((*first..first + RUNS).find(finds), whole.join().expect("the run is made"))
-            });
-            let seed = seed.unwrap_or_else(|| panic!("no run finds {promises:?} broken"));
-            let whole = if seed == *first { whole } else { run(seed, &[]) };
+            let seed = (*first..first + RUNS).find(finds).unwrap_or_else(|| panic!("no run finds {promises:?} broken"));
+            let whole = run(seed, &[]);
             assert!(whole.passes && whole.broken.is_empty(), "without the bug: {whole:?}");
         }
     }
