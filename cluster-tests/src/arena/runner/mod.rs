@@ -65,8 +65,9 @@ const HEALED_MAX: Duration = Duration::from_secs(90);
 const PROVED_MAX: Duration = Duration::from_secs(60);
 
 /// The cluster must go on working for at least this time. The last fault may have cut off an occupant that does not come back.
-/// The others must be shown within 5 s after the grace that this occupant has gone.
-const PROVING_MIN: Duration = Duration::from_secs(10);
+/// The others must be shown within 5 s after the grace that this occupant has gone. The judge counts that time from
+/// the first proof that the last home serves, and on a slow machine the proof comes some seconds late.
+const PROVING_MIN: Duration = Duration::from_secs(14);
 
 /// No client waits longer than this for an answer.
 const QUIET_MAX: Duration = Duration::from_secs(40);
