@@ -219,9 +219,8 @@ pub(crate) fn within_a_week(text: &str) -> Result<u64, String> {
         .ok_or_else(|| "expected a duration of at most a week, such as 90s, 10m or 2h".to_owned())
 }
 
-/// Parses a positive duration into seconds. Despite its name, this function accepts more than a year; the room enforces that
-/// limit.
-pub(crate) fn within_a_year(text: &str) -> Result<u32, String> {
+/// Parses a positive duration into seconds. The room enforces the upper limit.
+pub(crate) fn positive_seconds(text: &str) -> Result<u32, String> {
     let seconds = time_in_seconds(text).and_then(|seconds| u32::try_from(seconds).ok());
     seconds.filter(|seconds| *seconds > 0).ok_or_else(|| "expected a duration such as 30m, 2h or 7d".to_owned())
 }

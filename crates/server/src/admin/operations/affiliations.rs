@@ -11,7 +11,7 @@ use super::unix_seconds;
 use crate::admin::pages::page;
 use crate::admin::rooms::{AffiliationLine, ModerationLine, Rooms};
 use crate::admin::{AdminRequest, AdminResponse, AdminResult};
-use crate::cli::args::within_a_year;
+use crate::cli::args::positive_seconds;
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{Address, Affiliation, After, ReasonText, RoomName, Seconds};
 
@@ -56,7 +56,7 @@ pub struct RoomAffiliate {
     #[schemars(with = "Option<ReasonText>")]
     pub reason: Option<String>,
     /// Let a ban expire after this duration, such as 30m, 2h or 7d
-    #[arg(long = "for", value_name = "TIME", value_parser = within_a_year)]
+    #[arg(long = "for", value_name = "TIME", value_parser = positive_seconds)]
     // Older nodes refuse a request that has this field.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<Seconds>", description = "The number of seconds after which a ban expires")]

@@ -12,7 +12,7 @@ use super::unix_seconds;
 use crate::admin::pages::page;
 use crate::admin::rooms::{OccupantLine, Rooms};
 use crate::admin::{AdminRequest, AdminResponse, AdminResult};
-use crate::cli::args::within_a_year;
+use crate::cli::args::positive_seconds;
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{After, Nick, ReasonText, Role, RoomName, Seconds};
 
@@ -60,7 +60,7 @@ pub struct RoomRole {
     #[schemars(with = "Option<ReasonText>")]
     pub reason: Option<String>,
     /// Give a visitor voice again after this duration, such as 30m, 2h or 7d; rejoining does not restore it earlier
-    #[arg(long = "for", value_name = "TIME", value_parser = within_a_year)]
+    #[arg(long = "for", value_name = "TIME", value_parser = positive_seconds)]
     #[schemars(with = "Option<Seconds>", extend("example" = 600))]
     #[schemars(description = "The number of seconds after which a visitor regains voice")]
     pub seconds: Option<u32>,
