@@ -261,7 +261,7 @@ fn replace<T: PartialEq>(known: &watch::Sender<T>, value: T) {
 /// A value that is known with a delay.
 pub struct Lag<T> {
     lag: Duration,
-    /// The oldest is what is known. Each value has the time at which it became true.
+    /// Each value with the time at which it was set. Readers see the oldest one.
     values: VecDeque<(Instant, T)>,
 }
 

@@ -78,7 +78,7 @@ pub struct Meta {
     pub(crate) last_backup: u64,
 }
 
-/// The cluster's CA, which signs the certificates of nodes. Whoever has its key can impersonate any node.
+/// The cluster's CA, which signs the certificates of nodes. A holder of its key can impersonate any node.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Authority {
     /// The CA certificate, in PEM.

@@ -151,7 +151,7 @@ impl JournalWriter {
         }
     }
 
-    /// Returns each shard and its edge's log position, unless the standby already has that position. `told` is what it has.
+    /// Returns the edges' log positions, by shard, that differ from the positions last sent to the standby (`told`).
     fn moved_positions(&self, told: &BTreeMap<u16, u64>) -> impl Iterator<Item = (u16, u64)> {
         let positions = (0..).zip(&self.positions).map(|(shard, position)| (shard, position.load(Ordering::Relaxed)));
         positions.filter(|(shard, position)| told.get(shard).copied().unwrap_or(0) != *position)

@@ -92,7 +92,7 @@ fn catch_up(arguments: &[&str], snapshot: bool) {
     cluster.patience = patience;
     println!("{BEHIND} entries in {:?}", start.elapsed());
     if snapshot {
-        // Whoever leads when the follower is back. It purges after a checkpoint, which comes when it comes.
+        // Any node may be the leader when the follower returns, so wait until each has purged its log.
         for id in cluster.answering() {
             until(CATCH_UP_LIMIT, "the log is purged", || cluster.status_number(id, 1, "purged") >= Some(BEHIND / 2));
         }

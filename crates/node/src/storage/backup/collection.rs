@@ -34,7 +34,7 @@ pub async fn collect<W: Write + Send + 'static>(raft: &RaftNode, archives: &Arch
             }
             Err(why) => {
                 let told = why.clone();
-                // Append the error to the backup, for whoever reads it. Ignore a failed write: a closed output has no reader.
+                // Append the error to the backup, so that a restore reports it. Ignore a failed write: the caller gets the error.
                 let _ = blocking(move || writer.fail(told)).await;
                 return Err(why);
             }
