@@ -77,6 +77,11 @@ impl Sends {
         self.give_up(|sent| sent.at.elapsed() > limit)
     }
 
+    /// Extends the deadlines by the time since the connection broke, because no answer could arrive meanwhile.
+    pub fn skip_outage(&mut self, since: Instant) {
+        self.0.values_mut().for_each(|sent| sent.at += sent.at.max(since).elapsed());
+    }
+
     /// Gives up all sends, because the connection is gone.
     pub fn abandoned(&mut self) -> Vec<Settled> {
         self.give_up(|_| true)
@@ -245,6 +250,18 @@ mod tests {
         assert_eq!(events(&mut sends, &reflection("")), []);
         let resent = reflection("<delay xmlns='urn:xmpp:delay' from='localhost'/>");
         assert_eq!(events(&mut of(&[("s1", say())]), &resent), [Event::said("s1", "7")]);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_connected_time_counts_towards_the_timeout() {
+        let (mut sends, limit) = (of(&[("s1", say())]), Duration::from_secs(30));
+        tokio::time::advance(limit / 2).await;
+        let broke = Instant::now();
+        tokio::time::advance(limit).await;
+        sends.skip_outage(broke);
+        assert_eq!(sends.expired(limit), []);
+        tokio::time::advance(limit * 2 / 3).await;
+        assert_eq!(sends.expired(limit).len(), 1);
     }
 
     #[test]

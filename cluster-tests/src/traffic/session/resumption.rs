@@ -40,6 +40,7 @@ impl Session<'_> {
         let outcome = self.ask_around(doors, first, Instant::now() + RESUMING_MAX).await;
         self.note_resumption(since, from, outcome);
         if outcome == ResumeOutcome::Done {
+            self.sends.skip_outage(since);
             (self.broken, self.alive) = (None, Alive::Heard(Instant::now()));
         }
         outcome == ResumeOutcome::Done
