@@ -29,6 +29,7 @@ fn only_what_adds_data_has_to_wait() {
         ("bob", element("<message type='chat' to='r@c/Ann'><body>psst</body></message>"), true),
         ("bob", element("<presence to='r@c/Bob'><show>away</show></presence>"), false),
         ("ann", element(invite), true),
+        ("ann", element("<iq type='set' id='t' to='r@c'><request xmlns='urn:xmpp:muc-token-invite:0'/></iq>"), true),
         ("ann", ping(), false),
         ("ann", element("<iq type='set' id='m' to='r@c'><query xmlns='urn:xmpp:mam:2'/></iq>"), false),
         ("ann", admin("<item nick='Bob' role='none'/>"), false),
@@ -45,7 +46,7 @@ fn only_what_adds_data_has_to_wait() {
     bench.put("ann", RequestKind::User(Jid::parse("bob@h").unwrap(), direct));
     let [Direct::Stanza { bytes, .. }] = &bench.last_frame.direct[..] else { panic!("{:?}", bench.last_frame) };
     assert!(String::from_utf8_lossy(bytes).contains("disk is full"));
-    assert_eq!(bench.replica.take_refused().disk, 6);
+    assert_eq!(bench.replica.take_refused().disk, 7);
 }
 
 #[test]
