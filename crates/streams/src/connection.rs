@@ -15,7 +15,7 @@ use std::collections::VecDeque;
 use std::future::pending;
 use std::io;
 use std::ops::ControlFlow;
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -30,7 +30,7 @@ use conclave_xmpp::{BareJid, Stanza};
 use futures_util::FutureExt;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{Instant, Sleep, sleep_until, timeout};
 use tokio_rustls::server::TlsStream;
 use tokio_util::either::Either;
 use tracing::debug;
@@ -145,8 +145,10 @@ enum Woken {
 
 impl Connection {
     async fn serve_stream(&mut self) -> io::Result<Done> {
+        // The timer outlives the iterations. Starting and cancelling one for each delivery would lock the runtime's timers twice.
+        let mut silence_timer = pin!(sleep_until(self.deadline));
         loop {
-            match self.woken().await? {
+            match self.woken(silence_timer.as_mut()).await? {
                 Woken::Read(0) => {
                     self.farewell = SessionEnd::Lost;
                     return Ok(Done::Closed);
@@ -209,7 +211,7 @@ impl Connection {
     }
 
     /// Waits for the next event. The connection does not read from a client that is over its rate limit.
-    async fn woken(&mut self) -> io::Result<Woken> {
+    async fn woken(&mut self, mut silence_timer: Pin<&mut Sleep>) -> io::Result<Woken> {
         let is_held = !self.actions.is_empty();
         // Call `paced_until()` before `is_held()`, because the rate limit's pause may end between the two calls. In the other
         // order, a stanza could stay held back with no timer to wake the connection.
@@ -229,10 +231,12 @@ impl Connection {
         };
         let silent = self.session.as_ref().map(|_| self.silence.next(self.terms.blank_after, self.terms.pings));
         let silence = async {
-            match silent {
-                Some((until, measure)) => sleep_until(until).map(|()| measure).await,
-                None => pending().await,
+            let Some((until, measure)) = silent else { return pending().await };
+            if silence_timer.deadline() != until {
+                silence_timer.as_mut().reset(until);
             }
+            silence_timer.await;
+            measure
         };
         let pause = self.meter.pause().filter(|_| !is_held);
         let outflow = self.session.as_ref().map(|session| (&session.outflow, session.handle().outbound()));
