@@ -148,7 +148,8 @@ impl Replica {
     /// The earliest timestamp that the next entry can have. A home advances it at every tick, so it can be later than the newest
     /// entry's timestamp.
     pub fn time(&self) -> Timestamp {
-        self.home.as_ref().map_or(self.shard.time, Home::time)
+        // A home that was activated before the log was replayed can lag behind the shard.
+        self.home.as_ref().map_or(self.shard.time, |home| home.time().max(self.shard.time))
     }
 
     /// Whether the shard's time may be set back to the wall-clock time `now`. The shard's time must be ahead of `now`, and the
