@@ -112,6 +112,8 @@ pub struct Service {
     pub history_max: u32,
     /// Days for which archives keep messages; 0 means for ever.
     pub archive_days: u32,
+    /// The periods that do not count towards the age of a message.
+    pub clock_gaps: crate::ClockGaps,
     /// The maximum size of a groupchat stanza in bytes.
     pub groupchat_bytes_max: usize,
     /// The messages per second that a room accepts; 0 means no limit.
@@ -144,6 +146,7 @@ impl Default for Service {
             occupants_max: u32::MAX,
             history_max: u32::MAX,
             archive_days: 0,
+            clock_gaps: Default::default(),
             groupchat_bytes_max: usize::MAX,
             room_messages_per_second: 0,
             budgets: Budgets::default(),

@@ -1,4 +1,4 @@
-//! Wall clocks that are a year off.
+//! Wall clocks that are wrong.
 
 use std::time::Duration;
 
@@ -12,7 +12,8 @@ use conclave_xmpp::Timestamp;
 
 use super::PROGRAM;
 
-const YEAR_MS: i64 = 365 * 86_400_000;
+const DAY_MS: i64 = 86_400_000;
+const YEAR_MS: i64 = 365 * DAY_MS;
 const BACK_MAX: Duration = Duration::from_secs(60);
 
 fn jid(room: &str) -> String {
@@ -26,6 +27,14 @@ fn await_alarms(arena: &Arena, node: u32, names: &[&str]) -> String {
         let figures = status.nodes.iter().find(|line| line.node == node)?.figures.as_ref()?;
         figures.alarms.keys().eq(names).then(|| status.reasons.join("; "))
     })
+}
+
+/// Waits until node 1 has saved a time that is about `ahead_ms` ahead.
+fn await_saved(arena: &Arena, ahead_ms: i64) {
+    awaited("the new time in the data directory", || {
+        let saved = Timestamp::parse(std::fs::read_to_string(arena.node_dir(1).join(TIME_FILE)).ok()?.lines().next()?)?;
+        (saved.0.abs_diff(wall_clock().0 + ahead_ms as u64) < 3_600_000).then_some(())
+    });
 }
 
 /// A client in a new persistent room, whose first message is in the archive.
@@ -88,8 +97,35 @@ async fn a_lone_node_follows_no_jump_and_a_command_takes_the_time_back() {
     arena.set_clock(1, 0, 0).unwrap();
     await_alarms(&arena, 1, &["clock_wrong"]);
     repair(&["--accept-clocks"]).unwrap();
+    await_saved(&arena, 0);
+    arena.kill(1).unwrap();
+    arena.restart(1, BACK_MAX).unwrap();
+    await_alarms(&arena, 1, &["time_ahead"]);
     assert!(repair(&[]).unwrap().contains(" back to "));
     await_alarms(&arena, 1, &[]);
+    let mut client = ClusterClient::must_open(&arena.doors().of(1).unwrap(), "user2", "last").await;
+    client.enter(&room, "Cid").await;
     client.say_and_hear(&room, "right").await;
     assert!(days_off(&arena, &room).await.ends_with(&[365, 0]));
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_step_that_a_lone_node_follows_expires_nothing_until_the_operator_confirms_it() {
+    let arena = Arena::start(Ground::new(PROGRAM, 1)).unwrap();
+    arena.tell(1, &["settings", "set", "archive_days", "1"]).unwrap();
+    let (_first, room) = room_at(&arena, 1).await;
+    for ahead_ms in [DAY_MS * 3 / 4, DAY_MS * 3 / 2] {
+        arena.set_clock(1, ahead_ms, 0).unwrap();
+        await_saved(&arena, ahead_ms);
+    }
+    assert_eq!(days_off(&arena, &room).await, [0], "hidden by two steps");
+    arena.kill(1).unwrap();
+    arena.set_clock(1, 6 * DAY_MS, 0).unwrap();
+    arena.restart(1, BACK_MAX).unwrap();
+    let mut client = ClusterClient::must_open(&arena.doors().of(1).unwrap(), "user2", "later").await;
+    client.enter(&room, "Bob").await;
+    client.say_and_hear(&room, "ahead").await;
+    assert_eq!(days_off(&arena, &room).await, [0, 6], "hidden by a step across a restart");
+    assert!(arena.tell(1, &["cluster", "repair-time", "--accept-clocks"]).unwrap().contains("accepted"));
+    assert_eq!(days_off(&arena, &room).await, [6]);
 }

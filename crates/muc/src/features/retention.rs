@@ -54,25 +54,20 @@ pub(crate) const KEEP: ConfigField = ConfigField {
     },
 };
 
-fn days_before(now: Timestamp, days: u32) -> Option<Timestamp> {
-    (days > 0).then(|| now.minus(u64::from(days) * DAY_MS))
-}
-
-/// The archive retention limits in the room's own configuration.
-fn of_room(config: &RoomConfig, now: Timestamp) -> Retention {
-    let messages_max = (config.archive_messages > 0).then_some(u64::from(config.archive_messages));
-    Retention { since: days_before(now, config.archive_days), messages_max }
-}
-
 /// The effective archive retention limits: the stricter of the room's and the service's.
 pub(crate) fn in_force(config: &RoomConfig, context: &Context) -> Retention {
-    let own = of_room(config, context.now);
-    Retention { since: own.since.max(context.service.archives_since(context.now)), ..own }
+    let (service, now) = (&context.service, context.now);
+    let messages_max = (config.archive_messages > 0).then_some(u64::from(config.archive_messages));
+    Retention { since: service.days_before(now, config.archive_days).max(service.archives_since(now)), messages_max }
 }
 
 impl Service {
     /// The cutoff for archives: older messages have expired. `None` if messages never expire.
     pub fn archives_since(&self, now: Timestamp) -> Option<Timestamp> {
-        days_before(now, self.archive_days)
+        self.days_before(now, self.archive_days)
+    }
+
+    fn days_before(&self, now: Timestamp, days: u32) -> Option<Timestamp> {
+        (days > 0).then(|| self.clock_gaps.before(now, u64::from(days) * DAY_MS))
     }
 }

@@ -272,6 +272,9 @@ fn a_room_is_idle_if_nobody_has_used_it_for_so_long() {
     let early = stage.serve(&destroy_if_idle(30));
     assert!(early.contains("<conflict/>") && !stage.room.is_absent(), "{early}");
     stage.now = days(71);
+    stage.service.clock_gaps.add(days(69)..days(71));
+    assert!(stage.serve(&destroy_if_idle(30)).contains("<conflict/>"), "after a jump of the clock");
+    stage.service.clock_gaps.confirm_until(days(71));
     stage.serve(&destroy_if_idle(30));
     assert!(stage.room.is_absent());
 }

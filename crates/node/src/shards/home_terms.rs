@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use conclave_cluster::home::HomeSettings;
 use conclave_cluster::meta::{Meta, ServiceSettings};
-use conclave_muc::{Budgets, Service};
+use conclave_muc::{Budgets, ClockGaps, Service};
 use tokio::sync::watch;
 use tracing::{info, warn};
 
@@ -19,24 +19,27 @@ pub struct HomeTerms {
     pub rooms_max: usize,
 }
 
-/// Returns a receiver that is updated whenever the service settings in meta change. `secret` is the key for occupant ids.
-pub fn follow(settings: &Settings, secret: [u8; 32], mut meta: watch::Receiver<Arc<Meta>>) -> watch::Receiver<HomeTerms> {
+/// Returns a receiver that follows the service settings in meta, and the `gaps`. `secret` is the key for occupant ids.
+pub fn follow(
+    settings: &Settings,
+    secret: [u8; 32],
+    mut meta: watch::Receiver<Arc<Meta>>,
+    mut gaps: watch::Receiver<ClockGaps>,
+) -> watch::Receiver<HomeTerms> {
     let own = settings.of_the_service();
-    let mut last = {
-        let meta = meta.borrow_and_update();
-        say_what_is_overruled(settings, &meta);
-        (meta.service().clone(), meta.feature_level())
-    };
-    let (terms, followed) = watch::channel(HomeTerms::read(&last.0, last.1, &own, secret));
+    say_what_is_overruled(settings, &meta.borrow());
+    let mut last = Inputs::of(&meta.borrow_and_update(), &gaps.borrow_and_update());
+    let (terms, followed) = watch::channel(HomeTerms::read(&last, &own, secret));
     vital::spawn("the task that watches the service settings", async move {
-        while meta.changed().await.is_ok() {
-            let now = {
-                let meta = meta.borrow_and_update();
-                (meta.service().clone(), meta.feature_level())
-            };
+        loop {
+            tokio::select! {
+                changed = meta.changed() => if changed.is_err() { break },
+                Ok(()) = gaps.changed() => {}
+            }
+            let now = Inputs::of(&meta.borrow_and_update(), &gaps.borrow_and_update());
             if now != last {
-                say_what_changed(&last.0, &now.0);
-                terms.send_replace(HomeTerms::read(&now.0, now.1, &own, secret));
+                say_what_changed(&last.service, &now.service);
+                terms.send_replace(HomeTerms::read(&now, &own, secret));
                 last = now;
             }
         }
@@ -44,9 +47,24 @@ pub fn follow(settings: &Settings, secret: [u8; 32], mut meta: watch::Receiver<A
     followed
 }
 
+/// The inputs of `HomeTerms` that change while the node runs.
+#[derive(PartialEq)]
+struct Inputs {
+    service: ServiceSettings,
+    feature_level: u32,
+    gaps: ClockGaps,
+}
+
+impl Inputs {
+    fn of(meta: &Meta, gaps: &ClockGaps) -> Inputs {
+        Inputs { service: meta.service().clone(), feature_level: meta.feature_level(), gaps: gaps.clone() }
+    }
+}
+
 impl HomeTerms {
-    fn read(service: &ServiceSettings, feature_level: u32, own: &ServiceSettings, secret: [u8; 32]) -> HomeTerms {
-        let (terms, complaints) = ServiceTerms::read(service, own);
+    fn read(inputs: &Inputs, own: &ServiceSettings, secret: [u8; 32]) -> HomeTerms {
+        let feature_level = inputs.feature_level;
+        let (terms, complaints) = ServiceTerms::read(&inputs.service, own);
         for complaint in complaints {
             warn!(
                 "cannot parse a service setting; using this node's own value instead: {complaint}. Check whether this node runs \
@@ -63,6 +81,7 @@ impl HomeTerms {
             occupants_max: limits.occupants_per_room_max,
             history_max: limits.history_max,
             archive_days: limits.archive_days,
+            clock_gaps: inputs.gaps.clone(),
             groupchat_bytes_max: limits.groupchat_bytes_max,
             room_messages_per_second: limits.room_messages_per_second,
             budgets: Budgets {

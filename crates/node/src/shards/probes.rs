@@ -8,6 +8,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use conclave_muc::ClockGaps;
 use conclave_raft::NodeId;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
@@ -79,6 +80,11 @@ impl Probes {
         let _ = self.0.compared.subscribe().wait_for(|compared| *compared).await;
     }
 
+    /// The forward steps of this node's clock that neither a peer nor the operator has confirmed.
+    pub fn clock_gaps(&self) -> watch::Receiver<ClockGaps> {
+        self.0.time.gaps.subscribe()
+    }
+
     /// Whether the disk is full on this node, or on a peer for which `has_replica` is true.
     pub fn is_disk_full(&self, has_replica: impl Fn(u32) -> bool) -> bool {
         self.0.alarms.is_raised(Alarm::DiskFull) || self.0.full.borrow().iter().copied().any(has_replica)
@@ -100,7 +106,7 @@ impl Probes {
                 }
             }
             self.judge(&reports, peers.len() + 1);
-            self.0.time.save_if_due().await;
+            self.0.time.save_if_due(peers.is_empty()).await;
             tokio::time::sleep_until(ticks::next(INTERVAL)).await;
         }
     }

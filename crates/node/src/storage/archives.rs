@@ -145,8 +145,8 @@ impl Archives {
     }
 
     /// Deletes the files older than `days` from every archive.
-    pub fn expire(&self, days: u32, now: Timestamp) {
-        self.run(move |files| files.expire(days, now));
+    pub fn expire(&self, days: u32, gaps: conclave_muc::ClockGaps, now: Timestamp) {
+        self.run(move |files| files.expire(days, gaps, now));
     }
 
     pub fn disk_bytes(&self) -> u64 {

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_cluster::meta::{Meta, ServiceSettings};
+use conclave_muc::ClockGaps;
 use conclave_raft::directory::Volume;
 use tokio::sync::watch;
 
@@ -43,7 +44,7 @@ pub fn is_low(free: u64, size: u64, reserve: u64) -> bool {
 }
 
 /// Monitors the free disk space while the node runs. If the disk is already full, raises `disk_full` before returning.
-pub fn watch(settings: &Settings, cluster: &Cluster, archives: &Archives, metrics: &Metrics) {
+pub fn watch(settings: &Settings, cluster: &Cluster, archives: &Archives, metrics: &Metrics, gaps: watch::Receiver<ClockGaps>) {
     let (dir, setting) = (settings.dir.clone(), settings.limits.disk_reserve_bytes);
     reserve::note_setting(&dir, setting);
     let watcher =
@@ -58,7 +59,7 @@ pub fn watch(settings: &Settings, cluster: &Cluster, archives: &Archives, metric
     metrics.register_bytes("disk_reserve", "Free bytes below which the alarm disk_full is raised", move || of_reserve.reserve());
     vital::spawn("the log compaction", watcher.clone().compact());
     vital::spawn("the disk watcher", watcher.run());
-    let limits = follow_limits(archives.clone(), cluster.meta(), settings.of_the_service(), metrics.alarms.clone());
+    let limits = follow_limits(archives.clone(), cluster.meta(), settings.of_the_service(), metrics.alarms.clone(), gaps);
     vital::spawn("the task that limits the archives", limits);
 }
 
@@ -115,7 +116,13 @@ impl Watcher {
 }
 
 /// Applies the settings `archive_bytes_max` and `archive_days` to the archives whenever they change in meta.
-async fn follow_limits(archives: Archives, mut meta: watch::Receiver<Arc<Meta>>, own: ServiceSettings, alarms: Alarms) {
+async fn follow_limits(
+    archives: Archives,
+    mut meta: watch::Receiver<Arc<Meta>>,
+    own: ServiceSettings,
+    alarms: Alarms,
+    gaps: watch::Receiver<ClockGaps>,
+) {
     let read = |service: &ServiceSettings| ServiceTerms::read(service, &own).0.limits;
     let mut service = meta.borrow_and_update().service().clone();
     archives.limit(read(&service).archive_bytes_max);
@@ -128,7 +135,7 @@ async fn follow_limits(archives: Archives, mut meta: watch::Receiver<Arc<Meta>>,
         archives.limit(limits.archive_bytes_max);
         let is_time_sure = !alarms.is_raised(Alarm::ClockWrong) && !alarms.is_raised(Alarm::TimeAhead);
         if limits.archive_days != before.archive_days && is_time_sure {
-            archives.expire(limits.archive_days, ticks::wall_clock());
+            archives.expire(limits.archive_days, gaps.borrow().clone(), ticks::wall_clock());
         }
         service = now;
     }

@@ -82,7 +82,7 @@ pub(super) async fn start(
     let waits = |why| health.waits(why);
     let cluster = Cluster::start_telling(cluster_settings, services, Box::new(on_replica), &waits).await?;
     archives.guard_removals(&cluster);
-    space::watch(settings, &cluster, &archives, &metrics);
+    space::watch(settings, &cluster, &archives, &metrics, probes.clock_gaps());
     standing.open(cluster.raft());
     vital::spawn("the probes of the other nodes", probes.clone().run(cluster.clone()));
     probes.compared().await;
@@ -92,7 +92,7 @@ pub(super) async fn start(
     let (cleared, deleted_accounts) = mpsc::channel(CLEARED_MAX);
     vital::spawn("the cleanup of deleted accounts", forget_deleted_accounts(cluster.clone(), deleted_accounts));
     let (letters, letters_sent) = mpsc::channel(LETTERS_MAX);
-    let terms = home_terms::follow(settings, accounts.secret("occupant ids"), cluster.meta());
+    let terms = home_terms::follow(settings, accounts.secret("occupant ids"), cluster.meta(), probes.clock_gaps());
     let shard_shared = shard_task::ShardContext {
         bounces: bounces.clone(),
         letters: letters.clone(),

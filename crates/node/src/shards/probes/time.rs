@@ -5,14 +5,16 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicI64, Ordering};
 
 use conclave_cluster::clocks::{self, Clocks};
+use conclave_muc::ClockGaps;
 use conclave_xmpp::Timestamp;
-use tracing::debug;
+use tokio::sync::watch;
+use tracing::{debug, warn};
 
 use crate::locks::Locked;
 use crate::ticks;
 
 /// The text file in the data directory in which the node regularly saves the current time. At startup, the node checks its system
-/// clock against that time. Without the file, it trusts the clock.
+/// clock against that time. Without the file, it trusts the clock. Each further line has the start and end of a clock gap.
 pub const FILE: &str = "time";
 
 /// How often the node saves its time to disk, in milliseconds. If the system clock looks wrong after a restart, the node
@@ -21,6 +23,7 @@ const SAVE_EVERY_MS: u64 = 60_000;
 
 pub(super) struct Time {
     clocks: Mutex<Clocks>,
+    pub gaps: watch::Sender<ClockGaps>,
     file: PathBuf,
     saved_ms: AtomicI64,
 }
@@ -28,11 +31,37 @@ pub(super) struct Time {
 impl Time {
     pub fn start(dir: &Path) -> Time {
         let file = dir.join(FILE);
-        let saved = std::fs::read_to_string(&file).ok().and_then(|text| Timestamp::parse(text.trim()));
-        let saved = saved.and_then(|time| i64::try_from(time.0).ok()).map(|time| time - ticks::monotonic_ms());
+        let text = std::fs::read_to_string(&file).unwrap_or_default();
+        let times: Vec<Timestamp> = text.split_whitespace().map_while(Timestamp::parse).collect();
+        if times.is_empty() && file.exists() {
+            warn!("cannot read a time from {}; trusting the system clock", file.display());
+        }
+        let mut gaps = ClockGaps::default();
+        times.get(1..).unwrap_or_default().chunks_exact(2).for_each(|gap| gaps.add(gap[0]..gap[1]));
+        let saved = times.first().and_then(|time| i64::try_from(time.0).ok()).map(|time| time - ticks::monotonic_ms());
         let clocks = Clocks::start(ticks::system_offset(), saved);
         ticks::choose_offset(clocks.used());
-        Time { clocks: Mutex::new(clocks), file, saved_ms: AtomicI64::new(0) }
+        let time = Time { clocks: Mutex::new(clocks), gaps: watch::Sender::new(gaps), file, saved_ms: AtomicI64::new(0) };
+        time.record_step(saved.unwrap_or(clocks.used()), clocks.used());
+        time
+    }
+
+    /// Records a change of the clock offset as a gap, if it is a forward jump. Returns whether it is one.
+    fn record_step(&self, from: i64, to: i64) -> bool {
+        let is_jump = to > from && !clocks::agree(from, to);
+        if is_jump {
+            self.gaps.send_modify(|gaps| gaps.add(date(from)..date(to)));
+        }
+        is_jump
+    }
+
+    /// Forgets the gaps up to `time`. Returns whether there were any.
+    fn confirm_until(&self, time: Timestamp) -> bool {
+        let had_gaps = self.gaps.send_if_modified(|gaps| gaps.confirm_until(time));
+        if had_gaps {
+            self.saved_ms.store(0, Ordering::Relaxed);
+        }
+        had_gaps
     }
 
     /// The time that this node reports to the others, in milliseconds since 1970.
@@ -51,8 +80,17 @@ impl Time {
     /// with the system clock.
     pub fn compare(&self, others: &[i64], members: usize) -> Option<String> {
         let (mut clocks, wall) = (self.clocks.locked(), ticks::system_offset());
+        let before = clocks.opinion();
         clocks.compare(wall, others, members);
-        ticks::choose_offset(clocks.used());
+        let is_confirmed = others.iter().any(|other| clocks::agree(clocks.used(), *other));
+        if is_confirmed {
+            // All replicas must expire the same messages, so a node with peers keeps no gap.
+            self.confirm_until(Timestamp(u64::MAX));
+        }
+        // The node follows an unconfirmed jump only at the next comparison. By then, all its shards know of the gap.
+        if is_confirmed || !self.record_step(before, clocks.opinion()) {
+            ticks::choose_offset(clocks.used());
+        }
         if clocks::agree(wall, clocks.used()) {
             let dispute =
                 "the system clock differs from another node's, and no majority decides. Synchronise the clocks of all nodes";
@@ -67,20 +105,23 @@ impl Time {
         Some(format!("the system clock is {off} {side}, so the node ignores it. {advice}"))
     }
 
-    /// Returns whether the system clock has jumped. If `accepts` is true, the node trusts the system clock from now on, despite
-    /// any jump.
-    pub fn review(&self, accepts: bool) -> bool {
+    /// Whether the node ignores its system clock because of a jump.
+    pub fn has_jumped(&self) -> bool {
+        self.clocks.locked().has_jumped()
+    }
+
+    /// Trusts the system clock from now on. Returns whether it had an unconfirmed jump or gap.
+    pub fn accept(&self) -> bool {
         let mut clocks = self.clocks.locked();
         let has_jumped = clocks.has_jumped();
-        if accepts {
-            clocks.accept(ticks::system_offset());
-        }
-        has_jumped
+        clocks.accept(ticks::system_offset());
+        self.confirm_until(date(clocks.opinion())) || has_jumped
     }
 
     /// Saves the current time to the file every `SAVE_EVERY_MS`. A failed write leaves an older time there. That is harmless: at
-    /// its next start, the node merely overestimates its downtime.
-    pub async fn save_if_due(&self) {
+    /// its next start, the node merely overestimates its downtime. A node that `is_alone` syncs the file, because nothing else
+    /// could check its clock after a power loss.
+    pub async fn save_if_due(&self, is_alone: bool) {
         let now = ticks::wall_clock();
         let now_ms = i64::try_from(now.0).unwrap_or(i64::MAX);
         if now_ms.abs_diff(self.saved_ms.load(Ordering::Relaxed)) < SAVE_EVERY_MS {
@@ -88,11 +129,23 @@ impl Time {
         }
         self.saved_ms.store(now_ms, Ordering::Relaxed);
         let (file, new) = (self.file.clone(), self.file.with_extension("new"));
-        let save = move || std::fs::write(&new, format!("{now}\n")).and_then(|()| std::fs::rename(&new, file));
+        let gaps: String = self.gaps.borrow().as_slice().iter().map(|gap| format!("{} {}\n", gap.start, gap.end)).collect();
+        let save = move || {
+            std::fs::write(&new, format!("{now}\n{gaps}"))?;
+            if is_alone {
+                std::fs::File::open(&new)?.sync_data()?;
+            }
+            std::fs::rename(&new, file)
+        };
         if let Ok(Err(cause)) = tokio::task::spawn_blocking(save).await {
             debug!("cannot save the time in {}: {cause}", self.file.display());
         }
     }
+}
+
+/// The current time of a clock with this offset.
+fn date(offset: i64) -> Timestamp {
+    Timestamp(u64::try_from(offset.saturating_add(ticks::monotonic_ms())).unwrap_or(0))
 }
 
 fn in_words(ms: u64) -> String {

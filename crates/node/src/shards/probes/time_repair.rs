@@ -29,7 +29,8 @@ impl Probes {
     }
 
     pub(super) fn repair(&self, RepairRequest { accept_clock }: RepairRequest) -> RepairReply {
-        let (has_jumped, ahead) = (self.0.time.review(accept_clock), self.shards_ahead());
+        let has_jumped = if accept_clock { self.0.time.accept() } else { self.0.time.has_jumped() };
+        let ahead = self.shards_ahead();
         // If the system clock has jumped, this node's time is only an estimate. Shards must not be rewound to an estimate.
         if !has_jumped && !accept_clock {
             ahead.iter().filter_map(|shard| self.0.replicas.get(*shard)).for_each(|inbox| drop(inbox.send(ToShard::RewindTime)));

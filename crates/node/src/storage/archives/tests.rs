@@ -188,9 +188,9 @@ fn the_wipe_of_an_ended_room_lets_other_jobs_pass_but_no_checkpoint() {
 async fn fewer_days_delete_files_at_once_but_a_clock_that_is_ahead_deletes_none() {
     let (_dir, archives) = start();
     archives.keep(7, &[kept(4, "a"), kept(5, "b"), kept(6, "c")]);
-    archives.expire(2, Timestamp(400 * DAY_MS));
+    archives.expire(2, Default::default(), Timestamp(400 * DAY_MS));
     assert_eq!(said(&archives).await.unwrap(), "abc");
-    archives.expire(1, Timestamp(6 * DAY_MS));
+    archives.expire(1, Default::default(), Timestamp(6 * DAY_MS));
     assert_eq!(said(&archives).await.unwrap(), "bc");
     assert_eq!(archives.ask(|files| files.reader(7)).await.unwrap().forgotten(), 4, "it is not fetched again");
 }

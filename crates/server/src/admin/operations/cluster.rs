@@ -57,8 +57,8 @@ impl RemoveNode {
 #[derive(Args, Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RepairTime {
-    /// Instead, make all nodes believe their system clocks, after a jump or a long downtime. Check the clocks first: a
-    /// time that is ahead expires archives and bans
+    /// Instead, make all nodes trust their system clocks, after a jump or a downtime. Check the clocks first: archived
+    /// messages expire by the accepted time
     #[arg(long)]
     pub accept_clocks: bool,
 }
