@@ -56,12 +56,12 @@ trials! {
     people_mixed
 }
 
-/// Plays a trial with each of its seeds, or only with the seed in `CONCLAVE_SEED`.
+/// Plays a trial with its first seeds, or only with the seed in `CONCLAVE_SEED`.
 fn play(name: &str) {
     let trial = Trial::named(name).expect("a trial has this name");
     let played = match std::env::var("CONCLAVE_SEED") {
         Ok(seed) => trial.run_seed(seed.parse().unwrap_or_else(|error| panic!("CONCLAVE_SEED is a number: {error}"))),
-        Err(_) => trial.run_seeds(0..trial.seeds).map(|_| ()),
+        Err(_) => trial.run_seeds(0..trial.quick_seeds()).map(|_| ()),
     };
     played.unwrap_or_else(|failure| panic!("{failure}"));
 }

@@ -8,6 +8,7 @@ mod kubelet;
 #[cfg(debug_assertions)]
 mod planted;
 mod processes;
+mod simulation;
 
 use std::sync::RwLock;
 

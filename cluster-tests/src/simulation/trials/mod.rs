@@ -19,7 +19,7 @@ use crate::traffic::{Profile, simulated};
 #[derive(Clone, Copy, Debug)]
 pub struct Trial {
     pub name: &'static str,
-    /// How many seeds a test plays. A longer run plays as many as it has time for.
+    /// How many seeds both tiers of tests play together. A longer run plays as many as it has time for.
     pub seeds: u64,
     play: fn(u64),
 }
@@ -81,6 +81,11 @@ fn people(profile: Profile, seed: u64) {
 }
 
 impl Trial {
+    /// How many of the seeds the quick tier plays. The slow tier plays the rest.
+    pub fn quick_seeds(&self) -> u64 {
+        self.seeds.div_ceil(5)
+    }
+
     pub fn named(name: &str) -> Option<&'static Trial> {
         TRIALS.iter().find(|trial| trial.name == name)
     }
