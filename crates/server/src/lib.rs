@@ -5,3 +5,7 @@ pub mod cli;
 pub mod dev;
 pub mod http;
 pub mod run;
+
+/// A busy node spends an eighth of its CPU time in glibc's allocator. This one is set in the library, so that tests use it too.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
