@@ -25,6 +25,8 @@ const BEFORE: u32 = 50;
 const MESSAGES: u32 = 200;
 /// A round that takes longer has failed.
 const ROUND_MAX: Duration = Duration::from_secs(30);
+/// A frozen node closes no connection, so a client leaves its first node after this much silence.
+const SILENCE_MAX: Duration = Duration::from_secs(2);
 /// The pause of a client that no node has let in.
 const AGAIN_AFTER: Duration = Duration::from_millis(10);
 
@@ -74,22 +76,25 @@ async fn one(clusters: &Clusters, ending: Ending, round: usize) -> Result<Durati
     tokio::try_join!(speaks, ends)?;
     let silences = try_join_all(listeners).await?.into_iter().collect::<Result<Vec<_>>>()?;
     reading.abort();
-    cluster.end().await?;
+    cluster.kill();
     Ok(silences.into_iter().max().unwrap_or_default())
 }
 
-/// Hears all messages, and goes on at `elsewhere` when the connection ends. Returns the longest time between two of them.
+/// Hears all messages, and goes on at `elsewhere` when the connection ends or stalls. Returns the longest pause.
 async fn hear(mut client: Connection, elsewhere: String, deadline: Instant) -> Result<Duration> {
-    let (mut next, mut last, mut longest, mut has_resumed) = (0, None, Duration::ZERO, false);
+    let (mut next, mut last, mut longest, mut has_resumed) = (0, None::<Instant>, Duration::ZERO, false);
     while next < MESSAGES {
-        match client.next(deadline).await {
+        let until = last.filter(|_| !has_resumed).map_or(deadline, |last| last + SILENCE_MAX);
+        match client.next(until).await {
             Ok(Some(stanza)) if stanza.child("body", ns::CLIENT).is_none() => {}
             Ok(Some(stanza)) if stanza.attribute("id").and_then(|id| id.parse().ok()) == Some(next) => {
-                longest = longest.max(last.replace(Instant::now()).map_or(Duration::ZERO, |last: Instant| last.elapsed()));
+                longest = longest.max(last.replace(Instant::now()).map_or(Duration::ZERO, |last| last.elapsed()));
                 next += 1;
             }
-            Ok(other) => return Err(format!("expected message {next}, but received {other:?}").into()),
-            Err(_) => match client.resume(&elsewhere, "password", deadline).await {
+            Ok(other) if other.is_some() || until == deadline => {
+                return Err(format!("expected message {next}, but received {other:?}").into());
+            }
+            Ok(_) | Err(_) => match client.resume(&elsewhere, "password", deadline).await {
                 Ok(resumed) => (client, has_resumed) = (resumed, true),
                 Err(error) if Instant::now() > deadline => return Err(error.into()),
                 Err(_) => sleep(AGAIN_AFTER).await,
