@@ -3,6 +3,9 @@
 //!
 //! All times here are *offsets*: milliseconds since 1970 minus the node's monotonic clock. A good wall clock has a constant offset.
 
+use std::ops::Range;
+
+use conclave_muc::ClockGaps;
 use conclave_xmpp::Timestamp;
 
 /// Two clocks agree if they differ by at most this many milliseconds. Synchronised clocks differ by far less.
@@ -76,6 +79,21 @@ impl Clocks {
         self.used = all().find(has_majority).or(self.used).or_else(|| all().min());
     }
 
+    /// Updates `gaps` after a call of `compare`. `before` is the node's opinion before that call.
+    ///
+    /// Returns the time to use from now on. Returns `None` after a new gap: the node follows the jump only at the next
+    /// comparison, when all its shards know of the gap.
+    pub fn track_gaps(&self, gaps: &mut ClockGaps, before: i64, others: &[i64], monotonic_ms: i64) -> Option<i64> {
+        if others.iter().any(|other| agree(self.used(), *other)) {
+            // All replicas must expire the same messages, so a node with peers keeps no gap.
+            *gaps = ClockGaps::default();
+        } else if let Some(gap) = gap(before, self.opinion(), monotonic_ms) {
+            gaps.add(gap);
+            return None;
+        }
+        Some(self.used())
+    }
+
     /// Whether this node's chosen time is in doubt: at least one peer disagrees with it, and no majority confirms it.
     pub fn is_disputed(&self, others: &[i64], members: usize) -> bool {
         let agreeing = others.iter().filter(|other| agree(self.used(), **other)).count();
@@ -94,6 +112,16 @@ impl Clocks {
 /// Whether two clocks differ by at most `TOLERANCE_MS`.
 pub fn agree(one: i64, other: i64) -> bool {
     one.abs_diff(other) <= TOLERANCE_MS.unsigned_abs()
+}
+
+/// The dates that a clock skips when its offset changes; `None` unless it jumps ahead.
+pub fn gap(from: i64, to: i64, monotonic_ms: i64) -> Option<Range<Timestamp>> {
+    (to > from && !agree(from, to)).then(|| date(from, monotonic_ms)..date(to, monotonic_ms))
+}
+
+/// The date that a clock with this offset shows.
+pub fn date(offset: i64, monotonic_ms: i64) -> Timestamp {
+    Timestamp(u64::try_from(offset.saturating_add(monotonic_ms)).unwrap_or(0))
 }
 
 #[cfg(test)]
@@ -131,6 +159,24 @@ mod tests {
             let mut clocks = Clocks::start(*wall, *saved);
             comparisons.iter().for_each(|(wall, others)| clocks.compare(*wall, others, *members));
             assert_eq!(clocks.used(), *used, "{case}");
+        }
+    }
+
+    #[test]
+    fn a_jump_ahead_is_a_gap_until_a_peer_confirms_it() {
+        let (mut clocks, mut gaps) = (Clocks::start(0, None), ClockGaps::default());
+        for (step, wall, others, used, gap_count) in [
+            ("drift", 900, &[][..], Some(900), 0),
+            ("a jump back", -HOUR, &[], Some(-HOUR), 0),
+            ("a jump that the node ignores", YEAR, &[], Some(-HOUR), 0),
+            ("a jump ahead", HOUR, &[], None, 1),
+            ("the next comparison", HOUR, &[], Some(HOUR), 1),
+            ("a peer disagrees", HOUR, &[0], Some(HOUR), 1),
+            ("a peer agrees", HOUR, &[HOUR], Some(HOUR), 0),
+        ] {
+            let before = clocks.opinion();
+            clocks.compare(wall, others, 1 + others.len());
+            assert_eq!((clocks.track_gaps(&mut gaps, before, others, YEAR), gaps.as_slice().len()), (used, gap_count), "{step}");
         }
     }
 

@@ -41,27 +41,21 @@ impl Time {
         let saved = times.first().and_then(|time| i64::try_from(time.0).ok()).map(|time| time - ticks::monotonic_ms());
         let clocks = Clocks::start(ticks::system_offset(), saved);
         ticks::choose_offset(clocks.used());
-        let time = Time { clocks: Mutex::new(clocks), gaps: watch::Sender::new(gaps), file, saved_ms: AtomicI64::new(0) };
-        time.record_step(saved.unwrap_or(clocks.used()), clocks.used());
-        time
-    }
-
-    /// Records a change of the clock offset as a gap, if it is a forward jump. Returns whether it is one.
-    fn record_step(&self, from: i64, to: i64) -> bool {
-        let is_jump = to > from && !clocks::agree(from, to);
-        if is_jump {
-            self.gaps.send_modify(|gaps| gaps.add(date(from)..date(to)));
+        if let Some(downtime) = saved.and_then(|saved| clocks::gap(saved, clocks.used(), ticks::monotonic_ms())) {
+            gaps.add(downtime);
         }
-        is_jump
+        Time { clocks: Mutex::new(clocks), gaps: watch::Sender::new(gaps), file, saved_ms: AtomicI64::new(0) }
     }
 
-    /// Forgets the gaps up to `time`. Returns whether there were any.
-    fn confirm_until(&self, time: Timestamp) -> bool {
-        let had_gaps = self.gaps.send_if_modified(|gaps| gaps.confirm_until(time));
-        if had_gaps {
+    /// Edits the gaps. If they change, tells the shards and makes a save due. The caller holds the lock on `clocks`.
+    fn edit_gaps<T>(&self, edit: impl FnOnce(&mut ClockGaps) -> T) -> T {
+        let mut gaps = self.gaps.borrow().clone();
+        let result = edit(&mut gaps);
+        if gaps != *self.gaps.borrow() {
+            self.gaps.send_replace(gaps);
             self.saved_ms.store(0, Ordering::Relaxed);
         }
-        had_gaps
+        result
     }
 
     /// The time that this node reports to the others, in milliseconds since 1970.
@@ -82,14 +76,8 @@ impl Time {
         let (mut clocks, wall) = (self.clocks.locked(), ticks::system_offset());
         let before = clocks.opinion();
         clocks.compare(wall, others, members);
-        let is_confirmed = others.iter().any(|other| clocks::agree(clocks.used(), *other));
-        if is_confirmed {
-            // All replicas must expire the same messages, so a node with peers keeps no gap.
-            self.confirm_until(Timestamp(u64::MAX));
-        }
-        // The node follows an unconfirmed jump only at the next comparison. By then, all its shards know of the gap.
-        if is_confirmed || !self.record_step(before, clocks.opinion()) {
-            ticks::choose_offset(clocks.used());
+        if let Some(used) = self.edit_gaps(|gaps| clocks.track_gaps(gaps, before, others, ticks::monotonic_ms())) {
+            ticks::choose_offset(used);
         }
         if clocks::agree(wall, clocks.used()) {
             let dispute =
@@ -115,7 +103,7 @@ impl Time {
         let mut clocks = self.clocks.locked();
         let has_jumped = clocks.has_jumped();
         clocks.accept(ticks::system_offset());
-        self.confirm_until(date(clocks.opinion())) || has_jumped
+        self.edit_gaps(|gaps| gaps.confirm_until(clocks::date(clocks.opinion(), ticks::monotonic_ms()))) || has_jumped
     }
 
     /// Saves the current time to the file every `SAVE_EVERY_MS`. A failed write leaves an older time there. That is harmless: at
@@ -141,11 +129,6 @@ impl Time {
             debug!("cannot save the time in {}: {cause}", self.file.display());
         }
     }
-}
-
-/// The current time of a clock with this offset.
-fn date(offset: i64) -> Timestamp {
-    Timestamp(u64::try_from(offset.saturating_add(ticks::monotonic_ms())).unwrap_or(0))
 }
 
 fn in_words(ms: u64) -> String {
