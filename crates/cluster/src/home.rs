@@ -323,7 +323,9 @@ impl Home {
             RequestKind::Listings => self.tell(asking, Verdict::Listings(shard.listings()), out),
             RequestKind::RoomPage(query) => self.tell(asking, Verdict::RoomPage(shard.room_page(query)), out),
             RequestKind::Rooms(one) => self.tell(asking, Verdict::Rooms(shard.room_lines_at(one.as_ref(), context.now)), out),
-            RequestKind::Search(search) => self.tell(asking, Verdict::Found(shard.found(search, context.now)), out),
+            RequestKind::Search(search) => {
+                self.tell(asking, Verdict::Found(shard.found(search, context.now, &context.service.clock_gaps)), out)
+            }
             RequestKind::Sessions(which) => self.tell(asking, Verdict::Sessions(shard.bound(which)), out),
             RequestKind::EndSessions(sessions) => self.end_sessions(shard, sessions, asking, out),
         }

@@ -1,7 +1,7 @@
 //! What clients and administrators see of the rooms and sessions of a shard, without entering a room.
 
 use conclave_accounts::sessions::BoundSession;
-use conclave_muc::{Listing, Room, RoomPage, RoomQuery};
+use conclave_muc::{ClockGaps, Listing, Room, RoomPage, RoomQuery};
 use conclave_xmpp::{BareJid, FullJid, Jid, Nick, Timestamp};
 
 use super::Shard;
@@ -36,7 +36,7 @@ impl Shard {
     }
 
     /// The rooms that match `search`, sorted by JID. `now` is the current time.
-    pub fn found(&self, search: &Search, now: Timestamp) -> Vec<FoundRoom> {
+    pub fn found(&self, search: &Search, now: Timestamp, gaps: &ClockGaps) -> Vec<FoundRoom> {
         let found = |room: &Room| match search {
             Search::Of(account) => {
                 let standing = room.account_in_room(account)?;
@@ -45,7 +45,9 @@ impl Shard {
                 Some(FoundRoom { affiliation, nicks, ..FoundRoom::new(room.jid()) })
             }
             Search::CreatedBy(account) => room.is_created_by(account).then(|| FoundRoom::new(room.jid())),
-            Search::IdleFor(days) => Some(FoundRoom { used: Some(room.idle_for(*days, now)?), ..FoundRoom::new(room.jid()) }),
+            Search::IdleFor(days) => {
+                Some(FoundRoom { used: Some(room.idle_for(*days, now, gaps)?), ..FoundRoom::new(room.jid()) })
+            }
         };
         self.rooms.values().filter_map(found).collect()
     }

@@ -53,7 +53,7 @@ impl Logged {
     }
 
     fn idle(&self, day: u64) -> Vec<String> {
-        let found = self.shard.found(&Search::IdleFor(30), Timestamp(day * DAY_MS + HOUR_MS));
+        let found = self.shard.found(&Search::IdleFor(30), Timestamp(day * DAY_MS + HOUR_MS), &Default::default());
         found.into_iter().map(|room| room.jid).collect()
     }
 }

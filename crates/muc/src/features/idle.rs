@@ -24,12 +24,8 @@ impl Existing {
 
 impl Room {
     /// The time of last use if the room is empty and has been idle for `days` days; otherwise `None`.
-    pub fn idle_for(&self, days: u32, now: Timestamp) -> Option<Timestamp> {
-        self.idle_outside(&ClockGaps::default(), days, now)
-    }
-
-    /// Like `idle_for`, but the `gaps` do not count as idle time.
-    fn idle_outside(&self, gaps: &ClockGaps, days: u32, now: Timestamp) -> Option<Timestamp> {
+    /// The `gaps` do not count as idle time.
+    pub fn idle_for(&self, days: u32, now: Timestamp, gaps: &ClockGaps) -> Option<Timestamp> {
         let existing = self.existing.as_deref().filter(|existing| existing.occupants.is_empty())?;
         let latest = gaps.before(now, u64::from(days) * DAY_MS + EXACT_TO_MS);
         existing.used.filter(|used| *used <= latest)
@@ -56,7 +52,7 @@ pub(crate) fn destroy(room: &Room, asked: &Element, context: &Context) -> Result
     let days = asked.attribute("idle-days").and_then(|days| days.parse().ok());
     let days: u32 = days.ok_or_else(|| Refusal::bad_request("the number of days is missing"))?;
     let end = asked.child("destroy", ns::MUC_OWNER).ok_or_else(|| Refusal::bad_request("the destroy element is missing"))?;
-    match room.existing.as_deref().filter(|_| room.idle_outside(&context.service.clock_gaps, days, context.now).is_some()) {
+    match room.existing.as_deref().filter(|_| room.idle_for(days, context.now, &context.service.clock_gaps).is_some()) {
         Some(existing) => destroy::decide(existing, end, context),
         None => Err(Refusal::conflict("the room is in use, or was used recently")),
     }

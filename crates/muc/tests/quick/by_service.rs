@@ -260,7 +260,7 @@ fn a_room_is_idle_if_nobody_has_used_it_for_so_long() {
     stage.serve(&create(&[], &[("owner@h", "owner")]));
     let made = stage.now;
     let days = |days: u64| Timestamp(made.0 + days * DAY_MS + HOUR_MS);
-    let idle_for = |stage: &Stage, days_gone| stage.room.idle_for(30, days(days_gone)).is_some();
+    let idle_for = |stage: &Stage, days_gone| stage.room.idle_for(30, days(days_gone), &stage.service.clock_gaps).is_some();
     assert!(!idle_for(&stage, 29) && idle_for(&stage, 30), "since it was made");
     stage.now = days(20);
     stage.play(&join("owner", "Owner"));
@@ -273,6 +273,7 @@ fn a_room_is_idle_if_nobody_has_used_it_for_so_long() {
     assert!(early.contains("<conflict/>") && !stage.room.is_absent(), "{early}");
     stage.now = days(71);
     stage.service.clock_gaps.add(days(69)..days(71));
+    assert!(!idle_for(&stage, 71), "the clock jumped");
     assert!(stage.serve(&destroy_if_idle(30)).contains("<conflict/>"), "after a jump of the clock");
     stage.service.clock_gaps.confirm_until(days(71));
     stage.serve(&destroy_if_idle(30));
