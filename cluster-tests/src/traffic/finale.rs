@@ -9,6 +9,10 @@ use super::seat::{Seat, SeatState};
 use super::session::Session;
 use crate::judge::Act;
 
+/// How many people do their last checks at once. All of them together would saturate the one process that plays them, and its
+/// delays would count as the cluster's.
+const ABREAST: usize = 2;
+
 /// How far a person is with the finale.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Finale {
@@ -21,7 +25,7 @@ pub(super) enum Finale {
     Restoring,
     /// The person waits until all rooms are in order.
     Waiting,
-    /// The person enters all its rooms.
+    /// The person enters all its rooms, and waits for its turn.
     Entering,
     /// The person does what everybody must be able to do.
     Showing,
@@ -66,7 +70,7 @@ impl Person {
             Finale::Entering if self.errands.is_done() && self.is_in_all(session) => {
                 // A person who was outside may have no voice, either: it may have come back to a seat that was kept as it was.
                 self.leave_as_visitor(session);
-                if self.errands.is_done() {
+                if self.errands.is_done() && self.at < stage.board.borrow().shown.len() + ABREAST {
                     self.show(session);
                     Finale::Showing
                 } else {
