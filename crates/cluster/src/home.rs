@@ -38,7 +38,7 @@ use conclave_accounts::DataChange;
 use conclave_muc::archive::Revision;
 use conclave_muc::room_pace::RoomPace;
 use conclave_muc::voice_pace::VoicePace;
-use conclave_muc::{Change, ClockTime, Context, Letter, Room};
+use conclave_muc::{Change, ClockGaps, ClockTime, Context, Letter, Room};
 use conclave_xmpp::{Attachment, BareJid, Session, Timestamp};
 
 use crate::delivery::answer::Verdict;
@@ -147,6 +147,7 @@ pub struct Home {
     time: Timestamp,
     /// The shard clock for the next entry. This clock is monotonic across homes.
     clock: ClockTime,
+    pub(crate) clock_gaps: ClockGaps,
     /// The live incarnations, according to meta.
     living: Lives,
     /// The attachments of nodes that have stopped or were declared dead. This home has already proposed to detach their sessions,
@@ -177,6 +178,7 @@ impl Home {
         settings: HomeSettings,
         shard: &Shard,
         (now, clock, rewinds): (Timestamp, ClockTime, bool),
+        clock_gaps: ClockGaps,
         out: &mut Vec<HomeOutput>,
     ) -> Home {
         let mut home = Home {
@@ -201,6 +203,7 @@ impl Home {
             endings: Endings::default(),
             time: if rewinds { now } else { shard.time.max(now) },
             clock,
+            clock_gaps,
             living: Lives::default(),
             ending: BTreeSet::new(),
             last_heard: BTreeMap::new(),

@@ -7,7 +7,7 @@ pub mod driver;
 use std::sync::Arc;
 
 use conclave_muc::archive::{Archived, Revision};
-use conclave_muc::{Context, Service};
+use conclave_muc::{ClockGaps, Context, Service};
 use conclave_xmpp::{BareJid, Encoded, StanzaError, Timestamp};
 
 use crate::clocks;
@@ -32,6 +32,7 @@ pub struct Replica {
     settings: HomeSettings,
     shard: Shard,
     clock: Clock,
+    clock_gaps: ClockGaps,
     home: Option<Home>,
     /// How many activations this replica has begun.
     activations: u64,
@@ -71,6 +72,7 @@ impl Replica {
             settings,
             shard: Shard::default(),
             clock: Clock::default(),
+            clock_gaps: ClockGaps::default(),
             home: None,
             activations: 0,
             living: Lives::default(),
@@ -90,6 +92,14 @@ impl Replica {
         self.settings = settings;
         if let Some(home) = &mut self.home {
             home.set(settings);
+        }
+    }
+
+    /// Sets the gaps of this node's wall clock. They must equal those in the `Context` of later requests.
+    pub fn set_clock_gaps(&mut self, gaps: &ClockGaps) {
+        self.clock_gaps.clone_from(gaps);
+        if let Some(home) = &mut self.home {
+            home.clock_gaps.clone_from(gaps);
         }
     }
 
@@ -164,7 +174,8 @@ impl Replica {
         self.activations += 1;
         let age = now.0.saturating_sub(self.shard.time.0);
         let clock = self.clock.begin(self.shard.clock, age);
-        let mut home = Home::begin(me, self.activations, self.settings, &self.shard, (now, clock, rewinds), out);
+        let mut home =
+            Home::begin(me, self.activations, self.settings, &self.shard, (now, clock, rewinds), self.clock_gaps.clone(), out);
         home.note_deleted_accounts(&self.deleted_accounts);
         self.home = Some(home);
     }

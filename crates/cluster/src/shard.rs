@@ -134,7 +134,7 @@ impl Shard {
         }
         (self.time, self.clock) = (self.time.max(entry.time), self.clock.max(entry.clock));
         self.number = entry.number;
-        let ended = self.free_addresses();
+        let ended = self.free_addresses(entry.tombstone_delay_ms);
         let mut frame = Frame::of_entry(index, self.time);
         let noted = (index, if entry.resumes { self.time } else { Timestamp::default() });
         match &entry.change {
@@ -266,10 +266,10 @@ impl Shard {
         applied.rooms.push(jid.clone());
     }
 
-    /// Removes expired room tombstones. Returns the ids of the archives of those rooms.
-    fn free_addresses(&mut self) -> Vec<u64> {
+    /// Removes the room tombstones whose dates passed at least `delay_ms` ago. Returns the ids of the archives of those rooms.
+    fn free_addresses(&mut self, delay_ms: u64) -> Vec<u64> {
         let mut archives = Vec::new();
-        while let Some(room) = self.tombstones.take_over(self.time) {
+        while let Some(room) = self.tombstones.take_over(self.time.minus(delay_ms)) {
             self.dirty.room(room.jid(), &room);
             archives.extend(room.tombstone().and_then(|tombstone| tombstone.kept).map(|kept| kept.archive));
         }

@@ -207,7 +207,7 @@ impl Room {
         let before = self.existing.as_ref().filter(|existing| !is_talk && existing.versions.is_some()).cloned();
         self.existing.iter_mut().for_each(|existing| existing.index.changed = Default::default());
         let mut effects = self.apply_change(entry);
-        let kept = self.kept_archive(entry.time).map(|kept| kept.archive);
+        let kept = self.archive_to_inherit(entry.time);
         if let Some(existing) = self.existing.as_deref_mut() {
             self.tombstone = None;
             existing.archive = existing.archive.or(kept);

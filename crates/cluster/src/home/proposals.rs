@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use conclave_accounts::SessionChange;
-use conclave_muc::{Change, Origin, Room};
+use conclave_muc::{Change, Origin, Room, RoomTombstone};
 use conclave_xmpp::{Attachment, BareJid};
 
 use super::lives::sits_in;
@@ -79,8 +79,18 @@ impl Home {
         let number = self.ahead.proposed();
         let epoch = self.epoch.unwrap_or(0);
         let (time, clock) = (self.time, self.clock);
-        let entry =
-            ShardEntry { time, clock, epoch, number, acknowledged, notes_use: true, archives: true, resumes: true, change };
+        let entry = ShardEntry {
+            time,
+            clock,
+            epoch,
+            number,
+            acknowledged,
+            notes_use: true,
+            archives: true,
+            resumes: true,
+            tombstone_delay_ms: RoomTombstone::delay_ms(&self.clock_gaps, time),
+            change,
+        };
         let bytes = log::encode(&entry, self.settings.feature_level);
         if bytes.len() > ENTRY_BYTES_MAX {
             return false;

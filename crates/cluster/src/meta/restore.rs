@@ -240,6 +240,7 @@ mod tests {
                 notes_use: true,
                 archives: true,
                 resumes: true,
+                tombstone_delay_ms: 0,
                 change,
             };
             assert!(!shard.apply(index, &entry).void);

@@ -122,8 +122,10 @@ pub struct ReplicaDriver<O> {
 impl<O: Copy + PartialEq> ReplicaDriver<O> {
     /// Creates a driver whose replica has not applied any log entry yet.
     pub fn new(me: Incarnation, settings: HomeSettings, service: Arc<Service>, now: u64) -> ReplicaDriver<O> {
+        let mut replica = Replica::new(settings);
+        replica.set_clock_gaps(&service.clock_gaps);
         ReplicaDriver {
-            replica: Replica::new(settings),
+            replica,
             service,
             me,
             leader: KnownLeader::Nobody,
@@ -286,6 +288,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
             self.resign();
         }
         self.replica.set(settings);
+        self.replica.set_clock_gaps(&service.clock_gaps);
         self.service = service;
     }
 

@@ -28,6 +28,8 @@ pub struct ShardEntry {
     /// Whether sessions are resumable on other nodes. If so, replicas keep frames and request numbers longer, to replay stanzas
     /// and detect duplicates after a resumption. Since feature level 5.
     pub resumes: bool,
+    /// How long room tombstones outlast their dates, because of gaps in the home's clock. Since feature level 9.
+    pub tombstone_delay_ms: u64,
     /// The change that this entry makes to the shard.
     pub change: ShardChange,
 }

@@ -6,7 +6,7 @@ mod invitations;
 mod items;
 mod looks;
 
-use conclave_muc::{Change, ClockTime, Origin};
+use conclave_muc::{Change, ClockTime, Origin, RoomTombstone};
 use conclave_xmpp::{Attachment, BareJid, FullJid, Session, Timestamp};
 use prost::Message;
 
@@ -67,6 +67,7 @@ pub fn encode(entry: &ShardEntry, level: u32) -> Vec<u8> {
         notes_use: entry.notes_use && level >= 3,
         archives: entry.archives && level >= 4,
         resumes: entry.resumes && level >= journal::SINCE_LEVEL,
+        tombstone_delay_ms: if level >= RoomTombstone::DELAYS_SINCE_LEVEL { entry.tombstone_delay_ms } else { 0 },
         room,
         origin: from.map(|origin| encode_origin(origin, level)),
         change: Some(change),
@@ -107,9 +108,10 @@ pub fn decode(bytes: &[u8]) -> Decoded<ShardEntry> {
         From::Session(change) => ShardChange::Session { origin, change: sessions::decode_change(&change)? },
         change => ShardChange::Room { room: BareJid::from_stored(&entry.room), origin, change: decode_change(change)? },
     };
-    let proto::Entry { time_ms, clock_ms, epoch, number, acknowledged, notes_use, archives, resumes, .. } = entry;
+    let proto::Entry { time_ms, clock_ms, epoch, number, acknowledged, notes_use, archives, resumes, tombstone_delay_ms, .. } =
+        entry;
     let (time, clock) = (Timestamp(time_ms), ClockTime(clock_ms));
-    Ok(ShardEntry { time, clock, epoch, number, acknowledged, notes_use, archives, resumes, change })
+    Ok(ShardEntry { time, clock, epoch, number, acknowledged, notes_use, archives, resumes, tombstone_delay_ms, change })
 }
 
 fn encode_origin(origin: &Origin, level: u32) -> proto::Origin {

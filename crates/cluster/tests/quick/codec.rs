@@ -24,6 +24,7 @@ pub fn entry(change: ShardChange) -> ShardEntry {
         notes_use: true,
         archives: true,
         resumes: true,
+        tombstone_delay_ms: 8,
         change,
     }
 }

@@ -1,5 +1,7 @@
 //! What is left of destroyed persistent rooms: it is stored, but counts as no room, and goes when its time is over.
 
+use std::sync::Arc;
+
 use conclave_cluster::Shard;
 use conclave_xmpp::{Element, ns};
 
@@ -58,6 +60,34 @@ fn a_room_that_is_made_there_again_has_no_tombstone() {
     bench.ask_together([("ann", join("Ann")), ("ann", open()), ("ann", say("here again"))]);
     assert_eq!(bench.replica.shard().room_count(), 1);
     assert!(!keys(&bench).iter().any(|key| key.ends_with("grave")), "{:?}", keys(&bench));
+}
+
+#[test]
+fn a_jump_of_the_clock_ends_no_kept_archive() {
+    for (case, level, real_ms, is_kept) in [
+        ("the month is not over", 9, MONTH_MS - 1, true),
+        ("it is over", 9, MONTH_MS, false),
+        ("older nodes", 8, MONTH_MS - 1, false),
+    ] {
+        let mut bench = Bench::at_level(level);
+        let destroy = Element::new("query", ns::MUC_OWNER).with_child(Element::new("destroy", ns::MUC_OWNER));
+        let service = Arc::make_mut(&mut bench.context.service);
+        (service.feature_level, service.admins) = (level, vec![bench::session("ann").jid.to_bare()]);
+        let [persist, keep] = ["muc#roomconfig_persistentroom", "muc#roomconfig_keeparchive"].map(|field| configure(field, "1"));
+        bench.ask_each("ann", [join("Ann"), persist, keep, say("before"), iq("set", "o", destroy)]);
+        let archive = bench.kept()[0].archive;
+
+        let (now, jump_ms) = (bench.context.now.plus(1000), 86_400_000);
+        Arc::make_mut(&mut bench.context.service).clock_gaps.add(now..now.plus(jump_ms));
+        bench.replica.set_clock_gaps(&bench.context.service.clock_gaps);
+        bench.begin_again(real_ms + jump_ms);
+        assert_eq!(!keys(&bench).is_empty(), is_kept, "{case}");
+        if is_kept {
+            assert!(bench.ask("bob", join("Bob"))[0].contains("<gone "));
+        }
+        bench.ask_each("ann", [join("Ann"), open(), say("after")]);
+        assert_eq!(bench.kept().last().unwrap().archive == archive, is_kept, "{case}");
+    }
 }
 
 #[test]

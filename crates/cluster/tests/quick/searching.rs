@@ -39,6 +39,7 @@ impl Logged {
             notes_use,
             archives: notes_use,
             resumes: true,
+            tombstone_delay_ms: 0,
             change,
         };
         assert!(!self.shard.apply(self.index, &entry).void);

@@ -1,5 +1,11 @@
 //! A shard whose time a wrong clock has put ahead.
 
+use std::sync::Arc;
+
+use conclave_cluster::home::HomeSettings;
+use conclave_cluster::replica::driver::{KnownLeader, Moment, ReplicaDriver, ReplicaDriverOutput};
+use conclave_cluster::wire::log;
+use conclave_muc::Service;
 use conclave_xmpp::Timestamp;
 
 use crate::bench::{Bench, HERE, join, open, say};
@@ -41,6 +47,25 @@ fn a_home_that_logged_nothing_meanwhile_is_ahead_too() {
     let right = bench.context.now;
     bench.replica.tick(1, right.plus(YEAR), &mut Vec::new());
     assert!(bench.replica.may_rewind(right));
+}
+
+#[test]
+fn a_home_logs_the_clock_gaps_of_its_node() {
+    let settings = HomeSettings { grace_ms: 1000, sessions_per_account_max: 10, feature_level: 9 };
+    let mut service = Service::default();
+    service.clock_gaps.add(Timestamp(YEAR - 7)..Timestamp(YEAR));
+    for (is_confirmed, delay_ms) in [(false, 7), (true, 0)] {
+        let mut driver = ReplicaDriver::new(HERE, settings, Arc::new(service.clone()), 0);
+        if is_confirmed {
+            driver.set(settings, Arc::default());
+        }
+        driver.note_leader(KnownLeader::Us(1), Moment { now: 0, time: Timestamp(YEAR), rooms_full: false, disk_full: false });
+        let logged = std::iter::from_fn(|| driver.next_output()).find_map(|output| match output {
+            ReplicaDriverOutput::Propose { entry, .. } => Some(log::decode(&entry).unwrap().tombstone_delay_ms),
+            _ => None,
+        });
+        assert_eq!(logged, Some(delay_ms));
+    }
 }
 
 #[test]

@@ -203,7 +203,7 @@ impl Room {
         let effects = self.apply(entry);
         archived.extend(self.kept(entry, &effects).map(Archived::Kept));
         archived.extend(tombstones.into_iter().map(Archived::Retracted));
-        let ended = archive.filter(|_| self.is_absent() && self.kept_archive(entry.time).is_none());
+        let ended = archive.filter(|_| self.is_absent() && self.archive_to_inherit(entry.time).is_none());
         archived.extend(ended.map(|archive| Archived::Ended { archive, index: entry.index, time: entry.time }));
         effects
     }

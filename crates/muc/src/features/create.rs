@@ -48,7 +48,7 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, seat: Seat, asked: Nick, co
 /// when the creator leaves.
 fn first_config(room: &Room, creator: &BareJid, context: &Context) -> RoomConfig {
     let service = &context.service;
-    match room.kept_archive(context.now) {
+    match room.kept_archive(context) {
         Some(_) => RoomConfig {
             persistent: true,
             members_only: true,
@@ -69,7 +69,7 @@ fn check_not_full(context: &Context) -> Result<(), Refusal> {
 
 fn occupant_key(room: &Room, context: &Context) -> [u8; 32] {
     let new = || keyed_hash(&context.service.secret, &format!("{} {}", room.jid(), context.now.0));
-    room.kept_archive(context.now).map_or_else(new, |kept| kept.occupant_key)
+    room.kept_archive(context).map_or_else(new, |kept| kept.occupant_key)
 }
 
 /// Decides the service's own request to create a room. One log entry holds the whole room, with its configuration and

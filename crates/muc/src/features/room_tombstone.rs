@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use conclave_xmpp::{BareJid, Condition, PresenceKind, Stanza, Timestamp};
 
+use crate::ClockGaps;
 use crate::change::Destruction;
 use crate::features::join;
 use crate::percent;
@@ -27,6 +28,22 @@ pub struct RoomTombstone {
     /// The destroyed room's archive, if the owners chose to keep it. If an operator recreates the room, the new room inherits
     /// this archive.
     pub kept: Option<KeptArchive>,
+}
+
+impl RoomTombstone {
+    /// The feature level from which clock gaps delay the expiry of room tombstones.
+    pub const DELAYS_SINCE_LEVEL: u32 = 9;
+
+    /// How long tombstones outlast their dates at `now`: the length of the `gaps` within the lifetime of one.
+    pub fn delay_ms(gaps: &ClockGaps, now: Timestamp) -> u64 {
+        now.minus(LASTS_MS).0 - gaps.before(now, LASTS_MS).0
+    }
+
+    fn lasts(&self, context: &Context) -> bool {
+        let Context { service, now, .. } = context;
+        let delays = service.feature_level >= Self::DELAYS_SINCE_LEVEL;
+        *now < self.until.plus(if delays { Self::delay_ms(&service.clock_gaps, *now) } else { 0 })
+    }
 }
 
 /// The archive of a destroyed room.
@@ -65,15 +82,23 @@ impl Room {
     }
 
     /// Returns the archive that the destroyed room left behind. A new room at the same address inherits it. `None` if there is no
-    /// such archive, or if the room tombstone has expired by `now`.
-    pub(crate) fn kept_archive(&self, now: Timestamp) -> Option<KeptArchive> {
-        self.tombstone.as_deref().filter(|tombstone| now < tombstone.until)?.kept
+    /// such archive, or if the room tombstone has expired.
+    pub(crate) fn kept_archive(&self, context: &Context) -> Option<KeptArchive> {
+        self.tombstone.as_deref().filter(|tombstone| tombstone.lasts(context))?.kept
+    }
+
+    /// The id of the kept archive, after an entry of this `time` has destroyed or recreated the room. Past the tombstone's date,
+    /// the new room has the archive's key only if the home found that the tombstone still lasts.
+    pub(crate) fn archive_to_inherit(&self, time: Timestamp) -> Option<u64> {
+        let tombstone = self.tombstone.as_deref()?;
+        let key = self.existing.as_deref().map(|existing| existing.occupant_key);
+        tombstone.kept.filter(|kept| time < tombstone.until || key == Some(kept.occupant_key)).map(|kept| kept.archive)
     }
 
     /// Refuses a request to a destroyed room while its tombstone lasts.
     pub(crate) fn check_not_gone(&self, request: &RoomRequest, context: &Context) -> Result<(), Refusal> {
         match self.tombstone.as_deref() {
-            Some(tombstone) if context.now < tombstone.until && !self.passes(request, context) => Err(refusal(tombstone)),
+            Some(tombstone) if tombstone.lasts(context) && !self.passes(request, context) => Err(refusal(tombstone)),
             _ => Ok(()),
         }
     }

@@ -52,9 +52,9 @@ fn a_refusal_says_what_can_be_done() {
         (unmade, remove(1)),
         (last.clone(), MetaRequest::Invite { peer: "h:1".to_owned() }),
         (last, register(u32::MAX)),
-        (after(1, &[register_at(1, 9), raise(9)]), raise(2)),
-        (after(1, &[register_at(1, 9), raise(9)]), register_at(1, 2)),
-        (after(3, &[register_at(1, 9)]), raise(9)),
+        (after(1, &[register_at(1, 99), raise(99)]), raise(2)),
+        (after(1, &[register_at(1, 99), raise(99)]), register_at(1, 2)),
+        (after(3, &[register_at(1, 99)]), raise(99)),
     ]
     .into_iter()
     .map(|(mut meta, request)| ask(&mut meta, request).unwrap_err().to_string())
@@ -78,9 +78,9 @@ fn a_refusal_says_what_can_be_done() {
         node 1 is about to create the replicas of a shard; start it if it is down, and try again in a moment
         the cluster has run out of node ids or incarnation numbers; create a new cluster
         the cluster has run out of node ids or incarnation numbers; create a new cluster
-        the feature level is 9 and cannot be lowered
-        node 1 does not support feature level 9: upgrade the program there first
-        nodes 2, 3 do not support feature level 9: upgrade the program there first"#]].assert_eq(&refusals.join("\n"));
+        the feature level is 99 and cannot be lowered
+        node 1 does not support feature level 99: upgrade the program there first
+        nodes 2, 3 do not support feature level 99: upgrade the program there first"#]].assert_eq(&refusals.join("\n"));
 }
 
 #[test]
@@ -99,7 +99,7 @@ fn what_is_so_already_is_not_logged_again() {
         // If this were logged, no node would ever create the group.
         (after(3, &[]), made(0, &[])),
         (after(3, &[]), made(8, &[1])),
-        (after(1, &[register_at(1, 9), raise(9)]), raise(9)),
+        (after(1, &[register_at(1, 99), raise(99)]), raise(99)),
         (after(1, &[]), raise(FEATURE_LEVEL)),
     ] {
         assert_eq!(meta.decide(&request), Ok((Vec::new(), MetaDone::Done)), "{request:?}");
