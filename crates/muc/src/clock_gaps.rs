@@ -42,6 +42,11 @@ impl ClockGaps {
         &self.0
     }
 
+    /// How many milliseconds of `period` lie in gaps.
+    pub fn within(&self, period: &Range<Timestamp>) -> u64 {
+        self.0.iter().map(|gap| gap.end.min(period.end).0.saturating_sub(gap.start.max(period.start).0)).sum()
+    }
+
     /// The date of a message that is `age_ms` old at `now`, if the gaps do not count.
     pub fn before(&self, now: Timestamp, age_ms: u64) -> Timestamp {
         self.0.iter().rev().fold(now.minus(age_ms), |date, gap| {

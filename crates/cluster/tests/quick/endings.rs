@@ -3,9 +3,10 @@
 use conclave_cluster::Replica;
 use conclave_cluster::home::HomeSettings;
 use conclave_cluster::meta::FEATURE_LEVEL;
+use conclave_muc::ClockGaps;
 use conclave_xmpp::{Element, Timestamp, ns};
 
-use crate::bench::{Bench, admin, configure, item, join, open, say};
+use crate::bench::{Bench, HERE, admin, configure, item, join, open, say};
 
 /// The beginning of the bench's time, in milliseconds.
 const BEGIN: u64 = 1_000_000;
@@ -74,17 +75,35 @@ fn time_goes_on_after_a_home_whose_calendar_was_ahead() {
     assert!(may_speak_after(20_000));
 }
 
+/// The replica of `banned` starts again from its records, `later` by the calendar.
+fn restarted(later: u64, gaps: &ClockGaps) -> Bench {
+    let mut bench = banned();
+    let records = bench.replica.freeze().collect::<Vec<_>>();
+    bench.replica = Replica::new(HomeSettings { grace_ms: 1000, sessions_per_account_max: 10, feature_level: FEATURE_LEVEL });
+    bench.replica.restore(Some(bench.index), &records).unwrap();
+    bench.replica.set_clock_gaps(gaps);
+    bench.living(&[(HERE.node, HERE.number)]);
+    bench.begin_again(later);
+    bench
+}
+
 /// A replica that has just started cannot know how old the newest entry is. Only the calendar can tell.
 #[test]
 fn a_ban_also_ends_while_no_node_runs() {
-    let bench = banned();
-    let records = bench.replica.freeze().collect::<Vec<_>>();
     for (later, ended) in [(9_999, 0), (10_000, 1)] {
-        let settings = HomeSettings { grace_ms: 1000, sessions_per_account_max: 10, feature_level: FEATURE_LEVEL };
-        let mut restarted = Bench::new();
-        (restarted.replica, restarted.index) = (Replica::new(settings), bench.index);
-        restarted.replica.restore(Some(bench.index), &records).unwrap();
-        restarted.begin_again(later);
-        assert_eq!(proposed_after(&mut restarted, 0, later), ended);
+        assert_eq!(proposed_after(&mut restarted(later, &ClockGaps::default()), 0, later), ended);
+    }
+}
+
+#[test]
+fn downtime_ends_a_ban_only_when_it_is_confirmed_and_never_a_later_ban() {
+    let mut gaps = ClockGaps::default();
+    gaps.add(Timestamp(BEGIN + 9_999)..Timestamp(BEGIN + 60_000));
+    for (bans_again, ended) in [(false, 1), (true, 0)] {
+        let mut bench = restarted(60_000, &gaps);
+        assert_eq!(proposed_after(&mut bench, 0, 60_000), 0);
+        bench.ask_each("ann", bans_again.then(|| ban_for_ten_seconds("cid@h")));
+        bench.replica.set_clock_gaps(&ClockGaps::default());
+        assert_eq!(proposed_after(&mut bench, 0, 60_000), ended);
     }
 }
