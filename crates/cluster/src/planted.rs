@@ -17,9 +17,11 @@ use crate::{
 };
 
 pub(crate) use switch::is;
+#[cfg(debug_assertions)]
+pub use switch::names;
 
 switch::bugs! {
-    pub enum Bug {
+    enum Bug {
         /// Planted bug: the home treats its proposals as committed before Raft has committed them.
         AcknowledgeBeforeCommit = "acknowledge-before-commit",
         /// Planted bug: replicas apply entries that were decided in a former epoch.

@@ -5,10 +5,10 @@ mod switch;
 
 pub(crate) use switch::is;
 #[cfg(debug_assertions)]
-pub use switch::plant;
+pub use switch::{names, plant};
 
 switch::bugs! {
-    pub enum Bug {
+    enum Bug {
         /// Planted bug: a private message goes to the wrong occupant: the one whose nick sorts next to the receiver's.
         WhisperAstray = "whisper-astray",
         /// Planted bug: the archive keeps the content of messages that were retracted.

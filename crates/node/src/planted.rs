@@ -13,7 +13,7 @@ pub use all_crates::{NoSuchBug, VARIABLE, names, plant, plant_by_environment, we
 pub(crate) use switch::is;
 
 switch::bugs! {
-    pub(crate) enum Bug {
+    enum Bug {
         /// Planted bug: the node acknowledges a client's stanza before the standby has recorded the stanza as handled.
         AcknowledgedUnkept = "acknowledged-unkept",
         /// Planted bug: a stanza is written to the client before the standby has it.

@@ -4,14 +4,14 @@
 mod switch;
 
 #[cfg(debug_assertions)]
-pub use switch::plant;
+pub use switch::{names, plant};
 
 /// The name of the planted bug. In this crate's unit tests, an environment variable of this name turns the bug on.
 #[cfg(any(test, debug_assertions))]
 pub const PULSE_TRUSTED: &str = "pulse-trusted";
 
 switch::bugs! {
-    pub(crate) enum Bug {
+    enum Bug {
         /// Planted bug: leaders and followers trust a pulse long after its lease has expired.
         PulseTrusted = PULSE_TRUSTED,
     }

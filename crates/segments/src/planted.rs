@@ -5,10 +5,10 @@ mod switch;
 
 pub(crate) use switch::is;
 #[cfg(debug_assertions)]
-pub use switch::plant;
+pub use switch::{names, plant};
 
 switch::bugs! {
-    pub enum Bug {
+    enum Bug {
         /// Planted bug: the log acknowledges writes without syncing them.
         SyncSkipped = "sync-skipped",
     }

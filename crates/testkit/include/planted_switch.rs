@@ -8,16 +8,16 @@ use super::Bug;
 
 /// Defines the enum `Bug` and, in debug builds, the table `BUGS`, from rows of the form `Variant = "name",`.
 macro_rules! bugs {
-    ($visibility:vis enum Bug { $($(#[$attribute:meta])* $bug:ident = $name:expr,)+ }) => {
+    (enum Bug { $($(#[$attribute:meta])* $bug:ident = $name:expr,)+ }) => {
         /// A bug that can be planted in this crate.
         #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-        $visibility enum Bug {
+        pub(crate) enum Bug {
             $($(#[$attribute])* $bug,)+
         }
 
         /// All bugs of this crate, by name.
         #[cfg(debug_assertions)]
-        $visibility const BUGS: &[(&str, Bug)] = &[$(($name, Bug::$bug)),+];
+        pub(crate) const BUGS: &[(&str, Bug)] = &[$(($name, Bug::$bug)),+];
     };
 }
 pub(super) use bugs;
@@ -32,6 +32,12 @@ pub fn plant(name: &str) -> bool {
     let index = super::BUGS.iter().position(|(known, _)| *known == name);
     PLANTED.store(index.unwrap_or(usize::MAX), Ordering::SeqCst);
     index.is_some()
+}
+
+/// The names of this crate's bugs.
+#[cfg(debug_assertions)]
+pub fn names() -> impl Iterator<Item = &'static str> {
+    super::BUGS.iter().map(|(name, _)| *name)
 }
 
 /// Whether this bug is planted.

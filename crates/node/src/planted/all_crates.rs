@@ -16,9 +16,8 @@ pub struct NoSuchBug(String);
 
 /// The names of all deliberate bugs that tests can switch on, sorted.
 pub fn names() -> Vec<&'static str> {
-    let (cluster, muc, segments) = (cluster::BUGS.iter(), muc::BUGS.iter(), segments::BUGS.iter());
-    let names = cluster.map(|(name, _)| *name).chain(muc.map(|(name, _)| *name)).chain(segments.map(|(name, _)| *name));
-    let mut names: Vec<&str> = names.chain(BUGS.iter().map(|(name, _)| *name)).chain([raft::PULSE_TRUSTED]).collect();
+    let mut names: Vec<&str> =
+        switch::names().chain(cluster::names()).chain(muc::names()).chain(raft::names()).chain(segments::names()).collect();
     names.sort_unstable();
     names.dedup();
     names
