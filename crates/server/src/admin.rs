@@ -9,14 +9,14 @@ pub mod call;
 pub mod client;
 pub mod cluster;
 mod cluster_of_node;
+mod error;
 pub mod events;
 pub mod identity;
 pub mod listener;
 pub mod node_states;
 pub mod operations;
 pub(crate) mod pages;
-mod request;
-mod response;
+mod protocol;
 pub mod room_actions;
 pub mod rooms;
 mod rooms_of_node;
@@ -29,10 +29,10 @@ mod tests;
 
 use std::path::{Path, PathBuf};
 
-pub use request::AdminRequest;
+pub use error::{AdminError, AdminResult, Reason};
 #[cfg(test)]
-pub(crate) use request::Target;
-pub use response::{AdminError, AdminResponse, AdminResult, NodeStatus, Reason, SettingLine};
+pub(crate) use protocol::Target;
+pub use protocol::{AdminRequest, AdminResponse, NodeStatus, SettingLine};
 
 /// The size limit of a request on the admin socket.
 pub const LINE_BYTES_MAX: usize = 64 * 1024;
