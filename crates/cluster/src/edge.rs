@@ -151,7 +151,7 @@ impl<H: Clone> Edge<H> {
     /// Queues a request of a session. The edge sends it now, or as soon as it has a home. `now` is this node's monotonic time in
     /// milliseconds.
     pub fn ask(&mut self, request: Request, now: u64, out: &mut Vec<EdgeOutput>) {
-        if let RequestKind::Session(SessionRequest::Unbind { session }) = &request.ask {
+        if let RequestKind::Session(SessionRequest::Unbind { session }) = &request.kind {
             self.forget_rebinding(session, out);
         }
         let key = (request.session.id, request.number);
@@ -261,13 +261,13 @@ impl<H: Clone> Edge<H> {
 
     /// The time at which the oldest request times out; `None` if no request can time out. The caller must call `tick` then.
     pub fn patience_ends_at(&self) -> Option<u64> {
-        let oldest = self.waiting.values().find(|waiting| !waiting.request.ask.is_repeated_until_answered());
+        let oldest = self.waiting.values().find(|waiting| !waiting.request.kind.is_repeated_until_answered());
         oldest.map(|waiting| waiting.since + PATIENCE_MS)
     }
 
     /// Gives up on the requests that have timed out, and sends their sessions an error.
     pub fn tick(&mut self, now: u64, sessions: &impl Sessions<Handle = H>, out: &mut Vec<EdgeOutput>) {
-        let late = |waiting: &Waiting| waiting.since + PATIENCE_MS <= now && !waiting.request.ask.is_repeated_until_answered();
+        let late = |waiting: &Waiting| waiting.since + PATIENCE_MS <= now && !waiting.request.kind.is_repeated_until_answered();
         let late: Vec<u64> = self.waiting.iter().filter(|(_, waiting)| late(waiting)).map(|(place, _)| *place).collect();
         for place in late {
             let Some(Waiting { request, .. }) = self.waiting.remove(&place) else { continue };
@@ -402,7 +402,7 @@ impl<H: Clone> Edge<H> {
         let waiting = self.places.remove(&key).and_then(|place| self.waiting.remove(&place));
         let request = match (waiting, &verdict) {
             (Some(waiting), Verdict::Relayed) => {
-                if let Some((handle, iq)) = sessions.find(&waiting.request.session).zip(waiting.request.ask.stanza()) {
+                if let Some((handle, iq)) = sessions.find(&waiting.request.session).zip(waiting.request.kind.stanza()) {
                     sessions.asked(&handle, number, iq);
                 }
                 self.relayed.insert(key, waiting.request);
@@ -426,7 +426,7 @@ impl<H: Clone> Edge<H> {
                 self.nothing_until(*upto, out);
             }
             (Verdict::Reply(reply), Some(request)) => replies::relay(&request, reply, sessions),
-            (_, Some(request)) if matches!(request.ask, RequestKind::LeaveRooms(_)) => {
+            (_, Some(request)) if matches!(request.kind, RequestKind::LeaveRooms(_)) => {
                 self.forget_before(&request, sessions, out)
             }
             (Verdict::Unreadable, Some(request)) => {
@@ -442,7 +442,7 @@ impl<H: Clone> Edge<H> {
     /// Drops the pending `Rebind` requests of an ending session. Otherwise the edge could retry one after the session's `Unbind`,
     /// and the session would stay bound forever.
     fn forget_rebinding(&mut self, of: &Session, out: &mut Vec<EdgeOutput>) {
-        let is_rebinding = |ask: &RequestKind| matches!(ask, RequestKind::Session(SessionRequest::Rebind { .. }));
+        let is_rebinding = |kind: &RequestKind| matches!(kind, RequestKind::Session(SessionRequest::Rebind { .. }));
         for request in self.take_waiting(of.id, u64::MAX, is_rebinding) {
             out.push(EdgeOutput::Answered { session: of.id, number: request.number, verdict: None });
         }
@@ -453,8 +453,8 @@ impl<H: Clone> Edge<H> {
     /// The home answers in order and has now answered `gone`, so the earlier answers must be lost. The edge does not retry,
     /// because a retry would take effect after the session has left.
     fn forget_before(&mut self, gone: &Request, sessions: &impl Sessions<Handle = H>, out: &mut Vec<EdgeOutput>) {
-        let is_of_node = |ask: &RequestKind| ask.is_repeated_until_answered() && !matches!(ask, RequestKind::LeaveRooms(_));
-        for request in self.take_waiting(gone.session.id, gone.number, |ask| !is_of_node(ask)) {
+        let is_of_node = |kind: &RequestKind| kind.is_repeated_until_answered() && !matches!(kind, RequestKind::LeaveRooms(_));
+        for request in self.take_waiting(gone.session.id, gone.number, |kind| !is_of_node(kind)) {
             let text = "the response was lost before you left; it is not known whether the request was carried out";
             give_up(&request, &StanzaError::wait(text), sessions, out);
         }
@@ -467,7 +467,7 @@ impl<H: Clone> Edge<H> {
             self.places.range((session, 0)..(session, below)).map(|(key, place)| (*key, *place)).collect();
         let mut taken = Vec::new();
         for (key, place) in places {
-            if self.waiting.get(&place).is_some_and(|waiting| which(&waiting.request.ask)) {
+            if self.waiting.get(&place).is_some_and(|waiting| which(&waiting.request.kind)) {
                 self.places.remove(&key);
                 taken.extend(self.waiting.remove(&place).map(|waiting| waiting.request));
             }
@@ -491,10 +491,10 @@ fn send_to<H: Clone>(handle: Option<&H>, views: &Views, view: View, sessions: &i
 }
 
 fn give_up<H: Clone>(request: &Request, error: &StanzaError, sessions: &impl Sessions<Handle = H>, out: &mut Vec<EdgeOutput>) {
-    let reply = request.ask.stanza().and_then(|stanza| stanza.error_reply(error));
+    let reply = request.kind.stanza().and_then(|stanza| stanza.error_reply(error));
     if let Some((handle, reply)) = sessions.find(&request.session).zip(reply) {
         sessions.send(&handle, &reply);
-        request.ask.stanza().inspect(|stanza| sessions.gave_up(&handle, stanza));
+        request.kind.stanza().inspect(|stanza| sessions.gave_up(&handle, stanza));
     }
     out.push(EdgeOutput::Answered { session: request.session.id, number: request.number, verdict: None });
 }

@@ -275,7 +275,7 @@ impl Home {
         let is_answered = self.barrier.answers(from.node, session, number) || self.answered.has(from.node, session, number);
         // Decide a retried `LeaveRooms` again, even if it was answered. The edge may have retried an earlier join too, which
         // could have put the session back into a room.
-        let is_answered = is_answered && !matches!(request.ask, RequestKind::LeaveRooms(_));
+        let is_answered = is_answered && !matches!(request.kind, RequestKind::LeaveRooms(_));
         if self.has_moved_away(shard, asking) {
             return self.tell(asking, Verdict::Moved, out);
         }
@@ -286,7 +286,7 @@ impl Home {
             // This is a retry, and the original's entry is in flight. The answer will go to the node that sent the original. But
             // the session may have moved since. For a direct stanza, this shard would not know of the move, so answer the retry
             // too.
-            if matches!(request.ask, RequestKind::User(..)) && self.settings.feature_level >= journal::SINCE_LEVEL {
+            if matches!(request.kind, RequestKind::User(..)) && self.settings.feature_level >= journal::SINCE_LEVEL {
                 self.done(asking, out);
             }
             return;
@@ -296,11 +296,11 @@ impl Home {
             // frame, because a new subscription replays the frames that the edge missed.
             return self.done(asking, out);
         }
-        if matches!(request.ask, RequestKind::Room(..) | RequestKind::LeaveRooms(_) | RequestKind::Resume(_)) {
+        if matches!(request.kind, RequestKind::Room(..) | RequestKind::LeaveRooms(_) | RequestKind::Resume(_)) {
             // A request of these kinds shows that the session is no longer parked: it reconnected, ended or changed nodes.
             self.parked.remove(&session);
         }
-        match &request.ask {
+        match &request.kind {
             RequestKind::Room(_, stanza) if parked_sessions::says_parked(stanza) => self.note_parked(shard, asking, out),
             RequestKind::Room(room, stanza) => match self.account_asked(shard, (room, stanza), &request.session, context) {
                 Some(account) => self.tell(asking, Verdict::AskAccount(account), out),

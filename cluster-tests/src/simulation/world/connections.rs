@@ -64,8 +64,8 @@ impl World {
             if client.node == node && client.connected && client.bound {
                 let session = client.session.clone();
                 let number = client.next_number;
-                let ask = SessionRequest::Rebind { session, attachment: Attachment::default(), priority: None };
-                self.ask(at, RequestKind::Session(ask));
+                let kind = SessionRequest::Rebind { session, attachment: Attachment::default(), priority: None };
+                self.ask(at, RequestKind::Session(kind));
                 self.clients[at].rebinds.insert(number);
             }
         }
@@ -132,14 +132,14 @@ impl World {
         self.ask(client, RequestKind::Room(room, stanza));
     }
 
-    pub(super) fn ask(&mut self, at: usize, ask: RequestKind) {
+    pub(super) fn ask(&mut self, at: usize, kind: RequestKind) {
         let client = &mut self.clients[at];
         let number = client.next_number;
         client.next_number += 1;
         client.pending.insert(number);
         let (session, node) = (client.session.clone(), client.node);
         if let Some(node) = self.nodes.get_mut(&node).filter(|node| node.alive) {
-            node.edge.ask(Request { session, generation: 0, number, floor: number, ask }, &mut self.net);
+            node.edge.ask(Request { session, generation: 0, number, floor: number, kind }, &mut self.net);
         }
     }
 

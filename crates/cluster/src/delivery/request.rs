@@ -17,7 +17,7 @@ pub struct Request {
     /// `floor` to the number of the session's oldest unanswered request.
     pub floor: u64,
     /// What the session asks the home to do.
-    pub ask: RequestKind,
+    pub kind: RequestKind,
 }
 
 /// What a request asks the home to do.
@@ -136,13 +136,13 @@ impl RequestKind {
 impl Request {
     /// Whether a later request can supersede this one, which is true only for a plain presence update.
     pub fn may_be_superseded(&self) -> bool {
-        matches!(&self.ask, RequestKind::Room(_, Stanza::Presence(presence)) if is_update(presence))
+        matches!(&self.kind, RequestKind::Room(_, Stanza::Presence(presence)) if is_update(presence))
     }
 
     /// Whether this request makes `earlier` unnecessary. That is so if both update the same occupant's presence, because only the
     /// newer presence matters.
     pub fn supersedes(&self, earlier: &Request) -> bool {
-        match (&self.ask, &earlier.ask) {
+        match (&self.kind, &earlier.kind) {
             (RequestKind::Room(room, Stanza::Presence(newer)), RequestKind::Room(other, Stanza::Presence(older))) => {
                 self.session == earlier.session
                     && room == other
@@ -172,7 +172,7 @@ mod tests {
     fn request(id: u64, stanza: &str) -> Request {
         let session = Session { jid: FullJid::parse("ann@h/1").unwrap(), id };
         let stanza = Stanza::from_text(stanza.as_bytes()).unwrap();
-        Request { session, generation: 0, number: 1, floor: 1, ask: RequestKind::Room(BareJid::parse("r@c").unwrap(), stanza) }
+        Request { session, generation: 0, number: 1, floor: 1, kind: RequestKind::Room(BareJid::parse("r@c").unwrap(), stanza) }
     }
 
     #[test]

@@ -67,9 +67,9 @@ impl Home {
             return false;
         }
         let asking = Asking { request, at: from.attachment() };
-        match &request.ask {
+        match &request.kind {
             RequestKind::Session(SessionRequest::Rebind { .. }) => self.tell(asking, Verdict::Replaced, out),
-            ask if ask.is_repeated_until_answered() => return false,
+            kind if kind.is_repeated_until_answered() => return false,
             RequestKind::User(_, stanza) if !is_over || is_error(stanza) => return false,
             RequestKind::User(to, stanza) => self.refuse(&to.to_bare(), stanza, asking, &deleted(), out),
             RequestKind::Room(room, stanza) if is_over => self.refuse(room, stanza, asking, &deleted(), out),

@@ -62,7 +62,7 @@ impl Home {
     /// sessions of an edge, so it is queued if any of them is waiting.
     pub(super) fn holds_back(&mut self, from: Incarnation, request: &Request, context: &Context) -> bool {
         let mut all = self.lookups.0.iter_mut();
-        let follows = |(session, held): &(&u64, &mut Vec<Held>)| match request.ask {
+        let follows = |(session, held): &(&u64, &mut Vec<Held>)| match request.kind {
             RequestKind::EdgeEnds => held.iter().any(|held| held.from == from),
             _ => **session == request.session.id,
         };
@@ -85,7 +85,7 @@ impl Home {
             for Held { from, request, context, .. } in self.lookups.0.remove(&session).unwrap_or_default() {
                 // `EdgeEnds` concerns all sessions of an edge. Queue it again if one of them is still waiting for an archive
                 // lookup.
-                if request.ask != RequestKind::EdgeEnds || !self.holds_back(from, &request, &context) {
+                if request.kind != RequestKind::EdgeEnds || !self.holds_back(from, &request, &context) {
                     self.judge(shard, from, (&request, Some(Vec::new())), &context, out);
                 }
             }

@@ -334,7 +334,7 @@ pub(super) fn direct(session: Session, at: Attachment, bytes: Vec<u8>) -> Direct
 }
 
 pub(super) fn origin(Asking { request, at }: Asking<'_>) -> Origin {
-    let (iq, presence) = match request.ask.stanza() {
+    let (iq, presence) = match request.kind.stanza() {
         Some(Stanza::Iq(iq)) => (iq.head.id.clone(), None),
         Some(Stanza::Presence(presence)) => (None, presence.head.id.clone()),
         Some(Stanza::Message(_)) | None => (None, None),

@@ -20,7 +20,7 @@ impl Home {
     /// Whether the requesting session has moved away from the node that sent the request.
     pub(super) fn has_moved_away(&self, shard: &Shard, Asking { request, at }: Asking<'_>) -> bool {
         let may_move = self.settings.feature_level >= journal::SINCE_LEVEL && !planted::is(Bug::FormerNodeHeard);
-        if !may_move || matches!(request.ask, RequestKind::Resume(_)) {
+        if !may_move || matches!(request.kind, RequestKind::Resume(_)) {
             return false;
         }
         // The shard forgets the holder of a long-idle session. In that case, use the node recorded in the session's seat or

@@ -245,7 +245,7 @@ fn decode_direct(direct: proto::Direct) -> Decoded<Direct> {
 fn encode_request(request: &Request) -> proto::Request {
     use proto::request::Ask as To;
     let from = &request.session.jid;
-    let ask = match &request.ask {
+    let kind = match &request.kind {
         RequestKind::Room(room, stanza) => {
             let to = stanza.head().to.clone().unwrap_or_else(|| Jid::from(room.clone()));
             To::Room(proto::ToRoom { room: room.to_string(), stanza: stanza.to_text(from, &to).into() })
@@ -293,7 +293,7 @@ fn encode_request(request: &Request) -> proto::Request {
         number: request.number,
         floor: request.floor,
         generation: request.generation,
-        ask: Some(ask),
+        ask: Some(kind),
     }
 }
 
@@ -301,16 +301,16 @@ fn encode_request(request: &Request) -> proto::Request {
 /// would end the stream. The edge would then reconnect and resend that request forever, blocking all its other requests.
 fn decode_request(request: proto::Request) -> Decoded<Request> {
     let session = read_session(request.session)?;
-    let ask = request.ask.and_then(|ask| decode_ask(ask, &session).ok()).unwrap_or(RequestKind::Unreadable);
-    Ok(Request { session, generation: request.generation, number: request.number, floor: request.floor, ask })
+    let kind = request.ask.and_then(|kind| decode_kind(kind, &session).ok()).unwrap_or(RequestKind::Unreadable);
+    Ok(Request { session, generation: request.generation, number: request.number, floor: request.floor, kind })
 }
 
 /// Decodes a request. Edges do not send the `attachment` fields, so these get a default value here. The home derives the real
 /// value from the connection.
-fn decode_ask(ask: proto::request::Ask, session: &Session) -> Decoded<RequestKind> {
+fn decode_kind(kind: proto::request::Ask, session: &Session) -> Decoded<RequestKind> {
     use proto::request::Ask as From;
     let at = Attachment::default();
-    Ok(match ask {
+    Ok(match kind {
         From::Room(to) => RequestKind::Room(BareJid::from_stored(&to.room), stanza(&to.stanza)?),
         From::User(text) => {
             let stanza = stanza(&text)?;

@@ -102,7 +102,7 @@ fn public_rooms_are_read_as_the_home_told_them() {
 fn what_is_asked_of_every_shard_is_read_as_it_was_said() {
     let session = Session { jid: FullJid::parse("h/node").unwrap(), id: 7 };
     let of = |of: &str| Some(Jid::parse(of).unwrap());
-    for ask in [
+    for kind in [
         RequestKind::EdgeEnds,
         RequestKind::Listings,
         RequestKind::RoomPage(room_query(PageAnchor::Index(7))),
@@ -119,7 +119,7 @@ fn what_is_asked_of_every_shard_is_read_as_it_was_said() {
         RequestKind::EndSessions(vec![session.clone(), session.clone()]),
         RequestKind::Resume(Resume { moves: 2, after: 40, of_account: true, shards: 3 }),
     ] {
-        let request = ToHome::Request(Box::new(Request { session: session.clone(), generation: 0, number: 3, floor: 2, ask }));
+        let request = ToHome::Request(Box::new(Request { session: session.clone(), generation: 0, number: 3, floor: 2, kind }));
         assert_eq!(ToHome::decode(&request.encode()), Ok(request));
     }
 }
@@ -128,11 +128,11 @@ fn what_is_asked_of_every_shard_is_read_as_it_was_said() {
 fn a_request_that_cannot_be_read_is_known_by_session_and_number() {
     let session = Session { jid: FullJid::parse("a@h/1").unwrap(), id: 7 };
     let text = "<message xmlns='jabber:client' to='b@h'><body>good</body></message>";
-    let ask = RequestKind::User(Jid::parse("b@h").unwrap(), Stanza::from_text(text.as_bytes()).unwrap());
-    let request = Request { session: session.clone(), generation: 0, number: 3, floor: 2, ask };
+    let kind = RequestKind::User(Jid::parse("b@h").unwrap(), Stanza::from_text(text.as_bytes()).unwrap());
+    let request = Request { session: session.clone(), generation: 0, number: 3, floor: 2, kind };
     let mut bytes = ToHome::Request(Box::new(request)).encode();
     let at = bytes.windows(6).position(|six| six == b"<body>").unwrap();
     bytes[at] = b'>';
-    let unreadable = Request { session, generation: 0, number: 3, floor: 2, ask: RequestKind::Unreadable };
+    let unreadable = Request { session, generation: 0, number: 3, floor: 2, kind: RequestKind::Unreadable };
     assert_eq!(ToHome::decode(&bytes), Ok(ToHome::Request(Box::new(unreadable))));
 }

@@ -52,7 +52,7 @@ fn the_next_home_knows_an_invitation_and_answers_its_retry_with_one_letter() {
     assert_eq!(letters(&bench.commit_all()), 1);
     assert!(bench.repeat(&request).is_empty(), "the answer is on its way");
     // The answer was lost with the home, and a later request of the session is in the log.
-    bench.repeat(&Request { number: 51, ask: to_room(say("hi")), ..request.clone() });
+    bench.repeat(&Request { number: 51, kind: to_room(say("hi")), ..request.clone() });
     bench.commit_all();
     bench.begin_again(10);
     let sent = bench.repeat(&request);

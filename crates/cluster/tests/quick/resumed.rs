@@ -68,7 +68,7 @@ proptest! {
             // An edge passes on only the replies that it waits for.
             for answer in &frame.answers {
                 let session = PEOPLE.map(session).into_iter().find(|session| session.id == answer.session).unwrap();
-                edge.ask(Request { session, generation: 0, number: answer.number, floor: 0, ask: RequestKind::Unreadable }, 0, &mut out);
+                edge.ask(Request { session, generation: 0, number: answer.number, floor: 0, kind: RequestKind::Unreadable }, 0, &mut out);
             }
             edge.deliver(edge.have().unwrap_or(0), frame, &table, &mut out).unwrap();
             let live = table.sent.take().into_iter();
@@ -216,8 +216,8 @@ fn a_session_does_not_move_with_a_snapshot_that_lacks_one_of_its_shards() {
         (HERE, resume(2), true),
         (THERE, resumable(3), false),
     ];
-    for (step, (edge, ask, is_logged)) in steps.into_iter().enumerate() {
-        bench.put_by(edge, session("bob"), ask);
+    for (step, (edge, kind, is_logged)) in steps.into_iter().enumerate() {
+        bench.put_by(edge, session("bob"), kind);
         assert_eq!(bench.log.len(), usize::from(is_logged), "step {step}");
         bench.commit_all();
     }
@@ -226,8 +226,8 @@ fn a_session_does_not_move_with_a_snapshot_that_lacks_one_of_its_shards() {
 #[test]
 fn of_two_nodes_that_resume_a_session_at_once_the_later_one_is_told_so() {
     let mut bench = with_a_session_whose_node_has_restarted();
-    let ask = RequestKind::Resume(Resume { moves: 1, after: bench.index, of_account: true, shards: 2 });
-    let (request, mut out) = (Request { session: session("bob"), generation: 0, number: 1 << 32, floor: 1, ask }, Vec::new());
+    let kind = RequestKind::Resume(Resume { moves: 1, after: bench.index, of_account: true, shards: 2 });
+    let (request, mut out) = (Request { session: session("bob"), generation: 0, number: 1 << 32, floor: 1, kind }, Vec::new());
     for edge in [HERE, Incarnation { number: 2, ..THERE }] {
         bench.replica.request(edge, &request, &bench.context, &mut out);
     }

@@ -34,8 +34,8 @@ fn set(bench: &mut Bench, who: &str, vcard: Option<Fragment>) {
 }
 
 /// The verdict on a request that must not be logged. Both must survive the wire.
-fn verdict(bench: &mut Bench, who: &str, number: u64, ask: RequestKind) -> Verdict {
-    let request = Request { session: session(who), generation: 0, number, floor: number, ask };
+fn verdict(bench: &mut Bench, who: &str, number: u64, kind: RequestKind) -> Verdict {
+    let request = Request { session: session(who), generation: 0, number, floor: number, kind };
     let ToHome::Request(request) = ToHome::decode(&ToHome::Request(Box::new(request)).encode()).unwrap() else { panic!() };
     let mut out = Vec::new();
     bench.replica.request(HERE, &request, &bench.context, &mut out);
@@ -102,7 +102,7 @@ fn neither_a_late_repeat_nor_the_same_vcard_is_logged() {
         generation: 0,
         number: 5,
         floor: 4,
-        ask: RequestKind::SetVCard(card("new")),
+        kind: RequestKind::SetVCard(card("new")),
     });
     bench.commit_all();
     assert_eq!(verdict(&mut bench, "ann", 4, RequestKind::SetVCard(card("old"))), Verdict::Declined);
@@ -133,8 +133,8 @@ fn a_room_names_an_account_only_for_a_get_of_an_occupant_at_level_4() {
         }
         bench.commit_all();
         let iq = format!("<iq type='{kind}' id='v' to='r@c/Ann'><vCard xmlns='vcard-temp'/></iq>");
-        let ask = RequestKind::Room(bench.room.clone(), Stanza::from_text(iq.as_bytes()).unwrap());
-        assert_eq!(verdict(&mut bench, who, 9, ask), if is_named { Verdict::AskAccount(ann()) } else { Verdict::Done });
+        let kind = RequestKind::Room(bench.room.clone(), Stanza::from_text(iq.as_bytes()).unwrap());
+        assert_eq!(verdict(&mut bench, who, 9, kind), if is_named { Verdict::AskAccount(ann()) } else { Verdict::Done });
     }
 }
 

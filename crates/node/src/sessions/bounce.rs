@@ -64,14 +64,14 @@ pub(crate) async fn bounce(hub: Weak<Hub>, mut bounces: mpsc::Receiver<Bounce>) 
         let Ok(stanza) = Stanza::from_text(&stanza) else { continue };
         let back = invitations::to_inviter(&stanza, &session.jid, &hub.service_domain, why).or_else(|| {
             let (sender, error) = bounced(stanza, why)?;
-            Some(WayBack { from: session.jid, at: sender.to_bare(), ask: RequestKind::User(Jid::from(sender), error) })
+            Some(WayBack { from: session.jid, at: sender.to_bare(), kind: RequestKind::User(Jid::from(sender), error) })
         });
-        let Some(WayBack { from, at, ask }) = back else { continue };
+        let Some(WayBack { from, at, kind }) = back else { continue };
         // Send the bounce under the node's own pseudo-session. It cannot use the client's session, because only the client's
         // connection may assign request numbers for that session.
         let number = hub.sessions.next_id();
 
-        let request = Request { session: Session { jid: from, id: hub.own.id }, generation: 0, number, floor: number, ask };
+        let request = Request { session: Session { jid: from, id: hub.own.id }, generation: 0, number, floor: number, kind };
         hub.put(hub.shard_of(&at), PendingRequest { request, turn: Turn { permit, ..Turn::default() }, done: None });
     }
 }
@@ -81,7 +81,7 @@ struct WayBack {
     from: FullJid,
     /// The account or room whose shard gets the request `ask`.
     at: BareJid,
-    ask: RequestKind,
+    kind: RequestKind,
 }
 
 fn bounced(stanza: Stanza, why: Undelivered) -> Option<(FullJid, Stanza)> {

@@ -140,12 +140,12 @@ impl Hub {
     }
 
     /// Sends a request to a shard on behalf of a session.
-    pub(crate) fn ask(&self, handle: &SessionHandle, shard: u16, ask: RequestKind, turn: Turn) -> HomeDecision {
+    pub(crate) fn ask(&self, handle: &SessionHandle, shard: u16, kind: RequestKind, turn: Turn) -> HomeDecision {
         let Numbered { number, floor } = turn.numbered.unwrap_or_else(|| {
             let number = handle.next_number.fetch_add(1, Ordering::Relaxed);
             Numbered { number, floor: number }
         });
-        let request = Request { session: handle.session.clone(), generation: handle.generation, number, floor, ask };
+        let request = Request { session: handle.session.clone(), generation: handle.generation, number, floor, kind };
         let (done, answer) = oneshot::channel();
         self.put(shard, PendingRequest { request, turn, done: Some(done) });
         answer
@@ -273,10 +273,10 @@ impl Hub {
         if missing.is_empty() { Ok(all) } else { Err(missing) }
     }
 
-    pub(crate) fn ask_own(&self, shard: u16, ask: RequestKind) -> oneshot::Receiver<Option<Verdict>> {
+    pub(crate) fn ask_own(&self, shard: u16, kind: RequestKind) -> oneshot::Receiver<Option<Verdict>> {
         let number = self.sessions.next_id();
         let (done, answer) = oneshot::channel();
-        let request = Request { session: self.own.clone(), generation: 0, number, floor: number, ask };
+        let request = Request { session: self.own.clone(), generation: 0, number, floor: number, kind };
         self.put(shard, PendingRequest { request, turn: Turn::default(), done: Some(done) });
         answer
     }

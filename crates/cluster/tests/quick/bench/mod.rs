@@ -77,8 +77,8 @@ impl Bench {
 
     /// Sends a request to the room. Keeps the proposals, and returns what is delivered at once.
     pub fn ask(&mut self, who: &str, stanza: Element) -> Vec<String> {
-        let ask = RequestKind::Room(self.room.clone(), Stanza::from_element(stanza).unwrap());
-        self.put(who, ask)
+        let kind = RequestKind::Room(self.room.clone(), Stanza::from_element(stanza).unwrap());
+        self.put(who, kind)
     }
 
     /// Sends the stanzas to the room, and commits after each one.
@@ -100,20 +100,20 @@ impl Bench {
         self.put(who, RequestKind::LeaveRooms(Vec::new()))
     }
 
-    pub fn put(&mut self, who: &str, ask: RequestKind) -> Vec<String> {
-        self.put_by(HERE, session(who), ask)
+    pub fn put(&mut self, who: &str, kind: RequestKind) -> Vec<String> {
+        self.put_by(HERE, session(who), kind)
     }
 
     /// Like `ask`, for any room, and from a session on another edge.
     pub fn ask_by(&mut self, edge: Incarnation, who: &str, room: &str, stanza: Element) -> Vec<String> {
-        let ask = RequestKind::Room(BareJid::parse(room).unwrap(), Stanza::from_element(stanza).unwrap());
-        self.put_by(edge, session(who), ask)
+        let kind = RequestKind::Room(BareJid::parse(room).unwrap(), Stanza::from_element(stanza).unwrap());
+        self.put_by(edge, session(who), kind)
     }
 
     /// Sends any request, from a session on another edge.
-    pub fn put_by(&mut self, edge: Incarnation, session: Session, ask: RequestKind) -> Vec<String> {
+    pub fn put_by(&mut self, edge: Incarnation, session: Session, kind: RequestKind) -> Vec<String> {
         self.number += 1;
-        let request = Request { session, generation: 0, number: self.number, floor: self.number, ask };
+        let request = Request { session, generation: 0, number: self.number, floor: self.number, kind };
         let mut out = Vec::new();
         self.replica.request(edge, &request, &self.context, &mut out);
         self.sort(out)
@@ -258,8 +258,8 @@ pub fn to_room(stanza: Element) -> RequestKind {
 }
 
 /// A request of a session whose earlier requests are all answered.
-pub fn request(who: &str, number: u64, ask: RequestKind) -> Request {
-    Request { session: session(who), generation: 0, number, floor: number, ask }
+pub fn request(who: &str, number: u64, kind: RequestKind) -> Request {
+    Request { session: session(who), generation: 0, number, floor: number, kind }
 }
 
 /// Applies the changes of a checkpoint to a store.

@@ -20,7 +20,7 @@ pub fn to_home(word: &ToHome) -> String {
         ToHome::Subscribe(word) => subscribe(word),
         ToHome::Acknowledge(index) => format!("everything up to {index} is here"),
         ToHome::Request(request) => {
-            let what = match &request.ask {
+            let what = match &request.kind {
                 RequestKind::Room(_, stanza) => {
                     format!("{} {:?}", variant(stanza), stanza.head().to.as_ref().map(ToString::to_string).unwrap_or_default())
                 }

@@ -25,9 +25,9 @@ pub(super) fn to_inviter(stanza: &Stanza, invitee: &FullJid, rooms: &BareJid, wh
     };
     let head = Head { to: Some(inviter.clone()), id: head.id.clone(), ..Head::default() };
     let error = Stanza::Message(Message { head, kind: MessageKind::Error, payloads: vec![error.to_element()] });
-    let (from, ask) =
+    let (from, kind) =
         if at == room { (rooms, RequestKind::Room(room.clone(), error)) } else { (&room, RequestKind::User(inviter, error)) };
-    Some(WayBack { from: from.with_resource("node").ok()?, at, ask })
+    Some(WayBack { from: from.with_resource("node").ok()?, at, kind })
 }
 
 #[cfg(test)]
@@ -39,8 +39,8 @@ mod tests {
         let invite = format!("<x xmlns='{}'><invite from='{inviter}'/></x>", ns::MUC_USER);
         let stanza = Stanza::from_text(format!("<message xmlns='jabber:client' from='{from}'>{invite}</message>").as_bytes());
         let (invitee, rooms) = (FullJid::parse("bob@h/phone").unwrap(), BareJid::parse("c").unwrap());
-        let WayBack { from, at, ask } = to_inviter(&stanza.unwrap(), &invitee, &rooms, why)?;
-        let text = ask.stanza().unwrap().payloads()[0].child("text", ns::STANZA_ERRORS).unwrap().text();
+        let WayBack { from, at, kind } = to_inviter(&stanza.unwrap(), &invitee, &rooms, why)?;
+        let text = kind.stanza().unwrap().payloads()[0].child("text", ns::STANZA_ERRORS).unwrap().text();
         Some(format!("{from} at {at}: {text}"))
     }
 

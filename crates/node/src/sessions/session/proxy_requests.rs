@@ -21,8 +21,8 @@ pub enum Unanswered {
 }
 
 /// Sends a request to a shard on behalf of `sender`, from a temporary session. Returns the serialized stanzas of the reply.
-pub async fn ask_as(hub: &Arc<Hub>, sender: &BareJid, shard: u16, ask: RequestKind) -> Result<Vec<u8>, Unanswered> {
-    ask_once_as(hub, sender, hub.sessions.next_id(), shard, ask).await
+pub async fn ask_as(hub: &Arc<Hub>, sender: &BareJid, shard: u16, kind: RequestKind) -> Result<Vec<u8>, Unanswered> {
+    ask_once_as(hub, sender, hub.sessions.next_id(), shard, kind).await
 }
 
 /// Like `ask_as`, but the temporary session gets the given `id`. The shard ignores the request as a duplicate if it has already
@@ -32,12 +32,12 @@ pub(crate) async fn ask_once_as(
     sender: &BareJid,
     id: u64,
     shard: u16,
-    ask: RequestKind,
+    kind: RequestKind,
 ) -> Result<Vec<u8>, Unanswered> {
     let handle = hub.sessions.make(Session { jid: sender.with_resource("administration")?, id }, hub.generation_of(sender));
     hub.sessions.put(&handle);
     let mut session = OpenSession::of(hub, handle.clone(), &CancellationToken::new());
-    let answered = session.requests.ask(shard, ask).await.await;
+    let answered = session.requests.ask(shard, kind).await.await;
     answered.map_err(|_| Unanswered::NodeEnds)?;
     // The session's queue now holds the whole reply: the home sends a request's stanzas before it reports the request as done.
     let mut sent = Vec::new();

@@ -78,8 +78,8 @@ impl Requests {
     }
 
     /// Sends a request to a shard. Waits first while the session has too many unanswered requests.
-    pub async fn ask(&self, shard: u16, ask: RequestKind) -> HomeDecision {
-        self.hub.ask(&self.handle, shard, ask, self.turn().await)
+    pub async fn ask(&self, shard: u16, kind: RequestKind) -> HomeDecision {
+        self.hub.ask(&self.handle, shard, kind, self.turn().await)
     }
 
     async fn turn(&self) -> Turn {
