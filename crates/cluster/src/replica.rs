@@ -7,7 +7,7 @@ pub mod driver;
 use std::sync::Arc;
 
 use conclave_muc::archive::{Archived, Revision};
-use conclave_muc::{Change, ClockGaps, Context, Service};
+use conclave_muc::{ClockGaps, Context, Service};
 use conclave_xmpp::{BareJid, Encoded, StanzaError, Timestamp};
 
 use crate::clocks;
@@ -21,7 +21,6 @@ use crate::meta::DeletedAccount;
 use crate::meta::lives::Lives;
 use crate::planted::{self, Bug};
 use crate::shard::Shard;
-use crate::shard::entry::ShardChange;
 use crate::shard::stored::{RecordChange, StoredPair};
 use crate::wire::delivery::Subscribe;
 use crate::wire::{Undecodable, log};
@@ -98,7 +97,6 @@ impl Replica {
 
     /// Sets the gaps of this node's wall clock. They must equal those in the `Context` of later requests.
     pub fn set_clock_gaps(&mut self, gaps: &ClockGaps) {
-        self.clock.confirm(gaps);
         self.clock_gaps.clone_from(gaps);
         if let Some(home) = &mut self.home {
             home.clock_gaps.clone_from(gaps);
@@ -137,9 +135,6 @@ impl Replica {
             None if !applied.void => self.clock.follow(self.shard.clock, now),
             _ => self.clock.pass(self.shard.clock, now),
         }
-        if matches!(entry.change, ShardChange::Room { change: Change::Moderate(_), .. }) {
-            self.clock.note_moderation(entry.time);
-        }
         self.archived.append(&mut applied.archived);
         let Some(home) = &mut self.home else {
             out.extend(applied.frame.map(HomeOutput::Frame));
@@ -177,7 +172,9 @@ impl Replica {
     /// already has later ones.
     pub fn activate(&mut self, me: Incarnation, now: Timestamp, rewinds: bool, out: &mut Vec<HomeOutput>) {
         self.activations += 1;
-        let clock = self.clock.begin(self.shard.clock, self.shard.time..now, &self.clock_gaps);
+        // Gaps never count, even when they are confirmed later: adding them then would shorten the bans given in between.
+        let age = now.0.saturating_sub(self.shard.time.0) - self.clock_gaps.within(&(self.shard.time..now));
+        let clock = self.clock.begin(self.shard.clock, age);
         let mut home =
             Home::begin(me, self.activations, self.settings, &self.shard, (now, clock, rewinds), self.clock_gaps.clone(), out);
         home.note_deleted_accounts(&self.deleted_accounts);

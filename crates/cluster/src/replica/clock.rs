@@ -4,10 +4,7 @@
 //! each replica takes the shard clock recorded in the newest entry, and adds the monotonic time that has passed since. A new home
 //! continues from that sum.
 
-use std::ops::Range;
-
-use conclave_muc::{ClockGaps, ClockTime};
-use conclave_xmpp::Timestamp;
+use conclave_muc::ClockTime;
 
 /// How long after startup a replica may still be replaying old entries. Those entries have stale shard clock values. After this
 /// time, the replica trusts the clock value of each entry that it applies.
@@ -21,10 +18,6 @@ pub(super) struct Clock {
     looked: Option<(u64, u64)>,
     /// Whether `time` is known to be current. False after startup, when `time` may come from an old, replayed entry.
     is_set: bool,
-    /// The wall-clock period from the newest entry to this replica's first activation.
-    downtime: Range<Timestamp>,
-    /// The part of `downtime` that `time` lacks until a peer or the operator confirms it.
-    unconfirmed_ms: u64,
 }
 
 impl Clock {
@@ -40,7 +33,7 @@ impl Clock {
     /// and the home may have started from different values.
     pub fn follow(&mut self, entry: ClockTime, now: u64) {
         self.at(now);
-        (self.time, self.unconfirmed_ms) = (entry, 0);
+        self.time = entry;
         self.is_set |= self.looked.is_some_and(|(first, last)| last - first > CATCHING_UP_MS);
     }
 
@@ -52,30 +45,14 @@ impl Clock {
         self.time = self.at(now).max(entry);
     }
 
-    /// Returns the shard clock's starting value for a new home. `newest` is the clock value in the newest entry. `downtime`
-    /// is the wall-clock period since that entry. The `gaps` in it do not count.
+    /// Returns the shard clock's starting value for a new home. `newest` is the clock value in the newest entry. `age` is that
+    /// entry's age in wall-clock milliseconds.
     ///
-    /// A running replica has already counted that time with its monotonic clock. So it is added only just after startup.
-    pub fn begin(&mut self, newest: ClockTime, downtime: Range<Timestamp>, gaps: &ClockGaps) -> ClockTime {
-        if !self.is_set {
-            let confirmed = newest.plus(downtime.end.0.saturating_sub(downtime.start.0) - gaps.within(&downtime));
-            (self.time, self.unconfirmed_ms, self.downtime) = (self.time.max(confirmed), gaps.within(&downtime), downtime);
-        }
-        (self.time, self.is_set) = (self.time.max(newest), true);
+    /// A running replica has already counted that time with its monotonic clock. So `age` is added only just after startup.
+    pub fn begin(&mut self, newest: ClockTime, age: u64) -> ClockTime {
+        let least = if self.is_set { newest } else { newest.plus(age) };
+        (self.time, self.is_set) = (self.time.max(least), true);
         self.time
-    }
-
-    /// Adds the downtime that is no longer in `gaps`.
-    pub fn confirm(&mut self, gaps: &ClockGaps) {
-        let confirmed_ms = self.unconfirmed_ms.saturating_sub(gaps.within(&self.downtime));
-        (self.time, self.unconfirmed_ms) = (self.time.plus(confirmed_ms), self.unconfirmed_ms - confirmed_ms);
-    }
-
-    /// Notes a moderation of this wall-clock `time`. Earlier downtime must not be added after it: that would shorten its bans.
-    pub fn note_moderation(&mut self, time: Timestamp) {
-        if time >= self.downtime.end {
-            self.unconfirmed_ms = 0;
-        }
     }
 }
 
@@ -93,16 +70,12 @@ mod tests {
         clock
     }
 
-    fn begin(clock: &mut Clock, newest: ClockTime, age: u64) -> ClockTime {
-        clock.begin(newest, Timestamp(0)..Timestamp(age), &ClockGaps::default())
-    }
-
     #[test]
     fn a_replica_counts_on_from_the_newest_entry() {
         let mut clock = started();
         clock.follow(ClockTime(HOUR), 5000 + HOUR);
         assert_eq!(clock.at(5300 + HOUR), ClockTime(HOUR + 300));
-        assert_eq!(begin(&mut clock, ClockTime(HOUR), 7 * HOUR), ClockTime(HOUR + 300), "the calendar does not count");
+        assert_eq!(clock.begin(ClockTime(HOUR), 7 * HOUR), ClockTime(HOUR + 300), "the calendar does not count");
     }
 
     /// This happens in a cluster of an earlier feature level, whose entries carry no shard clock.
@@ -111,13 +84,13 @@ mod tests {
         let mut clock = started();
         assert_eq!(clock.at(5100 + 9 * HOUR), ClockTime(700 + 9 * HOUR));
         clock.follow(ClockTime(800), 5100 + 9 * HOUR);
-        assert_eq!(begin(&mut clock, ClockTime(800), 0), ClockTime(800));
+        assert_eq!(clock.begin(ClockTime(800), 0), ClockTime(800));
     }
 
     #[test]
     fn only_a_replica_that_has_just_started_asks_the_calendar_and_only_once() {
         let mut clock = started();
-        assert_eq!(begin(&mut clock, ClockTime(700), HOUR), ClockTime(700 + HOUR));
-        assert_eq!(begin(&mut clock, ClockTime(700), 3 * HOUR), ClockTime(700 + HOUR));
+        assert_eq!(clock.begin(ClockTime(700), HOUR), ClockTime(700 + HOUR));
+        assert_eq!(clock.begin(ClockTime(700), 3 * HOUR), ClockTime(700 + HOUR));
     }
 }

@@ -96,14 +96,9 @@ fn a_ban_also_ends_while_no_node_runs() {
 }
 
 #[test]
-fn downtime_ends_a_ban_only_when_it_is_confirmed_and_never_a_later_ban() {
+fn unconfirmed_downtime_shortens_no_ban() {
     let mut gaps = ClockGaps::default();
     gaps.add(Timestamp(BEGIN + 9_999)..Timestamp(BEGIN + 60_000));
-    for (bans_again, ended) in [(false, 1), (true, 0)] {
-        let mut bench = restarted(60_000, &gaps);
-        assert_eq!(proposed_after(&mut bench, 0, 60_000), 0);
-        bench.ask_each("ann", bans_again.then(|| ban_for_ten_seconds("cid@h")));
-        bench.replica.set_clock_gaps(&ClockGaps::default());
-        assert_eq!(proposed_after(&mut bench, 0, 60_000), ended);
-    }
+    let mut bench = restarted(60_000, &gaps);
+    assert_eq!([0, 1].map(|now| proposed_after(&mut bench, now, 60_000)), [0, 1]);
 }
