@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use cluster_tests::arena::runner::{Order, Programs, Regression, regressions, run_and_judge, upgrade_and_judge};
+use cluster_tests::released::build_tested;
 
 use crate::{MACHINE, PROGRAM};
 
@@ -32,13 +33,15 @@ fn what_runs_found_once_stays_mended() {
 }
 
 /// All nodes are drained, ended and started again, one after the other, while people talk. With `CONCLAVE_OLD` they begin with that
-/// program. Without it, they have the same one before and after.
+/// program, and change to an optimised build. Without it, they have the same one before and after.
 #[test]
 fn nobody_notices_a_rolling_upgrade() {
     let _turn = MACHINE.write();
-    let tested = Path::new(PROGRAM);
-    let released = std::env::var_os("CONCLAVE_OLD").map_or_else(|| tested.to_owned(), Into::into);
-    let programs = Programs { released: Some(released), ..Programs::only(tested) };
+    let (released, tested) = match std::env::var_os("CONCLAVE_OLD") {
+        Some(old) => (old.into(), build_tested().unwrap()),
+        None => (PROGRAM.into(), PROGRAM.into()),
+    };
+    let programs = Programs { released: Some(released), ..Programs::only(&tested) };
     let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("chaos");
     assert!(upgrade_and_judge(1, 1, &programs, &dir), "all that is known of it is in {}", dir.display());
 }
