@@ -54,7 +54,7 @@ impl Store {
         revisions
     }
 
-    fn source(&self, archive: u64) -> InMemory<'_> {
+    fn source(&self, archive: u64) -> InMemory<'_, ArchivedMessage> {
         InMemory(self.archives.get(&archive).map_or(&[], Vec::as_slice))
     }
 

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use conclave_xmpp::archive::InvalidQuery;
 use conclave_xmpp::{BareJid, Condition, Element, ErrorKind, FormError, StanzaError, TooLong};
 
 /// The entity that reports an error (attribute `by`).
@@ -181,6 +182,16 @@ impl From<FormError> for Refusal {
     fn from(error: FormError) -> Refusal {
         let condition = if error.is_malformed() { Condition::BadRequest } else { Condition::NotAcceptable };
         Refusal::of(condition, ErrorKind::Modify, error.to_string())
+    }
+}
+
+impl From<InvalidQuery> for Refusal {
+    fn from(invalid: InvalidQuery) -> Refusal {
+        match invalid {
+            InvalidQuery::Form(error) => error.into(),
+            InvalidQuery::TooLong(long) => long.into(),
+            InvalidQuery::Other(condition, text) => Refusal::new(condition, text),
+        }
     }
 }
 

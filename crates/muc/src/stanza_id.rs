@@ -9,21 +9,14 @@
 //! From an id of level 4 alone, the room can verify that it issued the id and who sent the message. It need not read the archive.
 
 use compact_str::CompactString;
+pub use conclave_xmpp::archive::place_of;
 use conclave_xmpp::keyed_hash;
 
 use crate::change::Entry;
 use crate::room::Existing;
 
-const PLACE_DIGITS: usize = 16;
 const SENDER_AT: usize = 20;
 const SEAL_AT: usize = 26;
-
-/// Extracts the log index from a stanza id. This also succeeds for another room's id, so the caller must check that the message
-/// at that index has this id.
-pub fn place_of(id: &str) -> Option<u64> {
-    let digits = id.get(..PLACE_DIGITS).filter(|digits| digits.bytes().all(|digit| digit.is_ascii_hexdigit()))?;
-    u64::from_str_radix(digits, 16).ok()
-}
 
 /// Whether `id` looks like a stanza id from before feature level 4: 16 or 24 hexadecimal digits.
 pub(crate) fn is_unsealed(id: &str) -> bool {

@@ -3,7 +3,7 @@
 use std::fmt;
 
 use crate::element::Element;
-use crate::ns;
+use crate::{Condition, StanzaError, ns};
 
 /// The most fields in a submitted form. Our longest form has about thirty, but clients also submit fields that only other servers
 /// define.
@@ -291,6 +291,13 @@ impl fmt::Display for FormError {
 }
 
 impl std::error::Error for FormError {}
+
+impl From<FormError> for StanzaError {
+    fn from(error: FormError) -> StanzaError {
+        StanzaError::new(if error.is_malformed { Condition::BadRequest } else { Condition::NotAcceptable })
+            .text(error.to_string())
+    }
+}
 
 /// A result with several items (XEP-0004 §3.4): a table whose columns are identified by field names.
 pub struct DataTable<'a> {

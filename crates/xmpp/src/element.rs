@@ -185,6 +185,13 @@ impl Element {
             .collect()
     }
 
+    /// Writes only the start tag. The element must have no children.
+    pub fn write_start(&self, out: &mut String, context: &str) {
+        self.write(out, context);
+        out.truncate(out.len() - "/>".len());
+        out.push('>');
+    }
+
     /// Serializes the element. `context` is the enclosing default namespace, which needs no `xmlns`.
     pub fn write(&self, out: &mut String, context: &str) {
         out.push('<');

@@ -5,6 +5,7 @@
 
 #![warn(missing_docs)]
 
+pub mod archive;
 pub mod backlog;
 pub mod chat_states;
 pub mod client_state;

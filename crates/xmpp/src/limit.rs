@@ -82,6 +82,12 @@ impl fmt::Display for TooLong {
 
 impl std::error::Error for TooLong {}
 
+impl From<TooLong> for StanzaError {
+    fn from(long: TooLong) -> StanzaError {
+        long.to_error(Condition::NotAcceptable)
+    }
+}
+
 impl TooLong {
     /// Converts the error to a stanza error with this condition.
     pub fn to_error(self, condition: Condition) -> StanzaError {

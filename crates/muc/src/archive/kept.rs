@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use conclave_xmpp::archive::ArchiveRecord;
 use conclave_xmpp::{BareJid, FullJid, Timestamp};
 
 use crate::affiliation::Affiliation;
@@ -96,6 +97,24 @@ impl Archived {
             }
             Archived::Ended { archive, .. } => messages.retain(|kept| kept.archive != archive),
         }
+    }
+}
+
+impl ArchiveRecord for ArchivedMessage {
+    fn index(&self) -> u64 {
+        self.index
+    }
+
+    fn time(&self) -> Timestamp {
+        self.message.time
+    }
+
+    fn stanza_id(&self) -> &str {
+        &self.message.stanza_id
+    }
+
+    fn bytes(&self) -> usize {
+        self.message.content.as_str().len()
     }
 }
 

@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use compact_str::CompactString;
+use conclave_xmpp::archive::scan;
 use conclave_xmpp::{BareJid, ns};
 
-use super::source::scan;
 use super::{ArchivedMessage, LOOKED_AT_MAX, MessageSource, Wanted, place_of};
 use crate::change::Retracted;
 use crate::effect::GroupchatMessage;
@@ -53,7 +53,7 @@ pub struct Revision {
 ///
 /// # Errors
 /// Fails if the source cannot be read.
-pub fn look_up<S: MessageSource>(lookup: &Lookup, source: &S) -> Result<Vec<Revision>, S::Damage> {
+pub fn look_up<S: MessageSource<Record = ArchivedMessage>>(lookup: &Lookup, source: &S) -> Result<Vec<Revision>, S::Damage> {
     let read = |wanted: &Wanted| source.page(wanted);
     let mut all = Vec::new();
     let mut note = |sender: &Option<Arc<str>>, kept: &ArchivedMessage| {

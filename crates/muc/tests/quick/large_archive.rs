@@ -74,12 +74,13 @@ fn a_client_pages_through_any_number_of_messages_that_its_filter_does_not_match(
 }
 
 /// Counts the messages that are read in pages.
-struct Counting<'a>(InMemory<'a>, Cell<usize>);
+struct Counting<'a>(InMemory<'a, ArchivedMessage>, Cell<usize>);
 
 impl MessageSource for Counting<'_> {
+    type Record = ArchivedMessage;
     type Damage = Infallible;
 
-    fn page(&self, wanted: &Wanted) -> Result<MessagePage, Infallible> {
+    fn page(&self, wanted: &Wanted) -> Result<MessagePage<ArchivedMessage>, Infallible> {
         self.0.page(wanted).inspect(|page| self.1.set(self.1.get() + page.messages.len()))
     }
 

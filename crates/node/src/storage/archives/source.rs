@@ -63,9 +63,10 @@ impl Room<'_> {
 }
 
 impl MessageSource for Room<'_> {
+    type Record = ArchivedMessage;
     type Damage = Unreadable;
 
-    fn page(&self, wanted: &Wanted) -> Result<MessagePage, Unreadable> {
+    fn page(&self, wanted: &Wanted) -> Result<MessagePage<ArchivedMessage>, Unreadable> {
         let query = RecordQuery {
             owner: self.archive,
             after: wanted.after.map(|index| (index, u32::MAX)),

@@ -1,10 +1,9 @@
-//! How the room reads the messages of its archive.
+//! How a query reads the messages of an archive.
 
 use std::convert::Infallible;
 
-use conclave_xmpp::Timestamp;
-
-use super::ArchivedMessage;
+use super::ArchiveRecord;
+use crate::Timestamp;
 
 /// The retention limits of an archive. Queries do not see messages beyond them.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -43,33 +42,36 @@ pub struct Wanted {
 
 /// A page of messages read from a `MessageSource`.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct MessagePage {
+pub struct MessagePage<R> {
     /// The messages, the oldest first.
-    pub messages: Vec<ArchivedMessage>,
+    pub messages: Vec<R>,
     /// Whether the page holds all messages in the requested range.
     pub complete: bool,
 }
 
 /// Read access to the messages of one archive.
 pub trait MessageSource {
+    /// The messages of the archive.
+    type Record: ArchiveRecord;
     /// The error if the messages cannot be read.
     type Damage;
     /// Reads a page of the messages in the range `wanted`.
-    fn page(&self, wanted: &Wanted) -> Result<MessagePage, Self::Damage>;
+    fn page(&self, wanted: &Wanted) -> Result<MessagePage<Self::Record>, Self::Damage>;
     /// The message with this log index.
-    fn at(&self, index: u64) -> Result<Option<ArchivedMessage>, Self::Damage>;
+    fn at(&self, index: u64) -> Result<Option<Self::Record>, Self::Damage>;
     /// Where the messages visible under `retention` begin, and how many there are.
     fn extent(&self, retention: Retention) -> Result<Extent, Self::Damage>;
 }
 
 /// A `MessageSource` in memory: the messages of one archive, oldest first.
-pub struct InMemory<'a>(pub &'a [ArchivedMessage]);
+pub struct InMemory<'a, R>(pub &'a [R]);
 
-impl MessageSource for InMemory<'_> {
+impl<R: ArchiveRecord> MessageSource for InMemory<'_, R> {
+    type Record = R;
     type Damage = Infallible;
 
-    fn page(&self, wanted: &Wanted) -> Result<MessagePage, Infallible> {
-        let mut found: Vec<&ArchivedMessage> = self.0.iter().filter(|kept| wanted.takes(kept)).collect();
+    fn page(&self, wanted: &Wanted) -> Result<MessagePage<R>, Infallible> {
+        let mut found: Vec<&R> = self.0.iter().filter(|kept| wanted.takes(*kept)).collect();
         let complete = found.len() <= wanted.max;
         if !complete {
             let left = if wanted.newest { found.len() - wanted.max } else { 0 };
@@ -78,32 +80,32 @@ impl MessageSource for InMemory<'_> {
         Ok(MessagePage { messages: found.into_iter().cloned().collect(), complete })
     }
 
-    fn at(&self, index: u64) -> Result<Option<ArchivedMessage>, Infallible> {
-        Ok(self.0.iter().find(|kept| kept.index == index).cloned())
+    fn at(&self, index: u64) -> Result<Option<R>, Infallible> {
+        Ok(self.0.iter().find(|kept| kept.index() == index).cloned())
     }
 
     fn extent(&self, retention: Retention) -> Result<Extent, Infallible> {
-        let young = self.0.iter().filter(|kept| Some(kept.message.time) >= retention.since).count() as u64;
+        let young = self.0.iter().filter(|kept| Some(kept.time()) >= retention.since).count() as u64;
         let count = retention.messages_max.map_or(young, |max| young.min(max));
-        Ok(Extent { after: self.0.iter().rev().nth(count as usize).map(|kept| kept.index), count: Some(count) })
+        Ok(Extent { after: self.0.iter().rev().nth(count as usize).map(|kept| kept.index()), count: Some(count) })
     }
 }
 
 impl Wanted {
     /// Narrows the range so that the next page continues after `messages`.
-    pub(super) fn pass(&mut self, messages: &[ArchivedMessage]) {
+    pub(super) fn pass(&mut self, messages: &[impl ArchiveRecord]) {
         if self.newest {
-            self.before = messages.first().map(|kept| kept.index).or(self.before);
+            self.before = messages.first().map(|kept| kept.index()).or(self.before);
         } else {
-            self.after = messages.last().map(|kept| kept.index).or(self.after);
+            self.after = messages.last().map(|kept| kept.index()).or(self.after);
         }
     }
 
     /// Whether a message's log index and time are within this range.
-    pub fn takes(&self, kept: &ArchivedMessage) -> bool {
-        let time = kept.message.time;
-        self.after.is_none_or(|after| kept.index > after)
-            && self.before.is_none_or(|before| kept.index < before)
+    pub fn takes(&self, kept: &impl ArchiveRecord) -> bool {
+        let time = kept.time();
+        self.after.is_none_or(|after| kept.index() > after)
+            && self.before.is_none_or(|before| kept.index() < before)
             && self.since.is_none_or(|since| time >= since)
             && self.until.is_none_or(|until| time <= until)
     }
@@ -114,11 +116,11 @@ pub(super) const SCANNED_AT_ONCE: usize = 100;
 
 /// Visits the messages in `wanted`, page by page. Stops after the page that reaches `max` messages. Returns true if it visited
 /// the whole range.
-pub(super) fn scan<E>(
+pub fn scan<R: ArchiveRecord, E>(
     mut wanted: Wanted,
     max: usize,
-    read: impl Fn(&Wanted) -> Result<MessagePage, E>,
-    mut visit: impl FnMut(&ArchivedMessage),
+    read: impl Fn(&Wanted) -> Result<MessagePage<R>, E>,
+    mut visit: impl FnMut(&R),
 ) -> Result<bool, E> {
     wanted.max = SCANNED_AT_ONCE;
     for _ in 0..max.div_ceil(SCANNED_AT_ONCE) {
@@ -139,11 +141,11 @@ pub(super) struct Retained<'a, S> {
 }
 
 impl<S: MessageSource> Retained<'_, S> {
-    pub fn page(&self, wanted: &Wanted) -> Result<MessagePage, S::Damage> {
+    pub fn page(&self, wanted: &Wanted) -> Result<MessagePage<S::Record>, S::Damage> {
         self.all.page(&Wanted { after: wanted.after.max(self.extent.after), ..*wanted })
     }
 
-    pub fn at(&self, index: u64) -> Result<Option<ArchivedMessage>, S::Damage> {
+    pub fn at(&self, index: u64) -> Result<Option<S::Record>, S::Damage> {
         if Some(index) > self.extent.after { self.all.at(index) } else { Ok(None) }
     }
 }

@@ -1,23 +1,23 @@
 //! Fills the page of an archive query. The work and the memory of one query are bounded, however large the archive is.
 
 use compact_str::CompactString;
-use conclave_xmpp::element::escaped_len;
-use conclave_xmpp::{Element, Encoded, ns};
 
 use super::source::{Retained, SCANNED_AT_ONCE};
-use super::{ArchivedMessage, LOOKED_AT_MAX, MessagePage, MessageSource, PagePosition, Query, Selection, Wanted, is_of, result};
+use super::{ArchiveQuery, ArchiveRecord, MessagePage, MessageSource, PagePosition, Selection, Wanted, result};
+use crate::element::escaped_len;
+use crate::{Element, Encoded, ns};
 
 /// The maximum size of one page's stanzas, in bytes as the client receives them. A larger page ends early, so that one reply
 /// never fills the client's queue.
 const PAGE_BYTES_MAX: usize = 256 * 1024;
 
-/// A search stops after scanning this many bytes of content. [`LOOKED_AT_MAX`] limits only the number of messages, and long
+/// A search stops after scanning this many bytes of content. `SCANNED_MAX` limits only the number of messages, and long
 /// messages could keep the reading thread busy for seconds.
 const LOOKED_AT_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 /// A page of results under construction.
-pub(super) struct Found<'a> {
-    query: &'a Query,
+pub(super) struct Found<'a, Q> {
+    query: &'a Q,
     selection: &'a Selection,
     /// Each message with its stanza id, in the order in which the search found them.
     results: Vec<(CompactString, Encoded)>,
@@ -30,25 +30,33 @@ pub(super) struct Found<'a> {
     pub count: Option<u64>,
 }
 
-impl<'a> Found<'a> {
-    pub fn nothing(query: &'a Query, selection: &'a Selection) -> Found<'a> {
+impl<'a, Q: ArchiveQuery> Found<'a, Q> {
+    pub fn nothing(query: &'a Q, selection: &'a Selection) -> Found<'a, Q> {
         Found { query, selection, results: Vec::new(), bytes: 0, reached: None, complete: false, count: None }
     }
 
     /// Reads a page. The archive has no index by sender, so a filter by sender must scan all senders' messages.
-    pub fn read<S: MessageSource>(mut self, wanted: Wanted, source: &Retained<S>) -> Result<Found<'a>, S::Damage> {
+    pub fn read<S: MessageSource<Record = Q::Record>>(
+        mut self,
+        wanted: Wanted,
+        source: &Retained<S>,
+    ) -> Result<Found<'a, Q>, S::Damage> {
         let (query, selection) = (self.query, self.selection);
-        let max = if selection.is_by_sender(&query.room) { LOOKED_AT_MAX } else { selection.max };
-        let (complete, reached) = search(wanted, max, source, |kept| !is_of(query, selection, kept) || self.add(kept))?;
+        let max = if query.filters(selection) { Q::SCANNED_MAX } else { selection.max };
+        let (complete, reached) = search(wanted, max, source, |kept| !query.matches(selection, kept) || self.add(kept))?;
         let count = source.extent.count.filter(|_| selection.takes_all());
         Ok(Found { complete, reached, count, ..self })
     }
 
-    /// Counts the query's matches on all pages. Gives up at the scan limit `LOOKED_AT_MAX`, and then leaves the count unknown.
-    pub fn counted<S: MessageSource>(self, wanted: Wanted, source: &Retained<S>) -> Result<Found<'a>, S::Damage> {
+    /// Counts the query's matches on all pages. Gives up at the scan limit `SCANNED_MAX`, and then leaves the count unknown.
+    pub fn counted<S: MessageSource<Record = Q::Record>>(
+        self,
+        wanted: Wanted,
+        source: &Retained<S>,
+    ) -> Result<Found<'a, Q>, S::Damage> {
         let mut count = 0;
-        let (is_all, _) = search(wanted, LOOKED_AT_MAX, source, |kept| {
-            count += u64::from(is_of(self.query, self.selection, kept));
+        let (is_all, _) = search(wanted, Q::SCANNED_MAX, source, |kept| {
+            count += u64::from(self.query.matches(self.selection, kept));
             true
         })?;
         Ok(Found { complete: is_all && count == 0, count: is_all.then_some(count), ..self })
@@ -56,14 +64,14 @@ impl<'a> Found<'a> {
 
     /// Adds a message, or returns false if the page is full. The first message may exceed the byte limit; otherwise no client
     /// could page past it.
-    pub fn add(&mut self, kept: &ArchivedMessage) -> bool {
+    pub fn add(&mut self, kept: &Q::Record) -> bool {
         if self.results.len() >= self.selection.max {
             return false;
         }
         let stanza = result(self.query, self.selection, kept);
-        self.bytes += stanza.len_with(self.query.iq.head.from.as_ref().map_or(0, |asker| escaped_len(asker.as_str())));
+        self.bytes += stanza.len_with(self.query.iq().head.from.as_ref().map_or(0, |asker| escaped_len(asker.as_str())));
         let fits = self.bytes <= PAGE_BYTES_MAX || self.results.is_empty();
-        self.results.extend(fits.then(|| (kept.message.stanza_id.clone(), stanza)));
+        self.results.extend(fits.then(|| (kept.stanza_id().into(), stanza)));
         fits
     }
 
@@ -72,7 +80,7 @@ impl<'a> Found<'a> {
         if matches!(self.selection.page, PagePosition::Before(_) | PagePosition::Last) {
             self.results.reverse();
         }
-        let fin = self.query.iq.result(Some(&self.fin()));
+        let fin = self.query.iq().result(Some(&self.fin()));
         if self.selection.flipped {
             self.results.reverse();
         }
@@ -99,7 +107,7 @@ fn search<S: MessageSource>(
     mut wanted: Wanted,
     max: usize,
     source: &Retained<S>,
-    mut visit: impl FnMut(&ArchivedMessage) -> bool,
+    mut visit: impl FnMut(&S::Record) -> bool,
 ) -> Result<(bool, Option<CompactString>), S::Damage> {
     let (mut left, mut bytes) = (max, 0);
     loop {
@@ -110,10 +118,10 @@ fn search<S: MessageSource>(
         if wanted.newest {
             messages.reverse();
         }
-        bytes += messages.iter().map(|kept| kept.message.content.as_str().len()).sum::<usize>();
+        bytes += messages.iter().map(ArchiveRecord::bytes).sum::<usize>();
         let took_all = messages.iter().all(&mut visit);
         if complete || !took_all || left == 0 || bytes >= LOOKED_AT_BYTES_MAX {
-            return Ok((complete && took_all, messages.last().map(|kept| kept.message.stanza_id.clone())));
+            return Ok((complete && took_all, messages.last().map(|kept| kept.stanza_id().into())));
         }
     }
 }

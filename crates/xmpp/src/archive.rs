@@ -1,0 +1,202 @@
+//! Message archives (XEP-0313): the queries, paging and replies that rooms and accounts share. This crate stores no archive; it
+//! reads messages from a [`MessageSource`].
+
+mod account_message;
+mod page;
+mod request;
+mod source;
+
+use crate::{BareJid, Condition, Element, Encoded, Fragment, Iq, Stanza, StanzaError, StanzaName, StanzaWriter, Timestamp, ns};
+pub use account_message::AccountMessage;
+use page::Found;
+pub use request::{ArchiveRequest, InvalidQuery, PagePosition, Selection, form};
+use source::Retained;
+pub use source::{Extent, InMemory, MessagePage, MessageSource, Retention, Wanted, scan};
+
+/// Every stanza id begins with its log index, in this many hexadecimal digits.
+const PLACE_DIGITS: usize = 16;
+
+/// A message of an archive.
+pub trait ArchiveRecord: Clone {
+    /// The log index of the message. It is unique within the archive.
+    fn index(&self) -> u64;
+    /// When the message was archived.
+    fn time(&self) -> Timestamp;
+    /// The id by which clients name the message.
+    fn stanza_id(&self) -> &str;
+    /// The size of the message's content, in bytes.
+    fn bytes(&self) -> usize;
+}
+
+/// An authorized query, with the rules that differ between rooms and accounts.
+pub trait ArchiveQuery {
+    /// The messages of the archive.
+    type Record: ArchiveRecord;
+    /// The maximum number of messages that one query scans for matches.
+    const SCANNED_MAX: usize;
+    /// The room or account that has the archive, and the archive's id.
+    fn archive(&self) -> (&BareJid, u64);
+    /// The request. Its `from` is the requester.
+    fn iq(&self) -> &Iq;
+    /// Whether `matches` can reject a message.
+    fn filters(&self, selection: &Selection) -> bool;
+    /// Whether a message passes the `with` filter.
+    fn matches(&self, selection: &Selection, record: &Self::Record) -> bool;
+    /// Writes the `<message/>` inside `<forwarded/>`.
+    fn write(&self, record: &Self::Record, out: &mut String);
+}
+
+/// Extracts the log index from a stanza id. This also succeeds for another archive's id, so the caller must check that the message
+/// at that index has this id.
+pub fn place_of(id: &str) -> Option<u64> {
+    let digits = id.get(..PLACE_DIGITS).filter(|digits| digits.bytes().all(|digit| digit.is_ascii_hexdigit()))?;
+    u64::from_str_radix(digits, 16).ok()
+}
+
+/// The reply to a query: the matching messages followed by the IQ result, or a single error stanza.
+///
+/// # Errors
+/// Fails if the source cannot be read. The caller must then send no part of the reply.
+pub fn answer<Q: ArchiveQuery, S: MessageSource<Record = Q::Record>>(
+    query: &Q,
+    asked: &ArchiveRequest,
+    retention: Retention,
+    all: &S,
+) -> Result<Vec<Encoded>, S::Damage> {
+    let source = &Retained { all, extent: all.extent(retention)? };
+    let selection = match asked {
+        ArchiveRequest::Metadata => return metadata(query, source).map(|answer| vec![answer]),
+        ArchiveRequest::Messages(selection) => selection,
+    };
+    Ok(match find(query, selection, source)? {
+        Ok(found) => found.into_stanzas(),
+        Err(error) => Stanza::Iq(query.iq().clone()).error_reply(&error).into_iter().collect(),
+    })
+}
+
+fn metadata<S: MessageSource>(query: &impl ArchiveQuery, source: &Retained<S>) -> Result<Encoded, S::Damage> {
+    let end = |newest| source.page(&Wanted { newest, max: 1, ..Wanted::default() });
+    let element = |name, kept: &S::Record| {
+        let stamp = kept.time().to_string();
+        Element::new(name, ns::MAM).with("id", kept.stanza_id()).with("timestamp", &stamp)
+    };
+    let (first, last) = (end(false)?, end(true)?);
+    let ends = first.messages.first().map(|kept| element("start", kept)).into_iter();
+    let ends = ends.chain(last.messages.last().map(|kept| element("end", kept)));
+    Ok(query.iq().result(Some(&Element::new("metadata", ns::MAM).with_children(ends))))
+}
+
+/// The result of a search. The outer error means that the archive could not be read; the inner one is sent to the client.
+type Searched<T, S> = Result<Result<T, StanzaError>, <S as MessageSource>::Damage>;
+
+fn find<'a, Q: ArchiveQuery, S: MessageSource<Record = Q::Record>>(
+    query: &'a Q,
+    selection: &'a Selection,
+    source: &Retained<S>,
+) -> Searched<Found<'a, Q>, S> {
+    let wanted = match wanted(query, selection, source)? {
+        Ok(wanted) => wanted,
+        Err(error) => return Ok(Err(error)),
+    };
+    if !selection.ids.is_empty() {
+        return by_ids(query, selection, &wanted, source);
+    }
+    let found = Found::nothing(query, selection);
+    // XEP-0059 §2.7: with a `max` of 0, the client asks only for the number of matches.
+    let counts = selection.max == 0 && !selection.takes_all();
+    Ok(Ok(if counts { found.counted(wanted, source)? } else { found.read(wanted, source)? }))
+}
+
+/// Converts the page's boundaries from stanza ids to log indexes. An unknown id is an error, because a guessed position could
+/// make the client miss messages between two pages.
+fn wanted<S: MessageSource>(query: &impl ArchiveQuery, selection: &Selection, source: &Retained<S>) -> Searched<Wanted, S> {
+    let (after, before, newest) = match &selection.page {
+        PagePosition::First => (None, None, false),
+        PagePosition::After(id) => (Some(id), None, false),
+        PagePosition::Before(id) => (None, Some(id), true),
+        PagePosition::Last => (None, None, true),
+    };
+    let mut places = [None; 4];
+    for (place, id) in places.iter_mut().zip([selection.after_id.as_ref(), after, selection.before_id.as_ref(), before]) {
+        let Some(id) = id else { continue };
+        *place = bound(query, selection, id, source)?;
+        if place.is_none() {
+            return Ok(Err(unknown(id)));
+        }
+    }
+    let [after_id, after, before_id, before] = places;
+    let (after, before) = (after.max(after_id), [before, before_id].into_iter().flatten().min());
+    Ok(Ok(Wanted { after, before, since: selection.since, until: selection.until, newest, max: selection.max }))
+}
+
+/// The log index that the stanza id `id` refers to; `None` if the id is unknown.
+///
+/// Clients catch up from the last id that they saw, so even the id of an unarchived message is accepted. But the id counts as
+/// unknown if later messages may have expired. The client then gets an error, and so learns that it has missed messages.
+fn bound<S: MessageSource>(
+    query: &impl ArchiveQuery,
+    selection: &Selection,
+    id: &str,
+    source: &Retained<S>,
+) -> Result<Option<u64>, S::Damage> {
+    let Some(place) = place_of(id) else { return Ok(None) };
+    if !selection.issued.iter().any(|issued| issued == id) {
+        return Ok(named(id, source)?.map(|kept| kept.index()));
+    }
+    // Check that no message after `place` has expired. Messages expire oldest first, so finding one at or before `place` proves
+    // it. So does finding the archive's very first message, whose index is the archive's id.
+    let (_, archive) = query.archive();
+    let before = Some(place.max(archive).saturating_add(1));
+    let is_whole =
+        archive == 0 || !source.page(&Wanted { before, newest: true, max: 1, ..Wanted::default() })?.messages.is_empty();
+    Ok(is_whole.then_some(place))
+}
+
+fn named<S: MessageSource>(id: &str, source: &Retained<S>) -> Result<Option<S::Record>, S::Damage> {
+    let kept = place_of(id).map(|index| source.at(index)).transpose()?.flatten();
+    Ok(kept.filter(|kept| kept.stanza_id() == id))
+}
+
+fn unknown(id: &str) -> StanzaError {
+    StanzaError::new(Condition::ItemNotFound).text(format!("there is no message {id:?} in this archive"))
+}
+
+/// Answers a query with an `ids` filter. It reads one message at a time, and keeps only those that fit into the page.
+fn by_ids<'a, Q: ArchiveQuery, S: MessageSource<Record = Q::Record>>(
+    query: &'a Q,
+    selection: &'a Selection,
+    wanted: &Wanted,
+    source: &Retained<S>,
+) -> Searched<Found<'a, Q>, S> {
+    let mut ids: Vec<_> = selection.ids.iter().map(|id| (place_of(id), id)).collect();
+    ids.sort_unstable();
+    ids.dedup();
+    if wanted.newest {
+        ids.reverse();
+    }
+    let (mut found, mut count, mut has_all) = (Found::nothing(query, selection), 0, true);
+    for (_, id) in ids {
+        let Some(kept) = named(id, source)? else { return Ok(Err(unknown(id))) };
+        if wanted.takes(&kept) && query.matches(selection, &kept) {
+            count += 1;
+            has_all = has_all && found.add(&kept);
+        }
+    }
+    (found.complete, found.count) = (has_all, (selection.max == 0).then_some(count));
+    Ok(Ok(found))
+}
+
+/// Wraps an archived message in a `<result/>` message.
+fn result<Q: ArchiveQuery>(query: &Q, selection: &Selection, kept: &Q::Record) -> Encoded {
+    let mut out = String::new();
+    let result = Element::new("result", ns::MAM).with_some("queryid", selection.queryid.as_deref());
+    result.with("id", kept.stanza_id()).write_start(&mut out, ns::CLIENT);
+    Element::new("forwarded", ns::FORWARD).write_start(&mut out, ns::MAM);
+    Element::new("delay", ns::DELAY).with("stamp", &kept.time().to_string()).write(&mut out, ns::FORWARD);
+    query.write(kept, &mut out);
+    out.push_str("</forwarded></result>");
+    StanzaWriter::new(StanzaName::Message)
+        .attribute("from", query.archive().0.as_str())
+        .fragment(&Fragment::from_stored(&out))
+        .finish()
+}

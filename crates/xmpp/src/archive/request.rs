@@ -1,0 +1,231 @@
+//! Parses archive queries (XEP-0313 §4), and offers their form.
+
+use crate::stanza::ID_BYTES_MAX;
+use crate::{
+    Condition, DataForm, Element, Field, FieldKind, FormError, FormKind, IqKind, Jid, Limit, StanzaError, Timestamp, TooLong, ns,
+    result_set,
+};
+
+/// The default and the maximum number of messages on a page of an archive query. The default suits a chat client's screen; the
+/// maximum suits programs that copy a whole archive.
+const PAGE_DEFAULT: usize = 50;
+const PAGE_MAX: usize = 250;
+
+/// The size limit of `queryid`, which every result message repeats. It equals the limit of an IQ's id, because some clients use
+/// one value for both.
+const QUERY_ID: Limit = Limit::bytes("a queryid", ID_BYTES_MAX);
+
+const MESSAGE_ID: Limit = Limit::bytes("a message id", ID_BYTES_MAX);
+
+/// The kinds of archive requests.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum ArchiveRequest {
+    /// A request for the ids and timestamps of the archive's first and last message.
+    Metadata,
+    /// A request for one page of messages.
+    Messages(Box<Selection>),
+}
+
+/// The filters and paging parameters of an archive query.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Selection {
+    /// The client's id for the query. Each result message repeats it.
+    pub queryid: Option<String>,
+    /// Excludes messages before this time.
+    pub since: Option<Timestamp>,
+    /// Excludes messages after this time.
+    pub until: Option<Timestamp>,
+    /// Selects only messages after the one with this stanza id.
+    pub after_id: Option<String>,
+    /// Selects only messages before the one with this stanza id.
+    pub before_id: Option<String>,
+    /// Those ids in `after_id`, `before_id` and `page` that are verified as this archive's own stanza ids. The archive need not have
+    /// a message for each of them.
+    pub issued: Vec<String>,
+    /// Selects only the messages with these stanza ids. If empty, this filter does not apply.
+    pub ids: Vec<String>,
+    /// Selects only the messages from this sender in a room, or those exchanged with this JID in an account.
+    pub with: Option<Jid>,
+    /// The maximum number of messages on the page.
+    pub max: usize,
+    /// Which page of the results to return.
+    pub page: PagePosition,
+    /// Whether to send the page's messages newest first.
+    pub flipped: bool,
+}
+
+impl Selection {
+    /// Whether the query has no filters. Paging does not count as a filter.
+    pub(super) fn takes_all(&self) -> bool {
+        let bounds = self.since.is_some() || self.until.is_some() || self.after_id.is_some() || self.before_id.is_some();
+        !bounds && self.ids.is_empty() && self.with.is_none()
+    }
+}
+
+/// The position of a page in the results of a query.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub enum PagePosition {
+    /// The first page.
+    #[default]
+    First,
+    /// The page after the message with this id.
+    After(String),
+    /// The page before the message with this id.
+    Before(String),
+    /// The last page.
+    Last,
+}
+
+/// Why an archive query is invalid.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum InvalidQuery {
+    /// A field of its form is at fault.
+    Form(FormError),
+    /// An id exceeds its limit.
+    TooLong(TooLong),
+    /// Any other fault, with the text for the client.
+    Other(Condition, String),
+}
+
+impl From<FormError> for InvalidQuery {
+    fn from(error: FormError) -> InvalidQuery {
+        InvalidQuery::Form(error)
+    }
+}
+
+impl From<TooLong> for InvalidQuery {
+    fn from(long: TooLong) -> InvalidQuery {
+        InvalidQuery::TooLong(long)
+    }
+}
+
+impl From<InvalidQuery> for StanzaError {
+    fn from(invalid: InvalidQuery) -> StanzaError {
+        match invalid {
+            InvalidQuery::Form(error) => error.into(),
+            InvalidQuery::TooLong(long) => long.into(),
+            InvalidQuery::Other(condition, text) => StanzaError::new(condition).text(text),
+        }
+    }
+}
+
+fn invalid(condition: Condition, text: impl Into<String>) -> InvalidQuery {
+    InvalidQuery::Other(condition, text.into())
+}
+
+impl ArchiveRequest {
+    /// Parses the payload of an IQ. `None` means that the client asks for the [`form`]. `is_issued` tells whether a stanza id
+    /// proves by itself that it belongs to this archive.
+    pub fn parse(
+        kind: IqKind,
+        payload: &Element,
+        is_issued: impl Fn(&str) -> bool,
+    ) -> Result<Option<ArchiveRequest>, InvalidQuery> {
+        match (payload.name(), kind) {
+            ("metadata", IqKind::Get) => Ok(Some(ArchiveRequest::Metadata)),
+            ("query", IqKind::Get) => Ok(None),
+            ("query", IqKind::Set) => Ok(Some(ArchiveRequest::Messages(Box::new(selection(payload, is_issued)?)))),
+            _ => Err(invalid(
+                Condition::BadRequest,
+                "an archive request must be an IQ set with a query, or an IQ get for the form or metadata",
+            )),
+        }
+    }
+}
+
+/// The single-valued form fields of an archive query, each as its `var`, type and label.
+const FILTERS: [(&str, FieldKind, &str); 5] = [
+    ("with", FieldKind::JidSingle, "Only messages from this sender"),
+    ("start", FieldKind::TextSingle, "Not before this time"),
+    ("end", FieldKind::TextSingle, "Not after this time"),
+    ("before-id", FieldKind::TextSingle, "Only before the message with this id"),
+    ("after-id", FieldKind::TextSingle, "Only after the message with this id"),
+];
+
+/// The form that lists all filters of an archive query. XEP-0313 §4.1.5: `ids` is a list that takes any value (XEP-0122).
+pub fn form() -> Element {
+    let fields = FILTERS.map(|(var, kind, label)| Field::multi(kind, var, []).label(label));
+    let form = fields.into_iter().fold(DataForm::new(FormKind::Form, ns::MAM), DataForm::field);
+    let open = Element::new("validate", ns::DATA_VALIDATE)
+        .with("datatype", "xs:string")
+        .with_child(Element::new("open", ns::DATA_VALIDATE));
+    let ids = Element::new("field", ns::DATA).with("type", "list-multi").with("var", "ids").with_child(open);
+    Element::new("query", ns::MAM).with_child(form.to_element().with_child(ids))
+}
+
+fn selection(query: &Element, is_issued: impl Fn(&str) -> bool) -> Result<Selection, InvalidQuery> {
+    QUERY_ID.check(query.attribute("queryid").unwrap_or_default())?;
+    let form = query.child("x", ns::DATA).map(|x| DataForm::submitted(x, ns::MAM)).transpose()?;
+    // §4.1.5: refuse unknown filters, because the client could not tell that one was ignored.
+    let is_unknown =
+        |field: &&Field| field.var != "FORM_TYPE" && field.var != "ids" && FILTERS.iter().all(|(var, ..)| *var != field.var);
+    if let Some(unknown) = form.iter().flat_map(|form| &form.fields).find(is_unknown) {
+        return Err(invalid(Condition::FeatureNotImplemented, format!("unknown archive filter {:?}", unknown.var)));
+    }
+    let field = |var: &str| match &form {
+        Some(form) => form.get(var),
+        None => Ok(None),
+    };
+    let text = |var: &str| -> Result<Option<String>, FormError> {
+        let value = field(var)?.map(Field::value).transpose()?;
+        Ok(value.filter(|value| !value.is_empty()).map(str::to_owned))
+    };
+    let time = |var: &str, parse: fn(&str) -> Option<Timestamp>| -> Result<Option<Timestamp>, FormError> {
+        let read =
+            |text: String| parse(&text).ok_or_else(|| FormError::new(var, "must be a timestamp such as 2026-01-31T14:05:09Z"));
+        text(var)?.map(read).transpose()
+    };
+    let with =
+        text("with")?.map(|with| Jid::parse(&with).map_err(|cause| FormError::new("with", cause.to_string()))).transpose()?;
+    let ids: Vec<String> = field("ids")?.map(|field| field.values.clone()).unwrap_or_default();
+    if ids.len() > PAGE_MAX {
+        return Err(FormError::forbidden("ids", format!("must have at most {PAGE_MAX} ids")).into());
+    }
+    let (max, page) = page(query.child("set", ns::RSM))?;
+    let (after_id, before_id) = (text("after-id")?, text("before-id")?);
+    ids.iter().chain(&after_id).chain(&before_id).try_for_each(|id| MESSAGE_ID.check(id))?;
+    let paged_from = if let PagePosition::After(id) | PagePosition::Before(id) = &page { Some(id) } else { None };
+    let bounds = [after_id.as_ref(), before_id.as_ref(), paged_from].into_iter().flatten();
+    Ok(Selection {
+        queryid: query.attribute("queryid").map(str::to_owned),
+        since: time("start", Timestamp::parse_lower_bound)?,
+        until: time("end", Timestamp::parse)?,
+        issued: bounds.filter(|id| is_issued(id)).cloned().collect(),
+        after_id,
+        before_id,
+        ids,
+        with,
+        max,
+        page,
+        flipped: query.child("flip-page", ns::MAM).is_some(),
+    })
+}
+
+/// Parses the page size and position from an RSM `<set/>` (XEP-0059).
+fn page(set: Option<&Element>) -> Result<(usize, PagePosition), InvalidQuery> {
+    let text = |name| set.and_then(|set| set.child(name, ns::RSM)).map(Element::text);
+    let max = text("max").map(|max| max.trim().parse::<usize>());
+    let max = max.transpose().map_err(|_| invalid(Condition::BadRequest, "max in the result set is not a number"))?;
+    if text("index").is_some() {
+        return Err(invalid(
+            Condition::FeatureNotImplemented,
+            "paging by index is not supported: use before or after with a message id",
+        ));
+    }
+    let (after, before) = (text("after"), text("before"));
+    after.iter().chain(&before).try_for_each(|id| result_set::KEY.check(id))?;
+    let place = match (after, before) {
+        (Some(_), Some(_)) => {
+            return Err(invalid(
+                Condition::BadRequest,
+                "before and after cannot be combined in a result set; use before-id and after-id",
+            ));
+        }
+        (Some(after), None) if after.is_empty() => PagePosition::First,
+        (Some(after), None) => PagePosition::After(after),
+        (None, Some(before)) if before.is_empty() => PagePosition::Last,
+        (None, Some(before)) => PagePosition::Before(before),
+        (None, None) => PagePosition::First,
+    };
+    Ok((max.unwrap_or(PAGE_DEFAULT).min(PAGE_MAX), place))
+}
