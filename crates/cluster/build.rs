@@ -13,7 +13,9 @@ fn main() -> Result<(), Box<dyn Error>> {
     files.sort();
     let descriptors = protox::compile(&files, [&proto])?;
     let mut config = prost_build::Config::new();
-    config.bytes([".conclave.delivery.v1", ".conclave.journal.v1"]).btree_map([".conclave.journal.v1"]);
+    config
+        .bytes([".conclave.account_steps.v1", ".conclave.delivery.v1", ".conclave.journal.v1"])
+        .btree_map([".conclave.journal.v1"]);
     config.boxed(".conclave.journal.v1.Page.cover").compile_fds(descriptors)?;
     Ok(())
 }

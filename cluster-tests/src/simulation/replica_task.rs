@@ -139,7 +139,11 @@ impl ReplicaTask {
                     self.driver.looked_up(&asked, revisions, self.at(net));
                 }
                 // The simulation has no accounts.
-                ReplicaDriverOutput::Bounce(_) | ReplicaDriverOutput::Letter(_) | ReplicaDriverOutput::Cleared(..) => {}
+                ReplicaDriverOutput::Bounce(_)
+                | ReplicaDriverOutput::Letter(_)
+                | ReplicaDriverOutput::Cleared(..)
+                | ReplicaDriverOutput::ReadAccount(_)
+                | ReplicaDriverOutput::Envelopes(..) => {}
             }
         }
     }

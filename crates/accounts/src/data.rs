@@ -1,87 +1,145 @@
-//! The data that an account stores. `decide` checks all rules and changes nothing; `apply` makes the change unchecked.
+//! The data that an account stores, and its changes. The rules are in `features`.
 
-use conclave_xmpp::{BareJid, Condition, Encoded, Fragment, FullJid, Iq, StanzaError};
+use std::sync::Arc;
 
-use crate::features::FEATURES;
+use conclave_xmpp::{BareJid, Encoded, Fragment, Jid};
+
+use crate::features::archive::Preferences;
+use crate::features::last_activity::LastActivity;
+use crate::features::pep::{Item, NodeConfig};
+use crate::features::roster::Contact;
+use crate::shared_map::SharedMap;
 
 /// The data of one account. It outlives the account's sessions. Cloning must be cheap, because the home clones the data for each
 /// request.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct AccountData {
-    /// The `<vCard/>` element.
+    /// The `<vCard/>` element. Since feature level 10, a new photo is stored as PEP items instead.
     pub vcard: Option<Fragment>,
+    /// The roster.
+    pub contacts: SharedMap<BareJid, Contact>,
+    /// Names the last change of the roster (RFC 6121 §2.6).
+    pub roster_version: Option<Arc<str>>,
+    /// The subscription requests that the account has not answered, by sender.
+    pub requests: SharedMap<BareJid, Encoded>,
+    /// The blocklist.
+    pub blocked: SharedMap<Jid, ()>,
+    /// The PEP nodes, by name.
+    pub nodes: SharedMap<Arc<str>, NodeConfig>,
+    /// The PEP items and the private XML, by node and id.
+    pub items: SharedMap<(Arc<str>, Arc<str>), Item>,
+    /// The JIDs that have subscribed explicitly to a PEP node, by node and account.
+    pub subscribers: SharedMap<(Arc<str>, BareJid), Jid>,
+    /// The id of the account's archive, which is the log index of its first message.
+    pub archive: Option<u64>,
+    /// Which messages the archive takes; `None` means all.
+    pub preferences: Option<Arc<Preferences>>,
+    /// The offline messages: archived messages that no session has received. Maps the log index of each to its size in bytes.
+    pub offline: SharedMap<u64, u32>,
+    /// The log index of the last Bind2 login. Its client fetches all earlier messages from the archive.
+    pub synced: Option<u64>,
+    /// The last unavailable presence.
+    pub last_activity: Option<LastActivity>,
 }
 
-/// An IQ request that the server answers on behalf of an account (RFC 6120 §10.5.3).
-#[derive(Clone, PartialEq, Debug)]
-pub struct AccountIq {
-    /// The account that the IQ is for. It need not exist.
-    pub account: BareJid,
-    /// The authenticated sender.
-    pub sender: FullJid,
-    /// The IQ, with the `to` that the sender gave it. `to` can be the account's JID, the account's occupant JID in a room, or
-    /// absent.
-    pub iq: Iq,
-}
-
-/// The decision about a valid `AccountIq`.
+/// A change of the field of [`AccountData`] with the same name. Each change replaces one record of the state store, or removes it
+/// if the value is `None`. All but `VCard` are since feature level 10.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum AccountOutcome {
-    /// Send this IQ result to the requester, and change nothing.
-    Reply(Encoded),
-    /// Log this change, and then send an empty IQ result to the requester.
-    Log(DataChange),
-}
-
-/// A logged change of an account's data. Each change replaces or removes one record of the state store.
-#[derive(Clone, PartialEq, Eq, Debug)]
+#[allow(missing_docs)]
 pub enum DataChange {
-    /// The new `<vCard/>` element; `None` removes it. Since feature level 4.
     VCard(Option<Fragment>),
+    Contact(BareJid, Option<Contact>),
+    RosterVersion(Option<Arc<str>>),
+    Request(BareJid, Option<Encoded>),
+    Blocked(Jid, Option<()>),
+    /// Removing a node also removes its items and subscribers.
+    Node(Arc<str>, Option<NodeConfig>),
+    Item((Arc<str>, Arc<str>), Option<Item>),
+    Subscriber((Arc<str>, BareJid), Option<Jid>),
+    Archive(Option<u64>),
+    Preferences(Option<Arc<Preferences>>),
+    Offline(u64, Option<u32>),
+    Synced(Option<u64>),
+    LastActivity(Option<LastActivity>),
 }
 
 impl AccountData {
-    /// Passes the request to the entry of `FEATURES` that handles its IQ, and returns the decision.
-    pub fn decide(&self, request: &AccountIq) -> Result<AccountOutcome, StanzaError> {
-        let feature = FEATURES.iter().find(|feature| feature.handles(&request.iq));
-        feature.map_or(Err(StanzaError::new(Condition::ServiceUnavailable)), |feature| (feature.decide)(self, request))
-    }
-
-    /// Returns the data with a change applied.
-    #[must_use]
-    pub fn apply(mut self, change: &DataChange) -> AccountData {
-        match change {
-            DataChange::VCard(vcard) => self.vcard.clone_from(vcard),
+    /// Applies a change, without checking any rule.
+    pub fn apply(&mut self, change: &DataChange) {
+        match change.clone() {
+            DataChange::VCard(vcard) => self.vcard = vcard,
+            DataChange::Contact(jid, contact) => self.contacts.set(&jid, contact),
+            DataChange::RosterVersion(version) => self.roster_version = version,
+            DataChange::Request(jid, request) => self.requests.set(&jid, request),
+            DataChange::Blocked(jid, blocked) => self.blocked.set(&jid, blocked),
+            DataChange::Node(name, config) => {
+                self.nodes.set(&name, config);
+                if config.is_none() {
+                    self.items.retain(|(node, _), _| *node != name);
+                    self.subscribers.retain(|(node, _), _| *node != name);
+                }
+            }
+            DataChange::Item(key, item) => self.items.set(&key, item),
+            DataChange::Subscriber(key, jid) => self.subscribers.set(&key, jid),
+            DataChange::Archive(archive) => self.archive = archive,
+            DataChange::Preferences(preferences) => self.preferences = preferences,
+            DataChange::Offline(index, bytes) => self.offline.set(&index, bytes),
+            DataChange::Synced(index) => self.synced = index,
+            DataChange::LastActivity(activity) => self.last_activity = activity,
         }
-        self
     }
 
-    /// The changes that turn this data into `target`. They are used to write checkpoints and snapshots, and to delete an account.
+    /// The changes that turn this data into `target`, for checkpoints and snapshots.
     pub fn changes_to(&self, target: &AccountData) -> Vec<DataChange> {
-        let AccountData { vcard } = target;
-        Vec::from_iter((self.vcard != *vcard).then(|| DataChange::VCard(vcard.clone())))
+        fn changed<T: PartialEq + Clone>(before: &T, after: &T) -> Option<T> {
+            (before != after).then(|| after.clone())
+        }
+        let AccountData {
+            vcard,
+            contacts,
+            roster_version,
+            requests,
+            blocked,
+            nodes,
+            items,
+            subscribers,
+            archive,
+            preferences,
+            offline,
+            synced,
+            last_activity,
+        } = target;
+        let mut all = Vec::from_iter(changed(&self.vcard, vcard).map(DataChange::VCard));
+        all.extend(self.contacts.changes_to(contacts).map(|(jid, contact)| DataChange::Contact(jid, contact)));
+        all.extend(changed(&self.roster_version, roster_version).map(DataChange::RosterVersion));
+        all.extend(self.requests.changes_to(requests).map(|(jid, request)| DataChange::Request(jid, request)));
+        all.extend(self.blocked.changes_to(blocked).map(|(jid, blocked)| DataChange::Blocked(jid, blocked)));
+        all.extend(self.nodes.changes_to(nodes).map(|(name, config)| DataChange::Node(name, config)));
+        all.extend(self.items.changes_to(items).map(|(key, item)| DataChange::Item(key, item)));
+        all.extend(self.subscribers.changes_to(subscribers).map(|(key, jid)| DataChange::Subscriber(key, jid)));
+        all.extend(changed(&self.archive, archive).map(DataChange::Archive));
+        all.extend(changed(&self.preferences, preferences).map(DataChange::Preferences));
+        all.extend(self.offline.changes_to(offline).map(|(index, bytes)| DataChange::Offline(index, bytes)));
+        all.extend(changed(&self.synced, synced).map(DataChange::Synced));
+        all.extend(changed(&self.last_activity, last_activity).map(DataChange::LastActivity));
+        all
     }
-}
 
-impl AccountIq {
-    /// The first feature level at which homes understand an `AccountIq`.
-    pub const SINCE_LEVEL: u32 = 8;
-
-    /// Whether the IQ was sent to an occupant JID (`room@service/nick`). If so, the reply must not reveal the account's JID.
-    pub fn is_through_room(&self) -> bool {
-        self.iq.head.to.as_ref().is_some_and(|to| to.resource().is_some())
-    }
-
-    pub(crate) fn is_from_owner(&self) -> bool {
-        self.sender.to_bare() == self.account && !self.is_through_room()
-    }
-}
-
-impl DataChange {
-    /// Whether the change only deletes data. Only such changes are accepted while the disk is full.
-    pub fn is_removal(&self) -> bool {
-        match self {
-            DataChange::VCard(vcard) => vcard.is_none(),
+    /// What the nodes of the account's sessions need to know of this data.
+    pub fn profile(&self) -> Profile {
+        Profile {
+            avatar: self.avatar_for(None).map(|avatar| avatar.hash.clone()),
+            has_blocklist: !self.blocked.entries().is_empty(),
         }
     }
+}
+
+/// The part of an account's data that affects stanzas which do not pass the account's home. The home sends it to the node of each
+/// session, and again when it changes.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Profile {
+    /// The hash of the avatar, if everybody may see it. The node adds it to the session's presence in rooms.
+    pub avatar: Option<Arc<str>>,
+    /// Whether the account blocks anybody. If so, even its chat states must pass its home.
+    pub has_blocklist: bool,
 }

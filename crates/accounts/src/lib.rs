@@ -1,4 +1,4 @@
-//! The accounts of the service: logins, bound sessions, which session receives a stanza (RFC 6121), and stored data.
+//! The accounts of the service: logins, bound sessions, direct messages, contacts (RFC 6121), and stored data.
 //!
 //! As with rooms, each request is decided once, the log stores the decision, and every replica applies it. This crate has no
 //! clock, no I/O and no randomness.
@@ -10,12 +10,26 @@
 pub mod byte_rate;
 pub mod credentials;
 mod data;
+mod decision;
 pub mod features;
+mod inbound;
+mod outbound;
+pub mod outbox;
 pub mod own;
+mod query;
 pub mod rooms;
 pub mod sessions;
+mod shared_map;
+mod step;
 
 pub use credentials::{Account, AccountChange, AccountRefusal, AccountRequest, Accounts, Secret};
-pub use data::{AccountData, AccountIq, AccountOutcome, DataChange};
+pub use data::{AccountData, DataChange, Profile};
+pub use decision::{AccountDirectory, Circumstances, Decision, disk_full};
 pub use features::vcard;
-pub use sessions::{BoundSession, BoundSessions, Replaced, Resumption, SessionChange, SessionRefusal, SessionRequest};
+pub use outbox::{Content, Envelope};
+pub use query::{AccountIq, Payloads, QueryOutcome};
+pub use sessions::{
+    BindOptions, BoundSession, BoundSessions, Replaced, Resumption, SessionChange, SessionRefusal, SessionRequest, SessionState,
+};
+pub use shared_map::SharedMap;
+pub use step::{AccountStep, Delivery, Serial};

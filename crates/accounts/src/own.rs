@@ -2,7 +2,7 @@
 
 use conclave_xmpp::{Condition, Element, Iq, IqKind, Presence, PresenceKind, StanzaError, ns};
 
-/// Answers a session's IQ to its own account. The server does not keep rosters yet, so every roster is empty.
+/// Answers a session's IQ to its own account. A session from before feature level 10 also gets an empty roster here.
 pub fn own(iq: &Iq) -> Result<Option<Element>, StanzaError> {
     let query = iq.payload().ok_or_else(|| StanzaError::new(Condition::BadRequest))?;
     match (iq.kind, query.name(), query.namespace()) {

@@ -6,18 +6,23 @@
 
 mod presences;
 mod receivers;
+mod state;
 #[cfg(test)]
 mod tests;
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
-use conclave_xmpp::{Attachment, BareJid, FullJid, Session};
+use conclave_xmpp::{Attachment, BareJid, Fragment, FullJid, Session};
 use rpds::{RedBlackTreeMapSync, RedBlackTreeSetSync};
 
+use crate::outbox::Outbox;
 use crate::{AccountData, DataChange};
 
 pub use presences::Unannounced;
+pub(crate) use receivers::goes_to_account;
 pub use receivers::relayed;
+pub use state::{BindOptions, SessionState};
 
 /// The sessions and the data of one shard's accounts. Clones are cheap, because they share unchanged data.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -32,6 +37,7 @@ pub struct BoundSessions {
     /// Maps the name of each deleted account to its lowest valid generation. Any account can join this shard's rooms, so the map
     /// covers the accounts of all shards.
     generations: RedBlackTreeMapSync<BareJid, u64>,
+    pub(crate) outbox: Outbox,
 }
 
 /// A session that holds a resource.
@@ -45,6 +51,8 @@ pub struct BoundSession {
     pub priority: Option<i8>,
     /// `Some` if the client can resume the session at any node. Since feature level 5.
     pub resumption: Option<Resumption>,
+    /// `Some` if the session was bound at feature level 10 or later.
+    pub state: Option<Arc<SessionState>>,
 }
 
 /// The state of a session that can be resumed at another node (XEP-0198).
@@ -67,6 +75,8 @@ pub enum SessionRequest {
         session: Session,
         /// The node incarnation that has the session's connection.
         attachment: Attachment,
+        /// `Some` if the session gets the account features, and a state.
+        options: Option<BindOptions>,
     },
     /// Binds the session again after its node was wrongly declared dead. Fails if another session now holds the full JID.
     ///
@@ -79,6 +89,8 @@ pub enum SessionRequest {
         attachment: Attachment,
         /// The priority of the session's presence; `None` if the session is unavailable.
         priority: Option<i8>,
+        /// Whether the session has a state. If so, it must still be bound, because otherwise it has missed stanzas.
+        has_state: bool,
     },
     /// The session has ended.
     Unbind {
@@ -130,8 +142,8 @@ pub enum SessionChange {
         /// The new priority of the session's presence; `None` if the session is unavailable.
         priority: Option<i8>,
     },
-    /// A node has stopped, is stopping, or was declared dead. Its resumable sessions are detached, and its other sessions are
-    /// unbound.
+    /// A node has stopped, is stopping, or was declared dead. Its sessions are detached. Only those that are neither
+    /// resumable nor have a state are unbound.
     Ended {
         /// The node incarnation that ends.
         attachment: Attachment,
@@ -159,8 +171,8 @@ pub enum SessionChange {
         /// The lowest generation that a new account with the same name can have.
         generation: u64,
     },
-    /// Changes the data of an account. Since feature level 4.
-    Data(BareJid, DataChange),
+    /// Replaces or removes the vCard of an account. Since feature level 4.
+    VCard(BareJid, Option<Fragment>),
 }
 
 /// Why a session's request to change its binding is refused.
@@ -173,6 +185,8 @@ pub enum SessionRefusal {
     Behind(u64),
     /// A newer session holds the full JID.
     Replaced,
+    /// The session is no longer bound, and has missed stanzas.
+    Expired,
 }
 
 /// A session that has lost its resource to another session. Its client gets the stream error `conflict` (RFC 6120 §7.7.2.2).
@@ -189,8 +203,13 @@ impl BoundSessions {
     /// `Presence` from a session that has lost its full JID.
     pub fn decide(&self, request: &SessionRequest, per_account_max: usize) -> Result<Option<SessionChange>, SessionRefusal> {
         match request {
-            SessionRequest::Bind { session, attachment } => self.bind(session, *attachment, per_account_max),
-            SessionRequest::Rebind { session, attachment, priority } => self.rebind(session, *attachment, *priority),
+            SessionRequest::Bind { session, attachment, .. } => self.bind(session, *attachment, per_account_max),
+            SessionRequest::Rebind { session, attachment, priority, has_state } => {
+                match self.rebind(session, *attachment, *priority)? {
+                    Some(SessionChange::Bound { .. }) if *has_state => Err(SessionRefusal::Expired),
+                    change => Ok(change),
+                }
+            }
             SessionRequest::Unbind { session } => {
                 Ok(self.get(session).map(|_| SessionChange::Unbound { session: session.clone() }))
             }
@@ -268,8 +287,12 @@ impl BoundSessions {
             }
             SessionChange::Ended { attachment } => {
                 for session in self.of_attachment(*attachment) {
-                    if let Some(bound @ BoundSession { resumption: Some(resumption), .. }) = self.take(&session.jid) {
-                        self.put(BoundSession { resumption: Some(Resumption { is_detached: true, ..resumption }), ..bound });
+                    match self.take(&session.jid) {
+                        Some(bound @ BoundSession { resumption: Some(resumption), .. }) => {
+                            self.put(BoundSession { resumption: Some(Resumption { is_detached: true, ..resumption }), ..bound });
+                        }
+                        Some(bound @ BoundSession { state: Some(_), .. }) => self.put(bound.orphaned(true)),
+                        _ => {}
                     }
                 }
             }
@@ -287,14 +310,11 @@ impl BoundSessions {
                     && let Some(bound) = self.take(&session.jid)
                 {
                     let resumption = bound.resumption.map(|resumption| Resumption { is_detached: false, ..resumption });
-                    self.put(BoundSession { attachment: *attachment, resumption, ..bound });
+                    self.put(BoundSession { attachment: *attachment, resumption, ..bound.orphaned(false) });
                 }
             }
             SessionChange::Deleted { account, generation } => self.generations.insert_mut(account.clone(), *generation),
-            SessionChange::Data(account, change) => match self.data(account).apply(change) {
-                data if data == AccountData::default() => _ = self.data.remove_mut(account),
-                data => self.data.insert_mut(account.clone(), data),
-            },
+            SessionChange::VCard(account, vcard) => self.change_data(account, |data| data.vcard.clone_from(vcard)),
         }
         Vec::new()
     }
@@ -303,7 +323,7 @@ impl BoundSessions {
     /// from the logged field `replaces`. So the session that really loses the JID is always notified.
     fn apply_bound(&mut self, session: &Session, attachment: Attachment, priority: Option<i8>) -> Vec<Replaced> {
         let held = self.take(&session.jid);
-        self.put(BoundSession { session: session.clone(), attachment, priority, resumption: None });
+        self.put(BoundSession { session: session.clone(), attachment, priority, resumption: None, state: None });
         let replaced = held.filter(|held| held.session.id != session.id);
         replaced.map(|held| Replaced { session: held.session, attachment: held.attachment }).into_iter().collect()
     }
@@ -316,6 +336,39 @@ impl BoundSessions {
     /// The data of an account; empty if it has stored nothing or does not exist.
     pub fn data(&self, account: &BareJid) -> AccountData {
         self.data.get(account).cloned().unwrap_or_default()
+    }
+
+    pub(crate) fn stored_data(&self, account: &BareJid) -> Option<&AccountData> {
+        self.data.get(account)
+    }
+
+    /// Each account that has stored something, with its data.
+    pub fn all_data(&self) -> impl Iterator<Item = (&BareJid, &AccountData)> {
+        self.data.iter()
+    }
+
+    pub(crate) fn change_data(&mut self, account: &BareJid, change: impl FnOnce(&mut AccountData)) {
+        // Taking the data out leaves its maps unshared, so a series of changes copies each map only once.
+        let mut data = self.data(account);
+        self.data.remove_mut(account);
+        change(&mut data);
+        if data != AccountData::default() {
+            self.data.insert_mut(account.clone(), data);
+        }
+    }
+
+    /// The envelopes on their way to other shards.
+    pub fn outbox(&self) -> &Outbox {
+        &self.outbox
+    }
+
+    /// The session that `change` would end.
+    pub fn ended_by(&self, change: &SessionChange) -> Option<&BoundSession> {
+        match change {
+            SessionChange::Bound { session, .. } => self.holder(&session.jid),
+            SessionChange::Unbound { session } => self.get(session),
+            _ => None,
+        }
     }
 
     /// The changes that turn each account's data in `self` into its data in `target`.

@@ -10,6 +10,7 @@ pub mod view_set;
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
+use conclave_accounts::Delivery;
 use conclave_muc::{Audience, Effect, SeatChange, View, What};
 use conclave_xmpp::{BareJid, Encoded, Nick, StanzaName, Timestamp};
 
@@ -153,7 +154,12 @@ impl EncodedFrame {
     /// home bounces all such stanzas that the edge has not acknowledged. So the edge acknowledges these frames at once.
     pub fn is_for_one(&self) -> bool {
         let whisper = |part: &RoomEvent| matches!(part, RoomEvent::Send { to: Audience::Occupant(_), views: Views::Same(stanza), .. } if stanza.name == StanzaName::Message);
-        self.index.is_some() && (!self.direct.is_empty() || self.sections.iter().any(|(_, parts)| parts.iter().any(whisper)))
+        let may_bounce = |direct: &Direct| match direct {
+            Direct::Spliced(spliced) => matches!(spliced.delivery, Delivery::Archived { .. }),
+            _ => true,
+        };
+        self.index.is_some()
+            && (self.direct.iter().any(may_bounce) || self.sections.iter().any(|(_, parts)| parts.iter().any(whisper)))
     }
 
     /// Whether this frame serializes to the same bytes for every edge.

@@ -9,12 +9,13 @@ mod shutdown;
 
 use std::collections::BTreeMap;
 
-use conclave_accounts::sessions::SessionRequest;
+use conclave_accounts::{Delivery, SessionRequest};
 use conclave_muc::{Audience, SeatChange, Seats, View};
+use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{BareJid, Condition, Encoded, Session, StanzaError, StanzaName};
 
 use crate::delivery::answer::{Answer, Verdict};
-use crate::delivery::frame::Direct;
+use crate::delivery::frame::{Direct, Spliced};
 use crate::delivery::request::{Request, RequestKind};
 use crate::delivery::{EncodedFrame, RoomEvent, Views};
 use crate::planted;
@@ -68,6 +69,20 @@ pub enum Undelivered {
     Crowded,
     /// The session has ended.
     Gone,
+    /// The session has ended, but another session of its account got the message too. The sender gets no error.
+    CopyGone,
+}
+
+impl Bounce {
+    /// What becomes of a stanza that an ended session has not read; `None` if it is simply dropped.
+    pub fn of_unread(session: &Session, unread: &Outgoing) -> Option<Bounce> {
+        let (stanza, why) = match unread {
+            Outgoing::Whole(stanza) => (stanza, Undelivered::Gone),
+            Outgoing::Copy(stanza) if StanzaName::of(stanza) == Some(StanzaName::Message) => (stanza, Undelivered::CopyGone),
+            Outgoing::Copy(_) | Outgoing::Stanza(_) => return None,
+        };
+        Some(Bounce { session: session.clone(), stanza: stanza.to_vec(), why })
+    }
 }
 
 /// A gap before the frame that has just arrived. The edge must subscribe again to get the missing frames.
@@ -272,7 +287,9 @@ impl<H: Clone> Edge<H> {
         for place in late {
             let Some(Waiting { request, .. }) = self.waiting.remove(&place) else { continue };
             self.places.remove(&(request.session.id, request.number));
-            let text = "the room's servers are currently unreachable; it is not known whether the request was carried out";
+            let owner = if matches!(request.kind, RequestKind::Accounts(_)) { "account" } else { "room" };
+            let text =
+                format!("the {owner}'s servers are currently unreachable; it is not known whether the request was carried out");
             give_up(&request, &StanzaError::wait(text), sessions, out);
         }
     }
@@ -317,11 +334,27 @@ impl<H: Clone> Edge<H> {
                     };
                     out.push(EdgeOutput::Bounce(Bounce { session: session.clone(), stanza: bytes.clone(), why }));
                 }
+                Direct::Spliced(spliced)
+                    if spliced.delivery == Delivery::Reply && reply.is_some_and(|reply| !reply.is_wanted) => {}
+                Direct::Spliced(spliced) => self.deliver_spliced(spliced, sessions, out),
+                Direct::Profile(session, profile) => {
+                    sessions.find(session).iter().for_each(|handle| sessions.note_profile(handle, profile))
+                }
                 Direct::Replaced(session) => sessions.find(session).iter().for_each(|handle| sessions.replaced(handle)),
                 Direct::Ended(session) => sessions.find(session).iter().for_each(|handle| sessions.ended(handle)),
                 Direct::Moved { session, moves } => {
                     sessions.find(session).iter().for_each(|handle| sessions.moved(handle, *moves))
                 }
+            }
+        }
+    }
+
+    fn deliver_spliced(&self, spliced: &Spliced, sessions: &impl Sessions<Handle = H>, out: &mut Vec<EdgeOutput>) {
+        for (session, node) in spliced.to.iter().filter(|(_, node)| [self.node, Direct::NO_NODE].contains(node)) {
+            match sessions.find(session) {
+                Some(handle) => sessions.queue(&handle, spliced.for_session(session)),
+                None if *node == Direct::NO_NODE => {}
+                None => out.extend(Bounce::of_unread(session, &spliced.for_session(session)).map(EdgeOutput::Bounce)),
             }
         }
     }
@@ -451,10 +484,12 @@ impl<H: Clone> Edge<H> {
     /// Gives up on a session's unanswered requests from before `gone`, its request to leave all rooms.
     ///
     /// The home answers in order and has now answered `gone`, so the earlier answers must be lost. The edge does not retry,
-    /// because a retry would take effect after the session has left.
+    /// because a retry would take effect after the session has left. Stanzas to accounts do not depend on seats, so they stay.
     fn forget_before(&mut self, gone: &Request, sessions: &impl Sessions<Handle = H>, out: &mut Vec<EdgeOutput>) {
         let is_of_node = |kind: &RequestKind| kind.is_repeated_until_answered() && !matches!(kind, RequestKind::LeaveRooms(_));
-        for request in self.take_waiting(gone.session.id, gone.number, |kind| !is_of_node(kind)) {
+        for request in
+            self.take_waiting(gone.session.id, gone.number, |kind| !is_of_node(kind) && !matches!(kind, RequestKind::Accounts(_)))
+        {
             let text = "the response was lost before you left; it is not known whether the request was carried out";
             give_up(&request, &StanzaError::wait(text), sessions, out);
         }

@@ -5,22 +5,27 @@
 //! barrier has passed. Each room therefore has a single order of events.
 
 mod absent;
-mod accounts;
+mod account_queries;
 mod ahead;
 mod archive_queries;
 mod barrier;
 mod bounces;
 mod budgets;
+mod decisions;
 mod deleted_accounts;
 mod detached_sessions;
+mod directory;
 mod endings;
 mod full_disk;
 mod grace;
 mod histories;
+mod inbox;
 mod late_repeats;
 mod letters;
 mod lives;
 mod lookups;
+mod offline_messages;
+mod outbox;
 mod parked_sessions;
 mod presences;
 mod proposals;
@@ -30,11 +35,11 @@ mod requests;
 mod resumption;
 mod shared_whispers;
 mod unlogged_answers;
+mod vcards;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use conclave_accounts::DataChange;
 use conclave_muc::archive::Revision;
 use conclave_muc::room_pace::RoomPace;
 use conclave_muc::voice_pace::VoicePace;
@@ -57,6 +62,7 @@ use crate::shard::entry::{ShardChange, ShardEntry};
 use crate::shard::repeats::Holder;
 use crate::shard::{AppliedEntry, Shard};
 use absent::Absent;
+use account_queries::Query;
 use deleted_accounts::DeletedAccounts;
 use detached_sessions::DetachedSession;
 use endings::Endings;
@@ -68,7 +74,9 @@ use shared_whispers::SharedWhispers;
 
 pub use lookups::LookingUp;
 
+pub use account_queries::{AccountRead, ArchiveJob, ReadJob, ReadResult};
 pub use archive_queries::Reading;
+pub use directory::Directory;
 pub use parked_sessions::parking_notice;
 pub use refusal_counts::RefusalCounts;
 
@@ -101,6 +109,10 @@ pub enum HomeOutput {
     Read(Reading),
     /// Look up a message and its corrections in the archive files, and pass the result to [`Home::looked_up`].
     LookUp(LookingUp),
+    /// Read from an account's archive or from the state store, and pass the result to [`Home::account_was_read`].
+    ReadAccount(Box<AccountRead>),
+    /// Send this batch of envelopes to the home of a shard, and pass its answer to [`Home::envelopes_heard`].
+    Envelopes(u16, Box<RequestKind>),
 }
 
 /// The settings of the service that the home needs.
@@ -132,7 +144,7 @@ pub struct Home {
     parked: BTreeMap<u64, u32>,
     shared_whispers: SharedWhispers,
     presences: Presences,
-    /// Archive queries in progress, as session id and request number.
+    /// Queries to archives and accounts in progress, as session id and request number.
     reading: BTreeSet<(u64, u64)>,
     lookups: Lookups,
     /// When the home next checks the rooms' histories for expired messages, in monotonic milliseconds.
@@ -168,6 +180,13 @@ pub struct Home {
     answered: UnloggedAnswers,
     deleted_accounts: DeletedAccounts,
     refused: RefusalCounts,
+    pub(crate) directory: Arc<Directory>,
+    charges: decisions::Charges,
+    sending: outbox::Sending,
+    confirmations: VecDeque<inbox::Confirmation>,
+    fetches: offline_messages::Fetches,
+    /// By node id: the first incarnation of the node's current or next process.
+    restarts: BTreeMap<u32, u32>,
 }
 
 impl Home {
@@ -214,6 +233,12 @@ impl Home {
             answered: UnloggedAnswers::default(),
             deleted_accounts: DeletedAccounts::default(),
             refused: RefusalCounts::default(),
+            directory: Arc::default(),
+            charges: Default::default(),
+            sending: Default::default(),
+            confirmations: VecDeque::new(),
+            fetches: Default::default(),
+            restarts: BTreeMap::new(),
         };
         home.propose(ShardChange::Activate { home: me, activation, rewinds }, None, out);
         home
@@ -300,6 +325,18 @@ impl Home {
             // A request of these kinds shows that the session is no longer parked: it reconnected, ended or changed nodes.
             self.parked.remove(&session);
         }
+        self.dispatch(shard, asking, revisions, context, out);
+    }
+
+    fn dispatch(
+        &mut self,
+        shard: &Shard,
+        asking: Asking<'_>,
+        revisions: Option<Vec<Revision>>,
+        context: &Context,
+        out: &mut Vec<HomeOutput>,
+    ) {
+        let request = asking.request;
         match &request.kind {
             RequestKind::Room(_, stanza) if parked_sessions::says_parked(stanza) => self.note_parked(shard, asking, out),
             RequestKind::Room(room, stanza) => match self.account_asked(shard, (room, stanza), &request.session, context) {
@@ -315,10 +352,18 @@ impl Home {
             RequestKind::Session(asked) => self.ask_session(shard, asked, asking, context.now, out),
             RequestKind::Account(iq) => self.ask_account(shard, iq, asking, context, out),
             RequestKind::VCardOf(account) => {
-                self.tell(asking, Verdict::VCard(self.ahead.sessions(shard).data(account).vcard), out)
+                self.query(Query::VCard(account.clone()), asking);
+                self.begin_barrier(out);
             }
             RequestKind::SetVCard(vcard) => {
-                self.log_data(shard, (&request.session.jid.to_bare(), DataChange::VCard(vcard.clone())), asking, context, out)
+                self.set_vcard(shard, (&request.session.jid.to_bare(), vcard.clone()), asking, context, out)
+            }
+            RequestKind::Accounts(stanza) => self.ask_accounts(shard, stanza, asking, context, out),
+            RequestKind::Envelopes(from, envelopes) => self.take_envelopes(shard, (*from, envelopes), asking, context, out),
+            RequestKind::Untaken(account, untaken) => self.keep_untaken(shard, (account, *untaken), asking, out),
+            RequestKind::Unconfirmed(only) => {
+                let unconfirmed = self.unconfirmed(shard, Some(&only[..]).filter(|only| !only.is_empty()));
+                self.tell(asking, Verdict::Unconfirmed(unconfirmed), out);
             }
             RequestKind::Resume(resume) => self.resume(shard, *resume, asking, out),
             RequestKind::EdgeEnds => self.edge_ends(shard, asking, out),
@@ -358,6 +403,7 @@ impl Home {
                 (self.epoch, self.served_since) = (Some(index), entry.time);
                 self.begin_graces(shard, shard.rooms.keys(), 0, now);
                 self.await_clients(shard.sessions.iter(), None, now);
+                self.resume_fetches(shard, out);
                 shard.rooms.values().for_each(|room| self.endings.note(room));
                 true
             }
@@ -408,6 +454,10 @@ impl Home {
         self.note_availability(shard, &entry.change, out);
         self.announce_availability(shard, out);
         self.release(shard, out);
+        self.confirm_envelopes(shard, out);
+        if matches!(entry.change, ShardChange::Account { .. } | ShardChange::Activate { .. }) {
+            self.send_envelopes(shard, out);
+        }
         true
     }
 
@@ -440,6 +490,8 @@ impl Home {
         self.clear_deleted_accounts(shard, now, out);
         self.end_what_is_over(shard, out);
         self.give_up_lookups(shard, now, out);
+        self.tend_outbox(shard, now, out);
+        self.charges.forget_rested(clock.0);
         while self.has_capacity()
             && let Some(seat) = self.grace.over(now)
         {
@@ -462,6 +514,7 @@ impl Home {
             && self.deleted_accounts.is_empty()
             && self.lookups.is_empty()
             && self.presences.is_empty()
+            && self.sending.is_idle()
     }
 
     /// Handles the result of a barrier. `passed` is true if a majority confirmed that this replica still leads.

@@ -66,6 +66,8 @@ pub struct SessionSnapshot {
 pub struct SnapshotHeader {
     /// The generation of the session's account.
     pub generation: u64,
+    /// Whether the session was bound with the account features of level 10.
+    pub has_account_features: bool,
     /// The session's full JID.
     pub jid: FullJid,
     /// How many times the session has moved between nodes.
@@ -178,7 +180,16 @@ mod tests {
 
     fn header() -> SnapshotHeader {
         let (jid, shards) = (FullJid::parse("a@h/r").unwrap(), [(1, None), (2, Some(7))].into());
-        SnapshotHeader { jid, generation: 2, moves: 3, seconds: 300, priority: Some(-1), shards, moves_level: Timestamp(9) }
+        SnapshotHeader {
+            jid,
+            generation: 2,
+            moves: 3,
+            seconds: 300,
+            priority: Some(-1),
+            shards,
+            moves_level: Timestamp(9),
+            has_account_features: true,
+        }
     }
 
     fn page(header: Option<SnapshotHeader>, before: u64, end: u64, stanzas: &[&Outgoing]) -> Option<SessionUpdate> {

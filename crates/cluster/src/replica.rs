@@ -14,7 +14,7 @@ use crate::clocks;
 use crate::delivery::answer::RoomLine;
 use crate::delivery::frame::Frame;
 use crate::delivery::request::Request;
-use crate::home::{Home, HomeOutput, HomeSettings, LookingUp, Reading, RefusalCounts};
+use crate::home::{AccountRead, Directory, Home, HomeOutput, HomeSettings, LookingUp, ReadResult, Reading, RefusalCounts};
 use crate::incarnation::Incarnation;
 use crate::ledger::Ledger;
 use crate::meta::DeletedAccount;
@@ -37,6 +37,7 @@ pub struct Replica {
     /// How many activations this replica has begun.
     activations: u64,
     living: Lives,
+    directory: Arc<Directory>,
     /// Deleted accounts that some shard has yet to remove from its rooms.
     deleted_accounts: Vec<DeletedAccount>,
     /// The archive changes that applied entries have produced since the last call of [`Replica::take_archived`].
@@ -76,6 +77,7 @@ impl Replica {
             home: None,
             activations: 0,
             living: Lives::default(),
+            directory: Arc::default(),
             deleted_accounts: Vec::new(),
             archived: Vec::new(),
         }
@@ -178,6 +180,7 @@ impl Replica {
         let mut home =
             Home::begin(me, self.activations, self.settings, &self.shard, (now, clock, rewinds), self.clock_gaps.clone(), out);
         home.note_deleted_accounts(&self.deleted_accounts);
+        home.directory = self.directory.clone();
         self.home = Some(home);
     }
 
@@ -266,6 +269,8 @@ impl Replica {
                 // occupants who missed frames. Otherwise those occupants would get new stanzas before the notice of their
                 // removal.
                 former.for_each(|former| home.moved(shard, former, edge, out));
+                let first = subscribe.lives.iter().copied().fold(edge.number, u32::min);
+                home.note_restart(Incarnation { number: first, ..edge });
                 home.note_subscription(shard, edge.node, out);
             }
         }
@@ -313,6 +318,28 @@ impl Replica {
             if let Some(home) = &mut self.home {
                 home.note_deleted_accounts(&self.deleted_accounts);
             }
+        }
+    }
+
+    /// Replaces the replica's view of the service's accounts.
+    pub fn note_directory(&mut self, directory: Directory) {
+        self.directory = Arc::new(directory);
+        if let Some(home) = &mut self.home {
+            home.directory = self.directory.clone();
+        }
+    }
+
+    /// Passes the result of [`HomeOutput::ReadAccount`] to the home.
+    pub fn account_was_read(&mut self, read: AccountRead, result: Result<ReadResult, StanzaError>, out: &mut Vec<HomeOutput>) {
+        if let Some(home) = &mut self.home {
+            home.account_was_read(&self.shard, read, result, out);
+        }
+    }
+
+    /// Passes the answer to [`HomeOutput::Envelopes`] to the home.
+    pub fn envelopes_heard(&mut self, to: u16, heard: Option<u64>, out: &mut Vec<HomeOutput>) {
+        if let Some(home) = &mut self.home {
+            home.envelopes_heard(&self.shard, to, heard, out);
         }
     }
 

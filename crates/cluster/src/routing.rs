@@ -1,18 +1,23 @@
 //! Decides which room, account or service gets a stanza (RFC 6120 §10). The caller carries the decision out.
 
+mod accounts;
 mod domain;
 #[cfg(test)]
 mod tests;
 
 use std::sync::Arc;
 
-use conclave_accounts::features::FEATURES;
-use conclave_accounts::{AccountIq, own};
+use conclave_accounts::features::registration::Registration;
+use conclave_accounts::{AccountIq, own, vcard};
 use conclave_muc::Service;
 use conclave_muc::discovery::commands::{self, CommandCaller, CommandPlan};
 use conclave_muc::discovery::{self, ServiceReply};
 use conclave_muc::listing::RoomQuery;
-use conclave_xmpp::{BareJid, Condition, Element, Encoded, FullJid, Jid, Presence, PresenceKind, Stanza, StanzaError, Timestamp};
+use conclave_xmpp::{
+    BareJid, Condition, Element, Encoded, FullJid, Iq, Jid, Presence, PresenceKind, Stanza, StanzaError, Timestamp,
+};
+
+pub use domain::caps;
 
 /// The authenticated sender of a stanza.
 #[derive(Clone, Copy, Debug)]
@@ -21,7 +26,7 @@ pub enum StanzaOrigin<'a> {
     Client(&'a FullJid),
 }
 
-/// What routing needs to know about the server. `service`, `now` and `random` are lazy, because each costs a lock or a system
+/// What routing needs to know about the server. The functions are lazy, because each costs a lock or a system
 /// call. Routing a stanza to a room calls none of them.
 pub struct RoutingContext<'a> {
     /// The XMPP domain of the local accounts.
@@ -34,6 +39,12 @@ pub struct RoutingContext<'a> {
     pub now: fn() -> Timestamp,
     /// Returns unpredictable bytes.
     pub random: fn() -> [u8; 32],
+    /// Returns for how many seconds the node has run.
+    pub uptime: &'a dyn Fn() -> u64,
+    /// Whether the sender was bound with the account features of level 10.
+    pub has_account_features: bool,
+    /// Returns whether the sender's account blocks anybody.
+    pub has_blocklist: &'a dyn Fn() -> bool,
 }
 
 /// What the caller does with a stanza.
@@ -45,8 +56,12 @@ pub enum Destination {
     Room(BareJid, Stanza),
     /// Send the stanza to the home of the account that this address belongs to.
     User(Jid, Stanza),
-    /// Send the IQ to the home of the account, which answers it from the account's data.
+    /// Send the vCard IQ of a session without the account features to the home of the account.
     Account(AccountIq),
+    /// Send the stanza to the home of this account, as `RequestKind::Accounts`.
+    Accounts(BareJid, Stanza),
+    /// Carry out this request about the sender's account, and answer the IQ.
+    Registration(Registration, Iq),
     /// Broadcast the sender's presence to the sessions of its account.
     Broadcast {
         /// The presence to broadcast. It has no `to`.
@@ -65,12 +80,23 @@ pub enum Destination {
 /// Routes one stanza.
 pub fn route(origin: StanzaOrigin, stanza: Stanza, context: &RoutingContext) -> Destination {
     let StanzaOrigin::Client(sender) = origin;
-    if let Some((feature, iq)) = FEATURES.iter().find_map(|feature| Some((feature, feature.request(&stanza)?)))
-        && (context.service)().feature_level >= feature.since_level
+    if context.has_account_features {
+        if let Stanza::Iq(iq) = &stanza
+            && let Some(destination) = accounts::registration(sender, iq, context)
+        {
+            return destination;
+        }
+        if stanza.head().to.as_ref().is_none_or(|to| to.local().is_some() && to.domain() == context.domain.domain()) {
+            return accounts::route(sender, stanza, context);
+        }
+    }
+    if let Some(iq) = vcard::request(&stanza)
+        && (context.service)().feature_level >= vcard::SINCE_LEVEL
         && let Some(account) = account_at(iq.head.to.as_ref(), sender, context)
     {
         let request = AccountIq { account, sender: sender.clone(), iq: iq.clone() };
-        return match (feature.check)(&request) {
+        let checked = if request.is_query() { Ok(()) } else { vcard::validate(&request).map(drop) };
+        return match checked {
             Ok(()) => Destination::Account(request),
             Err(error) => Destination::Reply(stanza.error_reply(&error)),
         };
@@ -84,8 +110,7 @@ pub fn route(origin: StanzaOrigin, stanza: Stanza, context: &RoutingContext) -> 
         return Destination::Reply(stanza.error_reply(&StanzaError::new(Condition::RemoteServerNotFound).text(text)));
     }
     if to.local().is_none() {
-        let service = (context.service)();
-        return Destination::Reply(domain::answer(&stanza, context.service_domain, &service, (context.now)()));
+        return Destination::Reply(domain::answer(&stanza, context));
     }
     if let (Stanza::Iq(iq), None) = (&stanza, to.resource()) {
         if to.to_bare() == sender.to_bare() {

@@ -1,5 +1,6 @@
 //! The state of one shard. Every replica builds the same state by applying the log. Nothing is decided here.
 
+mod accounts;
 pub mod entry;
 mod holdings;
 pub mod map;
@@ -8,9 +9,11 @@ pub(crate) mod resumption;
 pub mod ring;
 mod seen;
 pub mod stored;
+pub(crate) mod stored_accounts;
 pub mod stored_room;
 pub(crate) mod stored_sessions;
 mod tombstones;
+pub mod values;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -42,6 +45,7 @@ pub struct Shard {
     /// The rooms in which each full JID has a seat.
     pub(crate) rooms_by_session: BTreeMap<FullJid, BTreeSet<BareJid>>,
     pub(crate) sessions: BoundSessions,
+    pub(crate) values: values::Values,
     pub(crate) repeats: Repeats,
     /// The current epoch: the log index of the newest `Activate` entry, or 0 if there is none yet.
     pub(crate) epoch: u64,
@@ -102,6 +106,11 @@ impl Shard {
         // Cloning a room is cheap: the clone shares all its memory with the original.
         let known = self.rooms.get(jid).or_else(|| self.tombstones.get(jid));
         known.cloned().unwrap_or_else(|| Room::absent(jid.clone())).knowing(self.sessions.generations())
+    }
+
+    /// The committed sessions, data and outbox of the shard's accounts.
+    pub fn accounts(&self) -> &BoundSessions {
+        &self.sessions
     }
 
     /// How many rooms there are.
@@ -186,12 +195,13 @@ impl Shard {
                 self.apply_session(change, &mut frame);
                 self.answer(origin.as_ref(), noted, &mut frame);
             }
+            ShardChange::Account { origin, steps } => {
+                self.apply_steps(steps, &mut frame, &mut applied);
+                self.answer(origin.as_ref(), noted, &mut frame);
+            }
             ShardChange::User { origin, to, stanza } => {
                 for bound in to.iter().filter_map(|session| self.sessions.get(session)) {
-                    frame.concern(bound.attachment);
-                    // A detached session gets the stanza from the ring when it resumes. Until then, send the stanza to no node.
-                    // The session's former node may have restarted and forgotten the session, and would then bounce the stanza.
-                    let node = if bound.is_detached() { Direct::NO_NODE } else { Incarnation::of(bound.attachment).node };
+                    let node = frame.node_for(bound);
                     frame.direct.push(Direct::Stanza { session: bound.session.clone(), node, bytes: stanza.clone() });
                 }
                 self.answer(Some(origin), noted, &mut frame);
@@ -344,10 +354,7 @@ impl Shard {
         if let SessionChange::Deleted { account, .. } = change {
             self.forget_creator(account);
         }
-        for replaced in self.sessions.apply(change) {
-            frame.concern(replaced.attachment);
-            frame.direct.push(Direct::Replaced(replaced.session));
-        }
+        frame.tell_replaced(self.sessions.apply(change));
     }
 
     fn note_seats(&mut self, room: &BareJid, effects: &[Effect]) {

@@ -1,6 +1,7 @@
 //! The encoding of everything that this crate stores or sends. Each `.proto` file that it uses has a module here, and the
 //! generated types never leave that module.
 
+pub(crate) mod account_steps;
 pub mod accounts;
 pub mod archive;
 pub mod delivery;

@@ -162,6 +162,8 @@ settings! {
     pub persistent_rooms: WhoMay = WhoMay::Anyone, choice(WHO_MAY), Service, Permissions;
     /// Who may list their own rooms in the public room list: anyone or admins [default: anyone]
     pub public_rooms: WhoMay = WhoMay::Anyone, choice(WHO_MAY), Service, Permissions;
+    /// Whether users may delete their own accounts from their clients (XEP-0077). That also deletes their contacts and archives
+    pub users_delete_accounts: bool = false, switch(), Service, Permissions;
     /// The options that new rooms start with. Their owners can change them, and existing rooms are not affected.
     /// `persistent_rooms` and `public_rooms` take precedence [default: none; new rooms are temporary, hidden and semi-anonymous]
     pub room_defaults: RoomDefaults = RoomDefaults::default(),
@@ -218,7 +220,7 @@ settings! {
     /// seconds, or if the queue reaches eight times this limit. Joining a room queues one stanza per occupant.
     outbound_queue_stanzas_max: usize = 10_000, number(100..=1_000_000, "stanzas"), Node, Queues;
     /// Sustained rate of stanzas that a session may send; a faster session is throttled. Messages without a body, such as chat
-    /// states and markers, are counted separately from all other stanzas.
+    /// states and markers, are counted separately. So are IQs to accounts, which may be five times as many.
     session_stanzas_per_second: u32 = 10, number(0..=1_000_000, "stanzas per second; 0 for no limit"), Node, Rates;
     /// Number of stanzas that a session may send in a burst before `session_stanzas_per_second` applies. A client joins all its
     /// rooms when it starts.

@@ -106,6 +106,8 @@ pub struct Service {
     pub persistence_restricted: bool,
     /// Whether only service admins may put rooms into the public list.
     pub publicity_restricted: bool,
+    /// Whether users may delete their own accounts.
+    pub users_delete_accounts: bool,
     /// The maximum number of occupants per room. A room may set a lower limit.
     pub occupants_max: u32,
     /// The maximum number of history messages that a room may keep.
@@ -143,6 +145,7 @@ impl Default for Service {
             creation_restricted: false,
             persistence_restricted: false,
             publicity_restricted: false,
+            users_delete_accounts: false,
             occupants_max: u32::MAX,
             history_max: u32::MAX,
             archive_days: 0,

@@ -2,10 +2,12 @@
 
 pub(crate) mod bounce;
 pub mod edge_task;
+pub mod envelopes;
 pub mod homes;
 pub mod hub;
 pub mod letters;
 pub mod outbound;
 pub mod pace;
+pub mod registration;
 pub mod resumption;
 pub mod session;

@@ -7,6 +7,7 @@ use conclave_config::{Limits, PlainWithoutTls};
 use conclave_node::listeners::descriptors;
 use conclave_node::node::Node;
 use conclave_node::sessions::pace::Pace;
+use conclave_node::sessions::registration::Registrar;
 use conclave_node::sessions::resumption::parking::Parking;
 use conclave_node::sessions::session::handle::EndCause;
 use conclave_node::sessions::session::table::SessionTable;
@@ -61,6 +62,7 @@ pub fn take(node: &Arc<Node>, tls: Option<&watch::Receiver<Tls>>, listeners: imp
     let places = ConnectionSlots::for_clients(connections_max, connections_per_address_max);
     descriptors::reserve_for(node.hub.shards().len());
     let logins = logins(node);
+    let registrar = registrar(node);
     let parking = node.new_parking();
     tokio::spawn(parking.clone().take_migrations(node.hub.peers.standby.migrations()));
     let farewells = Farewells::new(node.metrics.clone());
@@ -69,7 +71,11 @@ pub fn take(node: &Arc<Node>, tls: Option<&watch::Receiver<Tls>>, listeners: imp
     }
     for (listener, entrance) in listeners {
         let loopback = listener.local_addr().is_ok_and(|address| address.ip().is_loopback());
-        let terms = Arc::new(Terms { logins: logins.clone(), ..terms(node, tls, entrance, loopback, parking.clone()) });
+        let terms = Arc::new(Terms {
+            logins: logins.clone(),
+            registrar: registrar.clone(),
+            ..terms(node, tls, entrance, loopback, parking.clone())
+        });
         node.connections.spawn(listener::accept(listener, terms, places.clone(), farewells.clone(), node.connections.clone()));
     }
 }
@@ -107,11 +113,16 @@ pub fn terms(
         rooms_max: limits.rooms_per_session_max,
         pace: Pace::of(limits),
         look_up: Arc::new(move |account| accounts.get(account)),
+        registrar: registrar(node),
         logins: logins(node),
         parking,
         hub: node.hub.clone(),
         shutdown: node.shutdown.clone(),
     }
+}
+
+fn registrar(node: &Node) -> Arc<Registrar> {
+    Registrar::new(node.accounts.clone(), node.hub.clone())
 }
 
 fn logins(node: &Node) -> Arc<Logins> {

@@ -347,7 +347,7 @@ impl Connection {
         self.meter.count(&stanza);
         let handle = session.handle().clone();
         let OpenSession { requests, outflow, .. } = session;
-        let (asks_for_page, rooms_max) = (backpressure::asks_for_page(&stanza), self.terms.rooms_max);
+        let (asks_for_page, terms) = (backpressure::asks_for_page(&stanza), &*self.terms);
         // An archive query reserves queue space for its results. The space is freed when an `AckCounter` counts the query as
         // handled, so the query needs a counter even without stream management.
         let acks = self.managed.as_ref().map(|managed| managed.acks.clone());
@@ -363,7 +363,7 @@ impl Connection {
                 requests.routed = Arc::downgrade(unhandled.get_or_init(|| begun));
             }
             handle.await_answer(&stanza);
-            router::route(requests, stanza, rooms_max).await;
+            router::route(requests, stanza, terms).await;
         });
         let ended = loop {
             tokio::select! {

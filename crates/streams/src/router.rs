@@ -13,17 +13,20 @@ use conclave_node::sessions::session::requests::Requests;
 use conclave_node::ticks::wall_clock;
 use conclave_xmpp::{BareJid, Encoded, Stanza, StanzaError};
 
-/// Routes the session's next stanza. Waits while the session has too many unanswered requests. `rooms_max` limits how many rooms
-/// the session may join.
-pub async fn route(requests: &mut Requests, stanza: Stanza, rooms_max: usize) {
+use crate::connection::Terms;
+
+/// Routes the session's next stanza. Waits while the session has too many unanswered requests.
+pub async fn route(requests: &mut Requests, stanza: Stanza, terms: &Terms) {
     requests.hub().metrics.stanzas_in.inc();
     let Some(stanza) = requests.within_budget(stanza) else { return };
     // Box the futures for rare destinations. Otherwise they would increase the memory size of every connection's task.
     match destination(requests, stanza) {
         Destination::Reply(answer) => requests.reply(answer),
-        Destination::Room(room, stanza) => requests.ask_room(room, stanza, rooms_max).await,
+        Destination::Room(room, stanza) => requests.ask_room(room, stanza, terms.rooms_max).await,
         Destination::User(to, stanza) => requests.ask_user(to, stanza).await,
         Destination::Account(request) => Box::pin(requests.ask_account(request)).await,
+        Destination::Accounts(account, stanza) => requests.ask_accounts(&account, stanza).await,
+        Destination::Registration(request, iq) => Box::pin(terms.registrar.carry_out(requests.handle(), request, iq)).await,
         Destination::Broadcast { presence, priority, leave_rooms } => {
             Box::pin(requests.broadcast(presence, priority)).await;
             if let Some(payloads) = leave_rooms {
@@ -52,6 +55,9 @@ fn destination(requests: &Requests, stanza: Stanza) -> Destination {
         service: &|| hub.service(),
         now: wall_clock,
         random: seed::fresh,
+        uptime: &|| hub.uptime().as_secs(),
+        has_account_features: requests.handle().has_account_features(),
+        has_blocklist: &|| requests.handle().profile().has_blocklist,
     };
     routing::route(StanzaOrigin::Client(&requests.handle().session.jid), stanza, &context)
 }

@@ -24,6 +24,14 @@ impl Fragment {
         Fragment(Arc::from(out))
     }
 
+    /// Serializes an element with its namespace declared, so that it fits into any parent.
+    pub fn standalone(element: &Element) -> Fragment {
+        let mut out = String::new();
+        // No element can be in this namespace.
+        element.write(&mut out, ns::XMLNS);
+        Fragment(Arc::from(out))
+    }
+
     /// Restores a stored fragment that [`Fragment::of`] wrote. Does not validate it.
     pub fn from_stored(text: &str) -> Fragment {
         Fragment(Arc::from(text))
@@ -103,6 +111,32 @@ impl Encoded {
         let mut escaped = String::new();
         escape_attribute(&mut escaped, to);
         [self.name.head(), escaped.as_bytes(), &self.rest].concat()
+    }
+
+    /// Writes the whole stanza for a parent in another namespace, such as `<forwarded/>` (XEP-0297).
+    pub fn write_nested(&self, out: &mut String, to: &str) {
+        out.extend(["<", self.name.as_str(), " xmlns='", ns::CLIENT, "' to='"]);
+        escape_attribute(out, to);
+        out.push_str(&String::from_utf8_lossy(&self.rest));
+    }
+
+    /// The stanza with `child` as its last element.
+    #[must_use]
+    pub fn with_child(&self, child: &Element) -> Encoded {
+        let rest = String::from_utf8_lossy(&self.rest);
+        let (open, end) = match rest.strip_suffix("/>") {
+            Some(tag) => (true, tag.len()),
+            None => (false, rest.rfind('<').unwrap_or(rest.len())),
+        };
+        StanzaWriter { name: self.name, out: rest[..end].to_owned(), open }.element(child).finish()
+    }
+
+    /// The value of the stanza's `type` attribute.
+    pub fn kind(&self) -> Option<&str> {
+        let tag = str::from_utf8(self.rest.split(|byte| *byte == b'>').next()?).ok()?;
+        // Values have no raw quotes, so names and values alternate between the quotes.
+        let pieces = || tag.split('\'').skip(1);
+        pieces().zip(pieces().skip(1)).step_by(2).find_map(|(name, value)| (name == " type=").then_some(value))
     }
 
     /// The reverse of [`Encoded::for_receiver`]. `None` if the stanza is not addressed to `to`.

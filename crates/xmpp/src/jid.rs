@@ -73,10 +73,11 @@ impl Jid {
     pub fn parse(text: &str) -> Result<Jid, JidError> {
         let dotless = without_root_dot(text);
         let prepared = jid::Jid::new(dotless.as_deref().unwrap_or(text)).map_err(|e| JidError::unprepared(text, e))?;
-        Ok(Jid::from_prepared(prepared.as_str()))
+        Ok(Jid::from_stored(prepared.as_str()))
     }
 
-    fn from_prepared(text: &str) -> Jid {
+    /// Restores a stored JID that [`Jid::parse`] has normalised. Does not validate it.
+    pub fn from_stored(text: &str) -> Jid {
         let slash = text.find('/').unwrap_or(0);
         let bare_end = if slash == 0 { text.len() } else { slash };
         let at = text[..bare_end].find('@').unwrap_or(0);
@@ -152,7 +153,7 @@ impl BareJid {
 
     /// Restores a stored JID that [`BareJid::parse`] has normalised. Does not validate it.
     pub fn from_stored(text: &str) -> BareJid {
-        Jid::from_prepared(text).to_bare()
+        Jid::from_stored(text).to_bare()
     }
 
     /// Appends a resource, after normalising and validating it.
@@ -184,7 +185,7 @@ impl FullJid {
 
     /// Restores a stored JID that [`FullJid::parse`] has normalised. `None` if it has no resource.
     pub fn from_stored(text: &str) -> Option<FullJid> {
-        Jid::from_prepared(text).to_full()
+        Jid::from_stored(text).to_full()
     }
 }
 

@@ -7,6 +7,7 @@
 
 pub mod archive;
 pub mod backlog;
+pub mod caps;
 pub mod chat_states;
 pub mod client_state;
 pub mod contacts;

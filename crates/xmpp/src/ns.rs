@@ -99,6 +99,24 @@ namespaces! {
     VCARD_UPDATE = "vcard-temp:x:update";
     /// XEP-0060 publish-subscribe.
     PUBSUB = "http://jabber.org/protocol/pubsub";
+    /// XEP-0060 requests of a node's owner.
+    PUBSUB_OWNER = "http://jabber.org/protocol/pubsub#owner";
+    /// XEP-0060 notifications.
+    PUBSUB_EVENT = "http://jabber.org/protocol/pubsub#event";
+    /// XEP-0060 error conditions.
+    PUBSUB_ERRORS = "http://jabber.org/protocol/pubsub#errors";
+    /// XEP-0402 bookmarks.
+    BOOKMARKS = "urn:xmpp:bookmarks:1";
+    /// XEP-0048 bookmarks.
+    BOOKMARKS_OLD = "storage:bookmarks";
+    /// XEP-0084: the picture of an avatar.
+    AVATAR_DATA = "urn:xmpp:avatar:data";
+    /// XEP-0084: the description of an avatar.
+    AVATAR_METADATA = "urn:xmpp:avatar:metadata";
+    /// XEP-0012 last activity.
+    LAST = "jabber:iq:last";
+    /// Between nodes only: the real JID of an inviter, for the invitee's blocklist.
+    INVITER = "urn:conclave:inviter:1";
     /// XEP-0092 software version.
     VERSION = "jabber:iq:version";
     /// XEP-0199 ping.

@@ -74,12 +74,22 @@ impl Photo {
         Sha1::digest(&self.bytes).iter().map(|byte| format!("{byte:02x}")).collect()
     }
 
+    /// The media type that was detected from the data.
+    pub fn media_type(&self) -> &'static str {
+        self.format.media_type()
+    }
+
+    /// The picture in base64, without white space.
+    pub fn to_base64(&self) -> String {
+        STANDARD.encode(&self.bytes)
+    }
+
     /// Builds the vCard's `PHOTO` element. `TYPE` is the format detected from the data, and the base64 has no white space.
     pub fn to_element(&self) -> Element {
         let part = |name, text: &str| Element::new(name, ns::VCARD).with_text(text);
         Element::new("PHOTO", ns::VCARD)
             .with_child(part("TYPE", self.format.media_type()))
-            .with_child(part("BINVAL", &STANDARD.encode(&self.bytes)))
+            .with_child(part("BINVAL", &self.to_base64()))
     }
 }
 

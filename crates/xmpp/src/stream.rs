@@ -144,6 +144,8 @@ struct Negotiation {
     /// The state of a SASL2 login (XEP-0388); `None` unless one is in progress.
     inline: Option<Box<Inline>>,
     has_brake: bool,
+    /// The `<c/>` of the server (XEP-0115 §6.3); `None` if the server has no rosters and no carbons.
+    caps: Option<Element>,
     /// The result of the password check, withheld from the client until [`Stream::admitted`] is called.
     withheld: Option<Result<SaslStep, Failure>>,
     failed_logins: u8,
@@ -165,6 +167,7 @@ impl Stream {
             exchange: None,
             inline: None,
             has_brake: false,
+            caps: None,
             withheld: None,
             failed_logins: 0,
             from: None,
@@ -184,6 +187,19 @@ impl Stream {
             is_managed: false,
             idle_seconds: None,
         }
+    }
+
+    /// Announces roster versions, pre-approval, carbons in Bind2, and the server's `caps`. Does nothing for `None`.
+    #[must_use]
+    pub fn with_account_features(mut self, caps: Option<Element>) -> Stream {
+        if let Some(negotiation) = &mut self.negotiation {
+            negotiation.caps = caps;
+        }
+        self
+    }
+
+    fn caps(&self) -> Option<&Element> {
+        self.negotiation.as_ref()?.caps.as_ref()
     }
 
     /// Announces that the server pings a session after `seconds` of silence (XEP-0478).
@@ -311,11 +327,11 @@ impl Stream {
         let header = self.header(greeting.from.as_ref());
         let limits = self.limits_feature();
         let offered = match self.negotiation.as_deref_mut() {
-            Some(Negotiation { account: None, tls, from, .. }) => {
+            Some(Negotiation { caps, account: None, tls, from, .. }) => {
                 *from = greeting.from;
-                features::before_login(&self.settings, tls.as_ref(), limits)
+                features::before_login(&self.settings, tls.as_ref(), caps.is_some(), limits)
             }
-            _ => features::after_login(&self.settings, false, false, limits),
+            _ => features::after_login(&self.settings, false, false, self.caps(), limits),
         };
         self.stage = Stage::Elements;
         self.say(&[&header, &offered], out);

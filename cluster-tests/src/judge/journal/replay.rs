@@ -91,6 +91,7 @@ fn deed(stanza_id: &str, iq: Option<&str>, change: &ShardChange) -> Deed {
         ShardChange::Resumed { session, attachment, .. } => reattach(session.id, *attachment),
         ShardChange::User { .. } => other("user"),
         ShardChange::Session { .. } => other("session"),
+        ShardChange::Account { .. } => other("account"),
     }
 }
 

@@ -54,7 +54,10 @@ impl World {
     pub fn bind(&mut self, client: usize) {
         self.clients[client].bound = true;
         let session = self.clients[client].session.clone();
-        self.ask(client, RequestKind::Session(SessionRequest::Bind { session, attachment: Attachment::default() }));
+        self.ask(
+            client,
+            RequestKind::Session(SessionRequest::Bind { session, attachment: Attachment::default(), options: None }),
+        );
     }
 
     /// The clients of a node ask to hold their full JIDs again. The node has another incarnation, or it has missed frames.
@@ -64,7 +67,8 @@ impl World {
             if client.node == node && client.connected && client.bound {
                 let session = client.session.clone();
                 let number = client.next_number;
-                let kind = SessionRequest::Rebind { session, attachment: Attachment::default(), priority: None };
+                let kind =
+                    SessionRequest::Rebind { session, attachment: Attachment::default(), priority: None, has_state: false };
                 self.ask(at, RequestKind::Session(kind));
                 self.clients[at].rebinds.insert(number);
             }

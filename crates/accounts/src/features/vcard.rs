@@ -1,34 +1,89 @@
 //! The vCard of an account (XEP-0054). Only the account's own sessions may replace it; any user may read it.
 
-use conclave_xmpp::{Condition, Element, Encoded, ErrorKind, Fragment, Iq, IqKind, Photo, StanzaError, ns, stanza_text};
+use conclave_xmpp::{BareJid, Condition, Element, Encoded, ErrorKind, Fragment, Iq, Photo, Stanza, StanzaError, ns, stanza_text};
 
-use super::AccountFeature;
-use crate::{AccountData, AccountIq, AccountOutcome, DataChange};
+use super::{AccountFeature, avatar, check_name};
+use crate::query::AccountQuery;
+use crate::{AccountData, AccountIq, DataChange, Decision, Payloads, QueryOutcome};
 
-/// The handler for IQ `get` and `set` requests with a `<vCard/>` payload.
-pub const FEATURE: AccountFeature = AccountFeature { element: "vCard", namespace: ns::VCARD, since_level: 4, check, decide };
+/// The feature level since which accounts have vCards.
+pub const SINCE_LEVEL: u32 = 4;
+
+pub(super) const FEATURE: AccountFeature = AccountFeature {
+    of_domain: &[ns::VCARD],
+    of_account: &["urn:xmpp:pep-vcard-conversion:0"],
+    is_public: true,
+    get: Some(get),
+    set: Some(set),
+    ..AccountFeature::new(ns::VCARD)
+};
 
 /// The maximum size of a vCard as XML. Every replica of the account's shard keeps the vCard in memory. A picture of 95 KiB fits;
 /// XEP-0153 asks clients for less than 8 KiB.
 pub const BYTES_MAX: usize = 128 * 1024;
 
-fn check(request: &AccountIq) -> Result<(), StanzaError> {
-    if request.iq.kind == IqKind::Set { decide(&AccountData::default(), request).map(drop) } else { Ok(()) }
+/// Returns the stanza as an IQ if it gets or sets a vCard.
+pub fn request(stanza: &Stanza) -> Option<&Iq> {
+    let Stanza::Iq(iq) = stanza else { return None };
+    (iq.is_request() && iq.payload()?.is("vCard", ns::VCARD)).then_some(iq)
 }
 
-fn decide(data: &AccountData, request: &AccountIq) -> Result<AccountOutcome, StanzaError> {
-    match request.iq.kind {
-        IqKind::Set if request.is_from_owner() => Ok(AccountOutcome::Log(DataChange::VCard(validate(&request.iq)?))),
-        IqKind::Set => Err(StanzaError::new(Condition::Forbidden).text("only the account itself may change its vCard")),
-        _ => show(data.vcard.as_ref(), request).map(AccountOutcome::Reply),
+fn get(query: &AccountQuery) -> Result<QueryOutcome, StanzaError> {
+    check_name(query.payload, "vCard")?;
+    show(query.data.vcard_for(Some(query.request), query.payloads).as_ref(), query.request).map(QueryOutcome::Reply)
+}
+
+fn set(decision: &mut Decision, request: &AccountIq, vcard: &Element) -> Result<Option<Element>, StanzaError> {
+    check_name(vcard, "vCard")?;
+    validate(request)?;
+    let text = without_photo(vcard);
+    if text != decision.data(&request.account).vcard {
+        text.iter().try_for_each(|_| decision.check_disk())?;
+        decision.change(&request.account, DataChange::VCard(text));
+    }
+    let photo = vcard.children().filter(|part| part.is("PHOTO", ns::VCARD)).find_map(|photo| Photo::read(photo).ok()?);
+    avatar::set(decision, &request.account, photo.as_ref()).map(|()| None)
+}
+
+fn without_photo(vcard: &Element) -> Option<Fragment> {
+    let rest = empty().with_children(vcard.children().filter(|part| !part.is("PHOTO", ns::VCARD)).cloned());
+    (!rest.nodes().is_empty()).then(|| Fragment::of([&rest]))
+}
+
+fn has_photo(vcard: &Fragment) -> bool {
+    vcard.as_str().contains("<PHOTO>")
+}
+
+pub(super) fn drop_photo(decision: &mut Decision, account: &BareJid) {
+    if let Some(Ok(vcard)) =
+        decision.data(account).vcard.filter(has_photo).map(|vcard| stanza_text::element(vcard.as_str().as_bytes()))
+    {
+        decision.change(account, DataChange::VCard(without_photo(&vcard)));
+    }
+}
+
+impl AccountData {
+    /// The vCard, with the avatar if the sender of `request` may see it. Without a request, the reader is a stranger.
+    pub fn vcard_for(&self, request: Option<&AccountIq>, payloads: &Payloads) -> Option<Fragment> {
+        let avatar = self.avatar_for(request).filter(|_| !self.vcard.as_ref().is_some_and(has_photo));
+        let Some(photo) = avatar.and_then(|avatar| avatar.to_photo(payloads)) else { return self.vcard.clone() };
+        let Some(open) = self.vcard.as_ref().and_then(|vcard| vcard.as_str().strip_suffix("</vCard>")) else {
+            return Some(Fragment::of([&empty().with_child(photo)]));
+        };
+        let mut vcard = open.to_owned();
+        photo.write(&mut vcard, ns::VCARD);
+        Some(Fragment::from_stored(&(vcard + "</vCard>")))
     }
 }
 
 /// Validates an IQ that sets a vCard (XEP-0054 §3.2), and returns the vCard to store. `None` means that the vCard is empty, and
 /// the stored one must be removed.
-fn validate(set: &Iq) -> Result<Option<Fragment>, StanzaError> {
+pub fn validate(set: &AccountIq) -> Result<Option<Fragment>, StanzaError> {
+    if !set.is_from_owner() {
+        return Err(StanzaError::new(Condition::Forbidden).text("only the account itself may change its vCard"));
+    }
     let mut parts = Vec::new();
-    for part in set.payload().into_iter().flat_map(Element::children) {
+    for part in set.iq.payload().into_iter().flat_map(Element::children) {
         if part.is("PHOTO", ns::VCARD) {
             let photo = Photo::read(part).map_err(|error| StanzaError::new(Condition::BadRequest).text(error.to_string()))?;
             parts.extend(photo.as_ref().map(Photo::to_element));
@@ -49,7 +104,7 @@ fn validate(set: &Iq) -> Result<Option<Fragment>, StanzaError> {
 }
 
 /// Builds the result of a vCard get. Its `from` is the address that the client queried.
-fn show(stored: Option<&Fragment>, request: &AccountIq) -> Result<Encoded, StanzaError> {
+pub fn show(stored: Option<&Fragment>, request: &AccountIq) -> Result<Encoded, StanzaError> {
     let get = &request.iq;
     match stored {
         // A request through a room gets only the name, the nickname and the picture. Other fields, such as JABBERID and EMAIL,

@@ -1,7 +1,8 @@
 //! Presences that the server sends on a session's behalf to the other sessions of its account (RFC 6121 §4).
 //!
-//! The server stores only the priority of a session's last presence, so these presences have no `show`, `status` or capabilities.
+//! This applies to sessions from before feature level 10. The server stores only the priority of their last presence.
 
+use conclave_xmpp::delay::delay;
 use conclave_xmpp::{Element, Encoded, FullJid, Session, StanzaName, StanzaWriter, ns};
 
 use super::{BoundSession, BoundSessions, SessionChange};
@@ -57,6 +58,18 @@ impl BoundSessions {
     fn available_beside(&self, jid: &FullJid) -> impl Iterator<Item = &BoundSession> {
         let sessions = self.accounts.get(&jid.to_bare()).into_iter().flat_map(|sessions| sessions.values());
         sessions.filter(move |bound| bound.is_available() && bound.session.jid != *jid)
+    }
+}
+
+impl BoundSession {
+    /// The session's presence for somebody who has missed it; `None` if the session is unavailable.
+    pub(crate) fn last_presence(&self) -> Option<Encoded> {
+        match &self.state {
+            Some(state) => {
+                state.presence.as_ref().map(|(stanza, time)| stanza.with_child(&delay(self.session.jid.domain(), *time)))
+            }
+            None => self.is_available().then(|| presence(&self.session.jid, self.priority)),
+        }
     }
 }
 

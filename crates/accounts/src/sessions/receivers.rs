@@ -1,7 +1,7 @@
 //! Chooses which of an account's sessions receive a stanza (RFC 6121 §8.5), and prepares the stanza for delivery.
 
 use conclave_xmpp::{
-    Condition, Encoded, FullJid, Jid, Message, MessageKind, Presence, PresenceKind, Session, Stanza, StanzaError,
+    Condition, Encoded, FullJid, Jid, Message, MessageKind, Presence, PresenceKind, Session, Stanza, StanzaError, ns,
 };
 
 use super::{BoundSession, BoundSessions};
@@ -11,20 +11,32 @@ impl BoundSessions {
     /// Otherwise the receivers are the account's sessions that accept this kind of stanza. If there are none,
     /// [`BoundSessions::unreachable`] builds the error for the sender.
     pub fn receivers(&self, from: &Session, to: &Jid, stanza: &Stanza) -> Vec<BoundSession> {
+        let is_availability =
+            matches!(stanza, Stanza::Presence(Presence { kind: PresenceKind::Available | PresenceKind::Unavailable, .. }));
+        if is_availability && from.jid.to_bare() == *to {
+            return self.receivers_of_own_presence(from, stanza);
+        }
+        if self.blocks(&to.to_bare(), &from.jid) { Vec::new() } else { self.receivers_of(&from.jid, to, stanza) }
+    }
+
+    pub(crate) fn receivers_of(&self, from: &Jid, to: &Jid, stanza: &Stanza) -> Vec<BoundSession> {
         if let Some(holder) = to.to_full().and_then(|full| self.holder(&full)) {
             return vec![holder.clone()];
         }
         let account = to.to_bare();
         let is_for: fn(&BoundSession) -> bool = match stanza {
-            Stanza::Message(message) if goes_to_account(message, &from.jid, to) => BoundSession::takes_messages,
+            Stanza::Message(message) if goes_to_account(message, from, to) => BoundSession::takes_messages,
             // RFC 6121 §8.5.2.1.2: a presence to the bare JID goes to all available sessions, even those with a negative
             // priority. §8.5.3.2.2: a presence to an unbound full JID is dropped.
             Stanza::Presence(Presence { kind: PresenceKind::Available | PresenceKind::Unavailable, .. })
                 if to.resource().is_none() =>
             {
-                if from.jid.to_bare() == account {
-                    return self.receivers_of_own_presence(from, stanza);
-                }
+                BoundSession::is_available
+            }
+            // The error for a subscription request, which was from the bare JID.
+            Stanza::Presence(Presence { kind: PresenceKind::Error, .. })
+                if to.resource().is_none() && from.resource().is_none() =>
+            {
                 BoundSession::is_available
             }
             // No session gets these. The server itself answers an IQ to a bare JID (RFC 6121 §8.5.2.1.3).
@@ -57,9 +69,9 @@ impl BoundSessions {
 }
 
 impl BoundSession {
-    /// Whether the session is waiting for its client to resume it after its node went down.
+    /// Whether the session is in its grace period, because its node went down.
     pub fn is_detached(&self) -> bool {
-        self.resumption.is_some_and(|resumption| resumption.is_detached)
+        self.resumption.is_some_and(|resumption| resumption.is_detached) || self.is_orphaned()
     }
 
     /// Whether the session has sent an available presence.
@@ -74,7 +86,7 @@ impl BoundSession {
 }
 
 /// Whether a message to the bare JID, or to an unbound full JID, is delivered to the account's sessions (§8.5.3.2.1).
-fn goes_to_account(message: &Message, from: &FullJid, to: &Jid) -> bool {
+pub(crate) fn goes_to_account(message: &Message, from: &Jid, to: &Jid) -> bool {
     match message.kind {
         MessageKind::Chat => true,
         // There is no federation, so a message from another domain must be an invitation from a room. An invitation reaches the
@@ -90,7 +102,7 @@ fn goes_to_account(message: &Message, from: &FullJid, to: &Jid) -> bool {
 ///
 /// A sender outside the accounts' domain is a room. In that case the `from` attribute is the room's bare JID.
 pub fn relayed(from: &FullJid, stanza: &Stanza) -> Encoded {
-    let stanza = without_servers_words(stanza);
+    let stanza = without_servers_words(stanza, stanza.head().to.as_ref().unwrap_or(from).domain());
     let sender = from.to_bare();
     match &stanza.head().to {
         Some(to) if to.domain() != sender.domain() => stanza.relayed_from(sender.as_str()),
@@ -99,13 +111,19 @@ pub fn relayed(from: &FullJid, stanza: &Stanza) -> Encoded {
 }
 
 /// Strips carbon copies (XEP-0280) and archive results (XEP-0313), which only servers may send. Otherwise a client could forge
-/// messages from any sender.
-fn without_servers_words(stanza: &Stanza) -> Stanza {
+/// messages from any sender. Also strips the stanza ids of the accounts of `domain` (XEP-0359 §3): a client would take a message
+/// with a known id for a duplicate.
+fn without_servers_words(stanza: &Stanza, domain: &str) -> Stanza {
     let mut stanza = stanza.clone();
     if let Stanza::Message(message) = &mut stanza {
         message.payloads.retain(|payload| {
             let (name, namespace) = (payload.name(), payload.namespace());
-            !(namespace.starts_with("urn:xmpp:mam:") || (namespace.starts_with("urn:xmpp:carbons:") && name != "private"))
+            let is_local = |by: &str| Jid::parse(by).is_ok_and(|by| by.domain() == domain);
+            let is_local_id = payload.is("stanza-id", ns::STANZA_ID) && payload.attribute("by").is_some_and(is_local);
+            !(is_local_id
+                || namespace == ns::INVITER
+                || namespace.starts_with("urn:xmpp:mam:")
+                || (namespace.starts_with("urn:xmpp:carbons:") && name != "private"))
         });
     }
     stanza

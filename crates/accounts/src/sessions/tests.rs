@@ -8,7 +8,7 @@ fn session(jid: &str, id: u64) -> Session {
 }
 
 fn bind(jid: &str, id: u64, attachment: u64) -> SessionRequest {
-    SessionRequest::Bind { session: session(jid, id), attachment: Attachment(attachment) }
+    SessionRequest::Bind { session: session(jid, id), attachment: Attachment(attachment), options: None }
 }
 
 fn presence(jid: &str, id: u64, priority: Option<i8>) -> SessionRequest {
@@ -358,6 +358,7 @@ fn whoever_binds_again_loses_to_any_other_holder_but_an_earlier_one_of_its_node(
         session: Session { jid: FullJid::parse("ada@h/a").unwrap(), id },
         attachment: Attachment(attachment),
         priority: Some(3),
+        has_state: false,
     };
     let elsewhere = 2 << 32 | 1;
     let cases = [
@@ -385,7 +386,12 @@ fn whoever_binds_again_loses_to_any_other_holder_but_an_earlier_one_of_its_node(
 /// sessions ask to be bound again, in any order.
 #[test]
 fn of_two_that_bind_again_the_later_one_holds_in_the_end() {
-    let rebind = |id| SessionRequest::Rebind { session: session("ada@h/a", id), attachment: Attachment(2), priority: Some(3) };
+    let rebind = |id| SessionRequest::Rebind {
+        session: session("ada@h/a", id),
+        attachment: Attachment(2),
+        priority: Some(3),
+        has_state: false,
+    };
     for order in [[4, 5], [5, 4]] {
         let mut sessions = after(&[bind("ada@h/a", 4, 1), bind("ada@h/a", 5, 1)]);
         sessions.apply(&SessionChange::Ended { attachment: Attachment(1) });

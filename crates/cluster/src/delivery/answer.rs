@@ -62,10 +62,14 @@ pub enum Verdict {
         /// The stanzas sent to the session after its snapshot was made, up to the index `upto`.
         stanzas: Vec<Outgoing>,
     },
-    /// The session has moved to the node that asked to resume it, but some of its stanzas are permanently lost.
+    /// Some stanzas of the session are permanently lost, so it cannot continue. A resumed session has moved nevertheless.
     Missed,
     /// The request was ignored, because another node has resumed the session. This applies even if the session has since ended.
     Moved,
+    /// The shard has committed the sender's envelopes up to this number.
+    Heard(u64),
+    /// Each shard that has yet to confirm envelopes, with the number of the last one.
+    Unconfirmed(Vec<(u16, u64)>),
 }
 
 /// A room as administrators see it.

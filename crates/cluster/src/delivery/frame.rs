@@ -1,7 +1,9 @@
 //! Frames carry committed entries and answers from the home to the edges.
 
+use conclave_accounts::{BoundSession, Delivery, Profile, Replaced};
 use conclave_muc::{Audience, Effect, Origin, SeatChange, Seated, Seats, View, What};
-use conclave_xmpp::{Attachment, BareJid, Session, Timestamp};
+use conclave_xmpp::backlog::Outgoing;
+use conclave_xmpp::{Attachment, BareJid, Encoded, Session, Timestamp};
 
 use crate::delivery::answer::{Answer, Verdict};
 use crate::delivery::view_set::ViewSet;
@@ -69,6 +71,10 @@ pub enum Direct {
         /// The stanza's XML.
         bytes: Vec<u8>,
     },
+    /// A stanza from the log of the receivers' accounts.
+    Spliced(Spliced),
+    /// The profile of this session's account.
+    Profile(Session, Profile),
     /// A newer session holds the full JID of this session (RFC 6120 §7.7.2.2).
     Replaced(Session),
     /// An administrator ends this session.
@@ -80,6 +86,35 @@ pub enum Direct {
         /// How many times the session has moved between nodes.
         moves: u32,
     },
+}
+
+/// One stanza for several sessions, whose edges splice in its `to`. Each session gets it, or ends.
+#[derive(Clone, PartialEq, Debug)]
+pub struct Spliced {
+    /// The receivers, each with the id of its node or [`Direct::NO_NODE`].
+    pub to: Vec<(Session, u32)>,
+    /// How the stanza is addressed.
+    pub delivery: Delivery,
+    /// The stanza.
+    pub stanza: Encoded,
+}
+
+impl Spliced {
+    /// The stanza as `receiver` gets it.
+    pub fn for_session(&self, receiver: &Session) -> Outgoing {
+        let whole = |to: &str| self.stanza.for_receiver(to).into();
+        match &self.delivery {
+            Delivery::Session | Delivery::Reply => Outgoing::Stanza(self.stanza.clone()),
+            Delivery::Account => Outgoing::Copy(whole(receiver.jid.to_bare().as_str())),
+            Delivery::Archived { to, is_copy: true } => Outgoing::Copy(whole(to.as_str())),
+            Delivery::Archived { to, .. } | Delivery::Refusable(to) => Outgoing::Whole(whole(to.as_str())),
+        }
+    }
+
+    /// Whether `session` is among the receivers.
+    pub fn is_for(&self, session: &Session) -> bool {
+        self.to.iter().any(|(to, _)| to.id == session.id)
+    }
 }
 
 impl Direct {
@@ -178,6 +213,26 @@ impl Frame {
         }
     }
 
+    /// Records that `bound` gets a stanza of this frame, and returns the node that must deliver it.
+    ///
+    /// A detached session gets the stanza from the ring when it resumes. Until then, no node must deliver it. The session's former
+    /// node may have restarted and forgotten the session, and would then bounce the stanza.
+    pub(crate) fn node_for(&mut self, bound: &BoundSession) -> u32 {
+        self.concern(bound.attachment);
+        if bound.is_detached() { Direct::NO_NODE } else { bound.attachment.node() }
+    }
+
+    pub(crate) fn spliced(&self) -> impl Iterator<Item = &Spliced> {
+        self.direct.iter().filter_map(|direct| if let Direct::Spliced(spliced) = direct { Some(spliced) } else { None })
+    }
+
+    pub(crate) fn tell_replaced(&mut self, replaced: Vec<Replaced>) {
+        for Replaced { session, attachment } in replaced {
+            self.concern(attachment);
+            self.direct.push(Direct::Replaced(session));
+        }
+    }
+
     /// Whether the edge on `node` needs this frame.
     pub fn concerns(&self, node: u32) -> bool {
         self.nodes.binary_search(&node).is_ok()
@@ -190,7 +245,8 @@ impl Frame {
         let effects: usize = effects.map(|routed| EFFECT_BYTES + said(&routed.effect)).sum();
         let direct = |direct: &Direct| match direct {
             Direct::Stanza { bytes, .. } => EFFECT_BYTES + bytes.len(),
-            Direct::Replaced(_) | Direct::Ended(_) | Direct::Moved { .. } => EFFECT_BYTES,
+            Direct::Spliced(spliced) => size_of::<Direct>() + spliced.stanza.rest.len() + size_of_val(&spliced.to[..]),
+            Direct::Profile(..) | Direct::Replaced(_) | Direct::Ended(_) | Direct::Moved { .. } => EFFECT_BYTES,
         };
         size_of::<Frame>() + effects + self.direct.iter().map(direct).sum::<usize>()
     }

@@ -1,6 +1,7 @@
 //! Requests of sessions, which an edge passes on to a home.
 
-use conclave_accounts::{AccountIq, SessionRequest};
+use conclave_accounts::features::offline::Untaken;
+use conclave_accounts::{AccountIq, Envelope, SessionRequest};
 use conclave_muc::{RequestBody, RoomQuery};
 use conclave_xmpp::{BareJid, Element, Fragment, FullJid, Jid, Presence, PresenceKind, Session, Stanza, ns};
 
@@ -28,7 +29,8 @@ pub enum RequestKind {
     /// The session leaves all rooms of the shard, because it has ended or has sent an unavailable presence without `to`. The
     /// elements are the payloads of that last presence.
     LeaveRooms(Vec<Element>),
-    /// A stanza to an account or one of its sessions.
+    /// A stanza that goes straight to the shard of its receiver: a chat state, a letter, a bounce, or any stanza of a session
+    /// without the account features.
     User(Jid, Stanza),
     /// The session binds or unbinds its full JID, or reports its priority.
     Session(SessionRequest),
@@ -50,7 +52,7 @@ pub enum RequestKind {
     /// An administrator ends these sessions. Their clients may log in again. The request is not logged, so a session may survive
     /// if its node is unreachable.
     EndSessions(Vec<Session>),
-    /// An IQ that the server answers for an account. Since feature level 8.
+    /// A vCard IQ of a session without the account features. Since feature level 8.
     Account(Box<AccountIq>),
     /// Reads an account's vCard. From feature level 8 on, it serves only queries that are addressed to a room occupant; other
     /// queries use [`RequestKind::Account`]. At levels 4 to 7 it serves all vCard queries.
@@ -60,6 +62,15 @@ pub enum RequestKind {
     SetVCard(Option<Fragment>),
     /// Moves the session to the requesting node. Since feature level 5.
     Resume(Resume),
+    /// A session's stanza to its own account or to another user, at the shard of its own account. Or its query to any account, at
+    /// the shard of that account. Since feature level 10, like the following kinds.
+    Accounts(Stanza),
+    /// The oldest unconfirmed envelopes from this shard.
+    Envelopes(u16, Vec<Envelope>),
+    /// A session of this account has ended without taking an archived message.
+    Untaken(BareJid, Untaken),
+    /// Asks which envelopes of an earlier answer are still unconfirmed. An empty list asks about all envelopes.
+    Unconfirmed(Vec<(u16, u64)>),
 }
 
 /// A node's request to take over a session from another node (XEP-0198).
@@ -99,10 +110,10 @@ pub struct WhichSessions {
 }
 
 impl RequestKind {
-    /// Returns the stanza to bounce if this request fails. Only `Room` and `User` requests have one.
+    /// Returns the stanza to bounce if this request fails.
     pub fn stanza(&self) -> Option<&Stanza> {
         match self {
-            RequestKind::Room(_, stanza) | RequestKind::User(_, stanza) => Some(stanza),
+            RequestKind::Room(_, stanza) | RequestKind::User(_, stanza) | RequestKind::Accounts(stanza) => Some(stanza),
             RequestKind::LeaveRooms(_)
             | RequestKind::Session(_)
             | RequestKind::EdgeEnds
@@ -116,6 +127,9 @@ impl RequestKind {
             | RequestKind::VCardOf(_)
             | RequestKind::SetVCard(_)
             | RequestKind::Resume(_)
+            | RequestKind::Envelopes(..)
+            | RequestKind::Untaken(..)
+            | RequestKind::Unconfirmed(_)
             | RequestKind::EndSessions(_) => None,
         }
     }

@@ -62,7 +62,8 @@ impl<H: Clone> Edge<H> {
         let Some(Waiting { request, has_missed_frames, .. }) = waiting else { return Some(Reply { is_wanted: false, ..reply }) };
         // Only the reply to a read-only query may be replaced with an error. A logged change has succeeded, so an error would be
         // false. The reply to a change is short, and is always delivered.
-        let is_query = !reply.is_logged && matches!(&request.kind, RequestKind::Room(_, Stanza::Iq(iq)) if iq.is_request());
+        let is_query = !reply.is_logged
+            && matches!(&request.kind, RequestKind::Room(_, Stanza::Iq(iq)) | RequestKind::Accounts(Stanza::Iq(iq)) if iq.is_request());
         let Some(handle) = is_query.then(|| sessions.find(&request.session)).flatten() else { return Some(reply) };
         let error = match reply.amount(frame) {
             // The edge missed the frame with the reply, and retried the request. The home recognised the duplicate, and so sent

@@ -1,5 +1,6 @@
 //! The interface through which an edge sends to the sessions of its node.
 
+use conclave_accounts::Profile;
 use conclave_xmpp::backlog::{Amount, Outgoing};
 use conclave_xmpp::{BareJid, Encoded, Session, Stanza};
 
@@ -22,6 +23,17 @@ pub trait Sessions {
     fn send_copy(&self, to: &Self::Handle, bytes: &[u8]) -> bool {
         self.send_whole(to, bytes)
     }
+
+    /// Queues a stanza that the session must not miss. If the queue overflows, the session ends.
+    fn queue(&self, to: &Self::Handle, stanza: Outgoing) {
+        match stanza {
+            Outgoing::Stanza(stanza) => self.send(to, &stanza),
+            Outgoing::Whole(bytes) | Outgoing::Copy(bytes) => _ = self.send_whole(to, &bytes),
+        }
+    }
+
+    /// Notes the profile of the session's account.
+    fn note_profile(&self, _session: &Self::Handle, _profile: &Profile) {}
 
     /// Whether a reply of this size fits into the session's queue. If not, the edge refuses the request.
     fn takes_reply(&self, _to: &Self::Handle, _reply: Amount) -> bool {

@@ -108,6 +108,11 @@ impl Ahead {
         sessions.apply(change);
     }
 
+    /// Takes the state after the entry that was just proposed as the speculative copy of the bound sessions.
+    pub fn replace_sessions(&mut self, sessions: BoundSessions) {
+        self.sessions = Some((sessions, self.proposed));
+    }
+
     /// Removes the oldest entry in flight, which is now committed. If a speculative copy of a room or of the sessions now equals
     /// the committed state, the copy is dropped.
     pub fn land(&mut self) {

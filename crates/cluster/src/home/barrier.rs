@@ -13,6 +13,7 @@ use conclave_xmpp::{Attachment, BareJid, Session};
 use super::{Home, HomeOutput, resumption};
 use crate::delivery::answer::{Answer, Verdict};
 use crate::delivery::frame::{Direct, Frame};
+use crate::home::account_queries::Reader;
 use crate::home::archive_queries::Reading;
 use crate::home::lookups::LookingUp;
 use crate::home::questions::Settled;
@@ -38,6 +39,8 @@ pub struct Unlogged {
     pub reading: Option<Reading>,
     /// A lookup in a room's archive. The home needs its result to decide a retraction.
     pub looking_up: Option<LookingUp>,
+    /// A read of an account's data or archive.
+    pub(super) reader: Option<Reader>,
     /// A resumed session, and the log index up to which it has its stanzas. When the home releases this output, it adds the
     /// session's later stanzas to the answer.
     pub catching_up: Option<(Session, u64)>,
@@ -161,15 +164,23 @@ impl Home {
             if let (Some((session, after)), Some((answer, _))) = (unlogged.catching_up.take(), unlogged.answers.first_mut()) {
                 answer.verdict = resumption::caught_up(shard, &session, after);
             }
-            for (answer, at) in &unlogged.answers {
-                self.answered.note(at.node(), answer.session, answer.number);
-            }
-            let frame = soft_frame(shard, unlogged);
-            if !frame.nodes.is_empty() {
-                out.push(HomeOutput::Frame(Arc::new(frame)));
+            match unlogged.reader.take() {
+                Some(reader) => self.start_reader(shard, reader, out),
+                None => self.send_now(shard, unlogged, out),
             }
         }
         self.begin_barrier(out);
+    }
+
+    /// Sends stanzas and answers that need no further proof of leadership.
+    pub(super) fn send_now(&mut self, shard: &Shard, unlogged: Unlogged, out: &mut Vec<HomeOutput>) {
+        for (answer, at) in &unlogged.answers {
+            self.answered.note(at.node(), answer.session, answer.number);
+        }
+        let frame = soft_frame(shard, unlogged);
+        if !frame.nodes.is_empty() {
+            out.push(HomeOutput::Frame(Arc::new(frame)));
+        }
     }
 }
 

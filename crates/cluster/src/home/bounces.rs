@@ -34,13 +34,23 @@ impl Home {
             }
             // Bounce a stanza only if all its receiving sessions have ended with the dead node. A session that is still bound, or
             // that another node has resumed, can still get the stanza.
-            let goes_on = |session: &Session| shard.sessions.get(session).is_some() || has_moved(shard, session, node);
+            let goes_on = |session: &Session| {
+                shard.sessions.get(session).is_some_and(|bound| !bound.is_orphaned()) || has_moved(shard, session, node)
+            };
             let to_others =
                 |direct: &Direct| matches!(direct, Direct::Stanza { node: to, session, .. } if *to != node || goes_on(session));
             if let (Some(Direct::Stanza { session, bytes, .. }), false) =
                 (frame.direct.first(), frame.direct.iter().any(to_others))
             {
                 out.push(HomeOutput::Bounce(Bounce { session: session.clone(), stanza: bytes.clone(), why: Undelivered::Gone }));
+            }
+            for spliced in frame.spliced() {
+                let ended = spliced.to.iter().filter(|(session, to)| *to == node && !goes_on(session));
+                out.extend(
+                    ended
+                        .filter_map(|(session, _)| Bounce::of_unread(session, &spliced.for_session(session)))
+                        .map(HomeOutput::Bounce),
+                );
             }
             let is_over = |at: &Attachment| *at == attachment || self.living.has_ended(Incarnation::of(*at));
             if frame.whispered.contains(&attachment) && frame.whispered.iter().all(is_over) {

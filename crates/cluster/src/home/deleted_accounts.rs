@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use conclave_accounts::{AccountData, SessionChange, SessionRequest};
+use conclave_accounts::{AccountData, AccountStep, SessionChange, SessionRequest};
 use conclave_muc::Room;
 use conclave_xmpp::{BareJid, Condition, Iq, IqKind, Message, MessageKind, Stanza, StanzaError};
 
@@ -30,12 +30,15 @@ impl DeletedAccounts {
     }
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 struct State {
     number: u64,
     here: bool,
     /// When this home last told meta that the deleted account is removed from all rooms of the shard.
     told: Option<u64>,
+    /// Once the account is removed here: the envelopes from before that are still unconfirmed. They must not reach the next
+    /// account of that name.
+    unconfirmed: Option<Vec<(u16, u64)>>,
 }
 
 impl Home {
@@ -43,8 +46,9 @@ impl Home {
     pub fn note_deleted_accounts(&mut self, deleted: &[DeletedAccount]) {
         let known = std::mem::take(&mut self.deleted_accounts.0);
         let state = |one: &DeletedAccount| {
-            let told = known.get(&one.account).filter(|state| state.number == one.number).and_then(|state| state.told);
-            (one.account.clone(), State { number: one.number, here: one.here, told })
+            let known = known.get(&one.account).filter(|state| state.number == one.number).cloned();
+            let (told, unconfirmed) = known.map(|state| (state.told, state.unconfirmed)).unwrap_or_default();
+            (one.account.clone(), State { number: one.number, here: one.here, told, unconfirmed })
         };
         self.deleted_accounts.0 = deleted.iter().map(state).collect();
     }
@@ -79,6 +83,7 @@ impl Home {
                 );
                 self.refuse(room, stanza, asking, &error, out);
             }
+            RequestKind::Accounts(stanza) => self.answer_user(stanza.error_reply(&deleted()), asking, out),
             RequestKind::Account(_) | RequestKind::SetVCard(_) => self.tell(asking, Verdict::Declined, out),
             _ => self.done(asking, out),
         }
@@ -92,57 +97,74 @@ impl Home {
             return;
         }
         let due = |state: &State| state.here && state.told.is_none_or(|told| now >= told + TELL_AGAIN_MS);
-        let accounts: Vec<(BareJid, State)> =
-            self.deleted_accounts.0.iter().filter(|(_, state)| due(state)).map(|(jid, state)| (jid.clone(), *state)).collect();
+        let accounts: Vec<(BareJid, State)> = self
+            .deleted_accounts
+            .0
+            .iter()
+            .filter(|(_, state)| due(state))
+            .map(|(jid, state)| (jid.clone(), state.clone()))
+            .collect();
         for (account, state) in accounts {
             // Remove a deleted account's data only once. Whatever the JID gets afterwards, such as an affiliation, belongs to the
             // next account with that name.
             let is_logged = self.ahead.sessions(shard).generations().get(&account).is_some_and(|next| *next >= state.number);
-            let is_cleared = is_logged || state.told.is_some();
-            if !is_cleared && !self.has_capacity() {
-                continue;
-            }
-            if !is_cleared {
-                // Delete the account's stored data. The home reports the removal to meta only after these entries are committed.
-                for change in self.ahead.sessions(shard).data(&account).changes_to(&AccountData::default()) {
-                    self.change_sessions(shard, None, SessionChange::Data(account.clone(), change), out);
+            if !is_logged && state.unconfirmed.is_none() {
+                if !(self.has_capacity() && self.clear_rooms(shard, &account, out) && self.clear_contacts(shard, &account, out)) {
+                    continue;
                 }
+                self.end_generation(shard, &account, state.number, out);
             }
-            let knows = |room: &&Room| room.forgetting(&account).is_some();
-            let rooms = shard.rooms.values().chain(self.ahead.rooms()).filter(|_| !is_cleared);
-            let known: Vec<BareJid> = rooms.filter(knows).map(|room| room.jid().clone()).collect();
-            if known.is_empty() {
-                if !is_cleared {
-                    self.end_generation(shard, &account, state.number, out);
-                }
-                self.deleted_accounts.0.insert(account.clone(), State { told: Some(now), ..state });
+            let unconfirmed = self.unconfirmed(shard, state.unconfirmed.as_deref());
+            let told = unconfirmed.is_empty().then_some(now);
+            self.deleted_accounts.0.insert(account.clone(), State { told, unconfirmed: Some(unconfirmed), ..state });
+            if told.is_some() {
                 // Tell meta that the account is removed, but only after a barrier. Another replica may have become the home
                 // unnoticed, and may have added the account to more rooms.
                 let unlogged = Unlogged { cleared: Some((account, state.number)), ..Unlogged::default() };
                 self.barrier.push(unlogged, self.ahead.proposed());
                 self.begin_barrier(out);
-                continue;
-            }
-            for room in known {
-                // `change` is `None` if an entry in flight already removes the account from this room.
-                let change = self.speculative_room(shard, &room).forgetting(&account).filter(|_| self.has_capacity());
-                if let Some(change) = change {
-                    self.change_room(shard, &room, None, change, out);
-                }
             }
         }
     }
 
-    /// Unbinds the sessions of a deleted account. It does not wait for the sessions' nodes, because a node may be stalled. It
-    /// then logs the deletion, so that the shard refuses the account's later requests.
-    fn end_generation(&mut self, shard: &Shard, account: &BareJid, next: u64, out: &mut Vec<HomeOutput>) {
-        let sessions = self.ahead.sessions(shard).of(account);
-        let mut changes: Vec<_> = sessions.map(|bound| SessionChange::Unbound { session: bound.session.clone() }).collect();
-        if self.settings.feature_level >= GENERATIONS_SINCE_LEVEL {
-            changes.push(SessionChange::Deleted { account: account.clone(), generation: next });
+    /// Removes a deleted account from rooms while the log has capacity. Returns true if no room knew it.
+    fn clear_rooms(&mut self, shard: &Shard, account: &BareJid, out: &mut Vec<HomeOutput>) -> bool {
+        let knows = |room: &&Room| room.forgetting(account).is_some();
+        let known: Vec<BareJid> =
+            shard.rooms.values().chain(self.ahead.rooms()).filter(knows).map(|room| room.jid().clone()).collect();
+        for room in &known {
+            // `change` is `None` if an entry in flight already removes the account from this room.
+            if let Some(change) = self.speculative_room(shard, room).forgetting(account).filter(|_| self.has_capacity()) {
+                self.change_room(shard, room, None, change, out);
+            }
         }
-        for change in changes {
-            self.change_sessions(shard, None, change, out);
+        known.is_empty()
+    }
+
+    /// Cancels the subscriptions between this shard's accounts and a deleted one. Returns false if the log ran out of capacity.
+    fn clear_contacts(&mut self, shard: &Shard, deleted: &BareJid, out: &mut Vec<HomeOutput>) -> bool {
+        self.ahead.sessions(shard).acquaintances(deleted).iter().all(|account| {
+            self.decide(shard, out, |decision| decision.forget(account, deleted));
+            self.has_capacity()
+        })
+    }
+
+    /// Unbinds the sessions of a deleted account. It does not wait for the sessions' nodes, because a node may be stalled. It
+    /// then drops the data, and logs the deletion, so that the shard refuses the account's later requests.
+    fn end_generation(&mut self, shard: &Shard, account: &BareJid, next: u64, out: &mut Vec<HomeOutput>) {
+        for session in self.ahead.sessions(shard).of(account).map(|bound| bound.session.clone()).collect::<Vec<_>>() {
+            self.change_sessions(shard, None, SessionChange::Unbound { session }, out);
+        }
+        // Only a vCard can exist below feature level 10.
+        let mut data = self.ahead.sessions(shard).data(account);
+        if data.vcard.take().is_some() {
+            self.change_sessions(shard, None, SessionChange::VCard(account.clone(), None), out);
+        }
+        if data != AccountData::default() {
+            self.decide(shard, out, |decision| decision.push(AccountStep::Erase(account.clone())));
+        }
+        if self.settings.feature_level >= GENERATIONS_SINCE_LEVEL {
+            self.change_sessions(shard, None, SessionChange::Deleted { account: account.clone(), generation: next }, out);
         }
     }
 }

@@ -7,6 +7,7 @@ use super::bounces::UNCERTAIN_MS;
 use super::{Home, HomeOutput};
 use crate::delivery::frame::{Direct, Frame};
 use crate::edge::{Bounce, Undelivered};
+use crate::incarnation::Incarnation;
 use crate::planted::{self, Bug};
 use crate::shard::Shard;
 
@@ -29,31 +30,62 @@ impl Home {
         }
     }
 
+    /// Records that the node of `first` has no session from before that incarnation, because its process has stopped since.
+    pub fn note_restart(&mut self, first: Incarnation) {
+        self.restarts.insert(first.node, first.number);
+    }
+
     /// Ends the sessions whose grace period has expired, and bounces the stanzas that were waiting for them.
     pub(super) fn end_detached_sessions(&mut self, shard: &Shard, now: u64, out: &mut Vec<HomeOutput>) {
-        while self.has_capacity() && self.detached_sessions.front().is_some_and(|first| first.until <= now) {
-            let Some(DetachedSession { bound, had, .. }) = self.detached_sessions.pop_front() else { return };
-            let (session, moves) = (&bound.session, bound.resumption.map(|resumption| resumption.moves));
-            match self.ahead.sessions(shard).get(session) {
-                Some(present) if *present == bound => {
-                    let change = SessionChange::Unbound { session: session.clone() };
-                    self.change_sessions(shard, None, change, out);
-                }
-                // The session was not resumed, and a newer session has taken its resource. It is already unbound, so only bounce
-                // its stanzas.
-                None if shard.repeats.holder(session.id).map(|holder| holder.moves) <= moves => {}
-                Some(_) if planted::is(Bug::UntakenAfterResume) => {}
-                Some(_) | None => continue,
+        let mut all = std::mem::take(&mut self.detached_sessions);
+        all.retain(|detached| !self.has_capacity() || self.awaits(shard, detached, now, out));
+        self.detached_sessions = all;
+    }
+
+    /// Does what is due for one session. Returns whether more remains to do.
+    fn awaits(&mut self, shard: &Shard, detached: &DetachedSession, now: u64, out: &mut Vec<HomeOutput>) -> bool {
+        let DetachedSession { bound, until, .. } = detached;
+        let (session, moves) = (&bound.session, bound.resumption.map(|resumption| resumption.moves));
+        let Incarnation { node, number } = Incarnation::of(bound.attachment);
+        let is_over = *until <= now || (bound.is_orphaned() && self.restarts.get(&node).is_some_and(|first| number < *first));
+        let is_same = |present: &BoundSession| {
+            present.is_detached() && (present.attachment, present.resumption) == (bound.attachment, bound.resumption)
+        };
+        match self.ahead.sessions(shard).get(session) {
+            Some(present) if is_same(present) && !is_over => return true,
+            Some(present) if is_same(present) => {
+                _ = self.change_sessions(shard, None, SessionChange::Unbound { session: session.clone() }, out)
             }
-            let since = self.served_since.minus(self.settings.grace_ms + UNCERTAIN_MS);
-            let has_waited = |frame: &Frame| had.map_or(frame.time >= since, |had| frame.index > Some(had));
-            for frame in shard.ring.all_of(bound.attachment.node()).1.iter().filter(|frame| has_waited(frame)) {
-                if let [Direct::Stanza { session: to, bytes, .. }] = &frame.direct[..]
-                    && to == session
-                {
-                    out.push(HomeOutput::Bounce(Bounce { session: to.clone(), stanza: bytes.clone(), why: Undelivered::Gone }));
-                }
+            // The session was not resumed. It is unbound already, perhaps because a newer session has taken its resource.
+            None if shard.repeats.holder(session.id).map(|holder| holder.moves) <= moves => {}
+            Some(_) if planted::is(Bug::UntakenAfterResume) => {
+                self.bounce_waiting(shard, detached, out);
+                return false;
             }
+            Some(_) | None => return false,
+        }
+        // Entries in flight may still have archived messages for the session.
+        if bound.state.is_some() && shard.sessions.get(session).is_some() {
+            return true;
+        }
+        // The stanzas for an orphaned session have bounced when its node was declared dead.
+        if !bound.is_orphaned() {
+            self.bounce_waiting(shard, detached, out);
+        }
+        false
+    }
+
+    fn bounce_waiting(&self, shard: &Shard, DetachedSession { bound, had, .. }: &DetachedSession, out: &mut Vec<HomeOutput>) {
+        let (session, since) = (&bound.session, self.served_since.minus(self.settings.grace_ms + UNCERTAIN_MS));
+        let has_waited = |frame: &Frame| had.map_or(frame.time >= since, |had| frame.index > Some(had));
+        for frame in shard.ring.of_node(bound.attachment.node()).filter(|frame| has_waited(frame)) {
+            if let [Direct::Stanza { session: to, bytes, .. }] = &frame.direct[..]
+                && to == session
+            {
+                out.push(HomeOutput::Bounce(Bounce { session: to.clone(), stanza: bytes.clone(), why: Undelivered::Gone }));
+            }
+            let unread = frame.spliced().filter(|spliced| spliced.is_for(session)).map(|spliced| spliced.for_session(session));
+            out.extend(unread.filter_map(|unread| Bounce::of_unread(session, &unread)).map(HomeOutput::Bounce));
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use conclave_muc::change::TokenChange;
 use conclave_muc::{Change, Outcome};
-use conclave_xmpp::{Condition, ErrorKind, MessageKind, Session, Stanza, StanzaError};
+use conclave_xmpp::{MessageKind, Session, Stanza, StanzaError};
 
 use super::Home;
 
@@ -10,8 +10,7 @@ impl Home {
     /// Counts a refusal, and returns its error.
     pub(super) fn refuse_for_disk(&mut self) -> StanzaError {
         self.refused.disk += 1;
-        let text = "the server's disk is full; try again when its operator has freed space";
-        StanzaError::new(Condition::ResourceConstraint).kind(ErrorKind::Wait).text(text)
+        conclave_accounts::disk_full()
     }
 }
 

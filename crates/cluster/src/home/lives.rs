@@ -51,7 +51,8 @@ impl Home {
     /// Sessions on that edge may still join rooms after this call. Their seats are detached when meta ends the node's
     /// incarnation.
     pub(super) fn edge_ends(&mut self, shard: &Shard, asking: Asking<'_>, out: &mut Vec<HomeOutput>) {
-        let edge = asking.at;
+        let (edge, stopping) = (asking.at, Incarnation::of(asking.at));
+        self.note_restart(Incarnation { number: stopping.number + 1, ..stopping });
         if self.attachments(shard).contains(&edge) {
             self.change_all(shard, ShardChange::Ended(edge), edge, out);
         }

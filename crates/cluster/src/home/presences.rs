@@ -1,5 +1,7 @@
 //! Tells an account's other sessions when one of its sessions becomes available or unavailable (RFC 6121 §4.2.2, §4.5.2).
 //!
+//! This serves only sessions from before feature level 10; `Decision::change_binding` covers the others.
+//!
 //! A session may end without sending a presence, but its end is always logged. So the home derives these presences from committed
 //! entries. A derived presence is lost if the home crashes before logging it.
 
@@ -45,7 +47,7 @@ impl Home {
         let change = match change {
             ShardChange::Session { change, .. } => change,
             ShardChange::Ended(attachment) => &SessionChange::Ended { attachment: *attachment },
-            ShardChange::Moved { .. } | ShardChange::Resumed { .. } => {
+            ShardChange::Moved { .. } | ShardChange::Resumed { .. } | ShardChange::Account { .. } => {
                 self.presences.before = shard.sessions.clone();
                 return;
             }

@@ -22,6 +22,11 @@ impl Home {
         change: SessionChange,
         out: &mut Vec<HomeOutput>,
     ) -> bool {
+        if self.ahead.sessions(shard).ended_by(&change).is_some_and(|leaving| leaving.state.is_some()) {
+            let mut decision = self.decision(shard, false);
+            decision.change_binding(change, None);
+            return self.log_decision(decision, origin, out);
+        }
         let request = origin.as_ref().map(|origin| (origin.session.id, origin.number));
         let proposed = self.propose(ShardChange::Session { origin, change: change.clone() }, request, out);
         if proposed {
@@ -114,6 +119,7 @@ fn changes_of(change: &ShardChange, room: &Room) -> Vec<Change> {
         | ShardChange::Room { .. }
         | ShardChange::Resumed { .. }
         | ShardChange::Session { .. }
+        | ShardChange::Account { .. }
         | ShardChange::User { .. } => Vec::new(),
     }
 }

@@ -13,12 +13,15 @@ pub struct RefusalCounts {
     pub size: u64,
     /// Requests refused because the disk of a replica was full.
     pub disk: u64,
+    /// Requests refused because their account had used up its bytes a minute.
+    pub budget: u64,
 }
 
 impl RefusalCounts {
-    /// Counts a room's refusal if a limit caused it. Most refusals are for invalid or forbidden requests, and are not counted.
+    /// Counts a refusal if a limit caused it. Most refusals are for invalid or forbidden requests, and are not counted.
     pub(super) fn note(&mut self, error: &StanzaError) {
         match (error.condition, error.kind) {
+            (Condition::ResourceConstraint, _) if *error == conclave_accounts::disk_full() => self.disk += 1,
             (Condition::ResourceConstraint | Condition::ServiceUnavailable, ErrorKind::Wait) => self.full += 1,
             (Condition::PolicyViolation, ErrorKind::Modify) => self.size += 1,
             _ => {}

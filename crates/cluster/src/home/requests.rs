@@ -1,5 +1,6 @@
 //! The home decides each request of a session, and then logs it, answers it or relays it.
 
+use conclave_accounts::features;
 use conclave_accounts::sessions::{self, BoundSession, BoundSessions, SessionChange, SessionRefusal, SessionRequest};
 use conclave_muc::archive::Revision;
 use conclave_muc::{Change, Context, Effect, Origin, Outcome, RequestBody, Room};
@@ -183,12 +184,19 @@ impl Home {
     ) {
         let request = asking.request;
         self.time = self.time.max(now);
-        let receivers = self.ahead.sessions(shard).receivers(&request.session, to, stanza);
+        let is_chat_state = matches!(stanza, Stanza::Message(message) if message.is_only_chat_state());
+        let stores_messages = self.settings.feature_level >= features::SINCE_LEVEL;
+        if stores_messages && !is_chat_state && matches!(stanza, Stanza::Message(_)) {
+            return self.receive_message(shard, (to, stanza), asking, out);
+        }
+        let mut receivers = self.ahead.sessions(shard).receivers(&request.session, to, stanza);
+        receivers.retain(|receiver| !receiver.is_orphaned());
         if receivers.is_empty() {
-            return self.answer_user(BoundSessions::unreachable(stanza), asking, out);
+            let error = BoundSessions::unreachable(stanza).filter(|_| !(stores_messages && is_chat_state));
+            return self.answer_user(error, asking, out);
         }
         let bytes = sessions::relayed(&request.session.jid, stanza).for_receiver(to.as_str());
-        if matches!(stanza, Stanza::Message(message) if message.is_only_chat_state()) {
+        if is_chat_state {
             let typing =
                 |receiver: BoundSession| (direct(receiver.session, receiver.attachment, bytes.clone()), receiver.attachment);
             return self.tell_directly(receivers.into_iter().map(typing).collect(), asking, out);
@@ -233,21 +241,27 @@ impl Home {
     ) {
         let at = asking.at;
         self.time = self.time.max(now);
-        let asked = match asked {
-            SessionRequest::Bind { session, .. } => SessionRequest::Bind { session: session.clone(), attachment: at },
-            SessionRequest::Rebind { session, priority, .. } => {
-                SessionRequest::Rebind { session: session.clone(), attachment: at, priority: *priority }
-            }
+        let mut asked = asked.clone();
+        match &mut asked {
+            SessionRequest::Bind { attachment, .. } | SessionRequest::Rebind { attachment, .. } => *attachment = at,
             SessionRequest::Resumable { .. } if self.settings.feature_level < journal::SINCE_LEVEL => {
                 return self.tell(asking, Verdict::Unreadable, out);
             }
-            SessionRequest::Unbind { .. } | SessionRequest::Presence { .. } | SessionRequest::Resumable { .. } => asked.clone(),
-        };
+            SessionRequest::Unbind { .. } | SessionRequest::Presence { .. } | SessionRequest::Resumable { .. } => {}
+        }
+        let options = if let SessionRequest::Bind { options, .. } = asked { options } else { None };
         match self.ahead.sessions(shard).decide(&asked, self.settings.sessions_per_account_max) {
+            // The options prove that the cluster has their feature level, even if this home has not heard of it yet.
+            Ok(Some(change)) if options.is_some() => {
+                let mut decision = self.decision(shard, false);
+                decision.change_binding(change, options);
+                self.log_decision(decision, Some(origin(asking)), out);
+            }
             Ok(Some(change)) => _ = self.change_sessions(shard, Some(origin(asking)), change, out),
             Ok(None) => self.done(asking, out),
             Err(SessionRefusal::TooMany) => self.tell(asking, Verdict::TooManySessions, out),
             Err(SessionRefusal::Behind(id)) => self.tell(asking, Verdict::Behind(id), out),
+            Err(SessionRefusal::Expired) => self.tell(asking, Verdict::Missed, out),
             Err(SessionRefusal::Replaced) => self.tell(asking, Verdict::Replaced, out),
         }
     }
@@ -291,9 +305,7 @@ impl Home {
 
     pub(super) fn refuse_size(&mut self, room: &BareJid, stanza: &Stanza, asking: Asking<'_>, out: &mut Vec<HomeOutput>) {
         self.refused.size += 1;
-        let text = format!("the resulting change exceeds the maximum of {ENTRY_BYTES_MAX} bytes");
-        let error = StanzaError::new(Condition::PolicyViolation).text(text);
-        self.refuse(room, stanza, asking, &error, out);
+        self.refuse(room, stanza, asking, &super::decisions::too_large(), out);
     }
 
     pub(super) fn refuse(

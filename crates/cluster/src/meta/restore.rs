@@ -6,8 +6,8 @@ use conclave_xmpp::{Attachment, Timestamp};
 
 use super::{Authority, Meta, MetaRefusal, NodeEntry, Placement, api_tokens};
 use crate::incarnation::Incarnation;
-use crate::shard::Shard;
 use crate::shard::stored_sessions::GENERATION_PREFIX;
+use crate::shard::{Shard, stored_accounts};
 use crate::wire::{self, Undecodable, room, sessions};
 
 /// The key of the header record of meta or of a shard. Meta's header contains the CA.
@@ -115,7 +115,7 @@ pub fn node_in(key: &[u8], value: &[u8]) -> Result<u32, Undecodable> {
     } else if is_room_part(key, b"\0occupant/") {
         room::decode_occupant(value)?.seats.iter().map(|seat| seat.attachment).collect()
     } else {
-        Vec::new()
+        return stored_accounts::node_in(key, value);
     };
     Ok(attachments.into_iter().map(|attachment| Incarnation::of(attachment).node).max().unwrap_or_default())
 }
@@ -224,7 +224,7 @@ mod tests {
         let (mut shard, home) = (Shard::default(), Incarnation { node: 1, number: 1 });
         let session = |id| Session { jid: FullJid::parse("a@h/r").unwrap(), id };
         let at = |node| Incarnation { node, number: 1 }.attachment();
-        let bind = conclave_accounts::SessionRequest::Bind { session: session(1), attachment: at(7) };
+        let bind = conclave_accounts::SessionRequest::Bind { session: session(1), attachment: at(7), options: None };
         let bound = shard.sessions.decide(&bind, 9).unwrap().unwrap();
         let changes = [
             ShardChange::Activate { home, activation: 1, rewinds: false },

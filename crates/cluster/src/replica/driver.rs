@@ -14,9 +14,9 @@ use conclave_muc::{ClockTime, Context, Letter, Service};
 use conclave_xmpp::{BareJid, Encoded, StanzaError, Timestamp};
 
 use super::Replica;
-use crate::delivery::request::Request;
+use crate::delivery::request::{Request, RequestKind};
 use crate::edge::Bounce;
-use crate::home::{self, HomeSettings, LookingUp, Reading};
+use crate::home::{self, AccountRead, Directory, HomeSettings, LookingUp, ReadResult, Reading};
 use crate::incarnation::Incarnation;
 use crate::ledger::Ledger;
 use crate::meta::DeletedAccount;
@@ -67,6 +67,10 @@ pub enum ReplicaDriverOutput<O> {
     Read(Reading),
     /// Find a message and its corrections in the archive files, and pass them to [`ReplicaDriver::looked_up`].
     LookUp(LookingUp),
+    /// Read from an account's archive or from the state store, and pass the result to [`ReplicaDriver::account_was_read`].
+    ReadAccount(Box<AccountRead>),
+    /// Send this batch of envelopes to the home of a shard, and pass its answer to [`ReplicaDriver::envelopes_heard`].
+    Envelopes(u16, Box<RequestKind>),
 }
 
 /// The leader of the log, as this replica knows it.
@@ -197,6 +201,23 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
     pub fn looked_up(&mut self, asked: &LookingUp, revisions: Vec<Revision>, at: Moment) {
         self.replica.looked_up(asked, revisions, &mut self.decided);
         self.work(at);
+    }
+
+    /// Handles a finished read for an account.
+    pub fn account_was_read(&mut self, read: AccountRead, result: Result<ReadResult, StanzaError>, at: Moment) {
+        self.replica.account_was_read(read, result, &mut self.decided);
+        self.work(at);
+    }
+
+    /// Handles the answer of the shard `to` to a batch of envelopes; `None` if there was no answer.
+    pub fn envelopes_heard(&mut self, to: u16, heard: Option<u64>, at: Moment) {
+        self.replica.envelopes_heard(to, heard, &mut self.decided);
+        self.work(at);
+    }
+
+    /// Replaces the replica's view of the service's accounts. It must not be older than what `note_meta` gets.
+    pub fn note_directory(&mut self, directory: Directory) {
+        self.replica.note_directory(directory);
     }
 
     /// Applies the next committed entry. `entry` is `None` for an internal Raft entry.
@@ -389,6 +410,8 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
                 (home::HomeOutput::Cleared(account, number), _) => {
                     self.out.push_back(ReplicaDriverOutput::Cleared(account, number))
                 }
+                (home::HomeOutput::ReadAccount(read), _) => self.out.push_back(ReplicaDriverOutput::ReadAccount(read)),
+                (home::HomeOutput::Envelopes(to, batch), _) => self.out.push_back(ReplicaDriverOutput::Envelopes(to, batch)),
                 (home::HomeOutput::LookUp(asked), _) => self.out.push_back(ReplicaDriverOutput::LookUp(asked)),
                 (home::HomeOutput::Read(reading), _) => self.out.push_back(ReplicaDriverOutput::Read(reading)),
             }

@@ -1,12 +1,17 @@
-//! The server's own domain: discovery (XEP-0030), ping (XEP-0199), version (XEP-0092), time (XEP-0202).
+//! The server's own domain: discovery (XEP-0030), ping (XEP-0199), version (XEP-0092), time (XEP-0202), uptime (XEP-0012).
 
-use conclave_accounts::features::FEATURES;
+use conclave_accounts::features::{self, FEATURES, last_activity, vcard};
 use conclave_muc::Service;
 use conclave_xmpp::{BareJid, Condition, Element, Encoded, Iq, IqKind, Stanza, StanzaError, Timestamp, ns};
 
+use super::RoutingContext;
+
+/// Names the software in its caps (XEP-0115 §4).
+const CAPS_NODE: &str = "urn:conclave:server";
+
 /// The answer to a stanza that is addressed to the server itself. The server answers IQ requests. A message gets an error, and
 /// presence gets no answer.
-pub(super) fn answer(stanza: &Stanza, service_domain: &BareJid, service: &Service, now: Timestamp) -> Option<Encoded> {
+pub(super) fn answer(stanza: &Stanza, context: &RoutingContext) -> Option<Encoded> {
     let Stanza::Iq(iq) = stanza else {
         return match stanza {
             Stanza::Message(_) => stanza.error_reply(&StanzaError::new(Condition::ServiceUnavailable)),
@@ -16,32 +21,45 @@ pub(super) fn answer(stanza: &Stanza, service_domain: &BareJid, service: &Servic
     if !iq.is_request() {
         return None;
     }
-    match payload(iq, service_domain, service, now) {
+    match payload(iq, context) {
         Ok(payload) => Some(iq.result(payload.as_ref())),
         Err(condition) => stanza.error_reply(&StanzaError::new(condition)),
     }
 }
 
-fn payload(iq: &Iq, service_domain: &BareJid, service: &Service, now: Timestamp) -> Result<Option<Element>, Condition> {
+fn payload(iq: &Iq, context: &RoutingContext) -> Result<Option<Element>, Condition> {
     let query = iq.payload().ok_or(Condition::BadRequest)?;
+    let info = || info(&(context.service)(), context.has_account_features);
+    let is_caps_node = |node: &str| node == format!("{CAPS_NODE}#{}", conclave_xmpp::caps::hash(&info()));
     match (iq.kind, query.name(), query.namespace()) {
+        (IqKind::Get, "query", ns::DISCO_INFO) if query.attribute("node").is_none_or(is_caps_node) => {
+            Ok(Some(info().with_some("node", query.attribute("node"))))
+        }
         (IqKind::Get, "query", ns::DISCO_INFO | ns::DISCO_ITEMS) if query.attribute("node").is_some() => {
             Err(Condition::ItemNotFound)
         }
-        (IqKind::Get, "query", ns::DISCO_INFO) => Ok(Some(info(service))),
-        (IqKind::Get, "query", ns::DISCO_ITEMS) => Ok(Some(items(service_domain))),
+        (IqKind::Get, "query", ns::LAST) if context.has_account_features => Ok(Some(last_activity::result((context.uptime)()))),
+        (IqKind::Get, "query", ns::DISCO_ITEMS) => Ok(Some(items(context.service_domain))),
         (IqKind::Get, "ping", ns::PING) => Ok(None),
         (IqKind::Get, "query", ns::VERSION) => Ok(Some(version())),
-        (IqKind::Get, "time", ns::TIME) => Ok(Some(time(now))),
+        (IqKind::Get, "time", ns::TIME) => Ok(Some(time((context.now)()))),
         _ => Err(Condition::ServiceUnavailable),
     }
 }
 
-fn info(service: &Service) -> Element {
+/// The server's caps for the stream features; `None` if new sessions get no account features.
+pub fn caps(service: &Service) -> Option<Element> {
+    let hash = (service.feature_level >= features::SINCE_LEVEL).then(|| conclave_xmpp::caps::hash(&info(service, true)))?;
+    Some(Element::new("c", ns::CAPS).with("hash", "sha-1").with("node", CAPS_NODE).with("ver", &hash))
+}
+
+fn info(service: &Service, has_account_features: bool) -> Element {
     let identity =
         Element::new("identity", ns::DISCO_INFO).with("category", "server").with("type", "im").with("name", "Conclave");
-    let of_accounts =
-        FEATURES.iter().filter(|feature| service.feature_level >= feature.since_level).map(|feature| feature.namespace);
+    let of_accounts: Vec<&str> = match has_account_features {
+        true => FEATURES.iter().flat_map(|feature| feature.of_domain).copied().chain([ns::CAPS, ns::REGISTER]).collect(),
+        false => Vec::from_iter((service.feature_level >= vcard::SINCE_LEVEL).then_some(ns::VCARD)),
+    };
     let features = [ns::DISCO_INFO, ns::DISCO_ITEMS, ns::PING, ns::VERSION, ns::TIME].into_iter().chain(of_accounts);
     let feature = |var| Element::new("feature", ns::DISCO_INFO).with("var", var);
     Element::new("query", ns::DISCO_INFO)

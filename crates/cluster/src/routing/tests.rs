@@ -1,5 +1,4 @@
-use conclave_accounts::vcard;
-use conclave_xmpp::Iq;
+use conclave_accounts::features;
 
 use super::*;
 
@@ -65,12 +64,53 @@ const ROWS: &[Row] = &[
     ("message error", "bob@elsewhere", "", "drop"),
 ];
 
+const ROSTER: &str = "<query xmlns='jabber:iq:roster'/>";
+const PUBSUB: &str = "<pubsub xmlns='http://jabber.org/protocol/pubsub'/>";
+
+const ROWS_WITH_ACCOUNTS: &[Row] = &[
+    // Queries go to the queried account.
+    ("iq get", "", ROSTER, "home of ann@host"),
+    ("iq get", "bob@host", PUBSUB, "home of bob@host"),
+    ("iq get", "bob@host", VCARD, "home of bob@host"),
+    ("iq get", "", INFO, "reply pubsub#publish-options"),
+    ("iq get", "", PING, "reply result"),
+    // All else passes the sender's own shard.
+    ("iq set", "bob@host", PUBSUB, "home of ann@host"),
+    ("iq result", "bob@host/desk", "", "home of ann@host"),
+    ("message chat", "bob@host", "", "home of ann@host"),
+    ("presence subscribe", "bob@host", "", "home of ann@host"),
+    ("presence", "", "", "broadcast Some(0), leave None"),
+    ("message chat", "bob@host", "<paused xmlns='http://jabber.org/protocol/chatstates'/>", "user bob@host"),
+    // What needs no home
+    ("iq result", "", "", "drop"),
+    ("iq set", "bob@host/desk", ROSTER, "reply forbidden"),
+    ("iq get", "bob@host", ROSTER, "reply forbidden"),
+    ("iq set", "bob@host", "<query xmlns='urn:xmpp:mam:2'/>", "reply forbidden"),
+    ("iq set", "bob@host", VCARD, "reply forbidden"),
+    ("iq get", "bob@host", UNKNOWN, "reply service-unavailable"),
+    // The server
+    ("iq get", "host", INFO, "reply urn:xmpp:carbons:2"),
+    ("iq get", "host", "<query xmlns='jabber:iq:last'/>", "reply seconds='42'"),
+    ("iq get", "", "<query xmlns='jabber:iq:register'/>", "Show"),
+    ("iq set", "host", "<query xmlns='jabber:iq:register'><username>Ann</username><password>p</password></query>", "Password"),
+    (
+        "iq set",
+        "",
+        "<query xmlns='jabber:iq:register'><username>bob</username><password>p</password></query>",
+        "reply not-allowed",
+    ),
+    ("iq set", "", "<query xmlns='jabber:iq:register'><remove/></query>", "reply not-allowed"),
+    ("iq get", "hall@rooms", "<query xmlns='jabber:iq:register'/>", "room hall@rooms"),
+];
+
 const ROWS_BEFORE_VCARDS: &[Row] =
     &[("iq get", "", VCARD, "reply service-unavailable"), ("iq get", "bob@host", VCARD, "user bob@host")];
 
 #[test]
 fn each_stanza_has_the_destination_of_its_row() {
-    for (feature_level, rows) in [(vcard::FEATURE.since_level, ROWS), (vcard::FEATURE.since_level - 1, ROWS_BEFORE_VCARDS)] {
+    for (feature_level, rows) in
+        [(vcard::SINCE_LEVEL, ROWS), (vcard::SINCE_LEVEL - 1, ROWS_BEFORE_VCARDS), (features::SINCE_LEVEL, ROWS_WITH_ACCOUNTS)]
+    {
         for &(head, to, payload, expected) in rows {
             let found = describe(route_from_ann(stanza(head, to, payload), feature_level));
             let fits = match (expected.strip_prefix("reply "), found.strip_prefix("reply ")) {
@@ -87,7 +127,7 @@ fn each_stanza_has_the_destination_of_its_row() {
 fn a_request_to_the_server_needs_a_payload() {
     let Stanza::Iq(iq) = stanza("iq result", "host", "") else { unreachable!() };
     let empty = Stanza::Iq(Iq { kind: conclave_xmpp::IqKind::Get, ..iq });
-    assert!(describe(route_from_ann(empty, vcard::FEATURE.since_level)).contains("bad-request"));
+    assert!(describe(route_from_ann(empty, vcard::SINCE_LEVEL)).contains("bad-request"));
 }
 
 fn stanza(head: &str, to: &str, payload: &str) -> Stanza {
@@ -106,6 +146,9 @@ fn route_from_ann(stanza: Stanza, feature_level: u32) -> Destination {
         service: &|| Arc::new(Service { feature_level, admins: vec![jid("ann@host")], ..Service::default() }),
         now: || Timestamp(60_000),
         random: || [7; 32],
+        uptime: &|| 42,
+        has_account_features: feature_level >= features::SINCE_LEVEL,
+        has_blocklist: &|| false,
     };
     route(StanzaOrigin::Client(&FullJid::parse("ann@host/desk").unwrap()), stanza, &context)
 }
@@ -117,6 +160,8 @@ fn describe(destination: Destination) -> String {
         Destination::Room(room, _) => format!("room {room}"),
         Destination::User(to, _) => format!("user {to}"),
         Destination::Account(AccountIq { account, .. }) => format!("account {account}"),
+        Destination::Accounts(account, _) => format!("home of {account}"),
+        Destination::Registration(request, _) => format!("{request:?}"),
         Destination::Broadcast { priority, leave_rooms, .. } => {
             format!("broadcast {priority:?}, leave {:?}", leave_rooms.map(|payloads| payloads.len()))
         }

@@ -1,6 +1,6 @@
 //! Entries of a shard's log: changes of its rooms, of the bound sessions of its accounts, and of the shard itself.
 
-use conclave_accounts::sessions::SessionChange;
+use conclave_accounts::{AccountStep, SessionChange};
 use conclave_muc::{Change, ClockTime, Origin};
 use conclave_xmpp::{Attachment, BareJid, Session, Timestamp};
 
@@ -57,7 +57,7 @@ pub enum ShardChange {
         change: Change,
     },
     /// A node is stopping, has stopped, or was declared dead. The seats of its sessions are detached. The sessions themselves end
-    /// unless they can be resumed.
+    /// unless they can be resumed or have a state.
     Ended(Attachment),
     /// The edge of this attachment is astray. Its occupants are removed from their rooms and notified.
     Lost(Attachment),
@@ -85,6 +85,13 @@ pub enum ShardChange {
         to: Vec<Session>,
         /// The complete stanza, as XML.
         stanza: Vec<u8>,
+    },
+    /// A decision about accounts and their sessions. Since feature level 10.
+    Account {
+        /// The request that led to the decision.
+        origin: Option<Origin>,
+        /// What the replicas do, in order.
+        steps: Vec<AccountStep>,
     },
     /// A change of the bound sessions of an account.
     Session {

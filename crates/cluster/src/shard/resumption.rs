@@ -35,6 +35,7 @@ impl Shard {
         for change in resumed(session, attachment, moves) {
             self.apply_session(&change, frame);
         }
+        self.send_profile(session, frame);
     }
 
     /// The id of the node that has `session`, according to the session's seats or its binding in this shard.
@@ -69,6 +70,7 @@ impl Shard {
             let whole = if Direct::are_copies(&frame.direct) { Outgoing::Copy } else { Outgoing::Whole };
             said.extend(frame.direct.iter().filter_map(|direct| match direct {
                 Direct::Stanza { session: to, bytes, .. } if to == session => Some(whole(bytes.clone().into())),
+                Direct::Spliced(spliced) if spliced.is_for(session) => Some(spliced.for_session(session)),
                 _ => None,
             }));
             for stanza in &mut said[earlier..] {

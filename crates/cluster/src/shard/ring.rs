@@ -73,7 +73,12 @@ impl Ring {
 
     /// Returns `floor` and all frames for `node`. The ring has every frame after the log index `floor`.
     pub fn all_of(&self, node: u32) -> (u64, Vec<Arc<Frame>>) {
-        (self.floor, self.frames.iter().filter(|frame| frame.concerns(node)).cloned().collect())
+        (self.floor, self.of_node(node).cloned().collect())
+    }
+
+    /// All frames for `node`.
+    pub fn of_node(&self, node: u32) -> impl Iterator<Item = &Arc<Frame>> {
+        self.frames.iter().filter(move |frame| frame.concerns(node))
     }
 
     fn drop_first(&mut self) {

@@ -61,7 +61,8 @@ impl Shard {
         let all = self.sessions.iter().filter(|_| of.is_none());
         let is_meant = |bound: &&BoundSession| {
             let jid = &bound.session.jid;
-            of.as_ref().is_none_or(|of| of.resource().is_none() || of.as_str() == jid.as_str())
+            !bound.is_orphaned()
+                && of.as_ref().is_none_or(|of| of.resource().is_none() || of.as_str() == jid.as_str())
                 && after.as_ref().is_none_or(|after| order(jid) > *after)
         };
         let at = |bound: &BoundSession| BoundAt {

@@ -8,7 +8,8 @@ use conclave_xmpp::BareJid;
 
 use crate::planted::{self, Bug};
 use crate::shard::ring::Ring;
-use crate::shard::{Shard, stored_room, stored_sessions};
+use crate::shard::values::Values;
+use crate::shard::{Shard, stored_accounts, stored_room, stored_sessions};
 use crate::wire::{self, Undecodable};
 
 /// A record of the state store: its key and its value.
@@ -72,6 +73,10 @@ impl Shard {
             changes.extend(stored_room::changes_among(before.as_ref(), Some(&self.at(&jid)), affiliates.as_ref()));
         }
         changes.extend(stored_sessions::changes(&self.dirty.sessions, &self.sessions));
+        let data = self.dirty.sessions.data_changes_to(&self.sessions);
+        changes.extend(self.values.changes(&self.dirty.sessions, &data));
+        changes.extend(data.into_iter().map(stored_accounts::data_record));
+        changes.extend(stored_accounts::outbox_changes(self.dirty.sessions.outbox(), self.sessions.outbox()));
         self.dirty.sessions = self.sessions.clone();
         changes.extend(self.repeats.take_forgotten().into_iter().map(|session| (repeat_key(session), None)));
         for session in std::mem::take(&mut self.dirty.repeats) {
@@ -90,6 +95,8 @@ impl Shard {
         std::iter::once(head)
             .chain(rooms.into_iter().flat_map(|room| stored_room::records(&room)))
             .chain(stored_sessions::records(&sessions))
+            .chain(stored_accounts::records(&sessions))
+            .chain(self.values.freeze(&sessions))
             .chain(repeats)
     }
 
@@ -105,6 +112,8 @@ impl Shard {
             }
         }
         shard.sessions = stored_sessions::read(records())?;
+        records().try_for_each(|(key, value)| stored_accounts::read(&mut shard.sessions, key, value))?;
+        shard.values = Values::read(records())?;
         shard.dirty.sessions = shard.sessions.clone();
         for (key, value) in records() {
             if key == HEAD {

@@ -1,7 +1,6 @@
-//! Encodes `BoundSessions` as records of the state store: the sessions, each account's data, and the generations of deleted
-//! accounts.
+//! Encodes the bound sessions and the generations of deleted accounts as records of the state store.
 
-use conclave_accounts::{BoundSession, BoundSessions, DataChange, SessionChange};
+use conclave_accounts::{BoundSession, BoundSessions, SessionChange};
 use conclave_xmpp::{BareJid, FullJid};
 use sha2::{Digest, Sha256};
 
@@ -9,17 +8,14 @@ use crate::wire::{Undecodable, sessions};
 
 const PREFIX: &[u8] = b"session/";
 
-const VCARD_PREFIX: &[u8] = b"vcard/";
-
 /// The key prefix of the records that store a generation for each deleted account name.
 pub(crate) const GENERATION_PREFIX: &[u8] = b"generation/";
 
-/// The state store records of all sessions, account data and generations. The iterator encodes sessions and data lazily.
+/// The state store records of all sessions and generations. The iterator encodes sessions lazily.
 pub fn records(all: &BoundSessions) -> impl Iterator<Item = (Vec<u8>, Vec<u8>)> + Send + use<> {
-    let data = BoundSessions::default().data_changes_to(all).into_iter().map(|(account, change)| data_record(&account, &change));
     let generations: Vec<_> = all.generations().iter().map(generation_record).collect();
     let all: Vec<BoundSession> = all.iter().cloned().collect();
-    all.into_iter().map(|bound| (key(&bound.session.jid), sessions::encode_bound(&bound))).chain(data).chain(generations)
+    all.into_iter().map(|bound| (key(&bound.session.jid), sessions::encode_bound(&bound))).chain(generations)
 }
 
 fn generation_record((account, generation): (&BareJid, &u64)) -> (Vec<u8>, Vec<u8>) {
@@ -37,27 +33,15 @@ pub fn changes(before: &BoundSessions, after: &BoundSessions) -> Vec<(Vec<u8>, O
     let raised =
         (!had.ptr_eq(has)).then(|| has.iter()).into_iter().flatten().filter(|(account, new)| had.get(*account) != Some(new));
     let raised = raised.map(generation_record).map(|(key, value)| (key, Some(value)));
-    let data = before.data_changes_to(after).into_iter().map(|(account, change)| {
-        let (key, value) = data_record(&account, &change);
-        (key, (!change.is_removal()).then_some(value))
-    });
-    gone.chain(put).chain(data).chain(raised).collect()
+    gone.chain(put).chain(raised).collect()
 }
 
-fn data_record(account: &BareJid, change: &DataChange) -> (Vec<u8>, Vec<u8>) {
-    match change {
-        DataChange::VCard(vcard) => (hashed_key(VCARD_PREFIX, account.as_str()), sessions::encode_vcard(account, vcard.as_ref())),
-    }
-}
-
-/// Reads the bound sessions, account data and generations from a shard's records. Other records are skipped.
+/// Reads the bound sessions and generations from a shard's records. Other records are skipped.
 pub fn read<'a>(records: impl IntoIterator<Item = (&'a [u8], &'a [u8])>) -> Result<BoundSessions, Undecodable> {
     let mut all = BoundSessions::default();
     for (key, value) in records {
         if key.starts_with(PREFIX) {
             all.put(sessions::decode_bound(value)?);
-        } else if key.starts_with(VCARD_PREFIX) {
-            all.apply(&sessions::decode_vcard(value)?);
         } else if key.starts_with(GENERATION_PREFIX) {
             let (account, generation) = sessions::decode_generation(value)?;
             all.apply(&SessionChange::Deleted { account, generation });
@@ -71,7 +55,7 @@ fn key(jid: &FullJid) -> Vec<u8> {
 }
 
 /// The state store key for `jid`: `prefix`, then a hash of the JID. The JID itself could exceed the maximum key length.
-fn hashed_key(prefix: &[u8], jid: &str) -> Vec<u8> {
+pub(super) fn hashed_key(prefix: &[u8], jid: &str) -> Vec<u8> {
     [prefix, &Sha256::digest(jid.as_bytes())].concat()
 }
 
@@ -106,9 +90,9 @@ mod tests {
         let attachment = || (0..4_u64).prop_map(Attachment);
         let priority = prop::option::of(any::<i8>());
         prop_oneof![
-            4 => (session(), attachment()).prop_map(|(session, attachment)| Step::Asked(SessionRequest::Bind { session, attachment })),
+            4 => (session(), attachment()).prop_map(|(session, attachment)| Step::Asked(SessionRequest::Bind { session, attachment, options: None })),
             2 => (session(), attachment(), priority.clone()).prop_map(|(session, attachment, priority)| {
-                Step::Asked(SessionRequest::Rebind { session, attachment, priority })
+                Step::Asked(SessionRequest::Rebind { session, attachment, priority, has_state: false })
             }),
             2 => (session(), priority).prop_map(|(session, priority)| Step::Asked(SessionRequest::Presence { session, priority })),
             2 => session().prop_map(|session| Step::Asked(SessionRequest::Unbind { session })),

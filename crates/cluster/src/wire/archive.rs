@@ -1,8 +1,9 @@
-//! Encodes and decodes the messages in room archives (`proto/archive.proto`).
+//! Encodes and decodes the messages in the archives of rooms and accounts (`proto/archive.proto`).
 
 use conclave_muc::archive::{ArchivedMessage, Sender};
 use conclave_muc::{Affiliation, Role};
-use conclave_xmpp::{BareJid, FullJid};
+use conclave_xmpp::archive::AccountMessage;
+use conclave_xmpp::{BareJid, Encoded, FullJid, Jid, StanzaName};
 use prost::Message;
 
 use crate::wire::{Decoded, Undecodable, room};
@@ -60,4 +61,19 @@ pub fn decode(bytes: &[u8], room: &BareJid, archive: u64, index: u64) -> Decoded
         shown: sender.shown,
     });
     Ok(ArchivedMessage { archive, index, message: room::decode_message(&kept.message, room)?.into(), sender })
+}
+
+/// Encodes the body of a record in an account's archive.
+pub fn encode_of_account(message: &AccountMessage) -> Vec<u8> {
+    proto::AccountMessage { from: message.from.to_string(), to: message.to.to_string(), stanza: message.stanza.rest.to_vec() }
+        .encode_to_vec()
+}
+
+/// Decodes the body of a record in an account's archive: the sender, the addressee and the message.
+pub fn decode_of_account(bytes: &[u8]) -> Decoded<(Jid, Jid, Encoded)> {
+    let proto::AccountMessage { from, to, stanza } = Message::decode(bytes).map_err(Undecodable::garbled)?;
+    if stanza.is_empty() {
+        return Err(Undecodable::lacks("the message of an archive record"));
+    }
+    Ok((Jid::from_stored(&from), Jid::from_stored(&to), Encoded { name: StanzaName::Message, rest: stanza.into() }))
 }

@@ -1,5 +1,6 @@
 //! The encoding of messages between edges and homes (`proto/delivery.proto`). The generated types never leave this module.
 
+mod accounts;
 mod answers;
 mod letters;
 mod listings;
@@ -7,7 +8,7 @@ mod parts;
 
 use std::sync::Arc;
 
-use conclave_accounts::{AccountIq, SessionRequest};
+use conclave_accounts::{BindOptions, Profile, SessionRequest};
 use conclave_xmpp::{
     Attachment, BareJid, Fragment, FullJid, Jid, Presence, PresenceKind, Session, Stanza, StanzaName, Timestamp,
 };
@@ -18,8 +19,8 @@ use crate::delivery::frame::Direct;
 use crate::delivery::request::{Request, RequestKind, Resume, Search, WhichSessions};
 use crate::delivery::{EncodedFrame, RoomEvent, SharedFrame};
 use crate::incarnation::Incarnation;
-use crate::wire::Undecodable;
 use crate::wire::sessions::to_priority;
+use crate::wire::{Undecodable, account_steps};
 use answers::{decode_answer, encode_answer};
 use parts::{decode_event, encode_event};
 
@@ -226,6 +227,13 @@ fn encode_direct(direct: &Direct) -> proto::Direct {
         Direct::Stanza { session, node, bytes } => {
             proto::Direct { stanza: Some(bytes.clone().into()), node: *node, ..to(session) }
         }
+        Direct::Spliced(spliced) => {
+            proto::Direct { spliced: Some(accounts::encode_spliced(spliced)), ..proto::Direct::default() }
+        }
+        Direct::Profile(session, Profile { avatar, has_blocklist }) => {
+            let profile = proto::Profile { avatar: avatar.as_deref().map(str::to_owned), has_blocklist: *has_blocklist };
+            proto::Direct { profile: Some(profile), ..to(session) }
+        }
         Direct::Replaced(session) => to(session),
         Direct::Ended(session) => proto::Direct { ended: true, ..to(session) },
         Direct::Moved { session, moves } => proto::Direct { moves: Some(*moves), ..to(session) },
@@ -233,7 +241,13 @@ fn encode_direct(direct: &Direct) -> proto::Direct {
 }
 
 fn decode_direct(direct: proto::Direct) -> Decoded<Direct> {
+    if let Some(spliced) = direct.spliced {
+        return accounts::decode_spliced(spliced).map(Direct::Spliced);
+    }
     let session = read_session(direct.session)?;
+    if let Some(proto::Profile { avatar, has_blocklist }) = direct.profile {
+        return Ok(Direct::Profile(session, Profile { avatar: avatar.map(Arc::from), has_blocklist }));
+    }
     Ok(match (direct.stanza, direct.moves) {
         (Some(bytes), _) => Direct::Stanza { session, node: direct.node, bytes: bytes.into() },
         (None, Some(moves)) => Direct::Moved { session, moves },
@@ -255,9 +269,13 @@ fn encode_request(request: &Request) -> proto::Request {
             let presence = Presence { head: Default::default(), kind: PresenceKind::Unavailable, payloads: payloads.clone() };
             To::Gone(Stanza::Presence(presence).to_text(from, &Jid::from(from.to_bare())).into())
         }
+        &RequestKind::Session(SessionRequest::Bind { options: Some(BindOptions { syncs, carbons }), .. }) => {
+            To::BindWithState(proto::BindOptions { syncs, carbons })
+        }
         RequestKind::Session(SessionRequest::Bind { .. }) => To::Bind(proto::Nothing {}),
-        RequestKind::Session(SessionRequest::Rebind { priority, .. }) => {
-            To::Rebind(proto::Priority { priority: priority.map(i32::from) })
+        RequestKind::Session(SessionRequest::Rebind { priority, has_state, .. }) => {
+            let priority = proto::Priority { priority: priority.map(i32::from) };
+            if *has_state { To::RebindWithState(priority) } else { To::Rebind(priority) }
         }
         RequestKind::Session(SessionRequest::Unbind { .. }) => To::Unbind(proto::Nothing {}),
         RequestKind::Session(SessionRequest::Presence { priority, .. }) => {
@@ -271,7 +289,11 @@ fn encode_request(request: &Request) -> proto::Request {
         }
         RequestKind::EdgeEnds => To::EdgeEnds(proto::Nothing {}),
         RequestKind::Listings => To::Listings(proto::Nothing {}),
-        RequestKind::Account(request) => To::Account(encode_account_iq(request)),
+        RequestKind::Account(request) => To::Account(accounts::encode_iq(request)),
+        RequestKind::Accounts(stanza) => To::Accounts(accounts::encode_stanza(&from.to_bare(), from, stanza)),
+        RequestKind::Envelopes(shard, envelopes) => To::Envelopes(account_steps::encode_envelopes(*shard, envelopes)),
+        RequestKind::Untaken(account, untaken) => To::Untaken(accounts::encode_untaken(account, *untaken)),
+        RequestKind::Unconfirmed(only) => To::Unconfirmed(accounts::encode_last(only)),
         RequestKind::VCardOf(account) => To::VcardOf(account.to_string()),
         RequestKind::SetVCard(vcard) => To::SetVcard(card(vcard.as_ref())),
         RequestKind::RoomPage(query) => To::RoomPage(listings::encode_query(query)),
@@ -309,7 +331,8 @@ fn decode_request(request: proto::Request) -> Decoded<Request> {
 /// value from the connection.
 fn decode_kind(kind: proto::request::Ask, session: &Session) -> Decoded<RequestKind> {
     use proto::request::Ask as From;
-    let at = Attachment::default();
+    let (attachment, has_state) = (Attachment::default(), matches!(kind, From::RebindWithState(_)));
+    let bind = |options| RequestKind::Session(SessionRequest::Bind { session: session.clone(), attachment, options });
     Ok(match kind {
         From::Room(to) => RequestKind::Room(BareJid::from_stored(&to.room), stanza(&to.stanza)?),
         From::User(text) => {
@@ -317,10 +340,11 @@ fn decode_kind(kind: proto::request::Ask, session: &Session) -> Decoded<RequestK
             RequestKind::User(stanza.head().to.clone().ok_or_else(|| Undecodable::lacks("an addressee"))?, stanza)
         }
         From::Gone(text) => RequestKind::LeaveRooms(stanza(&text)?.payloads().to_vec()),
-        From::Bind(_) => RequestKind::Session(SessionRequest::Bind { session: session.clone(), attachment: at }),
-        From::Rebind(said) => {
+        From::Bind(_) => bind(None),
+        From::BindWithState(proto::BindOptions { syncs, carbons }) => bind(Some(BindOptions { syncs, carbons })),
+        From::Rebind(said) | From::RebindWithState(said) => {
             let (session, priority) = (session.clone(), to_priority(said.priority)?);
-            RequestKind::Session(SessionRequest::Rebind { session, attachment: at, priority })
+            RequestKind::Session(SessionRequest::Rebind { session, attachment, priority, has_state })
         }
         From::Unbind(_) => RequestKind::Session(SessionRequest::Unbind { session: session.clone() }),
         From::Priority(said) => {
@@ -334,7 +358,13 @@ fn decode_kind(kind: proto::request::Ask, session: &Session) -> Decoded<RequestK
         }
         From::EdgeEnds(_) => RequestKind::EdgeEnds,
         From::Listings(_) => RequestKind::Listings,
-        From::Account(request) => RequestKind::Account(Box::new(decode_account_iq(&request)?)),
+        From::Account(request) => RequestKind::Account(Box::new(accounts::decode_iq(&request)?)),
+        From::Accounts(request) => RequestKind::Accounts(accounts::decode_stanza(&request)?),
+        From::Envelopes(batch) => {
+            RequestKind::Envelopes(account_steps::decode_shard(batch.from)?, account_steps::decode_envelopes(batch)?)
+        }
+        From::Untaken(untaken) => accounts::decode_untaken(untaken),
+        From::Unconfirmed(only) => RequestKind::Unconfirmed(accounts::decode_last(only)?),
         From::VcardOf(account) => RequestKind::VCardOf(BareJid::from_stored(&account)),
         From::SetVcard(card) => RequestKind::SetVCard(card.xml.as_deref().map(Fragment::from_stored)),
         From::RoomPage(query) => RequestKind::RoomPage(listings::decode_query(query)?),
@@ -352,18 +382,6 @@ fn decode_kind(kind: proto::request::Ask, session: &Session) -> Decoded<RequestK
             RequestKind::EndSessions(all.sessions.into_iter().map(|session| read_session(Some(session))).collect::<Decoded<_>>()?)
         }
     })
-}
-
-fn encode_account_iq(AccountIq { account, sender, iq }: &AccountIq) -> proto::ToAccount {
-    let stanza = Stanza::Iq(iq.clone()).to_text(sender, iq.head.to.as_ref().unwrap_or(&account.clone().into()));
-    proto::ToAccount { account: account.to_string(), stanza: stanza.into(), without_to: iq.head.to.is_none() }
-}
-
-fn decode_account_iq(request: &proto::ToAccount) -> Decoded<AccountIq> {
-    let Stanza::Iq(mut iq) = stanza(&request.stanza)? else { return Err(Undecodable::lacks("an IQ")) };
-    iq.head.to.take_if(|_| request.without_to);
-    let sender = full_jid(iq.head.from.as_ref().map_or("", Jid::as_str))?;
-    Ok(AccountIq { account: BareJid::from_stored(&request.account), sender, iq })
 }
 
 fn stanza(text: &[u8]) -> Decoded<Stanza> {

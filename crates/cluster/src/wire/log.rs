@@ -15,7 +15,7 @@ use crate::incarnation::Incarnation;
 use crate::journal;
 use crate::meta::FEATURE_LEVEL;
 use crate::shard::entry::{ShardChange, ShardEntry};
-use crate::wire::{Decoded, Undecodable, sessions};
+use crate::wire::{Decoded, Undecodable, account_steps, sessions};
 use change::{decode_change, encode_change};
 pub(super) use configuration::{decode_config, encode_config};
 pub(super) use invitations::{decode_invited, decode_token, encode_invited, encode_token};
@@ -52,6 +52,10 @@ pub fn encode(entry: &ShardEntry, level: u32) -> Vec<u8> {
         ShardChange::User { origin, to, stanza } => {
             from = Some(origin);
             To::User(proto::UserStanza { stanza: stanza.clone(), to: to.iter().map(session).collect() })
+        }
+        ShardChange::Account { origin, steps } => {
+            from = origin.as_ref();
+            To::Account(account_steps::encode(steps))
         }
         ShardChange::Session { origin, change } => {
             from = origin.as_ref();
@@ -105,6 +109,7 @@ pub fn decode(bytes: &[u8]) -> Decoded<ShardEntry> {
             to: user.to.into_iter().map(|to| read_session(Some(to))).collect::<Decoded<_>>()?,
             stanza: user.stanza,
         },
+        From::Account(steps) => ShardChange::Account { origin, steps: account_steps::decode(&steps)? },
         From::Session(change) => ShardChange::Session { origin, change: sessions::decode_change(&change)? },
         change => ShardChange::Room { room: BareJid::from_stored(&entry.room), origin, change: decode_change(change)? },
     };

@@ -1,10 +1,10 @@
 //! Bound sessions and their changes as bytes (`proto/sessions.proto`). The generated types never leave this file.
 
-use conclave_accounts::{BoundSession, DataChange, Replaced, Resumption, SessionChange};
+use conclave_accounts::{BoundSession, Replaced, Resumption, SessionChange};
 use conclave_xmpp::{Attachment, BareJid, Fragment, FullJid, Session};
 use prost::Message;
 
-use crate::wire::Undecodable;
+use crate::wire::{Undecodable, account_steps};
 
 #[allow(missing_docs)]
 mod proto {
@@ -36,7 +36,7 @@ pub fn encode_change(change: &SessionChange) -> Vec<u8> {
         SessionChange::Deleted { account, generation } => {
             To::Deleted(proto::Generation { account: account.to_string(), number: *generation })
         }
-        SessionChange::Data(account, DataChange::VCard(vcard)) => To::Vcard(from_vcard(account, vcard.as_ref())),
+        SessionChange::VCard(account, vcard) => To::Vcard(from_vcard(account, vcard.as_ref())),
         SessionChange::Resumable { session, moves, shards } => {
             To::Resumable(proto::Resumable { session: Some(from_session(session)), moves: *moves, shards: *shards })
         }
@@ -78,7 +78,8 @@ pub(crate) fn encode_bound(bound: &BoundSession) -> Vec<u8> {
         priority: bound.priority.map(i32::from),
         moves: bound.resumption.map(|resumption| resumption.moves),
         shards: bound.resumption.unwrap_or_default().shards,
-        detached: bound.is_detached(),
+        detached: bound.resumption.unwrap_or_default().is_detached,
+        state: bound.state.as_deref().map(account_steps::encode_state),
     }
     .encode_to_vec()
 }
@@ -91,6 +92,7 @@ pub(crate) fn decode_bound(bytes: &[u8]) -> Decoded<BoundSession> {
         attachment: Attachment(stored.attachment),
         priority: to_priority(stored.priority)?,
         resumption: stored.moves.map(|moves| Resumption { moves, shards: stored.shards, is_detached: stored.detached }),
+        state: stored.state.map(account_steps::decode_state),
     })
 }
 
@@ -120,7 +122,7 @@ fn from_vcard(account: &BareJid, vcard: Option<&Fragment>) -> proto::Card {
 }
 
 fn to_vcard(card: &proto::Card) -> SessionChange {
-    SessionChange::Data(BareJid::from_stored(&card.account), DataChange::VCard(card.xml.as_deref().map(Fragment::from_stored)))
+    SessionChange::VCard(BareJid::from_stored(&card.account), card.xml.as_deref().map(Fragment::from_stored))
 }
 
 fn from_session(session: &Session) -> proto::Session {
@@ -184,6 +186,7 @@ mod tests {
             attachment: Attachment(9),
             priority: Some(-1),
             resumption: None,
+            state: None,
         })));
         expect![[r#"
             0a1f0a170a12616461406c6f63616c686f73742f6465736b10ac02108280808010

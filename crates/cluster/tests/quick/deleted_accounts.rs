@@ -56,7 +56,7 @@ fn the_next_home_goes_on_with_it() {
 fn a_session_of_a_deleted_account_is_not_taken_for_the_next_one() {
     let mut bench = Bench::new();
     let (former, attachment) = (session("ann"), Default::default());
-    bench.put("ann", RequestKind::Session(SessionRequest::Bind { session: former.clone(), attachment }));
+    bench.put("ann", RequestKind::Session(SessionRequest::Bind { session: former.clone(), attachment, options: None }));
     [join("Bob"), open()].into_iter().for_each(|stanza| drop(bench.ask("bob", stanza)));
     bench.ask("ann", join("Ann"));
     bench.commit_all();
@@ -78,7 +78,10 @@ fn a_session_of_a_deleted_account_is_not_taken_for_the_next_one() {
     let message = || Stanza::from_element(say("it is me")).unwrap();
     assert!(bench.ask("ann", join("Ann"))[0].contains("your account was deleted"));
     assert!(bench.put("ann", RequestKind::User(Jid::parse("bob@h").unwrap(), message()))[0].contains("your account was deleted"));
-    bench.put("ann", RequestKind::Session(SessionRequest::Rebind { session: former.clone(), attachment, priority: Some(0) }));
+    bench.put(
+        "ann",
+        RequestKind::Session(SessionRequest::Rebind { session: former.clone(), attachment, priority: Some(0), has_state: false }),
+    );
     assert!(bench.log.is_empty());
 
     let kind = RequestKind::Room(bench.room.clone(), Stanza::from_element(join("Ann")).unwrap());

@@ -130,7 +130,8 @@ fn an_edge_that_ends_is_answered_when_its_seats_are_detached_and_not_before() {
 fn the_sessions_of_an_edge_that_ends_are_bound_no_more() {
     let mut bench = Bench::new();
     bench.living(&[(1, 1), (2, 1)]);
-    let bind = RequestKind::Session(SessionRequest::Bind { session: session("bob"), attachment: Attachment::default() });
+    let bind =
+        RequestKind::Session(SessionRequest::Bind { session: session("bob"), attachment: Attachment::default(), options: None });
     bench.put_by(FIRST, session("bob"), bind);
     bench.commit_all();
     assert!(bench.replica.shard().matters_to(FIRST.node));

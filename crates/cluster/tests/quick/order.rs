@@ -169,7 +169,9 @@ fn a_leave_that_is_repeated_does_not_undo_what_came_after_it() {
 #[test]
 fn a_stanza_from_user_to_user_is_logged_once_and_who_is_typing_is_not() {
     let mut bench = Bench::new();
-    let bind = |who: &str| RequestKind::Session(SessionRequest::Bind { session: session(who), attachment: Default::default() });
+    let bind = |who: &str| {
+        RequestKind::Session(SessionRequest::Bind { session: session(who), attachment: Default::default(), options: None })
+    };
     bench.put("bob", bind("bob"));
     bench.commit();
     let to = Jid::from(session("bob").jid);
@@ -201,7 +203,7 @@ fn a_home_goes_by_another_setting_from_the_moment_in_which_it_is_told() {
     let second = |id: u64| Session { jid: FullJid::parse(&format!("bob@h/{id}")).unwrap(), id };
     let bind = |bench: &mut Bench, id: u64| {
         let (session, attachment) = (second(id), Default::default());
-        let kind = RequestKind::Session(SessionRequest::Bind { session: session.clone(), attachment });
+        let kind = RequestKind::Session(SessionRequest::Bind { session: session.clone(), attachment, options: None });
         bench.repeat(&Request { session, generation: 0, number: 1, floor: 1, kind });
         bench.log.len()
     };

@@ -84,7 +84,8 @@ fn nobody() -> RecordedSessions {
 #[test]
 fn an_edge_does_not_ask_again_to_bind_what_is_bound_no_more() {
     let (mut edge, mut out) = (Edge::new(1), Vec::new());
-    let rebind = |who| SessionRequest::Rebind { session: session(who), attachment: Attachment(1), priority: None };
+    let rebind =
+        |who| SessionRequest::Rebind { session: session(who), attachment: Attachment(1), priority: None, has_state: false };
     let of_bob = request("bob", 60, RequestKind::Session(rebind("bob")));
     let of_ann = request("ann", 3, RequestKind::Session(rebind("ann")));
     let end = request("bob", 61, RequestKind::Session(SessionRequest::Unbind { session: session("bob") }));

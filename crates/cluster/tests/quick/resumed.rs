@@ -106,7 +106,7 @@ fn after_a_move_only_the_new_node_speaks_for_a_session() {
 /// Bob's session can be resumed, and his node has a new process.
 fn with_a_session_whose_node_has_restarted() -> Bench {
     let mut bench = with_an_open_room();
-    let bind = SessionRequest::Bind { session: session("bob"), attachment: Attachment::default() };
+    let bind = SessionRequest::Bind { session: session("bob"), attachment: Attachment::default(), options: None };
     for asked in [bind, SessionRequest::Resumable { session: session("bob"), moves: 0, shards: 2 }] {
         bench.put_by(THERE, session("bob"), RequestKind::Session(asked));
         bench.commit_all();
@@ -205,7 +205,8 @@ fn a_session_does_not_move_with_a_snapshot_that_lacks_one_of_its_shards() {
     let mut bench = with_an_open_room();
     let resumable = |shards| RequestKind::Session(SessionRequest::Resumable { session: session("bob"), moves: 0, shards });
     let resume = |shards| RequestKind::Resume(Resume { moves: 1, after: 0, of_account: true, shards });
-    let bind = RequestKind::Session(SessionRequest::Bind { session: session("bob"), attachment: Attachment::default() });
+    let bind =
+        RequestKind::Session(SessionRequest::Bind { session: session("bob"), attachment: Attachment::default(), options: None });
     // Each step with whether it is logged.
     let steps = [
         (THERE, bind, true),

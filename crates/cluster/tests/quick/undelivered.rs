@@ -17,7 +17,7 @@ fn both() -> Bench {
     bench.ask("ann", open());
     bench.ask_by(THERE, "bob", "r@c", join("Bob"));
     for (edge, who) in [(HERE, "ann"), (THERE, "bob")] {
-        let bind = SessionRequest::Bind { session: session(who), attachment: edge.attachment() };
+        let bind = SessionRequest::Bind { session: session(who), attachment: edge.attachment(), options: None };
         bench.put_by(edge, session(who), RequestKind::Session(bind));
     }
     bench.commit_all();

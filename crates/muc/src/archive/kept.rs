@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::archive::ArchiveRecord;
+use conclave_xmpp::archive::{AccountMessage, ArchiveRecord};
 use conclave_xmpp::{BareJid, FullJid, Timestamp};
 
 use crate::affiliation::Affiliation;
@@ -15,9 +15,11 @@ use crate::role::Role;
 pub enum Archived {
     /// A message is added to the archive.
     Kept(ArchivedMessage),
+    /// A message is added to the archive of an account. A shard keeps these in the same files as those of its rooms.
+    OfAccount(Box<AccountMessage>),
     /// A retracted message is wiped from the archive, and a placeholder replaces it.
     Retracted(Tombstone),
-    /// The room has ceased to exist, and all its archived messages are wiped.
+    /// The room or account has ceased to exist, and all its archived messages are wiped.
     Ended {
         /// The id of the ended room's archive.
         archive: u64,
@@ -72,24 +74,29 @@ pub struct Tombstone {
 impl Archived {
     /// The id of the archive that changes.
     pub fn archive(&self) -> u64 {
-        let (Archived::Kept(ArchivedMessage { archive, .. })
-        | Archived::Retracted(Tombstone { archive, .. })
-        | Archived::Ended { archive, .. }) = self;
-        *archive
+        match self {
+            Archived::Kept(ArchivedMessage { archive, .. })
+            | Archived::Retracted(Tombstone { archive, .. })
+            | Archived::Ended { archive, .. } => *archive,
+            Archived::OfAccount(message) => message.archive,
+        }
     }
 
     /// The log index of the entry that caused the change.
     pub fn index(&self) -> u64 {
-        let (Archived::Kept(ArchivedMessage { index, .. })
-        | Archived::Retracted(Tombstone { index, .. })
-        | Archived::Ended { index, .. }) = self;
-        *index
+        match self {
+            Archived::Kept(ArchivedMessage { index, .. })
+            | Archived::Retracted(Tombstone { index, .. })
+            | Archived::Ended { index, .. } => *index,
+            Archived::OfAccount(message) => message.index,
+        }
     }
 
-    /// Applies the change to an in-memory list of messages.
+    /// Applies the change to an in-memory list of rooms' messages.
     pub fn apply_to(self, messages: &mut Vec<ArchivedMessage>) {
         match self {
             Archived::Kept(kept) => messages.push(kept),
+            Archived::OfAccount(_) => {}
             Archived::Retracted(Tombstone { archive, message, .. }) => {
                 let is_meant =
                     |kept: &&mut ArchivedMessage| kept.archive == archive && kept.message.stanza_id == message.stanza_id;

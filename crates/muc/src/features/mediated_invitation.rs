@@ -15,6 +15,9 @@ use crate::request::{Context, RoomRequest};
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
 
+/// The feature level since which an invitation waits for an invitee who is offline.
+const WAITS_SINCE_LEVEL: u32 = 10;
+
 const INVITATIONS: Limit = Limit::items("a message", LETTERS_MAX, "invitations");
 /// The size limit of the thread id in an invitation's `<continue/>` (§7.9). The room copies the id twice into the message to the
 /// invitee.
@@ -40,7 +43,8 @@ pub(crate) fn decide(
     check_inviter(existing, inviter, context)?;
     INVITATIONS.check_len(invites.len())?;
     let invitations = invites.iter().map(|invite| read(invite, request)).collect::<Result<Vec<_>, _>>()?;
-    // §9.2: only admins and owners may know who is banned. To other inviters, a banned user appears to be offline.
+    // §9.2: only admins and owners may know who is banned. To other inviters, a banned user appears to be offline. Since invitations
+    // wait for offline users, that means no error.
     let authority = |jid: &BareJid| existing.authority(jid, &context.service);
     let hides_bans = authority(&inviter.jid) < Affiliation::Admin;
     let is_withheld = |invitation: &Invitation| hides_bans && authority(&invitation.to.to_bare()) == Affiliation::Outcast;
@@ -48,15 +52,19 @@ pub(crate) fn decide(
     let memberships = memberships(room, existing, inviter, &sent, request, context)?;
     let invitees = sent.iter().map(|invitation| invitation.to.to_bare()).collect();
     let first = inviters::decide(existing, inviter, invitees, memberships, context);
+    let waits = context.service.feature_level >= WAITS_SINCE_LEVEL;
     let letter = |invitation: &Invitation| {
-        let error = undelivered(invitation, stanza, request);
+        let error = undelivered(invitation, stanza, request, waits);
         let (message, undelivered) = match is_withheld(invitation) {
             true => (error, None),
             false => (message(room, existing, inviter, invitation, stanza, request), Some(error)),
         };
         Letter { room: room.jid().clone(), message, undelivered }
     };
-    Ok(Outcome::Letters { first, letters: invitations.iter().map(letter).collect() })
+    Ok(Outcome::Letters {
+        first,
+        letters: invitations.iter().filter(|invitation| !(waits && is_withheld(invitation))).map(letter).collect(),
+    })
 }
 
 /// Checks that the occupant may invite others. In a members-only room, an invitation grants membership. So only admins and owners
@@ -149,10 +157,10 @@ fn message(
     MessageStanza { head: head(invitation.to.clone(), stanza.head.id.clone()), kind: MessageKind::Normal, payloads }
 }
 
-/// The error for the inviter if the invitation is not delivered. It is the same for an offline and a nonexistent account, which
-/// prevents account enumeration.
-fn undelivered(invitation: &Invitation, stanza: &MessageStanza, request: &RoomRequest) -> MessageStanza {
-    let text = format!("the invitation did not reach {}: there is no such account, or it is not online", invitation.to);
+/// The error for the inviter if the invitation is not delivered. It does not reveal whether the invitee blocks the inviter.
+fn undelivered(invitation: &Invitation, stanza: &MessageStanza, request: &RoomRequest, waits: bool) -> MessageStanza {
+    let or = if waits { "it takes no message now" } else { "it is not online" };
+    let text = format!("the invitation did not reach {}: there is no such account, or {or}", invitation.to);
     let error = StanzaError::new(Condition::RecipientUnavailable).text(text).to_element();
     let to = Jid::from(request.session.jid.clone());
     MessageStanza { head: head(to, stanza.head.id.clone()), kind: MessageKind::Error, payloads: vec![error] }

@@ -1,9 +1,11 @@
-//! Bounces: a stanza that a session did not receive returns to its sender as an error.
+//! Bounces: a stanza that a session did not receive returns to its sender as an error. An archived message becomes an offline
+//! message instead.
 
 mod invitations;
 
 use std::sync::{Arc, Weak};
 
+use conclave_accounts::features::offline::Untaken;
 use conclave_cluster::delivery::request::{Request, RequestKind};
 use conclave_cluster::edge::{Bounce, Undelivered};
 use conclave_cluster::shard::repeats::UNANSWERED_MAX;
@@ -20,11 +22,9 @@ use crate::telemetry::metrics::Refused;
 
 /// Returns the unread stanzas of an ended session to the users who sent them, as errors.
 pub(crate) async fn give_back(hub: &Hub, session: &Session, unread: Vec<Outgoing>) {
-    for outgoing in unread {
-        if let Outgoing::Whole(stanza) = outgoing {
-            // The send fails only if the bounce task has ended, which happens only when the process exits.
-            let _ = hub.bounces.send(Bounce { session: session.clone(), stanza: stanza.to_vec(), why: Undelivered::Gone }).await;
-        }
+    for bounce in unread.iter().filter_map(|unread| Bounce::of_unread(session, unread)) {
+        // The send fails only if the bounce task has ended, which happens only when the process exits.
+        let _ = hub.bounces.send(bounce).await;
     }
 }
 
@@ -61,12 +61,7 @@ pub(crate) async fn bounce(hub: Weak<Hub>, mut bounces: mpsc::Receiver<Bounce>) 
         if why == Undelivered::Crowded {
             hub.metrics.refused.count(Refused::Crowded);
         }
-        let Ok(stanza) = Stanza::from_text(&stanza) else { continue };
-        let back = invitations::to_inviter(&stanza, &session.jid, &hub.service_domain, why).or_else(|| {
-            let (sender, error) = bounced(stanza, why)?;
-            Some(WayBack { from: session.jid, at: sender.to_bare(), kind: RequestKind::User(Jid::from(sender), error) })
-        });
-        let Some(WayBack { from, at, kind }) = back else { continue };
+        let Some(WayBack { from, at, kind }) = way_back(&hub, session, &stanza, why) else { continue };
         // Send the bounce under the node's own pseudo-session. It cannot use the client's session, because only the client's
         // connection may assign request numbers for that session.
         let number = hub.sessions.next_id();
@@ -74,6 +69,20 @@ pub(crate) async fn bounce(hub: Weak<Hub>, mut bounces: mpsc::Receiver<Bounce>) 
         let request = Request { session: Session { jid: from, id: hub.own.id }, generation: 0, number, floor: number, kind };
         hub.put(hub.shard_of(&at), PendingRequest { request, turn: Turn { permit, ..Turn::default() }, done: None });
     }
+}
+
+fn way_back(hub: &Hub, session: Session, text: &[u8], why: Undelivered) -> Option<WayBack> {
+    let (stanza, account) = (Stanza::from_text(text).ok()?, session.jid.to_bare());
+    if let Some(untaken) = Untaken::of(&account, &stanza, text.len(), why == Undelivered::CopyGone) {
+        return Some(WayBack { from: hub.own.jid.clone(), at: account.clone(), kind: RequestKind::Untaken(account, untaken) });
+    }
+    if matches!(&stanza, Stanza::Message(message) if message.is_only_chat_state()) {
+        return None;
+    }
+    invitations::to_inviter(&stanza, &session.jid, &hub.service_domain, why).or_else(|| {
+        let (sender, error) = bounced(stanza, why)?;
+        Some(WayBack { from: session.jid, at: sender.to_bare(), kind: RequestKind::User(Jid::from(sender), error) })
+    })
 }
 
 /// The request that delivers a bounce error to the original sender.
@@ -90,6 +99,7 @@ fn bounced(stanza: Stanza, why: Undelivered) -> Option<(FullJid, Stanza)> {
         return None;
     }
     let error = match why {
+        Undelivered::CopyGone => return None,
         Undelivered::Crowded => StanzaError::wait("the recipient's queue is full; try again later"),
         // RFC 6121 §8.5.3.2 prescribes this error for a stanza to a full JID that has no session.
         Undelivered::Gone => StanzaError::new(Condition::ServiceUnavailable)

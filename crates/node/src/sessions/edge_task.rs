@@ -7,13 +7,13 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use conclave_cluster::Incarnation;
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::Request;
 use conclave_cluster::edge::Bounce;
 use conclave_cluster::edge::driver::{EdgeDriver, EdgeDriverOutput};
 use conclave_cluster::meta::Meta;
 use conclave_cluster::wire::delivery::{Subscribe, ToEdge, ToHome};
+use conclave_cluster::{Incarnation, ShardMap};
 use conclave_raft::{Leader, LeaderWatch, RaftNode};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep_until};
@@ -23,6 +23,7 @@ use crate::sessions::homes::Homes;
 use crate::sessions::letters;
 use crate::sessions::resumption::JournalWriter;
 use crate::sessions::session::ack_counter::Turn;
+use crate::sessions::session::handle::EndCause;
 use crate::sessions::session::table::{SessionTable, ShardSessions};
 use crate::shards::delivery::edge_end::HomeStream;
 use crate::shards::letters::Posted;
@@ -212,8 +213,23 @@ impl EdgeTask {
                     warn!(name: "frames_missing", shard = self.shard, ?hole, "frames are missing; the edge is resubscribing")
                 }
                 EdgeDriverOutput::Missed => {
+                    self.end_sessions_with_gaps();
                     self.shared.missed.send_if_modified(|missed| missed.insert(self.shard));
                 }
+            }
+        }
+    }
+
+    /// Ends the sessions that may have missed stanzas of their account. That must happen before the next frame: a client catches up
+    /// from the last stanza id that it has seen.
+    fn end_sessions_with_gaps(&self) {
+        let map = ShardMap::new(self.shared.meta.borrow().shards());
+        for handle in self.shared.sessions.all() {
+            if handle.has_account_features()
+                && map.shard_of(&handle.session.jid.to_bare()) == self.shard
+                && handle.standing().bound
+            {
+                handle.end(EndCause::MissedStanzas);
             }
         }
     }

@@ -125,6 +125,10 @@ impl Hub {
         self.homes.missing_for(least)
     }
 
+    pub fn uptime(&self) -> Duration {
+        self.began.elapsed()
+    }
+
     pub fn home_of(&self, shard: u16) -> Option<u32> {
         self.homes.of(shard)
     }

@@ -3,11 +3,12 @@
 
 use std::sync::{Arc, Weak};
 
+use conclave_accounts::features;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::journal::numbers;
 use conclave_muc::Letter;
 use conclave_xmpp::backlog::Outgoing;
-use conclave_xmpp::{BareJid, Jid, Message, Stanza};
+use conclave_xmpp::{BareJid, Element, Jid, Message, Stanza, ns};
 use tokio::sync::{Semaphore, mpsc};
 use tracing::{debug, warn};
 
@@ -48,7 +49,13 @@ pub async fn deliver(hub: Weak<Hub>, mut letters: mpsc::Receiver<Posted>) {
 
 /// Delivers a letter. If no session receives it, sends the letter's optional `undelivered` error instead.
 async fn carry(hub: &Arc<Hub>, Posted { letter, id, _turn }: Posted) {
-    let Letter { room, message, undelivered } = letter;
+    let Letter { room, mut message, undelivered } = letter;
+    // The receiver's home checks its blocklist for the sender, whom the room may hide. It then removes the element.
+    if let Some(sender) = undelivered.as_ref().and_then(|error| error.head.to.as_ref())
+        && hub.service().feature_level >= features::SINCE_LEVEL
+    {
+        message.payloads.push(Element::new("inviter", ns::INVITER).with("jid", sender.as_str()));
+    }
     if is_taken(hub, &room, id.unwrap_or_else(|| hub.sessions.next_id()), message).await {
         return;
     }

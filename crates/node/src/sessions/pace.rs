@@ -6,8 +6,11 @@
 use std::time::Duration;
 
 use conclave_config::Limits;
-use conclave_xmpp::Stanza;
+use conclave_xmpp::{Head, Stanza};
 use tokio::time::Instant;
+
+/// IQs to accounts have a budget that is this many times as large. For OMEMO in a room of fifty, a client fetches some 200 items.
+const ACCOUNT_IQS_FACTOR: u32 = 5;
 
 #[derive(Clone, Copy, Debug)]
 pub struct Pace {
@@ -28,24 +31,33 @@ impl Pace {
 #[derive(Clone, Debug)]
 pub struct Meter {
     pace: Pace,
-    /// The time at which the main leaky bucket will be empty. This bucket counts every stanza that `signals` does not count.
+    /// The time at which the main leaky bucket will be empty. This bucket counts every stanza that the others do not count.
     level: Instant,
     /// When the leaky bucket for textless messages, such as chat states, will be empty.
     signals: Instant,
+    /// When the leaky bucket for IQs to accounts will be empty.
+    account_iqs: Instant,
+}
+
+fn is_for_account(Head { to, from, .. }: &Head) -> bool {
+    to.as_ref().is_none_or(|to| {
+        to.local().is_some() && to.resource().is_none() && from.as_ref().is_some_and(|from| from.domain() == to.domain())
+    })
 }
 
 impl Meter {
     pub fn new(pace: Pace) -> Meter {
-        Meter { pace, level: Instant::now(), signals: Instant::now() }
+        Meter { pace, level: Instant::now(), signals: Instant::now(), account_iqs: Instant::now() }
     }
 
     pub fn count(&mut self, stanza: &Stanza) {
-        let level = match stanza {
-            Stanza::Message(message) if !message.is_talk() => &mut self.signals,
-            _ => &mut self.level,
+        let (level, factor) = match stanza {
+            Stanza::Message(message) if !message.is_talk() => (&mut self.signals, 1),
+            Stanza::Iq(iq) if is_for_account(&iq.head) => (&mut self.account_iqs, ACCOUNT_IQS_FACTOR),
+            _ => (&mut self.level, 1),
         };
         if self.pace.per_second > 0 {
-            *level = (*level).max(Instant::now()) + Duration::from_secs(1) / self.pace.per_second;
+            *level = (*level).max(Instant::now()) + Duration::from_secs(1) / self.pace.per_second / factor;
         }
     }
 
@@ -55,7 +67,7 @@ impl Meter {
             return None;
         }
         let burst = Duration::from_secs(1) * self.pace.burst / self.pace.per_second;
-        let free = self.level.max(self.signals).checked_sub(burst)?;
+        let free = self.level.max(self.signals).max(self.account_iqs).checked_sub(burst)?;
         (free > Instant::now()).then_some(free)
     }
 }

@@ -19,6 +19,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use conclave_accounts::BindOptions;
 use conclave_cluster::journal::{self, SnapshotHeader};
 use conclave_xmpp::{BareJid, JidError, Timestamp};
 use futures_util::future::join;
@@ -67,15 +68,15 @@ impl OpenSession {
         hub: &Arc<Hub>,
         account: &BareJid,
         generation: u64,
-        resource: &str,
+        (resource, options): (&str, BindOptions),
         shutdown: &CancellationToken,
     ) -> Result<OpenSession, NotBound> {
         let mut session = OpenSession::begin(hub, account, generation, resource, shutdown).map_err(NotBound::Resource)?;
-        let mut held = binding::bind(hub, session.handle()).await;
+        let mut held = binding::bind(hub, session.handle(), options).await;
         if let Err(NotBound::Behind(id)) = held {
             hub.sessions.begin_after(id);
             session = OpenSession::begin(hub, account, generation, resource, shutdown).map_err(NotBound::Resource)?;
-            held = binding::bind(hub, session.handle()).await;
+            held = binding::bind(hub, session.handle(), options).await;
         }
         held?;
         if shutdown.is_cancelled() {
@@ -119,6 +120,7 @@ impl OpenSession {
         let header = SnapshotHeader {
             jid,
             generation: handle.generation,
+            has_account_features: handle.has_account_features(),
             moves: 0,
             seconds,
             priority,

@@ -78,6 +78,7 @@ impl HomeTerms {
             creation_restricted: terms.room_creation == WhoMay::Admins,
             persistence_restricted: terms.persistent_rooms == WhoMay::Admins,
             publicity_restricted: terms.public_rooms == WhoMay::Admins,
+            users_delete_accounts: terms.users_delete_accounts,
             occupants_max: limits.occupants_per_room_max,
             history_max: limits.history_max,
             archive_days: limits.archive_days,

@@ -2,6 +2,7 @@
 
 mod commits;
 mod group;
+mod reads;
 mod replicas;
 mod streams;
 
@@ -14,8 +15,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use conclave_cluster::Incarnation;
+use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::edge::Bounce;
-use conclave_cluster::home::{LookingUp, Reading};
+use conclave_cluster::home::{AccountRead, Directory, LookingUp, ReadResult, Reading};
 use conclave_cluster::meta::{Meta, Placement, last_change};
 use conclave_cluster::replica::driver::{self, Moment, ReplicaDriver, ReplicaDriverOutput};
 use conclave_cluster::wire::delivery::ToHome;
@@ -58,6 +60,16 @@ pub enum ToShard {
         asked: LookingUp,
         revisions: Vec<Revision>,
     },
+    /// The result of a read for an account.
+    AccountWasRead {
+        read: Box<AccountRead>,
+        result: Result<ReadResult, StanzaError>,
+    },
+    /// The answer of the shard `to` to a batch of envelopes; `None` if there was no answer.
+    Heard {
+        to: u16,
+        heard: Option<u64>,
+    },
     /// An operator's request for a shard whose timestamps are in the future. New entries get the current time again.
     RewindTime,
 }
@@ -65,6 +77,13 @@ pub enum ToShard {
 /// Reports that a shard has removed the data of a deleted account. Holds the account, the number that meta gave the deletion, and
 /// the shard.
 pub type Cleared = (BareJid, u64, u16);
+
+/// A batch of envelopes on its way from one shard to another.
+pub struct Dispatch {
+    pub from: u16,
+    pub to: u16,
+    pub batch: Box<RequestKind>,
+}
 
 #[derive(Clone)]
 pub struct ShardContext {
@@ -76,6 +95,8 @@ pub struct ShardContext {
     /// The queue of the task that returns undelivered user-to-user stanzas to their senders.
     pub bounces: mpsc::Sender<Bounce>,
     pub letters: mpsc::Sender<letters::Posted>,
+    /// The queue needs no bound, because a home has one batch under way for each shard.
+    pub envelopes: mpsc::UnboundedSender<Dispatch>,
     pub cleared: mpsc::Sender<Cleared>,
     pub terms: watch::Receiver<HomeTerms>,
     /// The total number of rooms in the shards that have a replica on this node.
@@ -244,7 +265,13 @@ impl ShardTask {
     }
 
     fn hear(&mut self, word: ToShard) {
+        // A new account wakes no shard. The home learns of it before its next request.
+        if self.shared.meta.has_changed().unwrap_or(false) {
+            self.driver.note_directory(Directory::of(&self.shared.meta.borrow_and_update(), self.shard));
+        }
         match word {
+            ToShard::AccountWasRead { read, result } => self.driver.account_was_read(*read, result, self.moment()),
+            ToShard::Heard { to, heard } => self.driver.envelopes_heard(to, heard, self.moment()),
             ToShard::Opened(stream) => self.streams.open(stream),
             ToShard::Word { stream_id, edge, word } => self.driver.hear(stream_id, edge, word, self.moment()),
             ToShard::Left(stream_id) => {
@@ -260,6 +287,7 @@ impl ShardTask {
     fn note_meta(&mut self) {
         let (living, deleted) = {
             let meta = self.shared.meta.borrow();
+            self.driver.note_directory(Directory::of(&meta, self.shard));
             (meta.incarnations(), meta.deleted_accounts(self.shard))
         };
         self.driver.note_meta(living, deleted, self.moment());
@@ -301,6 +329,11 @@ impl ShardTask {
             serves,
             rooms,
             occupants,
+            outbox_seconds: shard
+                .accounts()
+                .outbox()
+                .oldest()
+                .map_or(0, |oldest| self.driver.replica().time().0.saturating_sub(oldest.0) / 1000),
         };
         self.publish(Some(figures));
     }
@@ -347,36 +380,15 @@ impl ShardTask {
                     let _ = self.shared.cleared.try_send((account, number, self.shard));
                 }
                 ReplicaDriverOutput::Read(reading) => self.read(reading),
+                ReplicaDriverOutput::ReadAccount(read) => self.read_account(read),
+                // The send fails only if the process is exiting.
+                ReplicaDriverOutput::Envelopes(to, batch) => {
+                    _ = self.shared.envelopes.send(Dispatch { from: self.shard, to, batch })
+                }
                 ReplicaDriverOutput::LookUp(asked) => self.look_up(asked),
             }
         }
         self.give_back();
-    }
-
-    fn read(&self, reading: Reading) {
-        let (archives, shard) = (self.shared.archives.clone(), self.shard);
-        self.when_done(
-            async move { ToShard::WasRead { stanzas: archives.answer(shard, (*reading.query).clone()).await, reading } },
-        );
-    }
-
-    fn look_up(&self, asked: LookingUp) {
-        let (archives, shard) = (self.shared.archives.clone(), self.shard);
-        self.when_done(
-            async move { ToShard::LookedUp { revisions: archives.look_up(shard, (*asked.lookup).clone()).await, asked } },
-        );
-    }
-
-    /// Spawns `read`, an archive query, and sends the result to this shard's task. If the replica stops first, the result is
-    /// dropped. The edge then retries its request at the next home.
-    fn when_done(&self, read: impl Future<Output = ToShard> + Send + 'static) {
-        let (replicas, shard) = (self.shared.replicas.clone(), self.shard);
-        tokio::spawn(async move {
-            let read = read.await;
-            if let Some(inbox) = replicas.get(shard) {
-                let _ = inbox.send(read);
-            }
-        });
     }
 
     /// Passes undelivered stanzas to the task that bounces them, until that task's queue is full. The next tick retries the rest.

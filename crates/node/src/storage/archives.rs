@@ -1,4 +1,4 @@
-//! The room archives on this node's disk (`DIR/archive`), with a directory for each shard that has a replica here.
+//! The archives of rooms and accounts on this node's disk (`DIR/archive`), with a directory for each shard that has a replica here.
 //!
 //! One thread writes all archives, in log order. Queries run on other threads. The Raft log keeps each entry until the archive
 //! has synced it, so a crash cannot lose a message that users saw.
@@ -24,7 +24,8 @@ use std::time::{Duration, Instant};
 
 use conclave_archive::{ArchiveReader, Record};
 use conclave_cluster::Shard;
-use conclave_muc::archive::{Archived, Lookup, Query, Revision, answer, look_up};
+use conclave_cluster::home::{ArchiveJob, ReadResult};
+use conclave_muc::archive::{Archived, Lookup, Query, Retention, Revision, answer, look_up};
 use conclave_raft::Pair;
 use conclave_raft::fatal::Cause;
 use conclave_xmpp::{Condition, Encoded, ErrorKind, StanzaError, Timestamp};
@@ -38,7 +39,7 @@ use files::Files;
 use names::Named;
 pub(crate) use names::RoomNames;
 pub(crate) use records::{Wipe, is_message, records_of};
-use source::{Room, Unreadable};
+use source::{Account, Room, Source, Unreadable};
 pub(crate) use wipe::repeat_wipes;
 
 pub const DIR: &str = "archive";
@@ -175,14 +176,22 @@ impl Archives {
 
     /// Answers an archive query. Fails if the archive cannot be read.
     pub async fn answer(&self, shard: u16, query: Query) -> Result<Vec<Encoded>, StanzaError> {
-        self.read(shard, &self.reading, move |reader| answer(&query, &Room { reader, room: &query.room, archive: query.archive }))
-            .await
+        self.read(shard, &self.reading, move |reader| {
+            answer(&query, &Source { reader, owner: Room(&query.room), archive: query.archive })
+        })
+        .await
+    }
+
+    /// Reads from the archive of an account. Fails if the archive cannot be read.
+    pub async fn read_account(&self, shard: u16, job: ArchiveJob, retention: Retention) -> Result<ReadResult, StanzaError> {
+        let read = move |reader| job.run(&Source { reader, owner: Account(&job.account), archive: job.archive }, retention);
+        self.read(shard, &self.reading, read).await
     }
 
     /// Finds a message and its corrections, for a retraction. If the archive is damaged, returns an empty list instead of an
     /// error. The retraction then erases only the message itself.
     pub async fn look_up(&self, shard: u16, lookup: Lookup) -> Vec<Revision> {
-        let read = move |reader| look_up(&lookup, &Room { reader, room: &lookup.room, archive: lookup.archive });
+        let read = move |reader| look_up(&lookup, &Source { reader, owner: Room(&lookup.room), archive: lookup.archive });
         self.read(shard, &self.looking_up, read).await.unwrap_or_default()
     }
 

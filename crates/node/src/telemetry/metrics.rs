@@ -79,8 +79,14 @@ impl Metrics {
     }
 
     pub fn count_refused(&self, by_home: conclave_cluster::home::RefusalCounts) {
-        let conclave_cluster::home::RefusalCounts { full, pace, size, disk } = by_home;
-        for (why, number) in [(Refused::Full, full), (Refused::Pace, pace), (Refused::Size, size), (Refused::Disk, disk)] {
+        let conclave_cluster::home::RefusalCounts { full, pace, size, disk, budget } = by_home;
+        for (why, number) in [
+            (Refused::Full, full),
+            (Refused::Pace, pace),
+            (Refused::Size, size),
+            (Refused::Disk, disk),
+            (Refused::Budget, budget),
+        ] {
             self.refused.count_all(why, number);
         }
     }
@@ -114,6 +120,13 @@ impl Metrics {
         let help = "Expiry time of the certificate served to clients, in seconds since the Unix epoch";
         let end = move || Some(end()?.duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs()));
         self.samples.add_gauge("certificate_expiry_timestamp", help, Some(Unit::Seconds), Box::new(end));
+    }
+
+    /// Sets the function that gives the age of the oldest envelope in the outboxes of this node's homes.
+    pub fn register_outbox(&self, age: impl Fn() -> u64 + Send + Sync + 'static) {
+        let help =
+            "Age of the oldest stanza between accounts that a home on this node has not yet passed to the receiver's shard";
+        self.samples.add_gauge("outbox_age", help, Some(Unit::Seconds), Box::new(move || Some(age())));
     }
 
     /// Sets the function that gives the time of the last backup, in seconds since 1970.

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use conclave_cluster::meta::MetaRequest;
 use conclave_node::Node;
+use conclave_node::sessions::envelopes;
 use conclave_node::storage::backup;
 use tokio::io::{AsyncWriteExt, BufReader};
 use tokio::net::UnixStream;
@@ -30,6 +31,9 @@ const PARTS_MAX: usize = 8;
 
 /// Sends the backup and closes the connection.
 pub(super) async fn send(mut stream: BufReader<UnixStream>, node: &Node) -> io::Result<()> {
+    if let Err(why) = envelopes::flush(&node.hub).await {
+        return say(&mut stream, &AdminError::unavailable(why).into()).await;
+    }
     let (parts, mut waiting) = mpsc::channel(PARTS_MAX);
     let (raft, archives) = (node.cluster.raft().clone(), node.archives.clone());
     let collected = tokio::spawn(async move { backup::collect(&raft, &archives, Parts(parts)).await });

@@ -20,6 +20,9 @@ pub const PAUSE_MAX: Duration = Duration::from_secs(3);
 
 /// Registers callbacks that sample the statistics of the shards and the Raft log at each metrics scrape.
 pub fn count(metrics: &Metrics, cluster: &Cluster, replicas: &Arc<Replicas>) {
+    let homes = replicas.clone();
+    metrics
+        .register_outbox(move || homes.figures().values().filter(|of| of.serves).map(|of| of.outbox_seconds).max().unwrap_or(0));
     let (of_shards, replicas) = (cluster.clone(), replicas.clone());
     metrics.register_shards(Box::new(move || {
         let (figures, shards) = (replicas.figures(), of_shards.meta().borrow().shards());

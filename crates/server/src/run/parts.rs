@@ -17,7 +17,7 @@ use conclave_node::sessions::resumption::JournalWriter;
 use conclave_node::sessions::resumption::standby::Standby;
 use conclave_node::sessions::session::binding;
 use conclave_node::sessions::session::table::SessionTable;
-use conclave_node::sessions::{edge_task, letters};
+use conclave_node::sessions::{edge_task, envelopes, letters};
 use conclave_node::shards::delivery::replica_end::DeliveryService;
 use conclave_node::shards::home_terms::HomeTerms;
 use conclave_node::shards::letters::Posted;
@@ -92,10 +92,12 @@ pub(super) async fn start(
     let (cleared, deleted_accounts) = mpsc::channel(CLEARED_MAX);
     vital::spawn("the cleanup of deleted accounts", forget_deleted_accounts(cluster.clone(), deleted_accounts));
     let (letters, letters_sent) = mpsc::channel(LETTERS_MAX);
+    let (envelopes, dispatched) = mpsc::unbounded_channel();
     let terms = home_terms::follow(settings, accounts.secret("occupant ids"), cluster.meta(), probes.clock_gaps());
     let shard_shared = shard_task::ShardContext {
         bounces: bounces.clone(),
         letters: letters.clone(),
+        envelopes,
         cleared,
         replicas: replicas.clone(),
         me: cluster.me(),
@@ -123,6 +125,7 @@ pub(super) async fn start(
         (letters, bounces, bounced),
     );
     vital::spawn("the delivery from rooms to accounts", letters::deliver(Arc::downgrade(&hub), letters_sent));
+    vital::spawn("the delivery between accounts", envelopes::carry(Arc::downgrade(&hub), replicas.clone(), dispatched));
     health::count(&metrics, &cluster, &replicas);
     Ok(Parts { cluster, accounts, sessions, hub, replicas, archives, probes, metrics })
 }

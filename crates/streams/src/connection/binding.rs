@@ -1,11 +1,12 @@
 //! A client logs in and binds a resource.
 
+use conclave_accounts::BindOptions;
 use conclave_node::sessions::session::binding::end_earlier;
 use conclave_node::sessions::session::handle::{EndCause, SessionHandle};
 use conclave_node::sessions::session::{NotBound, OpenSession};
 use conclave_xmpp::sasl::Attempt;
 use conclave_xmpp::stream_error::StreamError;
-use conclave_xmpp::{BareJid, FullJid};
+use conclave_xmpp::{BareJid, FullJid, ns};
 use tokio::task::block_in_place;
 use tokio::time::Instant;
 use tracing::debug;
@@ -23,7 +24,12 @@ impl Connection {
             // account's session limit.
             end_earlier(hub, (&account, self.generation), &installation, resource, shutdown).await;
         }
-        let mut bound = OpenSession::bind(hub, &account, self.generation, resource, shutdown).await;
+        let bind2 = self.stream.bind2_request();
+        let options = BindOptions {
+            syncs: bind2.is_some(),
+            carbons: bind2.is_some_and(|bind| bind.child("enable", ns::CARBONS).is_some()),
+        };
+        let mut bound = OpenSession::bind(hub, &account, self.generation, (resource, options), shutdown).await;
 
         if let Err(NotBound::TooMany) = bound {
             // The account is at its session limit. End its oldest parked session and retry, so that broken connections cannot
@@ -31,7 +37,7 @@ impl Connection {
             let sessions: Vec<u64> = hub.sessions.of(&account).iter().map(|handle| handle.session.id).collect();
             if let Some(parked) = parking.take_oldest(&sessions).await {
                 parked.end().give_way().await;
-                bound = OpenSession::bind(hub, &account, self.generation, resource, shutdown).await;
+                bound = OpenSession::bind(hub, &account, self.generation, (resource, options), shutdown).await;
             }
         }
         let result = match bound {

@@ -70,6 +70,13 @@ impl Connection {
     /// node. If this node is stopping, the session keeps its seats for the grace period.
     pub(super) async fn end(&mut self, error: StreamError) -> io::Result<Done> {
         self.actions.clear();
+        if let Some(session) =
+            self.session.as_ref().filter(|session| session.handle().why_ended() == Some(EndCause::AccountDeleted))
+        {
+            // XEP-0077 §3.2: a client that deletes its account gets the result before the stream error.
+            let _ = timeout(FAREWELL_MAX, session.requests.all_answered()).await;
+            self.write_what_waits().await?;
+        }
         let has_moved = self.session.as_ref().is_some_and(|session| session.handle().why_ended() == Some(EndCause::Moved));
         match (has_moved, self.session.as_ref().is_some_and(OpenSession::is_stopped), &mut self.session) {
             // This stopping node has migrated the session to another node. Send no `</stream:stream>`, because the client would

@@ -2,6 +2,7 @@
 
 use std::io;
 
+use conclave_cluster::routing;
 use conclave_config::WebSocket;
 use conclave_node::seed;
 use conclave_node::telemetry::metrics::TurnedAway;
@@ -33,11 +34,12 @@ pub(crate) async fn begin(tcp: TcpStream, deadline: Instant, terms: &Terms, out:
         }
         _ => (Io::Left(tcp), None),
     };
-    Ok((io, Stream::new(terms.stream.clone(), seed::fresh(), binding).with_brake().idle_after(idle_seconds(terms))))
+    Ok((io, configured(Stream::new(terms.stream.clone(), seed::fresh(), binding), terms)))
 }
 
-fn idle_seconds(terms: &Terms) -> Option<u32> {
-    terms.pings.and_then(|pings| pings.after.as_secs().try_into().ok())
+fn configured(stream: Stream, terms: &Terms) -> Stream {
+    let idle_seconds = terms.pings.and_then(|pings| pings.after.as_secs().try_into().ok());
+    stream.with_brake().idle_after(idle_seconds).with_account_features(routing::caps(&terms.hub.service()))
 }
 
 async fn upgrade(
@@ -80,7 +82,7 @@ async fn upgrade(
             response.text.lines().next().unwrap_or_default()
         )));
     };
-    let mut stream = Stream::over_web(terms.stream.clone(), seed::fresh(), binding).with_brake().idle_after(idle_seconds(terms));
+    let mut stream = configured(Stream::over_web(terms.stream.clone(), seed::fresh(), binding), terms);
     stream.received(&request[frames_at..], out);
     Ok((io, stream))
 }

@@ -22,7 +22,13 @@ pub(super) async fn session_ended(handle: Arc<SessionHandle>) -> StreamError {
             "the client reads too slowly, so its queue or those of its account overflowed; reconnect",
         ),
         EndCause::AccountDeleted => stream_error(StreamCondition::NotAuthorized, "this account was deleted"),
-        EndCause::ByAdministrator => stream_error(StreamCondition::PolicyViolation, "an administrator has ended this session"),
+        EndCause::ByAdministrator => {
+            stream_error(StreamCondition::PolicyViolation, "an administrator has ended this session, or the password was changed")
+        }
+        EndCause::MissedStanzas => stream_error(
+            StreamCondition::Reset,
+            "this node was cut off from the others, and has missed stanzas for you; reconnect",
+        ),
         EndCause::Stopped => shutting_down(),
         EndCause::Moved => resumed_elsewhere(),
     }

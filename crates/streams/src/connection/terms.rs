@@ -7,6 +7,7 @@ use conclave_accounts::Account;
 use conclave_config::{Network, WebSocket};
 use conclave_node::sessions::hub::Hub;
 use conclave_node::sessions::pace::Pace;
+use conclave_node::sessions::registration::Registrar;
 use conclave_node::sessions::resumption::parking::Parking;
 use conclave_xmpp::BareJid;
 
@@ -47,6 +48,7 @@ pub struct Terms {
     pub rooms_max: usize,
     pub pace: Pace,
     pub look_up: LookUp,
+    pub registrar: Arc<Registrar>,
     /// Tracks login attempts in order to limit them. All listeners share it.
     pub logins: Arc<Logins>,
     /// The resumable sessions, shared by all listeners.

@@ -6,10 +6,25 @@ use crate::ns;
 use crate::sasl::{ChannelBinding, Mechanism};
 
 /// The features after login. A SASL2 login (XEP-0388) may already have bound a resource and enabled stream management.
-pub(super) fn after_login(settings: &StreamSettings, is_bound: bool, is_managed: bool, limits: Element) -> String {
+pub(super) fn after_login(
+    settings: &StreamSettings,
+    is_bound: bool,
+    is_managed: bool,
+    caps: Option<&Element>,
+    limits: Element,
+) -> String {
     let bind = (!is_bound).then(|| Element::new("bind", ns::BIND));
     let management = (settings.offers_management && !is_managed).then(|| Element::new("sm", ns::SM));
-    written(bind.into_iter().chain([Element::new("csi", ns::CSI)]).chain(management).chain([limits]))
+    let of_accounts = caps.map(|caps| {
+        [Element::new("ver", "urn:xmpp:features:rosterver"), Element::new("sub", "urn:xmpp:features:pre-approval"), caps.clone()]
+    });
+    written(
+        bind.into_iter()
+            .chain([Element::new("csi", ns::CSI)])
+            .chain(management)
+            .chain(of_accounts.into_iter().flatten())
+            .chain([limits]),
+    )
 }
 
 /// The limits feature (XEP-0478): the maximum size of the client's next element, and the idle time after which the server pings
@@ -39,7 +54,12 @@ pub(super) fn mechanisms(settings: &StreamSettings, tls: Option<&ChannelBinding>
 }
 
 /// The features before login. `tls` is `None` on a plaintext stream.
-pub(super) fn before_login(settings: &StreamSettings, tls: Option<&ChannelBinding>, limits: Element) -> String {
+pub(super) fn before_login(
+    settings: &StreamSettings,
+    tls: Option<&ChannelBinding>,
+    offers_carbons: bool,
+    limits: Element,
+) -> String {
     let mut features = Vec::new();
     if tls.is_none() && settings.tls != TlsPolicy::Unavailable {
         let starttls = Element::new("starttls", ns::TLS);
@@ -55,7 +75,11 @@ pub(super) fn before_login(settings: &StreamSettings, tls: Option<&ChannelBindin
     }
     // XEP-0388 §5: SASL2 is offered only over TLS.
     if tls.is_some() {
-        features.push(inline::feature(mechanisms.iter().map(|mechanism| mechanism.as_str()), settings.offers_management));
+        features.push(inline::feature(
+            mechanisms.iter().map(|mechanism| mechanism.as_str()),
+            settings.offers_management,
+            offers_carbons,
+        ));
     }
     if let Some(tls) = tls.filter(|tls| tls.is_offered()) {
         let types = tls.types().map(|(name, _)| Element::new("channel-binding", ns::SASL_CHANNEL_BINDING).with("type", name));

@@ -26,9 +26,10 @@ impl Inline {
     }
 }
 
-/// Builds the SASL2 stream feature. It offers `mechanisms`, inline binding, and optionally inline stream management.
-pub(super) fn feature<'a>(mechanisms: impl Iterator<Item = &'a str>, offers_management: bool) -> Element {
-    let with_binding = [ns::CSI].into_iter().chain(offers_management.then_some(ns::SM));
+/// Builds the SASL2 stream feature. It offers `mechanisms`, inline binding, and optionally stream management and carbons.
+pub(super) fn feature<'a>(mechanisms: impl Iterator<Item = &'a str>, offers_management: bool, offers_carbons: bool) -> Element {
+    let with_binding =
+        [ns::CSI].into_iter().chain(offers_management.then_some(ns::SM)).chain(offers_carbons.then_some(ns::CARBONS));
     let with_binding = with_binding.map(|var| Element::new("feature", ns::BIND2).with("var", var));
     let bind = Element::new("bind", ns::BIND2).with_child(Element::new("inline", ns::BIND2).with_children(with_binding));
     let inline = Element::new("inline", ns::SASL2).with_children(offers_management.then(|| Element::new("sm", ns::SM)));
@@ -79,6 +80,11 @@ impl Stream {
         Some(Installation::of(&self.settings.decoy_secret, self.account()?, id))
     }
 
+    /// The client's `<bind/>` during [`Action::Bind`]; `None` unless it uses Bind2.
+    pub fn bind2_request(&self) -> Option<&Element> {
+        self.negotiation.as_ref()?.inline.as_ref()?.bind()
+    }
+
     fn bind_inline(&mut self, out: &mut Vec<Action>) -> Done {
         let installation = self.installation();
         let Some(negotiation) = self.negotiation.as_deref_mut() else { return Ok(()) };
@@ -114,8 +120,18 @@ impl Stream {
     }
 
     fn succeed_with_features(&mut self, bound: Option<Element>, out: &mut Vec<Action>) -> Done {
+        let caps = self.caps().cloned();
         self.succeed(bound, out);
-        self.say(&[&features::after_login(&self.settings, self.session.is_some(), self.is_managed, self.limits_feature())], out);
+        self.say(
+            &[&features::after_login(
+                &self.settings,
+                self.session.is_some(),
+                self.is_managed,
+                caps.as_ref(),
+                self.limits_feature(),
+            )],
+            out,
+        );
         Ok(())
     }
 

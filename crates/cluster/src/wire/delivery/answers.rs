@@ -2,7 +2,7 @@
 
 use conclave_xmpp::{BareJid, Encoded, Fragment, StanzaName, Timestamp};
 
-use super::{Decoded, card, letters, listings, proto, read_session, session};
+use super::{Decoded, accounts, card, letters, listings, proto, read_session, session};
 use crate::delivery::answer::{Answer, BoundAt, FoundRoom, RoomLine, Verdict};
 use crate::wire::journal::{decode_stanza, encode_stanza};
 
@@ -27,6 +27,8 @@ pub(super) fn encode_answer(answer: &Answer) -> proto::Answer {
         Verdict::CaughtUp { upto, stanzas } => {
             Some(To::CaughtUp(proto::CaughtUp { upto: *upto, stanzas: stanzas.iter().map(encode_stanza).collect() }))
         }
+        Verdict::Heard(number) => Some(To::Heard(*number)),
+        Verdict::Unconfirmed(last) => Some(To::Unconfirmed(accounts::encode_last(last))),
         Verdict::Missed => Some(To::Missed(proto::Nothing {})),
         Verdict::Moved => Some(To::Moved(proto::Nothing {})),
         Verdict::RoomPage(page) => Some(To::RoomPage(listings::encode_page(page))),
@@ -83,6 +85,8 @@ pub(super) fn decode_answer(answer: proto::Answer) -> Answer {
             let stanzas = stanzas.into_iter().map(decode_stanza).collect::<Decoded<_>>();
             stanzas.map_or(Verdict::Missed, |stanzas| Verdict::CaughtUp { upto, stanzas })
         }
+        Some(From::Heard(number)) => Verdict::Heard(number),
+        Some(From::Unconfirmed(last)) => accounts::decode_last(last).map_or(Verdict::Unreadable, Verdict::Unconfirmed),
         Some(From::Missed(_)) => Verdict::Missed,
         Some(From::Moved(_)) => Verdict::Moved,
         Some(From::RoomPage(page)) => Verdict::RoomPage(listings::decode_page(page)),

@@ -191,6 +191,7 @@ pub(super) fn decode_change(change: proto::entry::Change) -> Decoded<Change> {
         | From::Moved(_)
         | From::Resumed(_)
         | From::Session(_)
+        | From::Account(_)
         | From::User(_) => {
             return Err(lacks("a room change"));
         }

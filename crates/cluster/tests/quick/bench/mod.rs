@@ -207,6 +207,9 @@ impl Bench {
                 }
                 HomeOutput::Letter(letter) => delivered.push(format!("letter: {}", told(&letter))),
                 HomeOutput::Bounce(bounce) => delivered.push(format!("returned: {}", String::from_utf8_lossy(&bounce.stanza))),
+                HomeOutput::ReadAccount(_) | HomeOutput::Envelopes(..) => {
+                    panic!("this bench has one shard, and no archives of accounts")
+                }
                 HomeOutput::Barrier => delivered.extend(self.run(|replica, out| replica.barrier_ended(true, out))),
             }
         }

@@ -311,7 +311,10 @@ impl Play {
                 self.say(&format!("  node {node} has a letter for {:?}", letter.message.head.to))
             }
             ReplicaDriverOutput::Cleared(account, _) => self.say(&format!("  node {node} has cleared {account}")),
-            ReplicaDriverOutput::Read(_) | ReplicaDriverOutput::LookUp(_) => self.say(&format!("  node {node} reads an archive")),
+            ReplicaDriverOutput::Envelopes(to, _) => self.say(&format!("  node {node} has envelopes for shard {to}")),
+            ReplicaDriverOutput::Read(_) | ReplicaDriverOutput::ReadAccount(_) | ReplicaDriverOutput::LookUp(_) => {
+                self.say(&format!("  node {node} reads an archive"))
+            }
         }
         true
     }

@@ -19,6 +19,7 @@ pub(super) fn to_inviter(stanza: &Stanza, invitee: &FullJid, rooms: &BareJid, wh
     let at = inviter.to_bare();
     let who = if at == room { "the invitee".to_owned() } else { invitee.to_bare().to_string() };
     let error = match why {
+        Undelivered::CopyGone => return None,
         Undelivered::Crowded => StanzaError::wait(format!("the queue of {who} is full; send the invitation again later")),
         Undelivered::Gone => StanzaError::new(Condition::RecipientUnavailable)
             .text(format!("{who} has disconnected; whether the invitation was delivered is not known")),

@@ -35,7 +35,16 @@ impl Bench {
         handle.outbound().with(|backlog| backlog.begin_counting());
         handle.start_mirroring(
             &journal,
-            SnapshotHeader { jid, generation: 0, moves: 0, seconds: 1, priority: None, shards, moves_level: Timestamp(0) },
+            SnapshotHeader {
+                jid,
+                generation: 0,
+                moves: 0,
+                seconds: 1,
+                priority: None,
+                shards,
+                moves_level: Timestamp(0),
+                has_account_features: true,
+            },
             acks.clone(),
         );
         Bench { journal, table, handle, acks, kept: journal::Journal::default() }

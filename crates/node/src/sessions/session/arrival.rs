@@ -106,6 +106,7 @@ pub async fn arrive(
     }
     let (handle, acks) = (hub.sessions.make(session, header.generation), Arc::new(AckCounter::of(handled)));
     handle.outbound().begin_arrival(backlog);
+    handle.set_account_features(header.has_account_features);
     *handle.questions() = questions;
     handle.next_number.store(numbers::of_node(header.moves), Ordering::Relaxed);
     if !planted::is(Bug::DeafAfterMove) {

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use conclave_accounts::SessionRequest;
+use conclave_accounts::{BindOptions, SessionRequest, features};
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::{RequestKind, WhichSessions};
 use conclave_xmpp::stream::Installation;
@@ -21,7 +21,7 @@ use crate::sessions::hub::Hub;
 #[derive(Debug, Default)]
 pub struct Rebindings(AtomicU64);
 
-pub(super) async fn bind(hub: &Hub, handle: &Arc<SessionHandle>) -> Result<(), NotBound> {
+pub(super) async fn bind(hub: &Hub, handle: &Arc<SessionHandle>, options: BindOptions) -> Result<(), NotBound> {
     let session = handle.session.clone();
     let shard = hub.shard_of(&session.jid.to_bare());
     if hub.has_long_been_without_home(shard) {
@@ -30,8 +30,10 @@ pub(super) async fn bind(hub: &Hub, handle: &Arc<SessionHandle>) -> Result<(), N
     }
     let before = hub.rebindings.0.load(Ordering::SeqCst);
     handle.standing().asked = true;
+    let options = (hub.service().feature_level >= features::SINCE_LEVEL).then_some(options);
+    handle.set_account_features(options.is_some());
     // The attachment is a placeholder, which the home fills in.
-    let ask = RequestKind::Session(SessionRequest::Bind { session, attachment: Default::default() });
+    let ask = RequestKind::Session(SessionRequest::Bind { session, attachment: Default::default(), options });
     // Acquiring cannot fail, because the semaphore is never closed.
     let permit = handle.unanswered.clone().acquire_owned().await.ok();
     match hub.ask(handle, shard, ask, Turn { permit, ..Turn::default() }).await {
@@ -68,7 +70,7 @@ pub async fn end_earlier(
     let bound = hub.bound_sessions(&which).await.unwrap_or_default();
     let held = bound.iter().filter_map(|bound| bound.session.jid.resource());
     for earlier in held.filter(|held| *held != resource && installation.owns(held)) {
-        if let Ok(successor) = OpenSession::bind(hub, account, generation, earlier, shutdown).await {
+        if let Ok(successor) = OpenSession::bind(hub, account, generation, (earlier, BindOptions::default()), shutdown).await {
             successor.give_way().await;
         }
     }
@@ -101,13 +103,19 @@ fn rebind(hub: &Hub, handle: &Arc<SessionHandle>) {
     }
     let (session, priority) = (handle.session.clone(), standing.priority);
     let shard = hub.shard_of(&session.jid.to_bare());
-    let ask = RequestKind::Session(SessionRequest::Rebind { session, attachment: Default::default(), priority });
+    let ask = RequestKind::Session(SessionRequest::Rebind {
+        session,
+        attachment: Default::default(),
+        priority,
+        has_state: handle.has_account_features(),
+    });
     let answer = hub.ask(handle, shard, ask, Turn::default());
     drop(standing);
     let handle = handle.clone();
     tokio::spawn(async move {
         match answer.await {
             Ok(Some(Verdict::Replaced)) => handle.end(EndCause::Replaced),
+            Ok(Some(Verdict::Missed)) => handle.end(EndCause::MissedStanzas),
             Ok(Some(Verdict::Moved)) => handle.end(EndCause::Moved),
             _ => {}
         }

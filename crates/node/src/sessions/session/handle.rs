@@ -3,10 +3,11 @@
 mod admission;
 mod open_iqs;
 
-use std::sync::atomic::AtomicU64;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 
 use bytes::Bytes;
+use conclave_accounts::Profile;
 use conclave_accounts::rooms::RoomsOfSession;
 use conclave_cluster::journal::questions::Questions;
 use conclave_cluster::shard::repeats::UNANSWERED_MAX;
@@ -35,6 +36,8 @@ pub struct SessionHandle {
     /// Limits the session's unanswered requests: each holds one permit.
     pub unanswered: Arc<Semaphore>,
     standing: Mutex<BindingState>,
+    has_account_features: AtomicBool,
+    profile: Mutex<Profile>,
     rooms: Mutex<RoomsOfSession>,
     /// The session's unanswered IQs to other occupants, for the journal. They are recorded even if the session is not resumable,
     /// because the client may enable resumption while an IQ is unanswered.
@@ -67,6 +70,8 @@ pub enum EndCause {
     /// Another connection tried to resume the session, and acknowledged more stanzas than were sent (XEP-0198 §4).
     Miscounted,
     SlowReader,
+    /// This node was cut off from the account's shard for so long that stanzas to the session are lost.
+    MissedStanzas,
     AccountDeleted,
     ByAdministrator,
     Stopped,
@@ -86,6 +91,8 @@ impl SessionHandle {
             next_number: AtomicU64::new(1),
             unanswered: Arc::new(Semaphore::new(UNANSWERED_MAX)),
             standing: Mutex::default(),
+            has_account_features: AtomicBool::new(false),
+            profile: Mutex::default(),
             rooms: Mutex::default(),
             questions: Mutex::default(),
             awaited: Mutex::default(),
@@ -115,6 +122,20 @@ impl SessionHandle {
     /// Locks the binding state. Requests about the binding are sent under this lock, so that they reach the home in order.
     pub fn standing(&self) -> MutexGuard<'_, BindingState> {
         self.standing.locked()
+    }
+
+    /// Whether the session was bound with the account features of level 10.
+    pub fn has_account_features(&self) -> bool {
+        self.has_account_features.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn set_account_features(&self, has: bool) {
+        self.has_account_features.store(has, Ordering::Relaxed);
+    }
+
+    /// What the account's home has last told this node about the account.
+    pub fn profile(&self) -> MutexGuard<'_, Profile> {
+        self.profile.locked()
     }
 
     /// The rooms in which the session has a seat, as far as the edges know.
@@ -154,6 +175,7 @@ impl SessionHandle {
             EndCause::SlowReader => SessionEnd::SlowReader,
             EndCause::AccountDeleted => SessionEnd::AccountDeleted,
             EndCause::ByAdministrator => SessionEnd::Ended,
+            EndCause::MissedStanzas => SessionEnd::Error,
             EndCause::Stopped => SessionEnd::Stopped,
             EndCause::Moved => SessionEnd::Moved,
         })

@@ -1,7 +1,7 @@
 //! A session's requests to the homes, in the order in which its client sent the stanzas.
 
-mod accounts;
 mod park_notice;
+mod vcards;
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
@@ -9,6 +9,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use conclave_accounts::byte_rate::Excess;
+use conclave_accounts::features::avatar;
 use conclave_accounts::{SessionRequest, rooms, vcard};
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::RequestKind;
@@ -88,13 +89,25 @@ impl Requests {
         Turn { permit, reply: None, numbered: stanza.as_ref().and_then(|stanza| stanza.numbered()), stanza }
     }
 
+    /// Like `turn`, and reserves a part of the account's memory for a long reply.
+    async fn turn_for(&self, has_long_reply: bool) -> Turn {
+        let reply = match self.handle.budget.get().filter(|_| has_long_reply) {
+            Some(budget) => budget.reserve_reply().await,
+            None => None,
+        };
+        Turn { reply, ..self.turn().await }
+    }
+
     /// Sends a stanza to a room or its occupants. The home's answer, if any, arrives in the session's queue. A join is refused if
     /// the session is already in `rooms_max` rooms.
-    pub async fn ask_room(&mut self, room: BareJid, stanza: Stanza, rooms_max: usize) {
-        if let Some(iq) =
-            vcard::FEATURE.request(&stanza).filter(|iq| iq.head.to.as_ref().is_some_and(|to| to.resource().is_some()))
-        {
+    pub async fn ask_room(&mut self, room: BareJid, mut stanza: Stanza, rooms_max: usize) {
+        if let Some(iq) = vcard::request(&stanza).filter(|iq| iq.head.to.as_ref().is_some_and(|to| to.resource().is_some())) {
             return self.ask_account_through(room, iq.clone()).await;
+        }
+        if let Stanza::Presence(presence) = &mut stanza
+            && let Some(hash) = &self.handle.profile().avatar
+        {
+            avatar::add_hash(presence, hash);
         }
         let enters = rooms::may_enter(&stanza);
         if enters && let Err(error) = self.admit(&room, rooms_max).await {
@@ -106,11 +119,7 @@ impl Requests {
             return self
                 .reply(stanza.error_reply(&StanzaError::wait("the other nodes cannot be reached at the moment; try again")));
         }
-        let reply = match self.handle.budget.get().filter(|_| rooms::may_get_long_reply(&stanza)) {
-            Some(budget) => budget.reserve_reply().await,
-            None => None,
-        };
-        let turn = Turn { reply, ..self.turn().await };
+        let turn = self.turn_for(rooms::may_get_long_reply(&stanza)).await;
         let answer = self.hub.ask(&self.handle, shard, RequestKind::Room(room, stanza), turn);
         self.entering.extend(enters.then_some(answer));
     }
@@ -171,6 +180,14 @@ impl Requests {
         drop(self.ask(shard, RequestKind::User(to, stanza)).await);
     }
 
+    /// Sends a stanza to the home of `account`. The home's answer, if any, arrives in the session's queue.
+    pub async fn ask_accounts(&self, account: &BareJid, stanza: Stanza) {
+        // After a join, a client asks for all vCards. Those for a shard without a home must not hold up its messages.
+        let is_query = matches!(&stanza, Stanza::Iq(iq) if iq.is_request()) && vcard::request(&stanza).is_none();
+        let turn = self.turn_for(is_query).await;
+        drop(self.hub.ask(&self.handle, self.hub.shard_of(account), RequestKind::Accounts(stanza), turn));
+    }
+
     /// Sets the session's priority, and sends the presence to the sessions of its account (RFC 6121 §4.2.2, §4.4.2, §4.5.2).
     /// `priority` is `None` for unavailable presence. Waits for the home, so that the change applies to the client's next stanza.
     pub async fn broadcast(&self, presence: Presence, priority: Option<i8>) {
@@ -179,6 +196,10 @@ impl Requests {
         let shard = self.hub.shard_of(&account);
         self.handle.standing().priority = priority;
         self.handle.change_header(|header| header.priority = priority);
+        if self.handle.has_account_features() {
+            // The edge sends the client an error if the request fails.
+            return drop(self.hub.ask(&self.handle, shard, RequestKind::Accounts(Stanza::Presence(presence)), turn).await);
+        }
         // This presence needs two requests: the first sets the priority, and the second broadcasts the presence. Homes detect
         // duplicates by number, and a stanza has only one number. The first request is idempotent, so it goes without. The home
         // answers in order, so only the second request is awaited.

@@ -6,6 +6,7 @@ use std::sync::{Arc, PoisonError, RwLock};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
+use conclave_accounts::Profile;
 use conclave_xmpp::backlog::{Amount, Outgoing};
 use conclave_xmpp::{BareJid, Encoded, JidError, Session, Stanza, Timestamp};
 
@@ -164,6 +165,14 @@ impl conclave_cluster::Sessions for ShardSessions {
 
     fn send_copy(&self, to: &Arc<SessionHandle>, bytes: &[u8]) -> bool {
         self.offer(to, bytes, Outgoing::Copy)
+    }
+
+    fn queue(&self, to: &Arc<SessionHandle>, stanza: Outgoing) {
+        self.push(to, stanza);
+    }
+
+    fn note_profile(&self, session: &Arc<SessionHandle>, profile: &Profile) {
+        session.profile().clone_from(profile);
     }
 
     fn takes_reply(&self, to: &Arc<SessionHandle>, reply: Amount) -> bool {

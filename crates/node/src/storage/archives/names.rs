@@ -1,4 +1,4 @@
-//! Maps archive numbers to room JIDs, in a text file beside the segments. `conclave disk` needs this file to name the rooms.
+//! Maps archive numbers to the JIDs of rooms and accounts, in a text file beside the segments. `conclave disk` needs this file to name the rooms.
 //! Archive records do not contain the JIDs, and the state store is locked while the node runs.
 
 use std::collections::BTreeMap;
@@ -58,13 +58,14 @@ impl RoomNames {
 pub(super) fn of_changes(archived: &[Archived]) -> Vec<Named> {
     let named = |change: &Archived| match change {
         Archived::Kept(kept) => Some((kept.archive, Some(kept.message.room.clone()))),
+        Archived::OfAccount(message) => Some((message.archive, Some(message.account.clone()))),
         Archived::Ended { archive, .. } => Some((*archive, None)),
         Archived::Retracted(_) => None,
     };
     archived.iter().filter_map(named).collect()
 }
 
-/// The archive number and JID of each room in `state`. `pairs` are the stored records of `state`; their keys contain the room
+/// The archive number and JID of each room and account in `state`. `pairs` are the stored records of `state`; their keys contain the room
 /// JIDs (see `proto/room.proto`).
 pub(super) fn of_state(state: &Shard, pairs: &[Pair]) -> Vec<Named> {
     let named = |(key, _): &Pair| {
@@ -72,5 +73,6 @@ pub(super) fn of_state(state: &Shard, pairs: &[Pair]) -> Vec<Named> {
         let room = state.room(&BareJid::parse(jid).ok()?)?.state()?;
         Some((room.archive?, Some(room.jid)))
     };
-    pairs.iter().filter_map(named).collect()
+    let accounts = state.accounts().all_data().filter_map(|(account, data)| Some((data.archive?, Some(account.clone()))));
+    pairs.iter().filter_map(named).chain(accounts).collect()
 }

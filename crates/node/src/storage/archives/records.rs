@@ -1,9 +1,10 @@
 //! Converts archive changes to records. `proto/archive.proto` describes the record header of each kind.
 
 use conclave_archive::{NOBODY, Record};
-use conclave_cluster::wire::archive::{decode, encode};
+use conclave_cluster::wire::archive::{decode, encode, encode_of_account};
 use conclave_muc::archive::{Archived, ArchivedMessage, Tombstone};
 use conclave_xmpp::BareJid;
+use conclave_xmpp::archive::ArchiveRecord;
 
 /// The lowest `owner` value that marks a record as a `Wipe`, an instruction to erase other records. In a message record, `owner`
 /// identifies the room by a log index, which is always lower.
@@ -28,25 +29,20 @@ pub(crate) fn records_of(archived: &[Archived]) -> Vec<Record> {
 fn record_of(change: &Archived) -> Record {
     let wipe = Record { index: change.index(), id_hash: change.archive(), ..Record::default() };
     match change {
-        Archived::Kept(kept) => {
-            let end = kept.message.stanza_id.get(16..).unwrap_or_default();
-            let (kind, id_hash) = (end.len() as u8, u64::from_str_radix(end, 16).unwrap_or(0));
-            Record {
-                index: kept.index,
-                part: 0,
-                time_ms: kept.message.time.0,
-                owner: kept.archive,
-                kind,
-                id_hash,
-                body: encode(kept),
-            }
-        }
+        Archived::Kept(kept) => message_record(kept.archive, kept, encode(kept)),
+        Archived::OfAccount(message) => message_record(message.archive, &**message, encode_of_account(message)),
         Archived::Retracted(Tombstone { archive, of, message, .. }) => {
             let body = encode(&ArchivedMessage { archive: *archive, index: *of, message: message.clone(), sender: None });
             Record { time_ms: message.time.0, owner: tombstones_of(*of), body, ..wipe }
         }
         Archived::Ended { time, .. } => Record { time_ms: time.0, owner: ENDINGS, ..wipe },
     }
+}
+
+fn message_record(owner: u64, message: &impl ArchiveRecord, body: Vec<u8>) -> Record {
+    let end = message.stanza_id().get(16..).unwrap_or_default();
+    let (kind, id_hash) = (end.len() as u8, u64::from_str_radix(end, 16).unwrap_or(0));
+    Record { index: message.index(), part: 0, time_ms: message.time().0, owner, kind, id_hash, body }
 }
 
 pub(crate) fn is_message(record: &Record) -> bool {

@@ -1,10 +1,11 @@
-//! The archive of one room, as `conclave_muc` reads it.
+//! The archive of one room or account, as a query reads it.
 
 use conclave_archive::{ArchiveReader, Damage, Record, RecordQuery};
 use conclave_cluster::wire::Undecodable;
-use conclave_cluster::wire::archive::decode;
+use conclave_cluster::wire::archive::{decode, decode_of_account};
 use conclave_muc::archive::{ArchivedMessage, Extent, MessagePage, MessageSource, Retention, Wanted};
 use conclave_muc::effect::GroupchatMessage;
+use conclave_xmpp::archive::{AccountMessage, ArchiveRecord};
 use conclave_xmpp::{BareJid, Fragment, Timestamp};
 
 use super::records::{Wipe, stanza_id, tombstones_of};
@@ -15,10 +16,21 @@ use super::records::{Wipe, stanza_id, tombstones_of};
 /// before feature level 4. A moderator can therefore retract a made-up id with the same index, which adds another tombstone.
 const TOMBSTONES_MAX: usize = 4;
 
-pub(super) struct Room<'a> {
+pub(super) struct Source<O> {
     pub reader: ArchiveReader,
-    pub room: &'a BareJid,
+    pub owner: O,
     pub archive: u64,
+}
+
+pub(super) struct Room<'a>(pub &'a BareJid);
+
+pub(super) struct Account<'a>(pub &'a BareJid);
+
+/// Decodes the records of one kind of archive.
+pub(super) trait Decode {
+    type Message: ArchiveRecord;
+
+    fn read(&self, record: &Record) -> Result<Self::Message, Unreadable>;
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -29,19 +41,42 @@ pub(super) enum Unreadable {
     Record(Undecodable),
 }
 
-impl Room<'_> {
+impl Decode for Source<Account<'_>> {
+    type Message = AccountMessage;
+
+    fn read(&self, record: &Record) -> Result<AccountMessage, Unreadable> {
+        let (from, to, stanza) = decode_of_account(&record.body).map_err(Unreadable::Record)?;
+        let (account, archive, index) = (self.owner.0.clone(), self.archive, record.index);
+        Ok(AccountMessage {
+            account,
+            archive,
+            index,
+            time: Timestamp(record.time_ms),
+            stanza_id: stanza_id(record),
+            from,
+            to,
+            stanza,
+        })
+    }
+}
+
+impl Decode for Source<Room<'_>> {
+    type Message = ArchivedMessage;
+
     fn read(&self, record: &Record) -> Result<ArchivedMessage, Unreadable> {
         if record.body.is_empty() {
             return Ok(self.wiped(record));
         }
-        decode(&record.body, self.room, self.archive, record.index).map_err(Unreadable::Record)
+        decode(&record.body, self.owner.0, self.archive, record.index).map_err(Unreadable::Record)
     }
+}
 
+impl Source<Room<'_>> {
     /// The tombstone of a retracted message. If the tombstone is unreadable, returns only the message's index, time and stanza
     /// id.
     fn wiped(&self, record: &Record) -> ArchivedMessage {
         let message = GroupchatMessage {
-            room: self.room.clone(),
+            room: self.owner.0.clone(),
             nick: None,
             occupant_id: None,
             id: None,
@@ -62,11 +97,14 @@ impl Room<'_> {
     }
 }
 
-impl MessageSource for Room<'_> {
-    type Record = ArchivedMessage;
+impl<O> MessageSource for Source<O>
+where
+    Self: Decode,
+{
+    type Record = <Self as Decode>::Message;
     type Damage = Unreadable;
 
-    fn page(&self, wanted: &Wanted) -> Result<MessagePage<ArchivedMessage>, Unreadable> {
+    fn page(&self, wanted: &Wanted) -> Result<MessagePage<Self::Record>, Unreadable> {
         let query = RecordQuery {
             owner: self.archive,
             after: wanted.after.map(|index| (index, u32::MAX)),
@@ -81,7 +119,7 @@ impl MessageSource for Room<'_> {
         Ok(MessagePage { messages, complete: page.complete })
     }
 
-    fn at(&self, index: u64) -> Result<Option<ArchivedMessage>, Unreadable> {
+    fn at(&self, index: u64) -> Result<Option<Self::Record>, Unreadable> {
         let record = self.reader.get(self.archive, index, 0).map_err(Unreadable::File)?;
         record.map(|record| self.read(&record)).transpose()
     }

@@ -3,7 +3,7 @@
 
 use conclave_cluster::edge::crowded;
 use conclave_xmpp::backlog::{Amount, Outgoing};
-use conclave_xmpp::{Iq, IqKind, Stanza, StanzaName};
+use conclave_xmpp::{Iq, IqKind, Jid, Stanza, StanzaName};
 
 use super::SessionHandle;
 use super::open_iqs::Answer;
@@ -24,10 +24,17 @@ impl SessionHandle {
     pub fn await_answer(&self, stanza: &Stanza) {
         if let Stanza::Iq(iq) = stanza
             && iq.is_request()
-            && iq.head.to.as_ref().is_some_and(|to| to.resource().is_some() && to.domain() == self.session.jid.domain())
+            && iq.head.to.as_ref().is_some_and(|to| {
+                (to.resource().is_some() || self.is_set_to_another(iq, to)) && to.domain() == self.session.jid.domain()
+            })
         {
             self.awaited().note(iq);
         }
+    }
+
+    /// Another account answers such an IQ through the outbox, as a session does.
+    fn is_set_to_another(&self, iq: &Iq, to: &Jid) -> bool {
+        iq.kind == IqKind::Set && to.local().is_some() && to.local() != self.session.jid.local()
     }
 
     /// Records that the edge has answered the client's IQ with a timeout error. If the real reply still arrives, `takes` drops

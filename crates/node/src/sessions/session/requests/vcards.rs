@@ -1,4 +1,4 @@
-//! Handles the IQs that a session sends to accounts.
+//! Handles the vCard IQs to occupants, and all vCard IQs of a session without the account features.
 //!
 //! After a join, a client asks for the vCards of all occupants, and these requests go to many shards. One shard without a home
 //! must not delay the client's messages, so each `get` runs in its own task. The task counts as one unanswered request of the
@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use conclave_accounts::{AccountData, AccountIq, AccountOutcome, DataChange};
+use conclave_accounts::{AccountIq, vcard};
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::edge::crowded;
@@ -49,12 +49,10 @@ impl Requests {
     }
 
     async fn set(&self, request: &AccountIq) -> Result<Encoded, StanzaError> {
-        let kind = if !homes_decide(&self.hub)
-            && let AccountOutcome::Log(DataChange::VCard(vcard)) = AccountData::default().decide(request)?
-        {
-            RequestKind::SetVCard(vcard)
-        } else {
+        let kind = if homes_decide(&self.hub) {
             RequestKind::Account(Box::new(request.clone()))
+        } else {
+            RequestKind::SetVCard(vcard::validate(request)?)
         };
         match self.ask(self.hub.shard_of(&request.account), kind).await.await {
             Ok(Some(Verdict::Done)) => Ok(request.iq.result(None)),
@@ -85,15 +83,15 @@ fn get(hub: &Hub, request: &AccountIq) -> HomeDecision {
 
 async fn answer_get(handle: &Arc<SessionHandle>, request: AccountIq, decision: HomeDecision) {
     let outcome = match decision.await {
-        Ok(Some(Verdict::AccountReply(reply))) => Some(Ok(AccountOutcome::Reply(reply))),
-        Ok(Some(Verdict::VCard(vcard))) => Some(AccountData::default().apply(&DataChange::VCard(vcard)).decide(&request)),
+        Ok(Some(Verdict::AccountReply(reply))) => Some(Ok(reply)),
+        Ok(Some(Verdict::VCard(vcard))) => Some(vcard::show(vcard.as_ref(), &request)),
         _ => None,
     };
     // If the reply does not fit into the client's queue, send an error instead. Otherwise many vCards with avatars could overflow
     // a slow client's queue and end its session.
     let fits = |reply: &Encoded| handle.outbound().takes_reply(Amount { stanzas: 1, bytes: reply.rest.len() });
     let result = match outcome {
-        Some(Ok(AccountOutcome::Reply(reply))) => Some(reply).filter(fits).ok_or_else(crowded),
+        Some(Ok(reply)) => Some(reply).filter(fits).ok_or_else(crowded),
         Some(Err(error)) => Err(error),
         _ => Err(StanzaError::wait("the account's nodes cannot be reached at the moment; try again")),
     };

@@ -1,10 +1,11 @@
-//! IQs to accounts, which the account's home decides. If an IQ is addressed to an occupant, the room's home first resolves the
-//! occupant to its account.
+//! The vCard requests of sessions from before feature level 10, and those to occupants. The room's home first resolves an occupant
+//! to its account.
 
-use conclave_accounts::{AccountIq, AccountOutcome, DataChange, SessionChange, vcard};
+use conclave_accounts::{AccountIq, SessionChange, vcard};
 use conclave_muc::Context;
-use conclave_xmpp::{BareJid, Session, Stanza};
+use conclave_xmpp::{BareJid, Fragment, Session, Stanza};
 
+use super::account_queries::Query;
 use super::requests::{Asking, origin};
 use super::{Home, HomeOutput};
 use crate::delivery::answer::Verdict;
@@ -19,32 +20,35 @@ impl Home {
         context: &Context,
         out: &mut Vec<HomeOutput>,
     ) {
-        let reply = match self.ahead.sessions(shard).data(&request.account).decide(request) {
-            Ok(AccountOutcome::Log(change)) => return self.log_data(shard, (&request.account, change), asking, context, out),
-            Ok(AccountOutcome::Reply(result)) => Some(result),
+        if request.is_query() {
+            self.query(Query::OfNode(request.clone()), asking);
+            return self.begin_barrier(out);
+        }
+        let reply = match vcard::validate(request) {
+            Ok(vcard) => return self.set_vcard(shard, (&request.account, vcard), asking, context, out),
             Err(error) => Stanza::Iq(request.iq.clone()).error_reply(&error),
         };
         self.tell(asking, reply.map_or(Verdict::Unreadable, Verdict::AccountReply), out);
     }
 
-    pub(super) fn log_data(
+    pub(super) fn set_vcard(
         &mut self,
         shard: &Shard,
-        (account, change): (&BareJid, DataChange),
+        (account, vcard): (&BareJid, Option<Fragment>),
         asking: Asking<'_>,
         context: &Context,
         out: &mut Vec<HomeOutput>,
     ) {
-        if context.disk_full && !change.is_removal() {
+        if context.disk_full && vcard.is_some() {
             return self.tell(asking, Verdict::Declined, out);
         }
         let data = self.ahead.sessions(shard).data(account);
         // Log nothing if the data is unchanged. Many clients send the same data after each login.
-        if data.clone().apply(&change) == data {
+        if data.vcard == vcard {
             return self.done(asking, out);
         }
-        let may_log = self.has_account_data() && !self.is_overtaken(shard, asking.request);
-        if !(may_log && self.change_sessions(shard, Some(origin(asking)), SessionChange::Data(account.clone(), change), out)) {
+        let may_log = self.has_vcards() && !self.is_overtaken(shard, asking.request);
+        if !(may_log && self.change_sessions(shard, Some(origin(asking)), SessionChange::VCard(account.clone(), vcard), out)) {
             self.tell(asking, Verdict::Declined, out);
         }
     }
@@ -57,13 +61,11 @@ impl Home {
         asker: &Session,
         context: &Context,
     ) -> Option<BareJid> {
-        let iq = vcard::FEATURE.request(stanza).filter(|_| self.has_account_data())?;
+        let iq = vcard::request(stanza).filter(|_| self.has_vcards())?;
         self.speculative_room(shard, room).account_asked(iq, asker, context)
     }
 
-    /// Whether the feature level allows accounts to store any data. This checks the level of vCards, the oldest kind of account
-    /// data. The router checks the levels of newer kinds.
-    fn has_account_data(&self) -> bool {
-        self.settings.feature_level >= vcard::FEATURE.since_level
+    fn has_vcards(&self) -> bool {
+        self.settings.feature_level >= vcard::SINCE_LEVEL
     }
 }

@@ -1,0 +1,183 @@
+//! A decision under construction. The rules add steps, and each step changes the decision's own copy of the state at once. So a
+//! rule sees what the rules before it did, and a refusal undoes everything by dropping the decision.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use conclave_xmpp::{BareJid, Element, Encoded, Jid, Session, StanzaError, StanzaName, StanzaWriter, Timestamp, keyed_hash};
+
+use crate::outbox::NODE_SHIFT;
+use crate::{
+    AccountData, AccountStep, BoundSession, BoundSessions, Content, DataChange, Delivery, Envelope, Serial, SessionState,
+};
+
+/// The maximum number of receivers of one step. With the longest JIDs, the step still fits into a log entry.
+const RECEIVERS_MAX: usize = 100;
+/// When this many bytes wait for one shard, users cannot send it further messages, IQs or subscriptions.
+const OUTBOX_BYTES_MAX: usize = 4 * 1024 * 1024;
+/// When this many bytes wait for one shard, available presences, events and probes for it are dropped. They are never refused,
+/// because one shard without a home must not stop all logins.
+const OUTBOX_BYTES_HARD_MAX: usize = 2 * OUTBOX_BYTES_MAX;
+
+/// What a home knows of the accounts of all shards. It comes from meta, and may lag.
+pub trait AccountDirectory {
+    /// The shard of an account.
+    fn shard_of(&self, account: &BareJid) -> u16;
+    /// The generation of an account; `None` if it does not exist.
+    fn generation_of(&self, account: &BareJid) -> Option<u64>;
+    /// Whether the account is deleted, and some shard has yet to remove its traces.
+    fn is_being_deleted(&self, account: &BareJid) -> bool;
+    /// The key that makes ids unpredictable.
+    fn secret(&self) -> [u8; 32];
+}
+
+/// The inputs of a decision that come from outside the shard's state.
+#[derive(Clone)]
+pub struct Circumstances {
+    /// The time of the decision's entry.
+    pub now: Timestamp,
+    /// The first serial that the decision may use.
+    pub serial: Serial,
+    /// The probable log index of the entry. No step may contain it.
+    pub index: u64,
+    /// The id of the home's node.
+    pub node: u32,
+    /// Whether the disk of a replica is full.
+    pub disk_full: bool,
+    /// The accounts of the service.
+    pub directory: Arc<dyn AccountDirectory>,
+}
+
+/// The steps that a home is about to log, and the state after them.
+#[derive(Clone)]
+pub struct Decision {
+    /// The shard's accounts with all steps applied.
+    pub state: BoundSessions,
+    /// The steps so far.
+    pub steps: Vec<AccountStep>,
+    pub(crate) at: Circumstances,
+}
+
+/// The error for a request that would add data to a full disk.
+pub fn disk_full() -> StanzaError {
+    StanzaError::wait("the server's disk is full; try again when its operator has freed space")
+}
+
+impl Decision {
+    /// Begins a decision on `state`, which includes all entries in flight.
+    pub fn new(state: BoundSessions, at: Circumstances) -> Decision {
+        Decision { state, steps: Vec::new(), at }
+    }
+
+    /// Adds a step, and applies it to the decision's state.
+    pub fn push(&mut self, step: AccountStep) {
+        self.state.apply_step(&step, self.at.index);
+        self.steps.push(step);
+    }
+
+    /// The sum of [`AccountStep::weight`].
+    pub fn weight(&self) -> usize {
+        self.steps.iter().map(AccountStep::weight).sum()
+    }
+
+    /// Runs `rule`, and takes its steps back if it fails.
+    pub(crate) fn attempt(&mut self, rule: impl FnOnce(&mut Decision) -> Result<(), StanzaError>) -> Result<(), StanzaError> {
+        let (state, steps) = (self.state.clone(), self.steps.len());
+        rule(self).inspect_err(|_| {
+            self.state = state;
+            self.steps.truncate(steps);
+        })
+    }
+
+    pub(crate) fn data(&self, account: &BareJid) -> AccountData {
+        self.state.data(account)
+    }
+
+    pub(crate) fn change(&mut self, account: &BareJid, change: DataChange) {
+        self.push(AccountStep::Data(account.clone(), change));
+    }
+
+    /// Changes the state of a session. Does nothing if the session has ended, or stays the same.
+    pub(crate) fn change_session(&mut self, session: &Session, change: impl FnOnce(&mut SessionState)) {
+        let Some(BoundSession { priority, state: Some(before), .. }) = self.state.get(session) else { return };
+        let mut state = SessionState::clone(before);
+        change(&mut state);
+        if state != **before {
+            self.push(AccountStep::State(session.clone(), *priority, Arc::new(state)));
+        }
+    }
+
+    pub(crate) fn sessions(&self, account: &BareJid, which: impl Fn(&BoundSession) -> bool) -> Vec<Session> {
+        self.state.of(account).filter(|bound| which(bound)).map(|bound| bound.session.clone()).collect()
+    }
+
+    pub(crate) fn send(&mut self, to: &[Session], delivery: Delivery, stanza: &Encoded) {
+        for to in to.chunks(RECEIVERS_MAX) {
+            self.push(AccountStep::Send(to.to_vec(), delivery.clone(), stanza.clone()));
+        }
+    }
+
+    /// Pushes a change of a list to the account's sessions that have fetched the list. The IQ has no `from`, which no user can
+    /// forge (RFC 6121 §2.1.6).
+    pub(crate) fn send_push(&mut self, account: &BareJid, has_list: fn(&SessionState) -> bool, payload: &Element) {
+        let id = format!("push-{:016x}", self.random());
+        let push = StanzaWriter::new(StanzaName::Iq).attribute("id", &id).attribute("type", "set").element(payload).finish();
+        self.send(&self.sessions(account, |bound| bound.is(has_list)), Delivery::Session, &push);
+    }
+
+    /// Puts `content` into the outbox, in as few envelopes as possible.
+    pub(crate) fn post(&mut self, from: &Jid, to: impl IntoIterator<Item = Jid>, content: &Content) {
+        let mut shards = BTreeMap::<u16, Vec<Jid>>::new();
+        to.into_iter().for_each(|to| shards.entry(self.at.directory.shard_of(&to.to_bare())).or_default().push(to));
+        let may_drop = !matches!(content, Content::Stanza(_) | Content::Unavailable(_));
+        let sender = from.to_bare();
+        let generation =
+            self.state.generations().get(&sender).copied().max(self.at.directory.generation_of(&sender)).unwrap_or(0);
+        for (shard, to) in shards.iter().flat_map(|(shard, all)| all.chunks(RECEIVERS_MAX).map(|to| (*shard, to.to_vec()))) {
+            let peer = self.state.outbox.with(shard);
+            if !may_drop || peer.bytes < OUTBOX_BYTES_HARD_MAX {
+                let number = peer.posted.max(u64::from(self.at.node) << NODE_SHIFT) + 1;
+                let envelope =
+                    Envelope { number, time: self.at.now, from: from.clone(), generation, to, content: content.clone() };
+                self.push(AccountStep::Post(shard, envelope));
+            }
+        }
+    }
+
+    /// Refuses a user's stanza while the shard of `to` does not take its envelopes.
+    pub(crate) fn check_outbox(&self, to: &Jid) -> Result<(), StanzaError> {
+        if self.state.outbox.with(self.at.directory.shard_of(&to.to_bare())).bytes < OUTBOX_BYTES_MAX {
+            return Ok(());
+        }
+        Err(StanzaError::wait("the recipient's nodes cannot be reached at the moment; try again later"))
+    }
+
+    pub(crate) fn check_disk(&self) -> Result<(), StanzaError> {
+        if self.at.disk_full { Err(disk_full()) } else { Ok(()) }
+    }
+
+    pub(crate) fn serial(&mut self) -> Serial {
+        self.at.serial.part += 1;
+        self.at.serial
+    }
+
+    /// A number that no user can predict, and that differs with each call.
+    pub(crate) fn random(&mut self) -> u64 {
+        let Serial { epoch, entry, part } = self.serial();
+        let hash = keyed_hash(&self.at.directory.secret(), &format!("account ids {epoch} {entry} {part} {}", self.at.now.0));
+        hash.iter().take(8).fold(0, |number, byte| number << 8 | u64::from(*byte))
+    }
+}
+
+impl BoundSessions {
+    /// Whether an account of this shard exists. A bound session proves that, even if the directory has not heard of it yet.
+    pub fn exists(&self, account: &BareJid, directory: &dyn AccountDirectory) -> bool {
+        let is_listed = directory.generation_of(account).is_some_and(|generation| !self.has_ended(account, generation));
+        is_listed || (self.of(account).next().is_some() && !directory.is_being_deleted(account))
+    }
+
+    /// Whether this shard has logged the deletion of the account with this generation.
+    pub fn has_ended(&self, account: &BareJid, generation: u64) -> bool {
+        self.generations().get(account).is_some_and(|next| generation < *next)
+    }
+}

@@ -1,0 +1,108 @@
+//! Avatars. They are stored once, as the PEP items of XEP-0084. The photo in the vCard and the hash in presences (XEP-0153)
+//! derive from these items (XEP-0398).
+
+use std::sync::Arc;
+
+use conclave_xmpp::{BareJid, Element, Photo, Presence, PresenceKind, StanzaError, ns, stanza_text};
+
+use super::pep::{Access, Item, NodeConfig, publishing};
+use super::vcard;
+use crate::{AccountData, AccountIq, AccountStep, Decision, Payloads};
+
+/// The id of an avatar is its SHA-1, in hexadecimal digits.
+const HASH_DIGITS: usize = 40;
+
+/// The items of an account's current avatar.
+pub(crate) struct Avatar<'a> {
+    pub hash: &'a Arc<str>,
+    metadata: &'a Item,
+    picture: &'a Item,
+}
+
+impl AccountData {
+    /// The avatar, if the sender of `request` may read both its nodes. Without a request, the reader is a stranger.
+    pub(crate) fn avatar_for(&self, request: Option<&AccountIq>) -> Option<Avatar<'_>> {
+        let sees_presence = request.is_some_and(|request| self.subscription(&request.sender.to_bare()).from);
+        self.avatar(|access| request.is_some_and(AccountIq::is_from_owner) || access.admits(sees_presence))
+    }
+
+    pub(super) fn avatar_for_contacts(&self) -> Option<Avatar<'_>> {
+        self.avatar(|access| access.admits(true))
+    }
+
+    fn avatar(&self, may_read: impl Fn(Access) -> bool) -> Option<Avatar<'_>> {
+        let ((_, hash), metadata) = self.items.under(ns::AVATAR_METADATA).iter().max_by_key(|(_, item)| item.serial)?;
+        let is_readable = |node: &str| self.nodes.get(node).is_some_and(|config| may_read(config.access));
+        // XEP-0084 §3.5: metadata without `<info/>` turns the avatar off.
+        let is_on = hash.len() <= HASH_DIGITS && metadata.inline()?.as_str().contains("<info ");
+        let picture = self.item(ns::AVATAR_DATA, hash)?;
+        (is_on && is_readable(ns::AVATAR_METADATA) && is_readable(ns::AVATAR_DATA)).then_some(Avatar { hash, metadata, picture })
+    }
+}
+
+impl Avatar<'_> {
+    /// The vCard's `PHOTO`.
+    pub(super) fn to_photo(&self, payloads: &Payloads) -> Option<Element> {
+        let metadata = stanza_text::element(self.metadata.inline()?.as_str().as_bytes()).ok()?;
+        let info = metadata.children().find(|info| info.attribute("id") == Some(self.hash)).or(metadata.children().next())?;
+        // The picture is cut out of its element, because parsing 200 KiB would delay the shard.
+        let picture = payloads.of(self.picture);
+        let base64 = picture.as_str().split_once('>')?.1.split('<').next()?.replace("&#xD;", "");
+        let part = |name, text: &str| Element::new(name, ns::VCARD).with_text(text);
+        Some(
+            part("PHOTO", "")
+                .with_children([part("TYPE", info.attribute("type").unwrap_or("image/png")), part("BINVAL", &base64)]),
+        )
+    }
+}
+
+/// Publishes the photo of a vCard, or turns the avatar off (XEP-0398 §3.2). New nodes are open, as vCards are.
+pub(super) fn set(decision: &mut Decision, account: &BareJid, photo: Option<&Photo>) -> Result<(), StanzaError> {
+    let (data, hash) = (decision.data(account), photo.map(Photo::hash));
+    if data.avatar(|_| true).map(|avatar| &**avatar.hash) == hash.as_deref() {
+        return Ok(());
+    }
+    let node = |node: &'static str| {
+        (node, data.nodes.get(node).copied().unwrap_or(NodeConfig { access: Access::Open, ..NodeConfig::of(node) }))
+    };
+    let metadata = Element::new("metadata", ns::AVATAR_METADATA);
+    let Some((photo, hash)) = photo.zip(hash) else {
+        decision.push(AccountStep::Trim(account.clone(), ns::AVATAR_DATA.into(), 0));
+        // This frees more space than it takes.
+        decision.at.disk_full = false;
+        return publishing::put(decision, account, node(ns::AVATAR_METADATA), "current", &metadata);
+    };
+    let info = Element::new("info", ns::AVATAR_METADATA)
+        .with("id", &hash)
+        .with("bytes", &photo.size().to_string())
+        .with("type", photo.media_type());
+    publishing::put(
+        decision,
+        account,
+        node(ns::AVATAR_DATA),
+        &hash,
+        &Element::new("data", ns::AVATAR_DATA).with_text(&photo.to_base64()),
+    )?;
+    publishing::put(decision, account, node(ns::AVATAR_METADATA), &hash, &metadata.with_child(info))?;
+    publishing::check_storage(decision, account)
+}
+
+/// If `node` has the avatar's metadata, drops the photo that a vCard from before feature level 10 may have.
+pub(super) fn note_change(decision: &mut Decision, account: &BareJid, node: &str) {
+    if node == ns::AVATAR_METADATA {
+        vcard::drop_photo(decision, account);
+    }
+}
+
+/// Puts the avatar's hash into an available presence, unless an empty `<photo/>` hides the avatar (XEP-0398 §4).
+pub fn add_hash(presence: &mut Presence, hash: &str) {
+    let is_update = |payload: &Element| payload.is("x", ns::VCARD_UPDATE);
+    let photo =
+        presence.payloads.iter().find(|payload| is_update(payload)).and_then(|update| update.child("photo", ns::VCARD_UPDATE));
+    if presence.kind == PresenceKind::Available && photo.is_none_or(|photo| !photo.nodes().is_empty()) {
+        presence.payloads.retain(|payload| !is_update(payload));
+        presence
+            .payloads
+            .push(Element::new("x", ns::VCARD_UPDATE).with_child(Element::new("photo", ns::VCARD_UPDATE).with_text(hash)));
+    }
+}

@@ -1,0 +1,117 @@
+//! Bookmarks. They are stored once, as the items of XEP-0402. The list of XEP-0048 is a view of these items, in PEP and in
+//! private XML (XEP-0402 §5.3).
+
+use std::collections::BTreeMap;
+
+use conclave_xmpp::{BareJid, Condition, Element, Fragment, Jid, Limit, StanzaError, ns, stanza_text};
+
+use super::pep::publishing::{self, INLINE_BYTES_MAX};
+use super::pep::{self, Item, NodeConfig, Payload, events};
+use super::{bad_request, jid_of, private_xml};
+use crate::{AccountData, DataChange, Decision};
+
+/// The id of the only item of the old node.
+pub(super) const LIST_ID: &str = "current";
+/// The id of the private XML that keeps the entries of the old list which are not rooms, such as `<url/>`.
+const OTHERS_ID: &str = "storage storage:bookmarks";
+
+/// The view needs every bookmark in memory.
+const BOOKMARK: Limit = Limit::xml_bytes("a bookmark", INLINE_BYTES_MAX);
+/// An old client reads and writes all bookmarks in one stanza.
+const BOOKMARKS: Limit = Limit::xml_bytes("the bookmarks of an account", 200 * 1024);
+const COUNT: Limit = Limit::items("an account", 1000, "bookmarks");
+
+pub(super) fn check_one(item: &Item) -> Result<(), StanzaError> {
+    let Payload::Value { bytes } = item.payload else { return Ok(()) };
+    BOOKMARK.check_len(bytes as usize).map_err(publishing::too_big)
+}
+
+/// A full node refuses a bookmark. It never evicts another.
+pub(super) fn check_all(data: &AccountData) -> Result<(), StanzaError> {
+    let items = data.items.under(ns::BOOKMARKS);
+    let bytes = items.iter().map(|((_, id), item)| id.len() + item.inline().map_or(0, |xml| xml.as_str().len())).sum();
+    COUNT
+        .check_len(items.len())
+        .and(BOOKMARKS.check_len(bytes))
+        .map_err(|long| pep::error(Condition::Conflict, "node-full", long.to_string()))
+}
+
+fn parsed(item: &Item) -> Option<Element> {
+    stanza_text::element(item.inline()?.as_str().as_bytes()).ok()
+}
+
+/// Copies the fields that both formats have into a `<conference/>` of `namespace`.
+fn converted(conference: &Element, namespace: &str) -> Element {
+    let field = |name| Some(Element::new(name, namespace).with_text(&conference.child(name, conference.namespace())?.text()));
+    Element::new("conference", namespace)
+        .with_some("name", conference.attribute("name"))
+        .with_some("autojoin", matches!(conference.attribute("autojoin"), Some("1" | "true")).then_some("true"))
+        .with_children(["nick", "password"].into_iter().filter_map(field))
+}
+
+fn storage() -> Element {
+    Element::new("storage", ns::BOOKMARKS_OLD)
+}
+
+/// The old list; `None` if it is empty.
+pub(super) fn list(data: &AccountData) -> Option<Fragment> {
+    let room = |id: &str, item| Some(converted(&parsed(item)?, ns::BOOKMARKS_OLD).with("jid", id));
+    let rooms = data.items.under(ns::BOOKMARKS).iter().filter_map(|((_, id), item)| room(id, item));
+    let others = data.item(private_xml::NODE, OTHERS_ID).and_then(parsed).into_iter().flat_map(Element::into_children);
+    let list = storage().with_children(rooms.chain(others));
+    (!list.nodes().is_empty()).then(|| Fragment::standalone(&list))
+}
+
+/// Stores the differences between the bookmarks and an old client's list. Each bookmark keeps its `<extensions/>`, which that
+/// client cannot see.
+pub(super) fn replace_all(decision: &mut Decision, account: &BareJid, list: &Element) -> Result<(), StanzaError> {
+    if !list.is("storage", ns::BOOKMARKS_OLD) {
+        return Err(bad_request("the bookmarks must be in a <storage/> element"));
+    }
+    let (rooms, others): (Vec<&Element>, Vec<&Element>) =
+        list.children().partition(|entry| entry.is("conference", ns::BOOKMARKS_OLD));
+    COUNT.check_len(rooms.len())?;
+    let (data, steps) = (decision.data(account), decision.steps.len());
+    // A bookmark keeps the id that a new client gave it, even if that id is not a normalised JID.
+    let id_of = |room: &Element| match room.attribute("jid").filter(|id| data.item(ns::BOOKMARKS, id).is_some()) {
+        Some(id) => Ok(id.to_owned()),
+        None => jid_of(room).map(|jid| jid.to_bare().to_string()),
+    };
+    let rooms = rooms.into_iter().map(|room| Ok((id_of(room)?, room))).collect::<Result<BTreeMap<String, _>, StanzaError>>()?;
+    for ((_, id), _) in data.items.under(ns::BOOKMARKS).iter().filter(|((_, id), _)| !rooms.contains_key(&**id)) {
+        publishing::remove(decision, account, ns::BOOKMARKS, id);
+    }
+    let config = data.nodes.get(ns::BOOKMARKS).copied().unwrap_or_else(|| NodeConfig::of(ns::BOOKMARKS));
+    for (id, room) in rooms {
+        let (before, after) = (data.item(ns::BOOKMARKS, &id).and_then(parsed), converted(room, ns::BOOKMARKS));
+        if before.as_ref().is_none_or(|before| converted(before, ns::BOOKMARKS) != after) {
+            let extensions = before.and_then(|before| before.child("extensions", ns::BOOKMARKS).cloned());
+            publishing::put(decision, account, (ns::BOOKMARKS, config), &id, &after.with_children(extensions))?;
+        }
+    }
+    let others = (!others.is_empty()).then(|| storage().with_children(others.into_iter().cloned()));
+    match others {
+        _ if others == data.item(private_xml::NODE, OTHERS_ID).and_then(parsed) => {}
+        Some(others) => check_one(&publishing::store(decision, account, (private_xml::NODE, OTHERS_ID), &others)?)?,
+        None => decision.change(account, DataChange::Item((private_xml::NODE.into(), OTHERS_ID.into()), None)),
+    }
+    if decision.steps.len() > steps {
+        note_change(decision, account, ns::BOOKMARKS);
+    }
+    Ok(())
+}
+
+/// If `node` has the bookmarks, sends the whole list to the sessions that want the old node.
+pub(super) fn note_change(decision: &mut Decision, account: &BareJid, node: &str) {
+    if node == ns::BOOKMARKS && decision.state.of(account).any(|bound| bound.is(|state| state.wants(ns::BOOKMARKS_OLD))) {
+        let list = list(&decision.data(account)).unwrap_or_else(|| Fragment::standalone(&storage()));
+        send_list(decision, account, list);
+    }
+}
+
+/// `to` is the account or one of its sessions.
+pub(super) fn send_list(decision: &mut Decision, to: &Jid, list: Fragment) {
+    let (account, mut content) = (to.to_bare(), String::new());
+    pep::write_items(&mut content, ns::BOOKMARKS_OLD, None, [(LIST_ID, list)]);
+    events::deliver(decision, (&account, ns::BOOKMARKS_OLD), &[to], false, &events::message(&account, &content));
+}

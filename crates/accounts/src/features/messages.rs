@@ -1,0 +1,128 @@
+//! Direct messages: which sessions get them (RFC 6121 §8.5), which get a carbon, and which the archive takes.
+
+use conclave_xmpp::archive::AccountMessage;
+use conclave_xmpp::{BareJid, Element, Encoded, Jid, Message, MessageKind, Session, StanzaError, Timestamp, ns};
+
+use super::{archive, carbons};
+use crate::inbound::undeliverable_message;
+use crate::sessions::goes_to_account;
+use crate::{AccountStep, BoundSession, BoundSessions, Decision, Delivery};
+
+/// What happens to a message at one account, which is its sender or its receiver.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct FiledMessage {
+    /// The account.
+    pub account: BareJid,
+    /// The sender.
+    pub from: Jid,
+    /// The address that the sender gave.
+    pub to: Jid,
+    /// The message, without a `<stanza-id/>`.
+    pub stanza: Encoded,
+    /// The unpredictable end of the stanza id (XEP-0359 §3); `None` if the message is not archived.
+    pub salt: Option<u32>,
+    /// Whether it becomes an offline message.
+    pub waits: bool,
+    /// The sessions that get the message itself.
+    pub receivers: Vec<Session>,
+    /// The sessions that get a carbon.
+    pub carbons: Vec<Session>,
+}
+
+/// Files a message at its sender's account.
+pub(crate) fn file_sent(
+    decision: &mut Decision,
+    from: &Jid,
+    to: &Jid,
+    message: &Message,
+    stanza: &Encoded,
+) -> Result<(), StanzaError> {
+    check_disk(decision, message)?;
+    let account = from.to_bare();
+    let is_archived = archive::is_storable(message) && decision.data(&account).archives(to);
+    let carbons = decision.sessions(&account, |bound| carbons::goes_to(bound, from, message));
+    if is_archived || !carbons.is_empty() {
+        let (salt, from, to, stanza) = (is_archived.then(|| decision.random() as u32), from.clone(), to.clone(), stanza.clone());
+        let filed = FiledMessage { account, from, to, stanza, salt, waits: false, receivers: Vec::new(), carbons };
+        decision.push(AccountStep::Message(Box::new(filed)));
+    }
+    Ok(())
+}
+
+/// Files a message at its receiver's account.
+pub(crate) fn file_received(
+    decision: &mut Decision,
+    from: &Jid,
+    to: &Jid,
+    message: &Message,
+    stanza: &Encoded,
+) -> Result<(), StanzaError> {
+    check_disk(decision, message)?;
+    let account = to.to_bare();
+    let has =
+        |which: &dyn Fn(&BoundSession) -> bool| decision.state.of(&account).any(|bound| which(bound) && !bound.is_orphaned());
+    let is_for_session = has(&|bound| bound.session.jid == *to);
+    let is_for_account = !is_for_session && goes_to_account(message, from, to);
+    let is_receiver = |bound: &BoundSession| bound.session.jid == *to || (is_for_account && bound.takes_messages());
+    let is_storable = archive::is_storable(message) && (is_for_session || is_for_account);
+    if !is_storable && !has(&is_receiver) {
+        return undeliverable_message(message);
+    }
+    let gets_carbon = |bound: &BoundSession| !is_receiver(bound) && carbons::goes_to(bound, from, message);
+    let is_fetching = |bound: &BoundSession| bound.is(|state| state.is_fetching);
+    // The message must not overtake the offline messages that a receiver is fetching.
+    let waits =
+        is_storable && (has(&|bound| is_receiver(bound) && is_fetching(bound)) || !(has(&is_receiver) || has(&gets_carbon)));
+    let gets_it_now = |bound: &BoundSession| !(waits && is_fetching(bound));
+    let receivers = decision.sessions(&account, |bound| is_receiver(bound) && gets_it_now(bound));
+    let carbons = decision.sessions(&account, |bound| gets_carbon(bound) && gets_it_now(bound));
+    let is_archived = waits || (is_storable && decision.data(&account).archives(from));
+    let (salt, from, to, stanza) = (is_archived.then(|| decision.random() as u32), from.clone(), to.clone(), stanza.clone());
+    decision.push(AccountStep::Message(Box::new(FiledMessage { account, from, to, stanza, salt, waits, receivers, carbons })));
+    Ok(())
+}
+
+fn check_disk(decision: &Decision, message: &Message) -> Result<(), StanzaError> {
+    if message.kind == MessageKind::Error || message.is_only_chat_state() { Ok(()) } else { decision.check_disk() }
+}
+
+/// An archived message with its stanza id, as the account's sessions get it.
+pub(crate) fn with_stanza_id(record: &AccountMessage) -> Encoded {
+    record
+        .stanza
+        .with_child(&Element::new("stanza-id", ns::STANZA_ID).with("by", record.account.as_str()).with("id", &record.stanza_id))
+}
+
+impl FiledMessage {
+    pub(crate) fn apply(&self, state: &mut BoundSessions, index: u64) {
+        if self.salt.is_some() && (self.waits || state.data(&self.account).archive.is_none()) {
+            state.change_data(&self.account, |data| {
+                data.archive.get_or_insert(index);
+                if self.waits {
+                    data.keep_offline(index, self.stanza.rest.len());
+                }
+            });
+        }
+    }
+
+    /// The record for the archive, if any. `state` includes the entry at `index`.
+    pub fn record(&self, state: &BoundSessions, index: u64, time: Timestamp) -> Option<AccountMessage> {
+        let (stanza_id, archive) = (format!("{index:016x}{:08x}", self.salt?), state.data(&self.account).archive?);
+        let (account, from, to, stanza) = (self.account.clone(), self.from.clone(), self.to.clone(), self.stanza.clone());
+        Some(AccountMessage { account, archive, index, time, stanza_id, from, to, stanza })
+    }
+
+    /// Calls `send` for the message, and then for its carbon.
+    pub fn deliver(&self, record: Option<&AccountMessage>, mut send: impl FnMut(&[Session], &Delivery, &Encoded)) {
+        let (to, sessions) = (self.to.clone(), self.receivers.len() + self.carbons.len());
+        let (delivery, stanza) = match record {
+            _ if sessions == 0 => return,
+            Some(record) => (Delivery::Archived { to, is_copy: sessions > 1 || self.waits }, with_stanza_id(record)),
+            None => (Delivery::Refusable(to), self.stanza.clone()),
+        };
+        send(&self.receivers, &delivery, &stanza);
+        if !self.carbons.is_empty() {
+            send(&self.carbons, &Delivery::Session, &carbons::wrap(self, &stanza));
+        }
+    }
+}

@@ -1,0 +1,95 @@
+//! Offline messages (XEP-0160). They are archived like all others, and the account lists their indexes. A session that becomes
+//! available is marked as *fetching* until the home has read them from the archive.
+
+use conclave_xmpp::archive::{AccountMessage, place_of};
+use conclave_xmpp::delay::delay;
+use conclave_xmpp::{BareJid, Session, Stanza, ns};
+
+use super::messages::with_stanza_id;
+use crate::{AccountData, BoundSession, BoundSessions, DataChange, Decision, Delivery};
+
+/// The limits of an account's offline messages, which a client gets all at once. Older ones stay in the archive only. Replicas
+/// apply these limits, so changing them needs a feature level.
+const MESSAGES_MAX: usize = 500;
+const BYTES_MAX: usize = 1024 * 1024;
+
+/// An archived message that a session had not acknowledged when it ended.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Untaken {
+    /// The message's log index.
+    pub index: u64,
+    /// The message's size in bytes.
+    pub bytes: u32,
+    /// Whether another session got the message too.
+    pub is_copy: bool,
+}
+
+impl Untaken {
+    /// Recognises a message from the archive of `account` by its stanza id, which no sender can forge.
+    pub fn of(account: &BareJid, stanza: &Stanza, bytes: usize, is_copy: bool) -> Option<Untaken> {
+        let Stanza::Message(message) = stanza else { return None };
+        let id = message
+            .payloads
+            .iter()
+            .find(|id| id.is("stanza-id", ns::STANZA_ID) && id.attribute("by") == Some(account.as_str()))?;
+        Some(Untaken { index: place_of(id.attribute("id")?)?, bytes: bytes as u32, is_copy })
+    }
+}
+
+impl AccountData {
+    pub(super) fn keep_offline(&mut self, index: u64, bytes: usize) {
+        self.offline.set(&index, Some(bytes as u32));
+        let mut total = 0;
+        let newest_first = self.offline.entries().iter().rev().take(MESSAGES_MAX);
+        let kept = newest_first.take_while(|(_, bytes)| {
+            total += *bytes as usize;
+            total <= BYTES_MAX
+        });
+        let oldest = kept.last().map_or(index, |(index, _)| *index);
+        self.offline.retain(|index, _| *index >= oldest);
+    }
+}
+
+impl BoundSessions {
+    /// The sessions that wait for the offline messages of `account`.
+    pub fn fetching(&self, account: &BareJid) -> Vec<Session> {
+        self.of(account).filter(|bound| bound.is(|state| state.is_fetching)).map(|bound| bound.session.clone()).collect()
+    }
+}
+
+impl Decision {
+    /// Makes an untaken message an offline message. It keeps its stanza id, and is not archived again.
+    pub fn keep_untaken(&mut self, account: &BareJid, untaken: Untaken) {
+        let before = self.data(account);
+        let takers = self.sessions(account, |bound: &BoundSession| bound.takes_messages() && !bound.is_orphaned());
+        // An index below the archive's id belongs to a deleted account of this name.
+        let is_due = before.archive.is_some_and(|first| untaken.index >= first) && Some(untaken.index) > before.synced;
+        if !is_due || before.offline.get(&untaken.index).is_some() || (untaken.is_copy && !takers.is_empty()) {
+            return;
+        }
+        let mut after = before.clone();
+        after.keep_offline(untaken.index, untaken.bytes as usize);
+        before.changes_to(&after).into_iter().for_each(|change| self.change(account, change));
+        takers.iter().for_each(|session| self.change_session(session, |state| state.is_fetching = true));
+    }
+
+    /// Sends the offline message at `index` to the fetching sessions. `record` is `None` if the archive no longer has it.
+    pub fn deliver_offline(&mut self, account: &BareJid, index: u64, record: Option<&AccountMessage>) {
+        let to = self.state.fetching(account);
+        if to.is_empty() {
+            return;
+        }
+        if let Some(record) = record {
+            let stanza = with_stanza_id(record).with_child(&delay(account.domain(), record.time));
+            self.send(&to, Delivery::Archived { to: record.to.clone(), is_copy: to.len() > 1 }, &stanza);
+        }
+        self.change(account, DataChange::Offline(index, None));
+    }
+
+    /// Lets the fetching sessions of `account` receive new messages.
+    pub fn end_fetching(&mut self, account: &BareJid) {
+        for session in self.state.fetching(account) {
+            self.change_session(&session, |state| state.is_fetching = false);
+        }
+    }
+}

@@ -1,0 +1,116 @@
+//! Notifications (XEP-0163 §4.3). The publisher's home checks who may read the node, and each receiver's home picks the sessions.
+
+use std::collections::BTreeSet;
+
+use conclave_xmpp::delay::delay;
+use conclave_xmpp::{BareJid, Encoded, Fragment, Jid, StanzaName, StanzaWriter, ns};
+
+use super::{Item, LastItem, NodeConfig, write_items};
+use crate::features::bookmarks;
+use crate::{AccountData, Content, Decision, Delivery};
+
+/// The content of the event for a new item.
+pub(super) fn published(account: &BareJid, (node, config): (&str, NodeConfig), id: &str, item: &Item) -> String {
+    let mut out = String::new();
+    write_items(
+        &mut out,
+        node,
+        config.names_publisher.then(|| account.as_str()),
+        [(id, item.inline().cloned().unwrap_or_default())],
+    );
+    out
+}
+
+/// `content` is XML without a namespace of its own.
+pub(crate) fn message(account: &BareJid, content: &str) -> Encoded {
+    let event = Fragment::from_stored(&format!("<event xmlns='{}'>{content}</event>", ns::PUBSUB_EVENT));
+    StanzaWriter::new(StanzaName::Message)
+        .attribute("from", account.as_str())
+        .attribute("type", "headline")
+        .fragment(&event)
+        .finish()
+}
+
+fn may_read(data: &AccountData, account: &BareJid, config: NodeConfig, reader: &Jid) -> bool {
+    let bare = reader.to_bare();
+    bare == *account || (config.access.admits(data.subscription(&bare).from) && !data.blocks(account, reader))
+}
+
+/// Sends an event to the account itself, its contacts and the node's explicit subscribers, once to each.
+pub(super) fn notify(decision: &mut Decision, account: &BareJid, node: &str, content: &str) {
+    let data = decision.data(account);
+    let Some(config) = data.nodes.get(node).copied() else { return };
+    let (stanza, subscribers) = (message(account, content), data.subscribers.under(node));
+    let explicit: BTreeSet<&BareJid> = subscribers.iter().map(|((_, bare), _)| bare).collect();
+    let contacts = data.contacts_with(account, |subscription| subscription.from).take_while(|_| config.access.admits(true));
+    let implicit = contacts.chain([account]).filter(|jid| !explicit.contains(jid));
+    send(decision, (account, node), implicit.map(|jid| &**jid), false, &stanza);
+    let subscribed = subscribers.iter().map(|(_, jid)| jid).filter(|jid| may_read(&data, account, config, jid));
+    send(decision, (account, node), subscribed, true, &stanza);
+}
+
+pub(super) fn send<'a>(
+    decision: &mut Decision,
+    (account, node): (&BareJid, &str),
+    to: impl IntoIterator<Item = &'a Jid>,
+    is_explicit: bool,
+    stanza: &Encoded,
+) {
+    let (own, others): (Vec<&Jid>, Vec<&Jid>) = to.into_iter().partition(|to| to.to_bare() == *account);
+    deliver(decision, (account, node), &own, is_explicit, stanza);
+    decision.post(
+        account,
+        others.into_iter().cloned(),
+        &Content::Event { node: node.into(), is_explicit, stanza: stanza.clone() },
+    );
+}
+
+/// Delivers an event of `publisher` to accounts and sessions of this shard.
+pub(crate) fn deliver(
+    decision: &mut Decision,
+    (publisher, node): (&BareJid, &str),
+    to: &[&Jid],
+    is_explicit: bool,
+    stanza: &Encoded,
+) {
+    let mut sessions = Vec::new();
+    for to in to {
+        let account = to.to_bare();
+        let is_contact = account == *publisher || decision.data(&account).subscription(publisher).to;
+        sessions.extend(decision.sessions(&account, |bound| {
+            let is_addressed = bound.session.jid == **to || (to.resource().is_none() && bound.is_available());
+            let wants = is_contact && bound.is(|state| state.wants(node));
+            if is_explicit { is_addressed || wants } else { is_addressed && wants }
+        }));
+    }
+    decision.send(&sessions, Delivery::Session, stanza);
+}
+
+/// The event for the newest item of a node, with the time of its publication. Large items are never sent unasked.
+pub(super) fn last_item(data: &AccountData, account: &BareJid, (node, config): (&str, NodeConfig)) -> Option<Encoded> {
+    let ((_, id), item) = data.items.under(node).iter().max_by_key(|(_, item)| item.serial)?;
+    item.inline().filter(|_| config.last_item != LastItem::Never)?;
+    Some(message(account, &published(account, (node, config), id, item)).with_child(&delay(account.as_str(), item.time)))
+}
+
+/// Sends the last items of `account` to one of its sessions or contacts (XEP-0163 §4.3.4). `nodes` has the names that a session has
+/// asked for, one a line. Without it, `to` is a new contact, and gets all nodes.
+pub(crate) fn send_last_items(decision: &mut Decision, account: &BareJid, to: &Jid, nodes: Option<&str>) {
+    let data = decision.data(account);
+    let is_asked = |node: &str| nodes.is_some_and(|nodes| nodes.lines().any(|asked| asked == node));
+    for (node, config) in data.nodes.entries() {
+        let is_due = nodes.is_none() || (config.last_item == LastItem::OnPresence && is_asked(node));
+        if is_due
+            && may_read(&data, account, *config, to)
+            && let Some(stanza) = last_item(&data, account, (node, *config))
+        {
+            send(decision, (account, node), [to], false, &stanza);
+        }
+    }
+    if to.to_bare() == *account
+        && is_asked(ns::BOOKMARKS_OLD)
+        && let Some(list) = bookmarks::list(&data)
+    {
+        bookmarks::send_list(decision, to, list);
+    }
+}

@@ -1,0 +1,128 @@
+//! The owner publishes and retracts items (XEP-0060 §7).
+
+use conclave_xmpp::{BareJid, Condition, Element, Fragment, Limit, StanzaError, ns};
+
+use super::{Item, NodeConfig, Payload, error, events, no_node, node_of, nodes};
+use crate::features::{avatar, bad_request, bookmarks};
+use crate::{AccountStep, DataChange, Decision};
+
+/// The largest items are avatars. A picture of 150 KiB fits.
+const PAYLOAD: Limit = Limit::xml_bytes("an item", 200 * 1024);
+/// A larger payload is a value: it stays on disk, and events name only its item.
+pub(crate) const INLINE_BYTES_MAX: usize = 4 * 1024;
+/// The longest ids are the JIDs of bookmarked rooms.
+const ITEM_ID: Limit = Limit::xml_bytes("the id of an item", 1024);
+/// Every replica and every backup stores this much for an account at most.
+const STORAGE: Limit = Limit::xml_bytes("the items and the private XML of an account", 2 * 1024 * 1024);
+
+/// §7.1. Returns the `<publish/>` of the result.
+pub(super) fn publish(
+    decision: &mut Decision,
+    account: &BareJid,
+    publish: &Element,
+    options: Option<&Element>,
+) -> Result<Element, StanzaError> {
+    let (node, item) = (node_of(publish)?, single_item(publish)?);
+    let mut payloads = item.children();
+    let payload = match (payloads.next(), payloads.next()) {
+        (Some(payload), None) => payload,
+        (None, _) => return Err(error(Condition::BadRequest, "payload-required", "the item must have a payload")),
+        _ => return Err(error(Condition::BadRequest, "invalid-payload", "the item must have only one payload")),
+    };
+    let config = NodeConfig::for_publishing(node, decision.data(account).nodes.get(node).copied(), options)?;
+    let given = item.attribute("id").filter(|id| !id.is_empty());
+    let id = given.map_or_else(|| format!("{:016x}", decision.random()), str::to_owned);
+    if node == ns::BOOKMARKS_OLD {
+        bookmarks::replace_all(decision, account, payload)?;
+    } else {
+        put(decision, account, (node, config), &id, payload)?;
+        bookmarks::note_change(decision, account, node);
+        avatar::note_change(decision, account, node);
+    }
+    check_storage(decision, account)?;
+    Ok(Element::new("publish", ns::PUBSUB).with("node", node).with_child(Element::new("item", ns::PUBSUB).with("id", &id)))
+}
+
+fn single_item(operation: &Element) -> Result<&Element, StanzaError> {
+    let mut items = operation.children().filter(|item| item.is("item", ns::PUBSUB));
+    match (items.next(), items.next()) {
+        (Some(item), None) => Ok(item),
+        (None, _) => Err(error(Condition::BadRequest, "item-required", "the request must have an item")),
+        _ => Err(bad_request("the request must have only one item")),
+    }
+}
+
+/// Stores an item in a node, and announces it. The caller must then call `check_storage`.
+pub(crate) fn put(
+    decision: &mut Decision,
+    account: &BareJid,
+    (node, config): (&str, NodeConfig),
+    id: &str,
+    payload: &Element,
+) -> Result<(), StanzaError> {
+    nodes::store(decision, account, node, config)?;
+    let item = store(decision, account, (node, id), payload)?;
+    match node {
+        ns::BOOKMARKS => bookmarks::check_one(&item)?,
+        _ => nodes::trim(decision, account, node, config.max_items),
+    }
+    events::notify(decision, account, node, &events::published(account, (node, config), id, &item));
+    Ok(())
+}
+
+/// Stores an item without an event.
+pub(crate) fn store(
+    decision: &mut Decision,
+    account: &BareJid,
+    (node, id): (&str, &str),
+    payload: &Element,
+) -> Result<Item, StanzaError> {
+    let xml = Fragment::standalone(payload);
+    let bytes = xml.as_str().len();
+    ITEM_ID.check(id)?;
+    PAYLOAD.check_len(bytes).map_err(too_big)?;
+    decision.check_disk()?;
+    let serial = decision.serial();
+    let payload = if bytes <= INLINE_BYTES_MAX {
+        Payload::Inline(xml)
+    } else {
+        decision.push(AccountStep::Value(serial, xml));
+        Payload::Value { bytes: bytes as u32 }
+    };
+    let item = Item { serial, time: decision.at.now, payload };
+    decision.change(account, DataChange::Item((node.into(), id.into()), Some(item.clone())));
+    Ok(item)
+}
+
+/// §7.1.3.4.
+pub(crate) fn too_big(long: conclave_xmpp::TooLong) -> StanzaError {
+    error(Condition::NotAcceptable, "payload-too-big", long.to_string())
+}
+
+/// Checks the limits on all items of an account together.
+pub(crate) fn check_storage(decision: &Decision, account: &BareJid) -> Result<(), StanzaError> {
+    let data = decision.data(account);
+    bookmarks::check_all(&data)?;
+    STORAGE.check_len(data.items.entries().iter().map(|((node, id), item)| node.len() + item.bytes(id)).sum()).map_err(too_big)
+}
+
+/// §7.2.
+pub(super) fn retract(decision: &mut Decision, account: &BareJid, retract: &Element) -> Result<(), StanzaError> {
+    let (node, data) = (node_of(retract)?, decision.data(account));
+    let id = single_item(retract)?
+        .attribute("id")
+        .ok_or_else(|| error(Condition::BadRequest, "item-required", "the item must have an id"))?;
+    data.nodes.get(node).ok_or_else(|| no_node(node))?;
+    data.item(node, id).ok_or_else(|| StanzaError::new(Condition::ItemNotFound).text(format!("the node has no item {id:?}")))?;
+    remove(decision, account, node, id);
+    bookmarks::note_change(decision, account, node);
+    Ok(())
+}
+
+/// Removes an item, and announces that.
+pub(crate) fn remove(decision: &mut Decision, account: &BareJid, node: &str, id: &str) {
+    decision.change(account, DataChange::Item((node.into(), id.into()), None));
+    let event =
+        Element::new("items", ns::CLIENT).with("node", node).with_child(Element::new("retract", ns::CLIENT).with("id", id));
+    events::notify(decision, account, node, &event.to_string());
+}

@@ -1,0 +1,180 @@
+//! Presence (RFC 6121 §4): broadcasts, probes and directed presence.
+
+use std::slice::from_ref;
+use std::sync::Arc;
+
+use conclave_xmpp::delay::delay;
+use conclave_xmpp::{
+    BareJid, Element, Encoded, Head, Jid, Limit, Presence, PresenceKind, Session, Stanza, StanzaError, StanzaName, StanzaWriter,
+};
+
+use super::last_activity::LastActivity;
+use super::{avatar, caps, subscription};
+use crate::{AccountStep, BoundSession, Content, DataChange, Decision, Delivery, SessionState, own};
+
+/// Every replica keeps the last presence of each session in memory, and every contact gets a copy.
+const PRESENCE: Limit = Limit::xml_bytes("a presence", 8 * 1024);
+/// The list is logged with each change of the session's state.
+const DIRECTED: Limit = Limit::items("a session", 100, "receivers of directed presence");
+
+/// A presence without payload. As in all presences of this file, `from` comes first, so that it can be held back for an inactive
+/// client.
+pub(super) fn plain(from: &Jid, kind: PresenceKind) -> Encoded {
+    StanzaWriter::new(StanzaName::Presence).attribute("from", from.as_str()).attribute_some("type", kind.as_str()).finish()
+}
+
+/// Decides a presence without `to`.
+pub(crate) fn broadcast(decision: &mut Decision, session: &Session, sent: &Presence) -> Result<(), StanzaError> {
+    // The session's end is already announced if it is not bound.
+    let Some(bound) = decision.state.get(session).cloned() else { return Ok(()) };
+    match own::priority(sent) {
+        Some(Some(priority)) => return announce(decision, &bound, sent, priority),
+        Some(None) => {
+            leave(decision, &bound, sent.payloads_alone(), Some(&sent.head));
+            let SessionState { has_carbons, has_roster, has_blocklist, is_orphaned, .. } = *bound.state.unwrap_or_default();
+            let state = SessionState { has_carbons, has_roster, has_blocklist, is_orphaned, ..SessionState::default() };
+            decision.push(AccountStep::State(session.clone(), None, Arc::new(state)));
+        }
+        None => {}
+    }
+    Ok(())
+}
+
+/// §4.2.2 and §4.4.2.
+fn announce(decision: &mut Decision, before: &BoundSession, sent: &Presence, priority: i8) -> Result<(), StanzaError> {
+    let (session, account) = (&before.session, before.session.jid.to_bare());
+    let (data, mut shown) = (decision.data(&account), sent.clone());
+    data.avatar_for_contacts().inspect(|avatar| avatar::add_hash(&mut shown, avatar.hash));
+    let stanza = Stanza::Presence(shown).relayed(&session.jid);
+    PRESENCE.check_len(stanza.rest.len())?;
+
+    let mut state = before.state.as_deref().cloned().unwrap_or_default();
+    state.presence = Some((stanza.clone(), decision.at.now));
+    state.is_fetching = priority >= 0 && !data.offline.entries().is_empty();
+    let caps_query = caps::query(&mut state, &account, sent);
+    decision.push(AccountStep::State(session.clone(), Some(priority), Arc::new(state)));
+
+    if !before.is_available() {
+        let others = decision.state.of(&account).filter(|other| other.session != *session);
+        let others: Vec<Encoded> = others.filter_map(BoundSession::last_presence).collect();
+        others.iter().for_each(|other| decision.send(from_ref(session), Delivery::Session, other));
+    }
+    decision.send(&decision.sessions(&account, BoundSession::is_available), Delivery::Account, &stanza);
+    let subscribers = data.contacts_with(&account, |subscription| subscription.from);
+    decision.post(&session.jid, subscribers.cloned().map(Jid::from), &Content::Presence(stanza));
+    if !before.is_available() {
+        probe(decision, session, |_| true);
+        for (_, request) in data.requests.entries().iter().filter(|(contact, _)| !data.blocks(&account, contact)) {
+            decision.send(from_ref(session), Delivery::Account, request);
+        }
+    }
+    caps_query.inspect(|query| decision.send(from_ref(session), Delivery::Session, query));
+    Ok(())
+}
+
+/// Tells all who see a session that it is unavailable (§4.5.2). `head` is that of the client's presence; `None` if the session
+/// ends without one.
+pub(crate) fn leave(decision: &mut Decision, bound: &BoundSession, payloads: Vec<Element>, head: Option<&Head>) {
+    let (session, account) = (&bound.session, bound.session.jid.to_bare());
+    let (data, activity) = (decision.data(&account), LastActivity::of(&payloads, decision.at.now));
+    let presence = Presence { head: head.cloned().unwrap_or_default(), kind: PresenceKind::Unavailable, payloads };
+    let stanza = Stanza::Presence(presence).relayed(&session.jid);
+    let is_told = |other: &BoundSession| {
+        if other.session == *session { head.is_some() } else { bound.is_available() && other.is_available() }
+    };
+    decision.send(&decision.sessions(&account, is_told), Delivery::Account, &stanza);
+
+    let Some(state) = &bound.state else { return };
+    let subscribers = data.contacts_with(&account, |subscription| subscription.from).filter(|_| bound.is_available());
+    let is_covered = |to: BareJid| bound.is_available() && (to == account || data.subscription(&to).from);
+    let directed = state.directed.iter().filter(|to| !is_covered(to.to_bare())).cloned();
+    decision.post(&session.jid, subscribers.cloned().map(Jid::from).chain(directed), &Content::Unavailable(stanza));
+    if bound.is_available() {
+        decision.change(&account, DataChange::LastActivity(Some(activity)));
+    }
+}
+
+/// Remembers the receivers of directed presence (§4.6). Returns true if the presence takes back an earlier one.
+pub(crate) fn note_directed(decision: &mut Decision, session: &Session, to: &Jid, sent: &Presence) -> Result<bool, StanzaError> {
+    let state = decision
+        .state
+        .get(session)
+        .and_then(|bound| bound.state.clone())
+        .ok_or_else(|| StanzaError::wait("your session has ended"))?;
+    match (sent.kind, state.directed.contains(to)) {
+        (PresenceKind::Available, false) => {
+            DIRECTED.check_len(state.directed.len() + 1)?;
+            decision.change_session(session, |state| state.directed.push(to.clone()));
+            Ok(false)
+        }
+        (PresenceKind::Unavailable, true) => {
+            decision.change_session(session, |state| state.directed.retain(|other| other != to));
+            Ok(true)
+        }
+        _ => Ok(false),
+    }
+}
+
+/// Asks the contacts that `which` accepts to send their presences to `session` (§4.3.1).
+pub(crate) fn probe(decision: &mut Decision, session: &Session, which: impl Fn(&BareJid) -> bool) {
+    let account = session.jid.to_bare();
+    let data = decision.data(&account);
+    let contacts = data.contacts_with(&account, |subscription| subscription.to).filter(|contact| which(contact));
+    decision.post(&session.jid, contacts.cloned().map(Jid::from), &Content::Probe);
+}
+
+/// §4.3.2. The answer goes through the outbox, so it cannot overtake a later change of presence.
+pub(crate) fn answer_probe(decision: &mut Decision, account: &BareJid, prober: &Jid) {
+    let data = decision.data(account);
+    if !data.subscription(&prober.to_bare()).from {
+        // While a request is unanswered, `unsubscribed` would look like its refusal.
+        if data.requests.get(&prober.to_bare()).is_none() {
+            subscription::post(decision, account, &prober.to_bare(), PresenceKind::Unsubscribed);
+        }
+    } else if !show_to(decision, account, prober) {
+        let stanza = plain(account, PresenceKind::Unavailable);
+        let dated = data.last_activity.map(|last| stanza.with_child(&delay(account.domain(), last.time)));
+        decision.post(account, [prober.clone()], &Content::Presence(dated.unwrap_or(stanza)));
+    }
+}
+
+/// The sessions of `account` whose presence its subscribers see.
+fn visible(decision: &Decision, account: &BareJid) -> Vec<BoundSession> {
+    decision.state.of(account).filter(|bound| bound.is(|state| state.presence.is_some())).cloned().collect()
+}
+
+/// Sends a subscriber the presences of `account`. Returns whether there are any.
+pub(super) fn show_to(decision: &mut Decision, account: &BareJid, subscriber: &Jid) -> bool {
+    let sessions = visible(decision, account);
+    for (bound, stanza) in sessions.iter().filter_map(|bound| Some((bound, bound.last_presence()?))) {
+        decision.post(&bound.session.jid, [subscriber.clone()], &Content::Presence(stanza));
+    }
+    !sessions.is_empty()
+}
+
+/// Tells a former subscriber that all sessions of `account` are unavailable (§3.2.2). A blocked one believes that already.
+pub(super) fn hide_from(decision: &mut Decision, account: &BareJid, subscriber: &BareJid) {
+    if subscriber == account || decision.state.blocks(account, subscriber) {
+        return;
+    }
+    for bound in visible(decision, account) {
+        let jid = &bound.session.jid;
+        decision.post(jid, [subscriber.clone().into()], &Content::Unavailable(plain(jid, PresenceKind::Unavailable)));
+    }
+}
+
+/// Delivers a presence to accounts and sessions of this shard. With a `contact`, only its subscribers get the presence.
+pub(crate) fn deliver(decision: &mut Decision, to: &[&Jid], contact: Option<&BareJid>, stanza: &Encoded) {
+    let (mut of_accounts, mut addressed) = (Vec::new(), Vec::new());
+    for to in to {
+        let account = to.to_bare();
+        if contact.is_none_or(|contact| decision.data(&account).subscription(contact).to) {
+            match to.resource() {
+                None => of_accounts.extend(decision.sessions(&account, BoundSession::is_available)),
+                Some(_) => addressed.extend(decision.sessions(&account, |bound| bound.session.jid == **to)),
+            }
+        }
+    }
+    decision.send(&of_accounts, Delivery::Account, stanza);
+    decision.send(&addressed, Delivery::Session, stanza);
+}

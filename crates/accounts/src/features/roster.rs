@@ -1,0 +1,153 @@
+//! The roster (RFC 6121 §2), with versions.
+
+use std::sync::Arc;
+
+use conclave_xmpp::element::escaped_len;
+use conclave_xmpp::{BareJid, Condition, Element, Limit, StanzaError, ns};
+
+use super::subscription::{self, Subscription};
+use super::{AccountFeature, bad_request, check_name, jid_of};
+use crate::query::AccountQuery;
+use crate::{AccountData, AccountIq, DataChange, Decision, QueryOutcome};
+
+pub(super) const FEATURE: AccountFeature = AccountFeature {
+    subscribe: Some(|state| state.has_roster = true),
+    get: Some(get),
+    set: Some(set),
+    ..AccountFeature::new(ns::ROSTER)
+};
+
+/// Each login sends a presence and a probe to every contact.
+const CONTACTS: Limit = Limit::items("a roster", 2000, "contacts");
+/// A client gets its roster in one stanza.
+const ROSTER: Limit = Limit::xml_bytes("a roster", 512 * 1024);
+/// Far more than clients show in a list of contacts.
+const NAME: Limit = Limit::chars("the name of a contact or group", 256);
+const GROUPS: Limit = Limit::items("a contact", 32, "groups");
+/// The most bytes that the tags and fixed attributes of an `<item/>` and of a `<group/>` take.
+const ITEM_BYTES: usize = 80;
+const GROUP_BYTES: usize = 15;
+
+/// An item of a roster.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct Contact {
+    /// The name that the user gave the contact.
+    pub name: Option<Arc<str>>,
+    /// The groups that the user put the contact in.
+    pub groups: Arc<[Box<str>]>,
+    /// Who sees whose presence.
+    pub subscription: Subscription,
+}
+
+impl Contact {
+    /// The `<item/>` element.
+    pub fn to_element(&self, jid: &BareJid) -> Element {
+        item(jid, self.subscription.as_str())
+            .with_some("name", self.name.as_deref())
+            .with_some("ask", self.subscription.is_asked.then_some("subscribe"))
+            .with_some("approved", self.subscription.is_approved.then_some("true"))
+            .with_children(self.groups.iter().map(|group| Element::new("group", ns::ROSTER).with_text(group)))
+    }
+
+    fn bytes(&self, jid: &BareJid) -> usize {
+        let groups: usize = self.groups.iter().map(|group| GROUP_BYTES + escaped_len(group)).sum();
+        ITEM_BYTES + jid.as_str().len() + self.name.as_deref().map_or(0, escaped_len) + groups
+    }
+}
+
+fn item(jid: &BareJid, subscription: &str) -> Element {
+    Element::new("item", ns::ROSTER).with("jid", jid.as_str()).with("subscription", subscription)
+}
+
+impl AccountData {
+    pub(crate) fn subscription(&self, contact: &BareJid) -> Subscription {
+        self.contacts.get(contact).map(|contact| contact.subscription).unwrap_or_default()
+    }
+
+    /// The contacts of `account` that have such a subscription, and are not blocked.
+    pub(crate) fn contacts_with<'a>(
+        &'a self,
+        account: &'a BareJid,
+        has: fn(Subscription) -> bool,
+    ) -> impl Iterator<Item = &'a BareJid> {
+        let contacts = self.contacts.entries().iter().filter(move |(_, contact)| has(contact.subscription));
+        contacts.map(|(jid, _)| jid).filter(move |jid| *jid != account && !self.blocks(account, jid))
+    }
+}
+
+/// §2.6.3: a client that has the current version gets an empty result. Any other gets the whole roster.
+fn get(query: &AccountQuery) -> Result<QueryOutcome, StanzaError> {
+    check_name(query.payload, "query")?;
+    let (known, version) = (query.payload.attribute("ver"), query.data.roster_version.as_deref());
+    if known == Some(version.unwrap_or("0")) {
+        return query.result_of("");
+    }
+    let items = query.data.contacts.entries().iter().map(|(jid, contact)| contact.to_element(jid));
+    query.result(&Element::new("query", ns::ROSTER).with_some("ver", version.or(known.and(Some("0")))).with_children(items))
+}
+
+fn set(decision: &mut Decision, request: &AccountIq, query: &Element) -> Result<Option<Element>, StanzaError> {
+    check_name(query, "query")?;
+    let mut items = query.children().filter(|item| item.is("item", ns::ROSTER));
+    let (Some(item), None) = (items.next(), items.next()) else {
+        return Err(bad_request("a roster set must have exactly one item"));
+    };
+    let (account, jid) = (&request.account, jid_of(item)?);
+    if jid.resource().is_some() {
+        return Err(bad_request(format!("a contact must be a bare JID, but {jid} has a resource")));
+    }
+    let (jid, data) = (jid.to_bare(), decision.data(account));
+    if item.attribute("subscription") == Some("remove") {
+        data.contacts
+            .get(&jid)
+            .ok_or_else(|| StanzaError::new(Condition::ItemNotFound).text(format!("{jid} is not in the roster")))?;
+        subscription::cancel_all(decision, account, &jid);
+        store(decision, account, &jid, None);
+        return Ok(None);
+    }
+    let name = item.attribute("name").filter(|name| !name.is_empty());
+    NAME.check(name.unwrap_or_default())?;
+    let contact = Contact { name: name.map(Arc::from), groups: groups(item)?, subscription: data.subscription(&jid) };
+    check_room(decision, &data, &jid, &contact)?;
+    store(decision, account, &jid, Some(contact));
+    Ok(None)
+}
+
+/// §2.3.3 prescribes the errors.
+fn groups(item: &Element) -> Result<Arc<[Box<str>]>, StanzaError> {
+    let groups: Vec<Box<str>> =
+        item.children().filter(|group| group.is("group", ns::ROSTER)).map(|group| group.text().into()).collect();
+    GROUPS.check_len(groups.len())?;
+    for (at, group) in groups.iter().enumerate() {
+        NAME.check(group)?;
+        if group.is_empty() {
+            return Err(StanzaError::new(Condition::NotAcceptable).text("a group must have a name"));
+        }
+        if groups[..at].contains(group) {
+            return Err(bad_request(format!("the group {group:?} appears twice")));
+        }
+    }
+    Ok(groups.into())
+}
+
+/// Checks that the roster and the disk have room for `contact`.
+pub(super) fn check_room(decision: &Decision, data: &AccountData, jid: &BareJid, contact: &Contact) -> Result<(), StanzaError> {
+    let others = || data.contacts.entries().iter().filter(|(other, _)| other != jid);
+    CONTACTS.check_len(others().count() + 1)?;
+    ROSTER.check_len(others().map(|(jid, other)| other.bytes(jid)).sum::<usize>() + contact.bytes(jid))?;
+    decision.check_disk()
+}
+
+/// Replaces or removes a contact, and pushes the change (§2.1.6).
+pub(super) fn store(decision: &mut Decision, account: &BareJid, jid: &BareJid, contact: Option<Contact>) {
+    // A counter would repeat its values after a restore, or for the next account of this name.
+    let version = format!("{:016x}", decision.random());
+    let item = contact.as_ref().map_or_else(|| item(jid, "remove"), |contact| contact.to_element(jid));
+    decision.change(account, DataChange::Contact(jid.clone(), contact));
+    decision.change(account, DataChange::RosterVersion(Some(version.as_str().into())));
+    decision.send_push(
+        account,
+        |state| state.has_roster,
+        &Element::new("query", ns::ROSTER).with("ver", &version).with_child(item),
+    );
+}

@@ -1,0 +1,207 @@
+//! Presence subscriptions (RFC 6121 §3), with pre-approval. `after_sending` and `after_receiving` are the tables of appendix A.
+
+use conclave_xmpp::PresenceKind::{Subscribe, Subscribed, Unsubscribe, Unsubscribed};
+use conclave_xmpp::{BareJid, Encoded, Head, Presence, PresenceKind, Stanza, StanzaError};
+
+use super::roster::{self, Contact};
+use super::{pep, presence};
+use crate::{AccountData, Content, DataChange, Decision, Delivery};
+
+/// The limits on the unanswered requests to one account. Anybody can send one, and each login gets them all. A longer request
+/// loses its payload.
+const REQUESTS_MAX: usize = 200;
+const REQUEST_BYTES_MAX: usize = 1024;
+
+/// The subscription state that a roster item shows.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Subscription {
+    /// Whether the user sees the contact's presence.
+    pub to: bool,
+    /// Whether the contact sees the user's presence.
+    pub from: bool,
+    /// Whether the user has asked for the contact's presence ("Pending Out").
+    pub is_asked: bool,
+    /// Whether the user has approved the contact's request in advance (§3.4).
+    pub is_approved: bool,
+}
+
+impl Subscription {
+    pub(super) fn as_str(self) -> &'static str {
+        match (self.to, self.from) {
+            (false, false) => "none",
+            (true, false) => "to",
+            (false, true) => "from",
+            (true, true) => "both",
+        }
+    }
+}
+
+/// A subscription, and whether a request of the contact is unanswered ("Pending In").
+type State = (Subscription, bool);
+
+/// Appendix A.2: the new state, and whether the stanza is routed to the contact.
+fn after_sending(kind: PresenceKind, (now, is_pending): State) -> (State, bool) {
+    match kind {
+        Subscribe => ((Subscription { is_asked: !now.to, ..now }, is_pending), true),
+        Unsubscribe => ((Subscription { to: false, is_asked: false, ..now }, is_pending), true),
+        Subscribed if is_pending => ((Subscription { from: true, ..now }, false), true),
+        Subscribed => ((Subscription { is_approved: !now.from, ..now }, false), false),
+        Unsubscribed => ((Subscription { from: false, is_approved: false, ..now }, false), is_pending || now.from),
+        _ => ((now, is_pending), false),
+    }
+}
+
+/// Appendix A.3: the new state, and whether the stanza is delivered to the user.
+fn after_receiving(kind: PresenceKind, (now, is_pending): State) -> (State, bool) {
+    match kind {
+        Subscribe if now.from || now.is_approved => ((Subscription { from: true, is_approved: false, ..now }, false), false),
+        Subscribe => ((now, true), !is_pending),
+        Unsubscribe => ((Subscription { from: false, ..now }, false), is_pending || now.from),
+        Subscribed => ((Subscription { to: now.to || now.is_asked, is_asked: false, ..now }, is_pending), now.is_asked),
+        Unsubscribed => ((Subscription { to: false, is_asked: false, ..now }, is_pending), now.to || now.is_asked),
+        _ => ((now, is_pending), false),
+    }
+}
+
+fn state(data: &AccountData, contact: &BareJid) -> State {
+    (data.subscription(contact), data.requests.get(contact).is_some())
+}
+
+pub(crate) fn is_one(presence: &Presence) -> bool {
+    matches!(presence.kind, Subscribe | Subscribed | Unsubscribe | Unsubscribed)
+}
+
+/// Whether the stanza ends a subscription. It passes a blocklist, so that both rosters still agree.
+pub(crate) fn cancels(stanza: &Stanza) -> bool {
+    matches!(stanza, Stanza::Presence(Presence { kind: Unsubscribe | Unsubscribed, .. }))
+}
+
+/// Decides a subscription stanza at its sender's account.
+pub(crate) fn outbound(
+    decision: &mut Decision,
+    account: &BareJid,
+    contact: &BareJid,
+    sent: &Presence,
+) -> Result<(), StanzaError> {
+    let data = decision.data(account);
+    let before = state(&data, contact);
+    let (after, is_routed) = after_sending(sent.kind, before);
+    if data.contacts.get(contact).is_none() && after.0 != before.0 {
+        roster::check_room(decision, &data, contact, &Contact::default())?;
+    }
+    decision.check_outbox(contact)?;
+    store(decision, account, contact, after, None);
+    if before.0.from && !after.0.from {
+        presence::hide_from(decision, account, contact);
+    }
+    if is_routed {
+        // §3.1.2: subscriptions are between bare JIDs.
+        let whole = Some(Stanza::Presence(sent.clone()).relayed_from(account.as_str()));
+        let whole = whole.filter(|stanza| stanza.rest.len() <= REQUEST_BYTES_MAX && !data.blocks(account, contact));
+        let stanza = whole.unwrap_or_else(|| presence::plain(account, sent.kind));
+        decision.post(account, [contact.clone().into()], &Content::Stanza(stanza));
+    }
+    if after.0.from && !before.0.from {
+        welcome(decision, account, contact);
+    }
+    Ok(())
+}
+
+/// Decides a subscription stanza at its receiver's account. `stanza` is `None` if the contact is blocked: its answers still change
+/// the roster, but the user does not get them.
+pub(crate) fn inbound(
+    decision: &mut Decision,
+    account: &BareJid,
+    contact: &BareJid,
+    kind: PresenceKind,
+    stanza: Option<&Encoded>,
+) {
+    if kind == Subscribe && stanza.is_none() {
+        return;
+    }
+    let data = decision.data(account);
+    let before = state(&data, contact);
+    let (after, is_delivered) = after_receiving(kind, before);
+    if after.1
+        && !before.1
+        && let Err(error) = check_request(decision, &data)
+    {
+        return refuse(decision, account, contact, &error);
+    }
+    if let Some(stanza) = stanza.filter(|_| is_delivered) {
+        // A session gets the unanswered requests when it becomes available, so it must not get them before.
+        let to =
+            decision.sessions(account, |bound| bound.is_available() || (kind != Subscribe && bound.is(|state| state.has_roster)));
+        decision.send(&to, Delivery::Account, stanza);
+    }
+    store(decision, account, contact, after, stanza);
+    if kind == Subscribe && after.0.from {
+        post(decision, account, contact, Subscribed);
+        welcome(decision, account, contact);
+    } else if before.0.from && !after.0.from {
+        presence::hide_from(decision, account, contact);
+    }
+}
+
+fn check_request(decision: &Decision, data: &AccountData) -> Result<(), StanzaError> {
+    if data.requests.entries().len() >= REQUESTS_MAX {
+        return Err(StanzaError::wait(format!(
+            "the contact has {REQUESTS_MAX} unanswered subscription requests; try again later"
+        )));
+    }
+    decision.check_disk()
+}
+
+/// Refuses a request. `unsubscribed` ends its pending state in the sender's roster.
+fn refuse(decision: &mut Decision, account: &BareJid, contact: &BareJid, error: &StanzaError) {
+    let reply = Presence { head: Head::default(), kind: PresenceKind::Error, payloads: vec![error.to_element()] };
+    decision.post(account, [contact.clone().into()], &Content::Stanza(Stanza::Presence(reply).relayed_from(account.as_str())));
+    post(decision, account, contact, Unsubscribed);
+}
+
+/// §2.5.2: removing a contact cancels both subscriptions.
+pub(super) fn cancel_all(decision: &mut Decision, account: &BareJid, contact: &BareJid) {
+    let (now, is_pending) = state(&decision.data(account), contact);
+    store(decision, account, contact, (now, false), None);
+    if now.to || now.is_asked {
+        post(decision, account, contact, Unsubscribe);
+    }
+    if now.from {
+        presence::hide_from(decision, account, contact);
+    }
+    if now.from || is_pending {
+        post(decision, account, contact, Unsubscribed);
+    }
+}
+
+/// Sends a subscription stanza on behalf of `account`.
+pub(crate) fn post(decision: &mut Decision, account: &BareJid, contact: &BareJid, kind: PresenceKind) {
+    decision.post(account, [contact.clone().into()], &Content::Stanza(presence::plain(account, kind)));
+}
+
+/// Stores what has changed. `request` is kept if the state has become "Pending In".
+pub(super) fn store(
+    decision: &mut Decision,
+    account: &BareJid,
+    contact: &BareJid,
+    (subscription, is_pending): State,
+    request: Option<&Encoded>,
+) {
+    let data = decision.data(account);
+    let before = state(&data, contact);
+    if is_pending != before.1 {
+        decision.change(account, DataChange::Request(contact.clone(), request.filter(|_| is_pending).cloned()));
+    }
+    if subscription != before.0 {
+        let item = Contact { subscription, ..data.contacts.get(contact).cloned().unwrap_or_default() };
+        roster::store(decision, account, contact, Some(item));
+    }
+}
+
+/// A new subscriber gets the account's presences (§3.1.5) and its last PEP items (XEP-0163 §4.3.4).
+pub(super) fn welcome(decision: &mut Decision, account: &BareJid, contact: &BareJid) {
+    if contact != account {
+        presence::show_to(decision, account, contact);
+        pep::events::send_last_items(decision, account, contact, None);
+    }
+}

@@ -1,0 +1,113 @@
+//! The home of the receiver's account decides everything that arrives: existence first, then blocking, then the rules of the
+//! stanza's kind.
+
+use conclave_xmpp::{Encoded, Jid, Message, MessageKind, PresenceKind, Stanza, StanzaError};
+
+use crate::features::{blocking, messages, pep, presence, subscription, unavailable};
+use crate::{AccountIq, Content, Decision, Delivery, Envelope};
+
+impl Decision {
+    /// Decides an envelope. The errors for its sender go into the outbox.
+    pub fn open(&mut self, envelope: &Envelope) {
+        let Envelope { from, content, .. } = envelope;
+        if let Content::Stanza(encoded) = content {
+            return envelope.to.iter().for_each(|to| self.open_stanza(envelope, to, encoded));
+        }
+        if self.is_from_deleted(envelope) && !matches!(content, Content::Unavailable(_)) {
+            return;
+        }
+        // A blocked sender gets no answer to a probe, because `unsubscribed` would change its roster.
+        let to: Vec<&Jid> = envelope.to.iter().filter(|to| !self.state.blocks(&to.to_bare(), from)).collect();
+        match content {
+            Content::Presence(stanza) => presence::deliver(self, &to, Some(&from.to_bare()), stanza),
+            Content::Unavailable(stanza) => presence::deliver(self, &to, None, stanza),
+            Content::Probe => to.iter().for_each(|to| presence::answer_probe(self, &to.to_bare(), from)),
+            Content::ItemProbe(nodes) => {
+                to.iter().for_each(|to| pep::events::send_last_items(self, &to.to_bare(), from, Some(nodes)))
+            }
+            Content::Event { node, is_explicit, stanza } => {
+                pep::events::deliver(self, (&from.to_bare(), node), &to, *is_explicit, stanza)
+            }
+            Content::Stanza(_) => {}
+        }
+    }
+
+    /// Answers the stanza in an envelope with an error.
+    pub fn refuse(&mut self, envelope: &Envelope, error: &StanzaError) {
+        let Content::Stanza(encoded) = &envelope.content else { return };
+        for to in &envelope.to {
+            let reply = Stanza::from_text(&encoded.for_receiver(to.as_str())).ok().and_then(|stanza| stanza.error_reply(error));
+            if let Some(reply) = reply.filter(|_| !self.is_from_deleted(envelope)) {
+                self.post(to, [envelope.from.clone()], &Content::Stanza(reply));
+            }
+        }
+    }
+
+    fn is_from_deleted(&self, envelope: &Envelope) -> bool {
+        self.state.has_ended(&envelope.from.to_bare(), envelope.generation)
+    }
+
+    fn open_stanza(&mut self, envelope: &Envelope, to: &Jid, encoded: &Encoded) {
+        // A home wrote the stanza from parsed elements, so it is well-formed.
+        let Ok(stanza) = Stanza::from_text(&encoded.for_receiver(to.as_str())) else { return };
+        // The messages and errors of a deleted account still arrive. A subscription would pass to the next account of that name.
+        let may_subscribe = match &stanza {
+            Stanza::Message(_) => false,
+            Stanza::Iq(iq) => iq.is_request(),
+            Stanza::Presence(sent) => matches!(sent.kind, PresenceKind::Subscribe | PresenceKind::Subscribed),
+        };
+        if may_subscribe && self.is_from_deleted(envelope) {
+            return;
+        }
+        if let Err(error) = self.attempt(|decision| decision.inbound(&envelope.from, to, &stanza, encoded)) {
+            self.refuse(envelope, &error);
+        }
+    }
+
+    /// Decides a stanza to an account of this shard. `encoded` is the stanza as the receiver gets it. After an error, the caller
+    /// must drop the decision, and send the error to `from`.
+    pub fn inbound(&mut self, from: &Jid, to: &Jid, stanza: &Stanza, encoded: &Encoded) -> Result<(), StanzaError> {
+        let account = to.to_bare();
+        let exists = self.state.exists(&account, &*self.at.directory);
+        let is_blocked = [from].into_iter().chain(&blocking::inviter(stanza)).any(|from| self.state.blocks(&account, from));
+        match stanza {
+            Stanza::Presence(request) if request.kind == PresenceKind::Subscribe && !exists => {
+                subscription::post(self, &account, &from.to_bare(), PresenceKind::Unsubscribed);
+            }
+            Stanza::Presence(sent) if exists && subscription::is_one(sent) => {
+                subscription::inbound(self, &account, &from.to_bare(), sent.kind, Some(encoded).filter(|_| !is_blocked));
+            }
+            _ if !exists || is_blocked => return undeliverable(stanza),
+            Stanza::Message(message) => return messages::file_received(self, from, to, message, encoded),
+            Stanza::Iq(iq) if to.resource().is_none() => {
+                let request = from.to_full().and_then(|sender| AccountIq::of(&sender, iq)).ok_or_else(unavailable)?;
+                let result = iq.result(self.set(&request)?.as_ref());
+                self.post(to, [from.clone()], &Content::Stanza(result));
+                pep::subscribers::welcome(self, &request);
+            }
+            Stanza::Iq(_) | Stanza::Presence(_) => {
+                let receivers = self.state.receivers_of(from, to, stanza).into_iter().filter(|bound| !bound.is_orphaned());
+                let receivers: Vec<_> = receivers.map(|bound| bound.session).collect();
+                if receivers.is_empty() {
+                    return undeliverable(stanza);
+                }
+                self.send(&receivers, Delivery::Refusable(to.clone()), encoded);
+            }
+        }
+        Ok(())
+    }
+}
+
+/// RFC 6121 §8.5: presences are dropped in silence.
+fn undeliverable(stanza: &Stanza) -> Result<(), StanzaError> {
+    match stanza {
+        Stanza::Presence(_) => Ok(()),
+        Stanza::Message(message) => undeliverable_message(message),
+        Stanza::Iq(_) => Err(unavailable()),
+    }
+}
+
+/// Headlines are dropped in silence (RFC 6121 §8.5.2.2.1). So are chat states, because clients would show an error for each.
+pub(crate) fn undeliverable_message(message: &Message) -> Result<(), StanzaError> {
+    if message.kind == MessageKind::Headline || message.is_only_chat_state() { Ok(()) } else { Err(unavailable()) }
+}

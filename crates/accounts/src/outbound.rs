@@ -1,0 +1,66 @@
+//! The home of the sender's account decides each stanza that a session sends to its own account or to another user.
+
+use conclave_xmpp::{Condition, Jid, Limit, PresenceKind, Session, Stanza, StanzaError};
+
+use crate::features::{blocking, caps, messages, presence, subscription};
+use crate::sessions::relayed;
+use crate::{AccountIq, AccountStep, Content, Decision, Delivery};
+
+/// The entry at the receiver's shard must have room for the stanza, and for the list of the receiving sessions.
+const STANZA: Limit = Limit::xml_bytes("a stanza to another user", 448 * 1024);
+
+impl Decision {
+    /// Decides a stanza of `session` that is not a query. After an error, the caller must drop the decision.
+    pub fn outbound(&mut self, session: &Session, stanza: &Stanza) -> Result<(), StanzaError> {
+        let account = session.jid.to_bare();
+        let to = stanza.head().to.clone().unwrap_or_else(|| account.clone().into());
+        if self.data(&account).blocks(&account, &to) && !subscription::cancels(stanza) {
+            return Err(blocking::refusal());
+        }
+        match stanza {
+            Stanza::Iq(iq) if account == to => match AccountIq::of(&session.jid, iq) {
+                Some(request) => self.own_set(session, &request),
+                None => {
+                    caps::note_features(self, session, iq);
+                    Ok(())
+                }
+            },
+            Stanza::Presence(sent) if sent.head.to.is_none() => presence::broadcast(self, session, sent),
+            Stanza::Presence(sent) if subscription::is_one(sent) => subscription::outbound(self, &account, &to.to_bare(), sent),
+            Stanza::Presence(sent) if sent.kind == PresenceKind::Probe => {
+                presence::probe(self, session, |contact| *contact == to.to_bare());
+                Ok(())
+            }
+            Stanza::Presence(sent) => {
+                let is_owed = presence::note_directed(self, session, &to, sent)?;
+                self.forward(session, &to, stanza, is_owed)
+            }
+            Stanza::Iq(_) | Stanza::Message(_) => self.forward(session, &to, stanza, false),
+        }
+    }
+
+    fn own_set(&mut self, session: &Session, request: &AccountIq) -> Result<(), StanzaError> {
+        let first = self.steps.len();
+        let result = request.iq.result(self.set(request)?.as_ref());
+        // The result precedes the pushes and events.
+        self.steps.insert(first, AccountStep::Send(vec![session.clone()], Delivery::Reply, result));
+        Ok(())
+    }
+
+    /// Sends a stanza on to its receiver. If it `is_owed`, a full outbox does not stop it.
+    fn forward(&mut self, session: &Session, to: &Jid, stanza: &Stanza, is_owed: bool) -> Result<(), StanzaError> {
+        let encoded = relayed(&session.jid, stanza);
+        STANZA.check_len(encoded.rest.len()).map_err(|long| long.to_error(Condition::PolicyViolation))?;
+        if to.to_bare() == session.jid.to_bare() {
+            return self.inbound(&session.jid, to, stanza, &encoded);
+        }
+        if !is_owed {
+            self.check_outbox(to)?;
+        }
+        if let Stanza::Message(message) = stanza {
+            messages::file_sent(self, &session.jid, to, message, &encoded)?;
+        }
+        self.post(&session.jid, [to.clone()], &Content::Stanza(encoded));
+        Ok(())
+    }
+}

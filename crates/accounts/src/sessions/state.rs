@@ -1,0 +1,90 @@
+//! What the account's shard knows of a session besides its binding. It is logged, so it survives a move to another node.
+
+use std::sync::Arc;
+
+use conclave_xmpp::{Encoded, Jid, Timestamp};
+
+use super::{BoundSession, SessionChange};
+use crate::features::presence;
+use crate::{AccountStep, Decision};
+
+/// The presence, interests and flags of a session.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct SessionState {
+    /// The last available presence, and when the client sent it.
+    pub presence: Option<(Encoded, Timestamp)>,
+    /// The receivers of directed presence (RFC 6121 §4.6). They must learn when the session becomes unavailable.
+    pub directed: Vec<Jid>,
+    /// The id of the last query for the client's features, which derives from its caps (XEP-0115).
+    pub caps: Arc<str>,
+    /// The PEP nodes whose events the client wants, one name a line.
+    pub wanted: Arc<str>,
+    /// Whether the client has enabled carbons (XEP-0280).
+    pub has_carbons: bool,
+    /// Whether the client has fetched the roster, and so gets its pushes.
+    pub has_roster: bool,
+    /// Whether the client has fetched the blocklist, and so gets its pushes.
+    pub has_blocklist: bool,
+    /// Whether the home is reading the offline messages for this session. New messages wait behind them.
+    pub is_fetching: bool,
+    /// Whether the session cannot be resumed, and its node was declared dead. It stays bound for the grace period, because the
+    /// node may be alive.
+    pub is_orphaned: bool,
+}
+
+/// What a client asks for while it binds a resource. Since feature level 10.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct BindOptions {
+    /// Whether the client uses Bind2, and so fetches offline messages from the archive (XEP-0386 §3.2).
+    pub syncs: bool,
+    /// Whether the client enables carbons.
+    pub carbons: bool,
+}
+
+impl SessionState {
+    pub(crate) fn wants(&self, node: &str) -> bool {
+        self.wanted.lines().any(|wanted| wanted == node)
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        self.wanted.len() + self.directed.iter().map(|jid| jid.as_str().len()).sum::<usize>()
+    }
+}
+
+impl BoundSession {
+    /// Whether the session has a state that satisfies `holds`.
+    pub fn is(&self, holds: impl FnOnce(&SessionState) -> bool) -> bool {
+        self.state.as_deref().is_some_and(holds)
+    }
+
+    /// See [`SessionState::is_orphaned`].
+    pub fn is_orphaned(&self) -> bool {
+        self.is(|state| state.is_orphaned)
+    }
+
+    pub(super) fn orphaned(mut self, is_orphaned: bool) -> BoundSession {
+        self.state.iter_mut().for_each(|state| Arc::make_mut(state).is_orphaned = is_orphaned);
+        self
+    }
+}
+
+impl Decision {
+    /// Binds or unbinds a session. The same entry tells the contacts that the former holder of the JID is unavailable, so no
+    /// failover can leave it online. A session that is bound without `options` gets no state.
+    pub fn change_binding(&mut self, change: SessionChange, options: Option<BindOptions>) {
+        if let Some(leaving) = self.state.ended_by(&change).cloned() {
+            presence::leave(self, &leaving, Vec::new(), None);
+        }
+        self.push(AccountStep::Session(change.clone()));
+        let (SessionChange::Bound { session, priority, .. }, Some(options)) = (change, options) else { return };
+        let account = session.jid.to_bare();
+        self.push(AccountStep::State(
+            session,
+            priority,
+            Arc::new(SessionState { has_carbons: options.carbons, ..SessionState::default() }),
+        ));
+        if options.syncs && self.data(&account).archive.is_some() {
+            self.push(AccountStep::Sync(account));
+        }
+    }
+}

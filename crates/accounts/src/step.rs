@@ -1,0 +1,128 @@
+//! What the log stores of a decision about accounts: a list of steps. A step names all its consequences, so a replica applies it
+//! without rules, and without parsing XML.
+
+use std::sync::Arc;
+
+use conclave_xmpp::{BareJid, Encoded, Fragment, Jid, Session, StanzaName};
+
+use crate::features::messages::FiledMessage;
+use crate::{AccountData, BoundSession, BoundSessions, Content, DataChange, Envelope, Replaced, SessionChange, SessionState};
+
+/// A number that is unique in its shard, and higher than all earlier ones. Unlike a log index, the home knows it before the
+/// commit.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
+pub struct Serial {
+    /// The epoch of the home that made the decision.
+    pub epoch: u64,
+    /// The number of the decision's first entry within the epoch.
+    pub entry: u64,
+    /// Counts the serials of one decision.
+    pub part: u32,
+}
+
+/// One step of a decision. Since feature level 10.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum AccountStep {
+    /// Binds or unbinds a session.
+    Session(SessionChange),
+    /// Replaces the priority and the state of a session, if it is bound.
+    State(Session, Option<i8>, Arc<SessionState>),
+    /// Changes one record of an account.
+    Data(BareJid, DataChange),
+    /// Stores the payload of a large item under the item's serial. No rule reads it.
+    Value(Serial, Fragment),
+    /// Removes the oldest items of a PEP node, so that at most this many remain.
+    Trim(BareJid, Arc<str>, u32),
+    /// Drops an account's offline messages, because a client now fetches them from the archive.
+    Sync(BareJid),
+    /// Drops an account's data, and wipes its archive.
+    Erase(BareJid),
+    /// Sends a stanza to those of the sessions that are bound.
+    Send(Vec<Session>, Delivery, Encoded),
+    /// Archives, delivers and copies a message. An entry has at most one, because its index identifies the message.
+    Message(Box<FiledMessage>),
+    /// Puts an envelope for this shard into the outbox.
+    Post(u16, Envelope),
+    /// The envelopes from this shard are handled up to this number.
+    Heard(u16, u64),
+    /// This shard has confirmed its envelopes up to this number.
+    Delivered(u16, u64),
+}
+
+/// How a stanza is addressed, and what happens if its receiver cannot take it. Except with `Refusable`, a session gets the stanza
+/// or ends: a client that missed a push or an archived message would never fetch it.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Delivery {
+    /// `to` is the receiver's full JID.
+    Session,
+    /// `to` is the receiver's bare JID (RFC 6121 §8.5.2.1).
+    Account,
+    /// The result of the IQ that caused the entry. The edge drops it if the client already has a timeout error.
+    Reply,
+    /// An archived message with this `to`. If the session ends without it, it becomes an offline message.
+    Archived {
+        /// The address that the sender gave.
+        to: Jid,
+        /// Whether another session gets the message too, as the original or as a carbon.
+        is_copy: bool,
+    },
+    /// Another user's stanza with this `to`. It bounces if the receiver's queue is crowded.
+    Refusable(Jid),
+}
+
+/// The estimated size of a step or an address in the log, without its strings.
+pub(crate) const FIELD_BYTES: usize = 32;
+/// The estimated size of one account's answer to a probe.
+const ANSWER_BYTES: usize = 256;
+
+impl AccountStep {
+    /// Whether the step only sends something. If such a step is repeated, a client sees a presence or an event twice.
+    pub fn only_sends(&self) -> bool {
+        match self {
+            AccountStep::Post(_, Envelope { content: Content::Stanza(stanza), .. }) => stanza.name == StanzaName::Presence,
+            _ => matches!(self, AccountStep::Send(_, Delivery::Session | Delivery::Account, _) | AccountStep::Post(..)),
+        }
+    }
+
+    /// The estimated bytes that the step takes to log and to send. Data that the client has sent in the same stanza is left out.
+    pub fn weight(&self) -> usize {
+        FIELD_BYTES
+            + match self {
+                AccountStep::Send(to, _, stanza) => {
+                    stanza.rest.len() + to.iter().map(|to| FIELD_BYTES + to.jid.as_str().len()).sum::<usize>()
+                }
+                AccountStep::Post(_, probe @ Envelope { content: Content::Probe | Content::ItemProbe(_), .. }) => {
+                    probe.bytes() + probe.to.len() * ANSWER_BYTES
+                }
+                AccountStep::Post(_, envelope) => envelope.bytes(),
+                AccountStep::State(.., state) => state.bytes(),
+                _ => 0,
+            }
+    }
+}
+
+impl BoundSessions {
+    /// Applies a step of the entry at `index`, without checking any rule. Returns the sessions that lost their resource.
+    pub fn apply_step(&mut self, step: &AccountStep, index: u64) -> Vec<Replaced> {
+        match step {
+            AccountStep::Session(change) => return self.apply(change),
+            AccountStep::State(session, priority, state) => {
+                if let Some(bound) = self.get(session).cloned() {
+                    self.put(BoundSession { priority: *priority, state: Some(state.clone()), ..bound });
+                }
+            }
+            AccountStep::Data(account, change) => self.change_data(account, |data| data.apply(change)),
+            AccountStep::Trim(account, node, kept) => self.change_data(account, |data| data.trim(node, *kept)),
+            AccountStep::Sync(account) => {
+                self.change_data(account, |data| (data.offline, data.synced) = (Default::default(), Some(index)))
+            }
+            AccountStep::Erase(account) => self.change_data(account, |data| *data = AccountData::default()),
+            AccountStep::Message(filed) => filed.apply(self, index),
+            AccountStep::Post(shard, envelope) => self.outbox.post(*shard, envelope.clone()),
+            AccountStep::Heard(shard, number) => self.outbox.note_heard(*shard, *number),
+            AccountStep::Delivered(shard, number) => self.outbox.note_delivered(*shard, *number),
+            AccountStep::Value(..) | AccountStep::Send(..) => {}
+        }
+        Vec::new()
+    }
+}

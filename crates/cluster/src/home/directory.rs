@@ -1,0 +1,55 @@
+//! What a home knows from meta about the accounts of all shards.
+
+use std::collections::BTreeSet;
+
+use conclave_accounts::{AccountDirectory, Accounts};
+use conclave_xmpp::BareJid;
+
+use crate::ShardMap;
+use crate::meta::Meta;
+
+/// The accounts of the service, as one shard sees them.
+#[derive(Clone, Debug)]
+pub struct Directory {
+    /// The shard of this replica.
+    pub shard: u16,
+    /// Which shard has which account.
+    pub map: ShardMap,
+    /// The accounts that exist.
+    pub accounts: Accounts,
+    /// The deleted accounts whose traces some shard has yet to remove.
+    pub being_deleted: BTreeSet<BareJid>,
+}
+
+impl Directory {
+    /// The directory for `shard`.
+    pub fn of(meta: &Meta, shard: u16) -> Directory {
+        let being_deleted = meta.deleted_accounts(shard).into_iter().map(|deleted| deleted.account).collect();
+        Directory { shard, map: ShardMap::new(meta.shards()), accounts: meta.accounts().clone(), being_deleted }
+    }
+}
+
+/// A service with one shard and no accounts.
+impl Default for Directory {
+    fn default() -> Directory {
+        Directory { shard: 0, map: ShardMap::new(1), accounts: Accounts::default(), being_deleted: BTreeSet::new() }
+    }
+}
+
+impl AccountDirectory for Directory {
+    fn shard_of(&self, account: &BareJid) -> u16 {
+        self.map.shard_of(account)
+    }
+
+    fn generation_of(&self, account: &BareJid) -> Option<u64> {
+        self.accounts.get(account).map(|account| account.generation)
+    }
+
+    fn is_being_deleted(&self, account: &BareJid) -> bool {
+        self.being_deleted.contains(account)
+    }
+
+    fn secret(&self) -> [u8; 32] {
+        self.accounts.secret("account ids").unwrap_or_default()
+    }
+}

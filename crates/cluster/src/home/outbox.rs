@@ -1,0 +1,105 @@
+//! Sends the committed envelopes of this shard's outbox, and logs the receivers' confirmations.
+
+use std::collections::BTreeMap;
+
+use conclave_accounts::{AccountStep, Envelope};
+
+use super::{Home, HomeOutput};
+use crate::delivery::request::RequestKind;
+use crate::shard::Shard;
+
+/// A batch has up to this many bytes, or one larger envelope.
+const BATCH_BYTES_MAX: usize = 256 * 1024;
+/// The home logs confirmations after this time, or when they cover this many bytes. Until then, a new home would send the same
+/// envelopes again, and the receivers would skip them.
+const UNLOGGED_MS_MAX: u64 = 1000;
+const UNLOGGED_BYTES_MAX: usize = 1024 * 1024;
+
+/// The progress of sending, which is not logged.
+#[derive(Debug, Default)]
+pub(super) struct Sending {
+    /// By receiving shard.
+    lanes: BTreeMap<u16, Lane>,
+    /// The size of the envelopes whose confirmation is not logged.
+    unlogged_bytes: usize,
+    /// When a tick first saw such a confirmation, in monotonic milliseconds.
+    unlogged_since: Option<u64>,
+}
+
+#[derive(Debug, Default)]
+struct Lane {
+    confirmed: u64,
+    is_under_way: bool,
+    /// Whether the last batch made no progress. The next tick retries.
+    is_paused: bool,
+}
+
+impl Home {
+    /// Sends a batch to each shard that has unconfirmed envelopes, unless one is under way.
+    pub(super) fn send_envelopes(&mut self, shard: &Shard, out: &mut Vec<HomeOutput>) {
+        let outbox = shard.sessions.outbox();
+        for (to, last) in outbox.pending().filter(|_| self.epoch.is_some()) {
+            let lane = self.sending.lanes.entry(to).or_default();
+            if lane.is_under_way || lane.is_paused || lane.confirmed >= last {
+                continue;
+            }
+            let mut bytes = 0;
+            let fits = |envelope: &&Envelope| {
+                let is_first = bytes == 0;
+                bytes += envelope.bytes();
+                is_first || bytes <= BATCH_BYTES_MAX
+            };
+            let envelopes = outbox.after(to, lane.confirmed).take_while(fits).cloned().collect();
+            lane.is_under_way = true;
+            out.push(HomeOutput::Envelopes(to, Box::new(RequestKind::Envelopes(self.directory.shard, envelopes))));
+        }
+    }
+
+    /// Handles the answer of the shard `to` to a batch; `None` if there was no answer.
+    pub fn envelopes_heard(&mut self, shard: &Shard, to: u16, heard: Option<u64>, out: &mut Vec<HomeOutput>) {
+        let Some(lane) = self.sending.lanes.get_mut(&to) else { return };
+        let (outbox, heard) = (shard.sessions.outbox(), heard.unwrap_or(0));
+        let confirmed = outbox.after(to, lane.confirmed).take_while(|envelope| envelope.number <= heard);
+        let bytes: usize = confirmed.map(Envelope::bytes).sum();
+        *lane = Lane { confirmed: lane.confirmed.max(heard), is_under_way: false, is_paused: bytes == 0 };
+        self.sending.unlogged_bytes += bytes;
+        // A number that this shard has not used means that it has lost entries. It must skip ahead before it posts again.
+        if self.sending.unlogged_bytes >= UNLOGGED_BYTES_MAX || heard > outbox.with(to).posted {
+            self.log_confirmations(shard, out);
+        }
+        self.send_envelopes(shard, out);
+    }
+
+    pub(super) fn tend_outbox(&mut self, shard: &Shard, now: u64, out: &mut Vec<HomeOutput>) {
+        if self.sending.unlogged_bytes > 0 && now >= *self.sending.unlogged_since.get_or_insert(now) + UNLOGGED_MS_MAX {
+            self.log_confirmations(shard, out);
+        }
+        self.sending.lanes.values_mut().for_each(|lane| lane.is_paused = false);
+        self.send_envelopes(shard, out);
+    }
+
+    fn log_confirmations(&mut self, shard: &Shard, out: &mut Vec<HomeOutput>) {
+        let outbox = self.ahead.sessions(shard).outbox();
+        let news = self.sending.lanes.iter().filter(|(to, lane)| lane.confirmed > outbox.with(**to).delivered);
+        let steps: Vec<_> = news.map(|(to, lane)| AccountStep::Delivered(*to, lane.confirmed)).collect();
+        (self.sending.unlogged_bytes, self.sending.unlogged_since) = (0, None);
+        self.decide(shard, out, |decision| steps.into_iter().for_each(|step| decision.push(step)));
+    }
+
+    /// Each shard that has yet to confirm envelopes, with the number of the last one. With `only`, an earlier result, this
+    /// considers only the envelopes that existed then.
+    pub(super) fn unconfirmed(&self, shard: &Shard, only: Option<&[(u16, u64)]>) -> Vec<(u16, u64)> {
+        let outbox = self.ahead.sessions(shard).outbox();
+        let confirmed = |to: &u16| self.sending.lanes.get(to).map_or(0, |lane| lane.confirmed).max(outbox.with(*to).delivered);
+        let mut all = only.map_or_else(|| outbox.pending().collect(), <[_]>::to_vec);
+        all.retain(|(to, last)| confirmed(to) < *last);
+        all
+    }
+}
+
+impl Sending {
+    /// Whether nothing waits for a tick.
+    pub fn is_idle(&self) -> bool {
+        self.unlogged_bytes == 0 && self.lanes.values().all(|lane| !lane.is_paused && !lane.is_under_way)
+    }
+}

@@ -1,0 +1,59 @@
+//! Routes the stanzas that a session with the account features sends to accounts and their sessions.
+
+use conclave_accounts::AccountIq;
+use conclave_accounts::features::registration::Registration;
+use conclave_accounts::features::{self, caps, discovery};
+use conclave_xmpp::{Condition, FullJid, Iq, IqKind, Stanza, StanzaError, ns};
+
+use super::{Destination, RoutingContext, to_own_account};
+
+/// Queries go to the shard of the queried account. Everything else passes the sender's own shard, and so keeps its order.
+pub(super) fn route(sender: &FullJid, stanza: Stanza, context: &RoutingContext) -> Destination {
+    let to = stanza.head().to.as_ref();
+    match (&stanza, to) {
+        (Stanza::Iq(iq), _) if to.is_none_or(|to| to.resource().is_none()) => match AccountIq::of(sender, iq) {
+            Some(request) => request_to_account(&request, stanza),
+            None if caps::is_answer(iq) && to.is_none_or(|to| sender.to_bare() == *to) => {
+                Destination::Accounts(sender.to_bare(), stanza)
+            }
+            None => Destination::Reply(None),
+        },
+        (Stanza::Iq(iq), _) if is_push(iq) => Destination::Reply(
+            stanza.error_reply(&StanzaError::new(Condition::Forbidden).text("only the server may push a list to a client")),
+        ),
+        (Stanza::Presence(_), None) => to_own_account(sender, stanza),
+        // A chat state is not logged, unless the sender's home must check its blocklist.
+        (Stanza::Message(message), Some(to)) if message.is_only_chat_state() && !(context.has_blocklist)() => {
+            Destination::User(to.clone(), stanza)
+        }
+        _ => Destination::Accounts(sender.to_bare(), stanza),
+    }
+}
+
+/// A client must ignore a push from another user (RFC 6121 §2.1.6), but many have failed to check the sender.
+fn is_push(iq: &Iq) -> bool {
+    iq.kind == IqKind::Set && iq.payload().is_some_and(|payload| matches!(payload.namespace(), ns::ROSTER | ns::BLOCKING))
+}
+
+fn request_to_account(request: &AccountIq, stanza: Stanza) -> Destination {
+    let (AccountIq { account, sender, iq }, own) = (request, request.sender.to_bare());
+    let asks_for_info = iq.kind == IqKind::Get
+        && iq.payload().is_some_and(|query| query.is("query", ns::DISCO_INFO) && query.attribute("node").is_none());
+    match features::check(request) {
+        Ok(()) if asks_for_info && *account == own => Destination::Reply(Some(iq.result(Some(&discovery::info())))),
+        Ok(()) => Destination::Accounts(if request.is_query() { account.clone() } else { own }, stanza),
+        Err(_) if *account == own => to_own_account(sender, stanza),
+        Err(error) => Destination::Reply(stanza.error_reply(&error)),
+    }
+}
+
+/// Routes a request of XEP-0077, which a client sends to its server or to its own account; `None` for any other IQ.
+pub(super) fn registration(sender: &FullJid, iq: &Iq, context: &RoutingContext) -> Option<Destination> {
+    let query = iq.payload().filter(|query| iq.is_request() && query.is("query", ns::REGISTER))?;
+    let account =
+        Some(sender.to_bare()).filter(|account| iq.head.to.as_ref().is_none_or(|to| account == to || context.domain == to))?;
+    Some(match Registration::parse(&account, iq.kind, query, (context.service)().users_delete_accounts) {
+        Ok(registration) => Destination::Registration(registration, Iq { payloads: Vec::new(), ..iq.clone() }),
+        Err(error) => Destination::Reply(Stanza::Iq(iq.clone()).error_reply(&error)),
+    })
+}

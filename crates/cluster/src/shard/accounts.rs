@@ -1,0 +1,76 @@
+//! Applies the steps of a decision about accounts, and turns them into a frame and archive records.
+
+use conclave_accounts::{AccountStep, BoundSession, DataChange, Delivery, Profile, SessionChange};
+use conclave_muc::archive::Archived;
+use conclave_xmpp::{BareJid, Encoded, Session};
+
+use super::{AppliedEntry, Shard};
+use crate::delivery::frame::{Direct, Frame, Spliced};
+
+impl Shard {
+    pub(super) fn apply_steps(&mut self, steps: &[AccountStep], frame: &mut Frame, applied: &mut AppliedEntry) {
+        let (index, time) = (self.applied, self.time);
+        // Only an account itself changes its profile, so an entry changes at most one.
+        let profile = steps.iter().find_map(may_change_profile).map(|account| (account, self.sessions.data(account).profile()));
+        for step in steps {
+            if let AccountStep::Erase(account) = step {
+                applied.archived.extend(self.sessions.data(account).archive.map(|archive| Archived::Ended {
+                    archive,
+                    index,
+                    time,
+                }));
+            }
+            frame.tell_replaced(self.sessions.apply_step(step, index));
+            match step {
+                AccountStep::Session(SessionChange::Bound { session, .. }) => self.send_profile(session, frame),
+                AccountStep::Value(serial, xml) => self.values.add(*serial, xml.clone()),
+                AccountStep::Send(to, delivery, stanza) => self.send(to, delivery, stanza, frame),
+                AccountStep::Message(filed) => {
+                    let record = filed.record(&self.sessions, index, time);
+                    filed.deliver(record.as_ref(), |to, delivery, stanza| self.send(to, delivery, stanza, frame));
+                    applied.archived.extend(record.map(Box::new).map(Archived::OfAccount));
+                }
+                _ => {}
+            }
+        }
+        if let Some((account, before)) = profile
+            && let now = self.sessions.data(account).profile()
+            && now != before
+        {
+            // The profile goes first, so that the node has it before the client gets the result and sends its next stanza.
+            self.sessions.of(account).for_each(|bound| put_profile(bound, now.clone(), frame));
+        }
+    }
+
+    /// Sends the account's profile to a node that has just got the session.
+    pub(super) fn send_profile(&self, session: &Session, frame: &mut Frame) {
+        let profile = self.sessions.data(&session.jid.to_bare()).profile();
+        if let Some(bound) = self.sessions.get(session).filter(|_| profile != Profile::default()) {
+            put_profile(bound, profile, frame);
+        }
+    }
+
+    fn send(&self, to: &[Session], delivery: &Delivery, stanza: &Encoded, frame: &mut Frame) {
+        let receivers = to.iter().filter_map(|session| self.sessions.get(session));
+        let to: Vec<(Session, u32)> = receivers.map(|bound| (bound.session.clone(), frame.node_for(bound))).collect();
+        if let Delivery::Refusable(address) = delivery {
+            let bytes = stanza.for_receiver(address.as_str());
+            frame.direct.extend(to.into_iter().map(|(session, node)| Direct::Stanza { session, node, bytes: bytes.clone() }));
+        } else if !to.is_empty() {
+            frame.direct.push(Direct::Spliced(Spliced { to, delivery: delivery.clone(), stanza: stanza.clone() }));
+        }
+    }
+}
+
+fn may_change_profile(step: &AccountStep) -> Option<&BareJid> {
+    match step {
+        AccountStep::Data(account, DataChange::Blocked(..) | DataChange::Node(..) | DataChange::Item(..))
+        | AccountStep::Trim(account, ..) => Some(account),
+        _ => None,
+    }
+}
+
+fn put_profile(bound: &BoundSession, profile: Profile, frame: &mut Frame) {
+    frame.concern(bound.attachment);
+    frame.direct.insert(0, Direct::Profile(bound.session.clone(), profile));
+}

@@ -1,0 +1,73 @@
+//! Encodes the data of accounts and the outbox as records of the state store. `proto/account_steps.proto` lists the keys.
+
+use conclave_accounts::outbox::{NODE_SHIFT, Outbox};
+use conclave_accounts::{AccountData, AccountStep, BoundSessions, DataChange};
+use conclave_xmpp::BareJid;
+use sha2::{Digest, Sha256};
+
+use super::stored::{RecordChange, StoredPair};
+use super::stored_sessions::hashed_key;
+use crate::wire::{Decoded, account_steps, sessions};
+
+const VCARD: &[u8] = b"vcard/";
+const DATA: &[u8] = b"data/";
+const ENVELOPE: &[u8] = b"envelope/";
+const HEARD: &[u8] = b"heard/";
+const DELIVERED: &[u8] = b"delivered/";
+/// The length of each hash in a key of `DATA`. Short keys matter, because there is one for each contact.
+const HASH_BYTES: usize = 16;
+
+/// All records. The iterator encodes them lazily.
+pub fn records(all: &BoundSessions) -> impl Iterator<Item = StoredPair> + Send + use<> {
+    let accounts: Vec<(BareJid, AccountData)> = all.all_data().map(|(account, data)| (account.clone(), data.clone())).collect();
+    let data = accounts.into_iter().flat_map(|(account, data)| {
+        AccountData::default().changes_to(&data).into_iter().map(move |change| data_record((account.clone(), change)))
+    });
+    let outbox = all.outbox().steps_since(&Outbox::default()).into_iter().filter_map(outbox_record);
+    data.chain(outbox).filter_map(|(key, value)| Some((key, value?)))
+}
+
+/// The record that a change of an account's data replaces or removes.
+pub fn data_record((account, change): (BareJid, DataChange)) -> RecordChange {
+    if let DataChange::VCard(vcard) = &change {
+        return (hashed_key(VCARD, account.as_str()), vcard.as_ref().map(|vcard| sessions::encode_vcard(&account, Some(vcard))));
+    }
+    let (identity, exists) = account_steps::identity(&change);
+    let key = [DATA, &Sha256::digest(account.as_str())[..HASH_BYTES], &Sha256::digest(identity)[..HASH_BYTES]].concat();
+    (key, exists.then(|| account_steps::encode(&[AccountStep::Data(account, change)])))
+}
+
+/// The records that differ between two states of the outbox.
+pub fn outbox_changes(before: &Outbox, after: &Outbox) -> impl Iterator<Item = RecordChange> {
+    let confirmed = before.steps_since(after).into_iter().filter_map(|step| Some((outbox_key(&step)?, None)));
+    confirmed.chain(after.steps_since(before).into_iter().filter_map(outbox_record))
+}
+
+fn outbox_record(step: AccountStep) -> Option<RecordChange> {
+    Some((outbox_key(&step)?, Some(account_steps::encode(&[step]))))
+}
+
+fn outbox_key(step: &AccountStep) -> Option<Vec<u8>> {
+    match step {
+        AccountStep::Post(shard, envelope) => Some([ENVELOPE, &shard.to_be_bytes(), &envelope.number.to_be_bytes()].concat()),
+        AccountStep::Heard(shard, _) => Some([HEARD, &shard.to_be_bytes()].concat()),
+        AccountStep::Delivered(shard, _) => Some([DELIVERED, &shard.to_be_bytes()].concat()),
+        _ => None,
+    }
+}
+
+/// Adds a record to `all`. Skips records of other kinds.
+pub fn read(all: &mut BoundSessions, key: &[u8], value: &[u8]) -> Decoded<()> {
+    if key.starts_with(VCARD) {
+        all.apply(&sessions::decode_vcard(value)?);
+    } else if [DATA, ENVELOPE, HEARD, DELIVERED].iter().any(|prefix| key.starts_with(prefix)) {
+        account_steps::decode(value)?.iter().for_each(|step| drop(all.apply_step(step, 0)));
+    }
+    Ok(())
+}
+
+/// The id of the node that numbered the last envelope from a shard; 0 for other kinds of record.
+pub fn node_in(key: &[u8], value: &[u8]) -> Decoded<u32> {
+    let steps = if key.starts_with(HEARD) { account_steps::decode(value)? } else { Vec::new() };
+    Ok(if let [AccountStep::Heard(_, number)] = steps[..] { (number >> NODE_SHIFT) as u32 } else { 0 })
+}

@@ -1,0 +1,157 @@
+//! The records of an account's data.
+
+use std::sync::Arc;
+
+use conclave_accounts::features::archive::{Archiving, Preferences};
+use conclave_accounts::features::last_activity::LastActivity;
+use conclave_accounts::features::pep::{Access, Item, LastItem, NodeConfig, Payload};
+use conclave_accounts::features::roster::Contact;
+use conclave_accounts::features::subscription::Subscription;
+use conclave_accounts::{DataChange, Serial};
+use conclave_xmpp::{BareJid, Encoded, Fragment, Jid, StanzaName, Timestamp};
+
+use super::proto::record::Value;
+use super::proto::{Kind, Nothing};
+use super::{jids, proto, texts};
+use crate::wire::{Decoded, Undecodable};
+
+/// The position of each value is its number in the stored format.
+const ACCESS: [Access; 3] = [Access::Whitelist, Access::Presence, Access::Open];
+const LAST_ITEM: [LastItem; 3] = [LastItem::Never, LastItem::OnSubscription, LastItem::OnPresence];
+
+/// A string that tells the record of `change` from the account's other records, and whether the record exists after the change.
+pub(crate) fn identity(change: &DataChange) -> (String, bool) {
+    let proto::Record { kind, node, name, index, value } = encode_record(change);
+    (format!("{kind}\0{node}\0{name}\0{index}"), value.is_some())
+}
+
+pub(super) fn encode_record(change: &DataChange) -> proto::Record {
+    let record = |kind: Kind, node: &str, name: &str, value| proto::Record {
+        kind: kind.into(),
+        node: node.to_owned(),
+        name: name.to_owned(),
+        index: 0,
+        value,
+    };
+    let (single, text) = (|kind, value| record(kind, "", "", value), |text: &str| Value::Text(text.to_owned()));
+    match change {
+        DataChange::VCard(vcard) => single(Kind::Vcard, vcard.as_ref().map(Fragment::as_str).map(text)),
+        DataChange::Contact(jid, contact) => record(Kind::Contact, "", jid.as_str(), contact.as_ref().map(encode_contact)),
+        DataChange::RosterVersion(version) => single(Kind::RosterVersion, version.as_deref().map(text)),
+        DataChange::Request(jid, request) => {
+            record(Kind::Request, "", jid.as_str(), request.as_ref().map(|request| Value::Presence(request.rest.clone())))
+        }
+        DataChange::Blocked(jid, blocked) => {
+            record(Kind::Blocked, "", jid.as_str(), blocked.map(|()| Value::Present(Nothing {})))
+        }
+        DataChange::Node(node, config) => record(Kind::Node, node, "", config.map(encode_config)),
+        DataChange::Item((node, id), item) => record(Kind::Item, node, id, item.as_ref().map(encode_item)),
+        DataChange::Subscriber((node, account), jid) => {
+            record(Kind::Subscriber, node, account.as_str(), jid.as_ref().map(Jid::as_str).map(text))
+        }
+        DataChange::Archive(archive) => single(Kind::Archive, archive.map(Value::Number)),
+        DataChange::Preferences(preferences) => single(Kind::Preferences, preferences.as_deref().map(encode_preferences)),
+        DataChange::Offline(index, bytes) => {
+            proto::Record { index: *index, ..single(Kind::Offline, bytes.map(|bytes| Value::Number(bytes.into()))) }
+        }
+        DataChange::Synced(index) => single(Kind::Synced, index.map(Value::Number)),
+        DataChange::LastActivity(last) => {
+            let last = last.as_ref().map(|last| proto::LastActivity { time_ms: last.time.0, status: last.status.to_string() });
+            single(Kind::LastActivity, last.map(Value::LastActivity))
+        }
+    }
+}
+
+pub(super) fn decode_record(record: proto::Record) -> Decoded<DataChange> {
+    let (kind, proto::Record { node, name, index, value, .. }) = (record.kind(), record);
+    // The record's value as an `Option`, if it has this type.
+    macro_rules! value {
+        ($type:ident) => {
+            match value {
+                None => None,
+                Some(Value::$type(value)) => Some(value),
+                Some(_) => return Err(Undecodable::lacks("the value that its kind of record has")),
+            }
+        };
+    }
+    let bare = || BareJid::from_stored(&name);
+    Ok(match kind {
+        Kind::Unspecified => return Err(Undecodable::lacks("a known kind of record")),
+        Kind::Vcard => DataChange::VCard(value!(Text).as_deref().map(Fragment::from_stored)),
+        Kind::Contact => DataChange::Contact(bare(), value!(Contact).map(decode_contact)),
+        Kind::RosterVersion => DataChange::RosterVersion(value!(Text).map(Arc::from)),
+        Kind::Request => DataChange::Request(bare(), value!(Presence).map(|rest| Encoded { name: StanzaName::Presence, rest })),
+        Kind::Blocked => DataChange::Blocked(Jid::from_stored(&name), value!(Present).map(drop)),
+        Kind::Node => DataChange::Node(node.into(), value!(Config).map(decode_config).transpose()?),
+        Kind::Item => DataChange::Item((node.into(), name.into()), value!(Item).map(decode_item).transpose()?),
+        Kind::Subscriber => DataChange::Subscriber((node.into(), bare()), value!(Text).as_deref().map(Jid::from_stored)),
+        Kind::Archive => DataChange::Archive(value!(Number)),
+        Kind::Preferences => DataChange::Preferences(value!(Preferences).map(decode_preferences).transpose()?),
+        Kind::Offline => DataChange::Offline(index, value!(Number).map(|bytes| bytes as u32)),
+        Kind::Synced => DataChange::Synced(value!(Number)),
+        Kind::LastActivity => DataChange::LastActivity(
+            value!(LastActivity).map(|last| LastActivity { time: Timestamp(last.time_ms), status: last.status.into() }),
+        ),
+    })
+}
+
+fn encode_contact(Contact { name, groups, subscription }: &Contact) -> Value {
+    let Subscription { to, from, is_asked, is_approved } = *subscription;
+    Value::Contact(proto::Contact {
+        name: name.as_deref().map(str::to_owned),
+        groups: texts(groups),
+        to,
+        from,
+        is_asked,
+        is_approved,
+    })
+}
+
+fn decode_contact(proto::Contact { name, groups, to, from, is_asked, is_approved }: proto::Contact) -> Contact {
+    // The empty default needs no allocation.
+    let groups = if groups.is_empty() { Arc::default() } else { groups.into_iter().map(Box::from).collect() };
+    Contact { name: name.map(Arc::from), groups, subscription: Subscription { to, from, is_asked, is_approved } }
+}
+
+fn encode_config(NodeConfig { access, max_items, last_item, names_publisher }: NodeConfig) -> Value {
+    let access = ACCESS.iter().take_while(|other| **other != access).count() as u32;
+    let last_item = LAST_ITEM.iter().take_while(|other| **other != last_item).count() as u32;
+    Value::Config(proto::NodeConfig { access, max_items, last_item, names_publisher })
+}
+
+fn decode_config(proto::NodeConfig { access, max_items, last_item, names_publisher }: proto::NodeConfig) -> Decoded<NodeConfig> {
+    let known = ACCESS.get(access as usize).zip(LAST_ITEM.get(last_item as usize));
+    let (&access, &last_item) = known.ok_or_else(|| Undecodable::lacks("known options of a node"))?;
+    Ok(NodeConfig { access, max_items, last_item, names_publisher })
+}
+
+fn encode_item(item: &Item) -> Value {
+    let (xml, bytes) = match &item.payload {
+        Payload::Inline(xml) => (Some(xml.as_str().to_owned()), 0),
+        Payload::Value { bytes } => (None, *bytes),
+    };
+    Value::Item(proto::Item { serial: encode_serial(item.serial), time_ms: item.time.0, xml, bytes })
+}
+
+fn decode_item(proto::Item { serial, time_ms, xml, bytes }: proto::Item) -> Decoded<Item> {
+    let payload = xml.map_or(Payload::Value { bytes }, |xml| Payload::Inline(Fragment::from_stored(&xml)));
+    Ok(Item { serial: decode_serial(serial)?, time: Timestamp(time_ms), payload })
+}
+
+fn encode_preferences(Preferences { default, always, never }: &Preferences) -> Value {
+    Value::Preferences(proto::Preferences { default: default.as_str().to_owned(), always: texts(always), never: texts(never) })
+}
+
+fn decode_preferences(proto::Preferences { default, always, never }: proto::Preferences) -> Decoded<Arc<Preferences>> {
+    let default = Archiving::parse(&default).ok_or_else(|| Undecodable::lacks("a known default of archiving"))?;
+    Ok(Arc::new(Preferences { default, always: jids(&always), never: jids(&never) }))
+}
+
+pub(super) fn encode_serial(Serial { epoch, entry, part }: Serial) -> Option<proto::Serial> {
+    Some(proto::Serial { epoch, entry, part })
+}
+
+pub(super) fn decode_serial(serial: Option<proto::Serial>) -> Decoded<Serial> {
+    let proto::Serial { epoch, entry, part } = serial.ok_or_else(|| Undecodable::lacks("a serial"))?;
+    Ok(Serial { epoch, entry, part })
+}

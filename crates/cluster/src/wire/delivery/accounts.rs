@@ -1,0 +1,73 @@
+//! Encodes and decodes the requests and stanzas that concern accounts.
+
+use conclave_accounts::AccountIq;
+use conclave_accounts::features::offline::Untaken;
+use conclave_xmpp::{BareJid, FullJid, Iq, Jid, Message, Presence, Stanza};
+
+use super::{Decoded, full_jid, proto, read_session, session, stanza};
+use crate::delivery::frame::Spliced;
+use crate::delivery::request::RequestKind;
+use crate::wire::{Undecodable, account_steps};
+
+pub(super) fn encode_stanza(account: &BareJid, sender: &FullJid, stanza: &Stanza) -> proto::ToAccount {
+    let to = stanza.head().to.as_ref();
+    proto::ToAccount {
+        account: account.to_string(),
+        stanza: stanza.to_text(sender, to.unwrap_or(account)).into(),
+        without_to: to.is_none(),
+    }
+}
+
+pub(super) fn decode_stanza(request: &proto::ToAccount) -> Decoded<Stanza> {
+    let mut stanza = stanza(&request.stanza)?;
+    let (Stanza::Message(Message { head, .. }) | Stanza::Presence(Presence { head, .. }) | Stanza::Iq(Iq { head, .. })) =
+        &mut stanza;
+    head.to.take_if(|_| request.without_to);
+    Ok(stanza)
+}
+
+pub(super) fn encode_iq(AccountIq { account, sender, iq }: &AccountIq) -> proto::ToAccount {
+    encode_stanza(account, sender, &Stanza::Iq(iq.clone()))
+}
+
+pub(super) fn decode_iq(request: &proto::ToAccount) -> Decoded<AccountIq> {
+    let Stanza::Iq(iq) = decode_stanza(request)? else { return Err(Undecodable::lacks("an IQ")) };
+    let sender = full_jid(iq.head.from.as_ref().map_or("", Jid::as_str))?;
+    Ok(AccountIq { account: BareJid::from_stored(&request.account), sender, iq })
+}
+
+pub(super) fn encode_spliced(Spliced { to, delivery, stanza }: &Spliced) -> proto::Spliced {
+    let (sessions, nodes) = to.iter().map(|(to, node)| (session(to), *node)).unzip();
+    proto::Spliced {
+        sessions,
+        nodes,
+        delivery: account_steps::encode_delivery(delivery),
+        stanza: Some(account_steps::encode_stanza(stanza)),
+    }
+}
+
+pub(super) fn decode_spliced(proto::Spliced { sessions, nodes, delivery, stanza }: proto::Spliced) -> Decoded<Spliced> {
+    let to = sessions.into_iter().zip(nodes).map(|(to, node)| Ok((read_session(Some(to))?, node))).collect::<Decoded<_>>()?;
+    Ok(Spliced {
+        to,
+        delivery: account_steps::decode_delivery(delivery),
+        stanza: account_steps::decode_stanza(stanza.unwrap_or_default())?,
+    })
+}
+
+pub(super) fn encode_untaken(account: &BareJid, Untaken { index, bytes, is_copy }: Untaken) -> proto::Untaken {
+    proto::Untaken { account: account.to_string(), index, bytes, is_copy }
+}
+
+pub(super) fn decode_untaken(proto::Untaken { account, index, bytes, is_copy }: proto::Untaken) -> RequestKind {
+    RequestKind::Untaken(BareJid::from_stored(&account), Untaken { index, bytes, is_copy })
+}
+
+pub(super) fn encode_last(last: &[(u16, u64)]) -> proto::LastEnvelopes {
+    let (shards, numbers) = last.iter().map(|(shard, number)| (u32::from(*shard), *number)).unzip();
+    proto::LastEnvelopes { shards, numbers }
+}
+
+pub(super) fn decode_last(last: proto::LastEnvelopes) -> Decoded<Vec<(u16, u64)>> {
+    last.shards.into_iter().zip(last.numbers).map(|(shard, number)| Ok((account_steps::decode_shard(shard)?, number))).collect()
+}
