@@ -7,13 +7,14 @@ TO_CLIENT, TO_NODE = "to the client", "to the node"
 
 
 class Balancer:
-    def __init__(self, target):
+    def __init__(self, target, port=0):
         self.target = target  # host and port for new connections
+        self.port = port  # 0 for any free port
         self.lost = {}  # for each direction that loses its bytes, how many it has lost
         self.writers = set()
 
     async def __aenter__(self):
-        self.server = await asyncio.start_server(self.serve, "127.0.0.1", 0)
+        self.server = await asyncio.start_server(self.serve, "127.0.0.1", self.port)
         self.port = self.server.sockets[0].getsockname()[1]
         return self
 

@@ -1,8 +1,9 @@
 # shellcheck shell=bash
-# What `check` and `resume` share. Takes PROGRAM from their arguments, and ends the cluster when the script ends.
+# What the scripts here share. Takes PROGRAM from their arguments, and ends the cluster when the script ends.
 set -euo pipefail
 
 here=$(cd "$(dirname "$0")" && pwd)
+adapters=$here/adapters
 root=$(cd "$here/../.." && pwd)
 conclave=$(realpath "${1:-${CARGO_TARGET_DIR:-$root/target}/debug/conclave}")
 shift || true
@@ -20,6 +21,15 @@ install_python() {
   python3 -m venv --clear "$cache/$1"
   "$cache/$1/bin/pip" install --quiet --disable-pip-version-check --no-deps -r "$2"
   cp "$2" "$cache/$1/installed"
+}
+
+# Node.js looks for packages beside the script, so the adapters run from the cache.
+install_npm() {
+  mkdir -p "$cache/npm"
+  cp "$adapters"/*.mjs "$adapters"/package*.json "$cache/npm"
+  if cmp -s "$adapters/package-lock.json" "$cache/npm/node_modules/installed"; then return; fi
+  (cd "$cache/npm" && npm ci --ignore-scripts --loglevel error > /dev/null)
+  cp "$adapters/package-lock.json" "$cache/npm/node_modules/installed"
 }
 
 # Starts a new cluster in $dir/cluster. Its log is $dir/log.

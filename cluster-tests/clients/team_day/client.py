@@ -1,0 +1,112 @@
+"""What the day asks of each client."""
+
+from abc import ABC, abstractmethod
+from contextlib import ExitStack
+from dataclasses import dataclass
+from pathlib import Path
+
+DOMAIN = "localhost"
+ROOMS = f"conference.{DOMAIN}"
+
+
+def is_room(jid: str) -> bool:
+    return jid.endswith(f"@{ROOMS}")
+
+
+def local_part(jid: str) -> str:
+    return jid.partition("@")[0]
+
+
+class NotOffered(Exception):
+    """The client has no such function. The day reports that, and goes on."""
+
+
+@dataclass
+class Device:
+    user: str
+    password: str
+    port: int  # of the user's load balancer on 127.0.0.1
+    home: Path  # survives a restart of the client
+    log: Path
+    cleanup: ExitStack
+
+
+class Client(ABC):
+    """Actions block until the client has taken them. Questions answer at once, and the day polls them."""
+
+    uses_websocket = False
+    reads_avatar_events = True  # else it knows only the hash in presences (XEP-0153)
+    fixed_port = 0  # for a client that has no setting for the port
+
+    def __init__(self, device: Device) -> None:
+        self.device = device
+        self.user = device.user
+        self.jid = f"{device.user}@{DOMAIN}"
+
+    def __str__(self) -> str:
+        return self.device.home.name
+
+    @abstractmethod
+    def start(self) -> None:
+        """Starts the client, and logs in."""
+
+    @abstractmethod
+    def quit(self) -> None: ...
+
+    @abstractmethod
+    def add_contact(self, jid: str) -> None: ...
+
+    @abstractmethod
+    def accept_contact(self, jid: str) -> None:
+        """Waits for the request, approves it, and asks for a subscription in return."""
+
+    def confirm_contact(self, jid: str) -> None:
+        """Approves the request that comes in return, unless the client does so by itself."""
+
+    @abstractmethod
+    def has_contact(self, jid: str) -> bool:
+        """Whether the client's roster has the subscription `both`."""
+
+    @abstractmethod
+    def make_group(self, room: str) -> None:
+        """Creates and bookmarks a persistent room for members only, who see each other's addresses."""
+
+    @abstractmethod
+    def invite(self, room: str, jid: str) -> None: ...
+
+    @abstractmethod
+    def accept_invitation(self, room: str) -> None:
+        """Waits for the invitation, and joins and bookmarks the room."""
+
+    @abstractmethod
+    def is_in(self, room: str) -> bool: ...
+
+    @abstractmethod
+    def open_chat(self, jid: str) -> None: ...
+
+    @abstractmethod
+    def say(self, jid: str, text: str) -> None:
+        """Sends the text with OMEMO to a contact or room whose chat is open."""
+
+    @abstractmethod
+    def decrypted(self, jid: str) -> list[str]:
+        """The texts of the OMEMO messages in the open chat with this contact or room."""
+
+    @abstractmethod
+    def set_avatar(self, picture: Path) -> None: ...
+
+    @abstractmethod
+    def avatar(self, jid: str) -> bytes | None:
+        """The image that the client has fetched for this contact."""
+
+    @abstractmethod
+    def block(self, jid: str) -> None: ...
+
+    @abstractmethod
+    def change_password(self, password: str) -> None: ...
+
+    @abstractmethod
+    def screenshot(self, path: Path) -> None: ...
+
+    @abstractmethod
+    def shown_text(self) -> str: ...

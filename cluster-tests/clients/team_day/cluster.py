@@ -1,0 +1,54 @@
+"""The three nodes of `conclave dev`, and a load balancer for each user."""
+
+import json
+import os
+import signal
+import subprocess
+from contextlib import ExitStack
+from pathlib import Path
+from urllib.parse import urlsplit
+
+from balancer import Balancer
+
+from .client import Client
+from .waiting import PATIENCE, in_loop
+
+DOOMED_NODE = 2
+SURVIVORS = 1, 3
+
+
+class Cluster:
+    def __init__(self, program: Path, directory: Path, cleanup: ExitStack) -> None:
+        self.program, self.directory, self.cleanup = program, directory, cleanup
+        self.nodes = {node["node"]: node for node in json.loads((directory / "nodes.json").read_text())}
+        self.doomed: list[tuple[Balancer, type[Client]]] = []
+
+    def address(self, node: int, kind: type[Client]) -> tuple[str | None, int | None]:
+        url = urlsplit(self.nodes[node]["websocket"] if kind.uses_websocket else "//" + self.nodes[node]["c2s"])
+        return url.hostname, url.port
+
+    def entrance(self, node: int, kind: type[Client]) -> int:
+        """Starts a load balancer that leads to the node while that lives. Returns its port."""
+        balancer = Balancer(self.address(node, kind), kind.fixed_port)
+        in_loop(balancer.__aenter__())
+        self.cleanup.callback(lambda: in_loop(balancer.__aexit__()))
+        if node == DOOMED_NODE:
+            self.doomed.append((balancer, kind))
+        return int(balancer.port)
+
+    def kill_node(self) -> None:
+        for number, (balancer, kind) in enumerate(self.doomed):
+            balancer.target = self.address(SURVIVORS[number % len(SURVIVORS)], kind)
+        os.kill(self.nodes[DOOMED_NODE]["pid"], signal.SIGKILL)
+
+    def user_command(self, verb: str, user: str, password: str) -> subprocess.CompletedProcess[str]:
+        command = [str(self.program), "user", "--dir", str(self.directory / f"node{SURVIVORS[0]}"), verb, user]
+        environment = os.environ | {"CONCLAVE_PASSWORD": password}
+        return subprocess.run(command, env=environment, capture_output=True, text=True, check=False, timeout=PATIENCE)
+
+    def add_user(self, user: str, password: str) -> None:
+        result = self.user_command("add", user, password)
+        assert result.returncode == 0, f"could not add the account {user}: {result.stderr}"
+
+    def accepts(self, user: str, password: str) -> bool:
+        return self.user_command("check", user, password).returncode == 0
