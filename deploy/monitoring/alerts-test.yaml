@@ -125,3 +125,14 @@ tests:
           - {labels: 'ALERTS{alertname="ConclaveAlarm",alertstate="firing",severity="page",job="conclave",instance="a",alarm="clock_wrong"}', value: 1}
           - {labels: 'ALERTS{alertname="ConclaveDiskFull",alertstate="firing",severity="page",job="conclave",instance="a"}', value: 1}
           - {labels: 'ALERTS{alertname="ConclaveLoginsFail",alertstate="firing",severity="ticket",job="conclave"}', value: 1}
+
+  - name: an outbox that does not empty
+    interval: 1m
+    input_series:
+      - {series: 'conclave_outbox_age_seconds{job="conclave",instance="a"}', values: '1 0 1 60 120 180'}
+    promql_expr_test:
+      - {eval_time: 2m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
+      - eval_time: 5m
+        expr: ALERTS{alertstate="firing"}
+        exp_samples:
+          - {labels: 'ALERTS{alertname="ConclaveOutboxStuck",alertstate="firing",severity="page",job="conclave"}', value: 1}

@@ -34,6 +34,15 @@ groups:
             Compare the clocks of the nodes first, because two clocks measure this latency. Then check CPU usage and
             commit latency: if commits are slow too, the cause is the disks or the network between the nodes.
 
+      - alert: ConclaveOutboxStuck
+        expr: max by (namespace, job) (conclave_outbox_age_seconds) > 30
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "direct messages have waited for {{ $value | humanizeDuration }}"
+          description: >-
+            They are stored, but the shard of their receivers does not take them. `conclave cluster status` shows which shard has no home.
+
       - alert: ConclaveDiskFull
         expr: >-
           conclave_disk_free_bytes / conclave_disk_size_bytes < 0.15
