@@ -2,7 +2,7 @@
 
 use conclave_xmpp::{Condition, Jid, Limit, PresenceKind, Session, Stanza, StanzaError};
 
-use crate::features::{blocking, caps, messages, presence, subscription};
+use crate::features::{avatar, blocking, caps, messages, presence, subscription};
 use crate::sessions::relayed;
 use crate::{AccountIq, AccountStep, Content, Decision, Delivery};
 
@@ -40,10 +40,11 @@ impl Decision {
     }
 
     fn own_set(&mut self, session: &Session, request: &AccountIq) -> Result<(), StanzaError> {
-        let first = self.steps.len();
+        let (first, before) = (self.steps.len(), self.data(&request.account));
         let result = request.iq.result(self.set(request)?.as_ref());
         // The result precedes the pushes and events.
         self.steps.insert(first, AccountStep::Send(vec![session.clone()], Delivery::Reply, result));
+        avatar::announce_change(self, &request.account, &before);
         Ok(())
     }
 

@@ -3,11 +3,11 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::{BareJid, Element, Photo, Presence, PresenceKind, StanzaError, ns, stanza_text};
+use conclave_xmpp::{BareJid, Element, Encoded, Photo, Presence, PresenceKind, Stanza, StanzaError, ns, stanza_text};
 
 use super::pep::{Access, Item, NodeConfig, publishing};
-use super::vcard;
-use crate::{AccountData, AccountIq, AccountStep, Decision, Payloads};
+use super::{presence, vcard};
+use crate::{AccountData, AccountIq, AccountStep, BoundSession, Decision, Payloads};
 
 /// The id of an avatar is its SHA-1, in hexadecimal digits.
 const HASH_DIGITS: usize = 40;
@@ -94,9 +94,41 @@ pub(super) fn note_change(decision: &mut Decision, account: &BareJid, node: &str
     }
 }
 
+/// If the avatar differs from that in `before`, sends the contacts each session's presence again. Converse.js learns of an avatar
+/// only from the hash in a presence, and Gajim sends no presence after it has published one.
+pub(crate) fn announce_change(decision: &mut Decision, account: &BareJid, before: &AccountData) {
+    let after = decision.data(account);
+    let [former, hash] = [before, &after].map(|data| data.avatar_for_contacts().map(|avatar| &**avatar.hash));
+    // A new picture evicts the old one just before its metadata follows.
+    let awaits_metadata =
+        || before.nodes == after.nodes && before.items.under(ns::AVATAR_METADATA) == after.items.under(ns::AVATAR_METADATA);
+    if former == hash || (hash.is_none() && awaits_metadata()) {
+        return;
+    }
+    for bound in presence::visible(decision, account) {
+        let Some((shown, stored)) = with_new_hash(&bound, hash) else { continue };
+        decision.change_session(&bound.session, |state| state.presence = state.presence.take().map(|(_, time)| (stored, time)));
+        presence::tell_subscribers(decision, &bound.session, shown);
+    }
+}
+
+/// A session's presence with another hash, as it is sent and as it is stored; `None` if it stays the same.
+fn with_new_hash(bound: &BoundSession, hash: Option<&str>) -> Option<(Encoded, Encoded)> {
+    let (jid, (former, _)) = (&bound.session.jid, bound.state.as_ref()?.presence.as_ref()?);
+    let Ok(Stanza::Presence(mut presence)) = Stanza::from_text(&former.for_receiver(jid.as_str())) else { return None };
+    add_hash(&mut presence, hash.unwrap_or_default());
+    let shown = Some(Stanza::Presence(presence.clone()).relayed(jid)).filter(|shown| shown != former)?;
+    // An empty `<photo/>` of the server is not stored, because it would hide the next avatar.
+    presence.payloads.retain(|payload| hash.is_some() || !is_update(payload));
+    Some((shown, Stanza::Presence(presence).relayed(jid)))
+}
+
+fn is_update(payload: &Element) -> bool {
+    payload.is("x", ns::VCARD_UPDATE)
+}
+
 /// Puts the avatar's hash into an available presence, unless an empty `<photo/>` hides the avatar (XEP-0398 §4).
 pub fn add_hash(presence: &mut Presence, hash: &str) {
-    let is_update = |payload: &Element| payload.is("x", ns::VCARD_UPDATE);
     let photo =
         presence.payloads.iter().find(|payload| is_update(payload)).and_then(|update| update.child("photo", ns::VCARD_UPDATE));
     if presence.kind == PresenceKind::Available && photo.is_none_or(|photo| !photo.nodes().is_empty()) {

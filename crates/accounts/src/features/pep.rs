@@ -128,8 +128,9 @@ pub(super) fn error(condition: Condition, detail: &str, text: impl Into<String>)
     StanzaError::new(condition).detail(Element::new(detail, ns::PUBSUB_ERRORS)).text(text)
 }
 
+/// Profanity publishes its first OMEMO device list only if this error has the legacy code (XEP-0086).
 pub(super) fn no_node(node: &str) -> StanzaError {
-    StanzaError::new(Condition::ItemNotFound).text(format!("there is no node {node:?}"))
+    StanzaError { code: Some(404), ..StanzaError::new(Condition::ItemNotFound).text(format!("there is no node {node:?}")) }
 }
 
 fn unsupported(operation: &Element) -> StanzaError {

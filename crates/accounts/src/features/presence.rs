@@ -60,8 +60,7 @@ fn announce(decision: &mut Decision, before: &BoundSession, sent: &Presence, pri
         others.iter().for_each(|other| decision.send(from_ref(session), Delivery::Session, other));
     }
     decision.send(&decision.sessions(&account, BoundSession::is_available), Delivery::Account, &stanza);
-    let subscribers = data.contacts_with(&account, |subscription| subscription.from);
-    decision.post(&session.jid, subscribers.cloned().map(Jid::from), &Content::Presence(stanza));
+    tell_subscribers(decision, session, stanza);
     if !before.is_available() {
         probe(decision, session, |_| true);
         for (_, request) in data.requests.entries().iter().filter(|(contact, _)| !data.blocks(&account, contact)) {
@@ -70,6 +69,14 @@ fn announce(decision: &mut Decision, before: &BoundSession, sent: &Presence, pri
     }
     caps_query.inspect(|query| decision.send(from_ref(session), Delivery::Session, query));
     Ok(())
+}
+
+/// Sends an available presence of `session` to the subscribers of its account.
+pub(super) fn tell_subscribers(decision: &mut Decision, session: &Session, stanza: Encoded) {
+    let account = session.jid.to_bare();
+    let data = decision.data(&account);
+    let subscribers = data.contacts_with(&account, |subscription| subscription.from);
+    decision.post(&session.jid, subscribers.cloned().map(Jid::from), &Content::Presence(stanza));
 }
 
 /// Tells all who see a session that it is unavailable (§4.5.2). `head` is that of the client's presence; `None` if the session
@@ -139,7 +146,7 @@ pub(crate) fn answer_probe(decision: &mut Decision, account: &BareJid, prober: &
 }
 
 /// The sessions of `account` whose presence its subscribers see.
-fn visible(decision: &Decision, account: &BareJid) -> Vec<BoundSession> {
+pub(super) fn visible(decision: &Decision, account: &BareJid) -> Vec<BoundSession> {
     decision.state.of(account).filter(|bound| bound.is(|state| state.presence.is_some())).cloned().collect()
 }
 
