@@ -30,9 +30,34 @@ pub const PLANTED: &[Planted] = &[
         proofs: &[simulated("a_deposed_home_answers_nothing", 0, "I16")],
     },
     Planted {
+        name: "blocklist-ignored",
+        what: "The receiver's home delivers and archives the stanzas of a blocked sender.",
+        proofs: &[Proof::Test { promise: "I29", command: "--test quick a_blocked_sender" }],
+    },
+    Planted {
+        name: "bookmarks-shared",
+        what: "The node of the bookmarks is configured like any other, so contacts can read it.",
+        proofs: &[Proof::Test { promise: "I29", command: "--test quick bookmarks_stay_private" }],
+    },
+    Planted {
+        name: "carbons-forgotten",
+        what: "A session that moves to another node or incarnation loses its carbons.",
+        proofs: &[Proof::Test { promise: "I26", command: "--test quick carbons_survive" }],
+    },
+    Planted {
         name: "checkpoint-ahead",
         what: "A checkpoint does not wait until the archive is on disk.",
         proofs: &[Proof::Test { promise: "I8", command: "--test slow the_archive_is_on_disk" }],
+    },
+    Planted {
+        name: "cleared-early",
+        what: "A home frees a deleted account's name while envelopes to it are under way.",
+        proofs: &[Proof::Test { promise: "I29", command: "--test quick a_late_envelope" }],
+    },
+    Planted {
+        name: "contacts-inherited",
+        what: "The contacts of a deleted account keep their subscriptions with its name.",
+        proofs: &[Proof::Test { promise: "I29", command: "--test quick inherits_nothing" }],
     },
     Planted {
         name: "deaf-after-move",
@@ -69,6 +94,11 @@ pub const PLANTED: &[Planted] = &[
         proofs: &[Proof::Test { promise: "I17", command: "--lib bugs_of_the_journal" }],
     },
     Planted {
+        name: "forged-id-kept",
+        what: "A sender's stanza id in the name of the receiver's archive is passed on.",
+        proofs: &[Proof::Test { promise: "I26", command: "--test quick forged_elements" }],
+    },
+    Planted {
         name: "former-node-heard",
         what: "A home takes requests from a node that no longer has their session.",
         proofs: &[Proof::Test { promise: "I17", command: "--test slow is_not_ended" }],
@@ -87,6 +117,16 @@ pub const PLANTED: &[Planted] = &[
         name: "ghost-sweep-off",
         what: "Sessions of nodes that died are not detached.",
         proofs: &[simulated("an_edge_dies_and_its_occupants_leave_once_or_come_back_unseen", 0, "I13"), judged(Rooms, 13, "I14")],
+    },
+    Planted {
+        name: "heard-ignored",
+        what: "A home takes an envelope again, although its number is in the log.",
+        proofs: &[Proof::Test { promise: "I25", command: "--test quick a_crash_of_the_senders_home" }],
+    },
+    Planted {
+        name: "heard-unlogged",
+        what: "A home confirms envelopes before their entries are committed.",
+        proofs: &[Proof::Test { promise: "I25", command: "--test quick a_crash_of_the_receivers_home" }],
     },
     Planted {
         name: "heir-unkept",
@@ -117,6 +157,11 @@ pub const PLANTED: &[Planted] = &[
         proofs: &[simulated("of_two_that_want_a_nick_one_gets_it", 4, "I11"), judged(Nicks, 3, "I11")],
     },
     Planted {
+        name: "message-skipped",
+        what: "One archived message in eight reaches no session, and the sessions go on.",
+        proofs: &[Proof::Test { promise: "I26", command: "--test quick a_crowded_session_gets" }],
+    },
+    Planted {
         name: "missed-frames-skipped",
         what: "A replica assumes that a subscribing edge has all frames.",
         proofs: &[simulated("a_crowd_talks_while_the_home_changes_and_streams_break", 0, "I2")],
@@ -125,6 +170,16 @@ pub const PLANTED: &[Planted] = &[
         name: "new-before-old",
         what: "A resumed session gets new stanzas out of their order.",
         proofs: &[Proof::Test { promise: "I17", command: "--lib bugs_of_the_journal" }],
+    },
+    Planted {
+        name: "numbers-reused",
+        what: "A restored shard uses envelope numbers that its receiver has heard already.",
+        proofs: &[Proof::Test { promise: "I25", command: "--test quick a_restored_shard" }],
+    },
+    Planted {
+        name: "offline-overtaken",
+        what: "A session gets new messages while it still fetches its offline messages.",
+        proofs: &[Proof::Test { promise: "I25", command: "--test quick offline_messages_arrive" }],
     },
     Planted {
         name: "page-torn",
@@ -145,6 +200,11 @@ pub const PLANTED: &[Planted] = &[
         ],
     },
     Planted {
+        name: "push-skipped",
+        what: "One push of a roster or blocklist in four is not sent.",
+        proofs: &[Proof::Test { promise: "I28", command: "--test quick random_traffic_finds" }],
+    },
+    Planted {
         name: "refusal-overtakes",
         what: "Answers and refusals do not wait for what was proposed before them.",
         proofs: &[simulated("answers_come_in_the_order_of_what_was_asked", 0, "I1"), judged(Nicks, 0, "I1")],
@@ -153,6 +213,11 @@ pub const PLANTED: &[Planted] = &[
         name: "repeats-forgotten",
         what: "A busy shard forgets a request before its client may retry it at another node.",
         proofs: &[Proof::Test { promise: "I17", command: "--test slow repeats_forgotten" }],
+    },
+    Planted {
+        name: "result-stale",
+        what: "The result of a query is made before its barrier, so it can follow a newer push.",
+        proofs: &[Proof::Test { promise: "I28", command: "--test quick a_result_is_never_older" }],
     },
     Planted {
         name: "retraction-unwiped",
@@ -186,9 +251,19 @@ pub const PLANTED: &[Planted] = &[
         }],
     },
     Planted {
+        name: "unavailable-unsent",
+        what: "Contacts are not told when a session ends without an unavailable presence.",
+        proofs: &[Proof::Test { promise: "I27", command: "--test quick a_dead_nodes_sessions" }],
+    },
+    Planted {
         name: "untaken-after-resume",
         what: "A message that a resumed session has received is also treated as undelivered.",
         proofs: &[Proof::Test { promise: "I17", command: "--test quick one_way" }],
+    },
+    Planted {
+        name: "untaken-forgotten",
+        what: "A message that an ended session did not take is not delivered again.",
+        proofs: &[Proof::Test { promise: "I26", command: "--test quick an_untaken_message" }],
     },
     Planted {
         name: "whisper-astray",

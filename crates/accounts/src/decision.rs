@@ -7,6 +7,7 @@ use std::sync::Arc;
 use conclave_xmpp::{BareJid, Element, Encoded, Jid, Session, StanzaError, StanzaName, StanzaWriter, Timestamp, keyed_hash};
 
 use crate::outbox::NODE_SHIFT;
+use crate::planted::{self, Bug};
 use crate::{
     AccountData, AccountStep, BoundSession, BoundSessions, Content, DataChange, Delivery, Envelope, Serial, SessionState,
 };
@@ -120,6 +121,9 @@ impl Decision {
     /// Pushes a change of a list to the account's sessions that have fetched the list. The IQ has no `from`, which no user can
     /// forge (RFC 6121 §2.1.6).
     pub(crate) fn send_push(&mut self, account: &BareJid, has_list: fn(&SessionState) -> bool, payload: &Element) {
+        if planted::is(Bug::PushSkipped) && self.random().is_multiple_of(4) {
+            return;
+        }
         let id = format!("push-{:016x}", self.random());
         let push = StanzaWriter::new(StanzaName::Iq).attribute("id", &id).attribute("type", "set").element(payload).finish();
         self.send(&self.sessions(account, |bound| bound.is(has_list)), Delivery::Session, &push);
@@ -136,7 +140,8 @@ impl Decision {
         for (shard, to) in shards.iter().flat_map(|(shard, all)| all.chunks(RECEIVERS_MAX).map(|to| (*shard, to.to_vec()))) {
             let peer = self.state.outbox.with(shard);
             if !may_drop || peer.bytes < OUTBOX_BYTES_HARD_MAX {
-                let number = peer.posted.max(u64::from(self.at.node) << NODE_SHIFT) + 1;
+                let floor = if planted::is(Bug::NumbersReused) { 0 } else { u64::from(self.at.node) << NODE_SHIFT };
+                let number = peer.posted.max(floor) + 1;
                 let envelope =
                     Envelope { number, time: self.at.now, from: from.clone(), generation, to, content: content.clone() };
                 self.push(AccountStep::Post(shard, envelope));

@@ -4,6 +4,7 @@
 use conclave_xmpp::{Encoded, Jid, Message, MessageKind, PresenceKind, Stanza, StanzaError};
 
 use crate::features::{blocking, messages, pep, presence, subscription, unavailable};
+use crate::planted::{self, Bug};
 use crate::{AccountIq, Content, Decision, Delivery, Envelope};
 
 impl Decision {
@@ -69,7 +70,8 @@ impl Decision {
     pub fn inbound(&mut self, from: &Jid, to: &Jid, stanza: &Stanza, encoded: &Encoded) -> Result<(), StanzaError> {
         let account = to.to_bare();
         let exists = self.state.exists(&account, &*self.at.directory);
-        let is_blocked = [from].into_iter().chain(&blocking::inviter(stanza)).any(|from| self.state.blocks(&account, from));
+        let is_blocked = [from].into_iter().chain(&blocking::inviter(stanza)).any(|from| self.state.blocks(&account, from))
+            && !planted::is(Bug::BlocklistIgnored);
         match stanza {
             Stanza::Presence(request) if request.kind == PresenceKind::Subscribe && !exists => {
                 subscription::post(self, &account, &from.to_bare(), PresenceKind::Unsubscribed);

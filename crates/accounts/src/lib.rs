@@ -16,6 +16,10 @@ mod inbound;
 mod outbound;
 pub mod outbox;
 pub mod own;
+#[cfg(not(debug_assertions))]
+mod planted;
+#[cfg(debug_assertions)]
+pub mod planted;
 mod query;
 pub mod rooms;
 pub mod sessions;

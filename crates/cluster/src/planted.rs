@@ -71,6 +71,16 @@ switch::bugs! {
         /// Planted bug: a session with a half-full queue gets only part of an archive page. The edge should refuse the whole
         /// page.
         PageTorn = "page-torn",
+        /// Planted bug: a home frees a deleted account's name while envelopes to it are under way.
+        ClearedEarly = "cleared-early",
+        /// Planted bug: the contacts of a deleted account keep their subscriptions with its name.
+        ContactsInherited = "contacts-inherited",
+        /// Planted bug: a home takes an envelope again, although its number is in the log.
+        HeardIgnored = "heard-ignored",
+        /// Planted bug: a home confirms envelopes before their entries are committed.
+        HeardUnlogged = "heard-unlogged",
+        /// Planted bug: the result of a query is made before its barrier, so it can follow a newer push.
+        ResultStale = "result-stale",
     }
 }
 

@@ -5,6 +5,7 @@ use conclave_xmpp::{BareJid, Element, Encoded, Jid, Message, MessageKind, Sessio
 
 use super::{archive, carbons};
 use crate::inbound::undeliverable_message;
+use crate::planted::{self, Bug};
 use crate::sessions::goes_to_account;
 use crate::{AccountStep, BoundSession, BoundSessions, Decision, Delivery};
 
@@ -69,7 +70,7 @@ pub(crate) fn file_received(
         return undeliverable_message(message);
     }
     let gets_carbon = |bound: &BoundSession| !is_receiver(bound) && carbons::goes_to(bound, from, message);
-    let is_fetching = |bound: &BoundSession| bound.is(|state| state.is_fetching);
+    let is_fetching = |bound: &BoundSession| bound.is(|state| state.is_fetching) && !planted::is(Bug::OfflineOvertaken);
     // The message must not overtake the offline messages that a receiver is fetching.
     let waits =
         is_storable && (has(&|bound| is_receiver(bound) && is_fetching(bound)) || !(has(&is_receiver) || has(&gets_carbon)));
@@ -117,6 +118,7 @@ impl FiledMessage {
         let (to, sessions) = (self.to.clone(), self.receivers.len() + self.carbons.len());
         let (delivery, stanza) = match record {
             _ if sessions == 0 => return,
+            Some(_) if planted::is(Bug::MessageSkipped) && self.salt.is_some_and(|salt| salt.is_multiple_of(8)) => return,
             Some(record) => (Delivery::Archived { to, is_copy: sessions > 1 || self.waits }, with_stanza_id(record)),
             None => (Delivery::Refusable(to), self.stanza.clone()),
         };

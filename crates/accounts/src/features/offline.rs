@@ -6,6 +6,7 @@ use conclave_xmpp::delay::delay;
 use conclave_xmpp::{BareJid, Session, Stanza, ns};
 
 use super::messages::with_stanza_id;
+use crate::planted::{self, Bug};
 use crate::{AccountData, BoundSession, BoundSessions, DataChange, Decision, Delivery};
 
 /// The limits of an account's offline messages, which a client gets all at once. Older ones stay in the archive only. Replicas
@@ -63,7 +64,9 @@ impl Decision {
         let before = self.data(account);
         let takers = self.sessions(account, |bound: &BoundSession| bound.takes_messages() && !bound.is_orphaned());
         // An index below the archive's id belongs to a deleted account of this name.
-        let is_due = before.archive.is_some_and(|first| untaken.index >= first) && Some(untaken.index) > before.synced;
+        let is_due = before.archive.is_some_and(|first| untaken.index >= first)
+            && Some(untaken.index) > before.synced
+            && !planted::is(Bug::UntakenForgotten);
         if !is_due || before.offline.get(&untaken.index).is_some() || (untaken.is_copy && !takers.is_empty()) {
             return;
         }

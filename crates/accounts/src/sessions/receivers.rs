@@ -5,6 +5,7 @@ use conclave_xmpp::{
 };
 
 use super::{BoundSession, BoundSessions};
+use crate::planted::{self, Bug};
 
 impl BoundSessions {
     /// The sessions that receive a stanza. A stanza to a bound full JID reaches that session, even if the session is unavailable.
@@ -118,7 +119,7 @@ fn without_servers_words(stanza: &Stanza, domain: &str) -> Stanza {
     if let Stanza::Message(message) = &mut stanza {
         message.payloads.retain(|payload| {
             let (name, namespace) = (payload.name(), payload.namespace());
-            let is_local = |by: &str| Jid::parse(by).is_ok_and(|by| by.domain() == domain);
+            let is_local = |by: &str| Jid::parse(by).is_ok_and(|by| by.domain() == domain) && !planted::is(Bug::ForgedIdKept);
             let is_local_id = payload.is("stanza-id", ns::STANZA_ID) && payload.attribute("by").is_some_and(is_local);
             !(is_local_id
                 || namespace == ns::INVITER

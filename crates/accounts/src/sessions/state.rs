@@ -6,6 +6,7 @@ use conclave_xmpp::{Encoded, Jid, Timestamp};
 
 use super::{BoundSession, SessionChange};
 use crate::features::presence;
+use crate::planted::{self, Bug};
 use crate::{AccountStep, Decision};
 
 /// The presence, interests and flags of a session.
@@ -63,7 +64,10 @@ impl BoundSession {
     }
 
     pub(super) fn orphaned(mut self, is_orphaned: bool) -> BoundSession {
-        self.state.iter_mut().for_each(|state| Arc::make_mut(state).is_orphaned = is_orphaned);
+        if let Some(state) = self.state.as_mut().map(Arc::make_mut) {
+            state.is_orphaned = is_orphaned;
+            state.has_carbons &= !planted::is(Bug::CarbonsForgotten);
+        }
         self
     }
 }
@@ -72,7 +76,7 @@ impl Decision {
     /// Binds or unbinds a session. The same entry tells the contacts that the former holder of the JID is unavailable, so no
     /// failover can leave it online. A session that is bound without `options` gets no state.
     pub fn change_binding(&mut self, change: SessionChange, options: Option<BindOptions>) {
-        if let Some(leaving) = self.state.ended_by(&change).cloned() {
+        if let Some(leaving) = self.state.ended_by(&change).filter(|_| !planted::is(Bug::UnavailableUnsent)).cloned() {
             presence::leave(self, &leaving, Vec::new(), None);
         }
         self.push(AccountStep::Session(change.clone()));

@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 
 use conclave_accounts::byte_rate::{ByteRate, Excess};
 use conclave_accounts::sessions::relayed;
-use conclave_accounts::{AccountIq, AccountStep, Circumstances, Decision, Delivery, Serial};
+use conclave_accounts::{AccountIq, AccountStep, Circumstances, Decision, Delivery, Payloads, QueryOutcome, Serial};
 use conclave_muc::{Context, Origin};
 use conclave_xmpp::{BareJid, Condition, Jid, Stanza, StanzaError};
 
 use super::account_queries::Query;
 use super::requests::{Asking, origin};
 use super::{ENTRY_BYTES_MAX, Home, HomeOutput};
+use crate::planted::{self, Bug};
 use crate::shard::Shard;
 use crate::shard::entry::ShardChange;
 use crate::wire::account_steps;
@@ -123,6 +124,12 @@ impl Home {
         {
             // The entry has no origin. Otherwise a retry of the query would count as done, and get no result.
             self.decide(shard, out, |decision| decision.note_query(session, &request));
+            if planted::is(Bug::ResultStale)
+                && let Ok(QueryOutcome::Reply(result)) =
+                    shard.sessions.query(&request, &*self.directory, &Payloads::new(&|_| None), self.time)
+            {
+                return self.answer_user(Some(result), asking, out);
+            }
             self.query(Query::OfSession(request), asking);
             return self.begin_barrier(out);
         }

@@ -14,6 +14,7 @@ use crate::delivery::request::{Request, RequestKind};
 use crate::home::barrier::Unlogged;
 use crate::incarnation::Incarnation;
 use crate::meta::{DeletedAccount, GENERATIONS_SINCE_LEVEL};
+use crate::planted::{self, Bug};
 use crate::shard::Shard;
 
 /// The home reports to meta when it has removed a deleted account from the shard. A report can be lost, so the home repeats it at
@@ -115,7 +116,7 @@ impl Home {
                 self.end_generation(shard, &account, state.number, out);
             }
             let unconfirmed = self.unconfirmed(shard, state.unconfirmed.as_deref());
-            let told = unconfirmed.is_empty().then_some(now);
+            let told = (unconfirmed.is_empty() || planted::is(Bug::ClearedEarly)).then_some(now);
             self.deleted_accounts.0.insert(account.clone(), State { told, unconfirmed: Some(unconfirmed), ..state });
             if told.is_some() {
                 // Tell meta that the account is removed, but only after a barrier. Another replica may have become the home
@@ -143,7 +144,8 @@ impl Home {
 
     /// Cancels the subscriptions between this shard's accounts and a deleted one. Returns false if the log ran out of capacity.
     fn clear_contacts(&mut self, shard: &Shard, deleted: &BareJid, out: &mut Vec<HomeOutput>) -> bool {
-        self.ahead.sessions(shard).acquaintances(deleted).iter().all(|account| {
+        let accounts = self.ahead.sessions(shard).acquaintances(deleted);
+        accounts.iter().filter(|_| !planted::is(Bug::ContactsInherited)).all(|account| {
             self.decide(shard, out, |decision| decision.forget(account, deleted));
             self.has_capacity()
         })

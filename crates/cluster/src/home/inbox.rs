@@ -11,6 +11,7 @@ use super::decisions::{BATCH_BYTES, too_large};
 use super::requests::Asking;
 use super::{Home, HomeOutput};
 use crate::delivery::answer::{Answer, Verdict};
+use crate::planted::{self, Bug};
 use crate::shard::Shard;
 
 /// The answer to a batch, which waits for the batch's entries. There is about one for each sending shard.
@@ -32,7 +33,8 @@ impl Home {
     ) {
         self.time = self.time.max(context.now);
         let heard = |home: &Home| home.ahead.sessions(shard).outbox().with(from).heard;
-        let mut rest = &envelopes[envelopes.partition_point(|envelope| envelope.number <= heard(self))..];
+        let is_known = |envelope: &Envelope| envelope.number <= heard(self) && !planted::is(Bug::HeardIgnored);
+        let mut rest = &envelopes[envelopes.partition_point(is_known)..];
         while self.has_capacity()
             && let Some(first) = rest.first().filter(|first| !self.must_wait(first))
         {
@@ -68,7 +70,11 @@ impl Home {
 
     /// Confirms the batches whose entries are committed. That needs no barrier, because a committed number stays true.
     pub(super) fn confirm_envelopes(&mut self, shard: &Shard, out: &mut Vec<HomeOutput>) {
-        while self.confirmations.front().is_some_and(|first| first.after <= self.ahead.committed()) {
+        while self
+            .confirmations
+            .front()
+            .is_some_and(|first| first.after <= self.ahead.committed() || planted::is(Bug::HeardUnlogged))
+        {
             let answers = Vec::from_iter(self.confirmations.pop_front().map(|confirmation| confirmation.answer));
             self.send_now(shard, Unlogged { answers, ..Unlogged::default() }, out);
         }

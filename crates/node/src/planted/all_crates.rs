@@ -1,5 +1,6 @@
 //! Lists the deliberate bugs of all crates, and switches one on ("plants" it), to prove that the tests find it.
 
+use conclave_accounts::planted as accounts;
 use conclave_cluster::planted as cluster;
 use conclave_muc::planted as muc;
 use conclave_raft::planted as raft;
@@ -16,8 +17,13 @@ pub struct NoSuchBug(String);
 
 /// The names of all deliberate bugs that tests can switch on, sorted.
 pub fn names() -> Vec<&'static str> {
-    let mut names: Vec<&str> =
-        switch::names().chain(cluster::names()).chain(muc::names()).chain(raft::names()).chain(segments::names()).collect();
+    let mut names: Vec<&str> = switch::names()
+        .chain(accounts::names())
+        .chain(cluster::names())
+        .chain(muc::names())
+        .chain(raft::names())
+        .chain(segments::names())
+        .collect();
     names.sort_unstable();
     names.dedup();
     names
@@ -26,7 +32,14 @@ pub fn names() -> Vec<&'static str> {
 /// Switches on the deliberate bug `name` in the whole process, and switches off any previous one.
 pub fn plant(name: &str) -> Result<(), NoSuchBug> {
     // Pass the name to every crate, because one bug may have code in several crates.
-    let known = [switch::plant(name), cluster::plant(name), muc::plant(name), raft::plant(name), segments::plant(name)];
+    let known = [
+        switch::plant(name),
+        accounts::plant(name),
+        cluster::plant(name),
+        muc::plant(name),
+        raft::plant(name),
+        segments::plant(name),
+    ];
     if known.contains(&true) { Ok(()) } else { Err(NoSuchBug(name.to_owned())) }
 }
 

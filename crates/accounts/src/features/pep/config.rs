@@ -3,6 +3,7 @@
 use conclave_xmpp::{Condition, DataForm, Element, Field, FieldKind, FormError, FormKind, StanzaError, ns};
 
 use super::error;
+use crate::planted::{self, Bug};
 
 const NODE_CONFIG: &str = "http://jabber.org/protocol/pubsub#node_config";
 const PUBLISH_OPTIONS: &str = "http://jabber.org/protocol/pubsub#publish-options";
@@ -59,7 +60,7 @@ impl Access {
 /// Bookmarks have the passwords of rooms, and read markers (XEP-0490) name every chat. So no client can open these nodes to
 /// others, or make one item evict another.
 pub(super) fn is_private(node: &str) -> bool {
-    matches!(node, ns::BOOKMARKS | ns::BOOKMARKS_OLD | "urn:xmpp:mds:displayed:0")
+    matches!(node, ns::BOOKMARKS | ns::BOOKMARKS_OLD | "urn:xmpp:mds:displayed:0") && !planted::is(Bug::BookmarksShared)
 }
 
 impl NodeConfig {

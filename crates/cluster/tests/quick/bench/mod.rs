@@ -224,7 +224,7 @@ pub fn finds(_bug: &str, story: fn()) {
         story();
         #[cfg(debug_assertions)]
         {
-            assert!(conclave_cluster::planted::plant(_bug), "there is no bug {_bug}");
+            assert!(conclave_cluster::planted::plant(_bug) || conclave_accounts::planted::plant(_bug), "there is no bug {_bug}");
             assert!(std::panic::catch_unwind(story).is_err(), "{_bug} is not found");
         }
     });

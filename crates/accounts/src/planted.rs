@@ -1,0 +1,33 @@
+//! Bugs that are planted on purpose, one at a time, to prove that the tests find them. Release builds have none.
+
+#[path = "../../testkit/include/planted_switch.rs"]
+mod switch;
+
+pub(crate) use switch::is;
+#[cfg(debug_assertions)]
+pub use switch::{names, plant};
+
+switch::bugs! {
+    enum Bug {
+        /// Planted bug: the receiver's home delivers and archives the stanzas of a blocked sender.
+        BlocklistIgnored = "blocklist-ignored",
+        /// Planted bug: the node of the bookmarks is configured like any other, so contacts can read it.
+        BookmarksShared = "bookmarks-shared",
+        /// Planted bug: a session that moves to another node or incarnation loses its carbons.
+        CarbonsForgotten = "carbons-forgotten",
+        /// Planted bug: a sender's stanza id in the name of the receiver's archive is passed on.
+        ForgedIdKept = "forged-id-kept",
+        /// Planted bug: one archived message in eight reaches no session, and the sessions go on.
+        MessageSkipped = "message-skipped",
+        /// Planted bug: a restored shard uses envelope numbers that its receiver has heard already.
+        NumbersReused = "numbers-reused",
+        /// Planted bug: a session gets new messages while it still fetches its offline messages.
+        OfflineOvertaken = "offline-overtaken",
+        /// Planted bug: one push of a roster or blocklist in four is not sent.
+        PushSkipped = "push-skipped",
+        /// Planted bug: contacts are not told when a session ends without an unavailable presence.
+        UnavailableUnsent = "unavailable-unsent",
+        /// Planted bug: a message that an ended session did not take is not delivered again.
+        UntakenForgotten = "untaken-forgotten",
+    }
+}
