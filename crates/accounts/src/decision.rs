@@ -142,11 +142,26 @@ impl Decision {
             if !may_drop || peer.bytes < OUTBOX_BYTES_HARD_MAX {
                 let floor = if planted::is(Bug::NumbersReused) { 0 } else { u64::from(self.at.node) << NODE_SHIFT };
                 let number = peer.posted.max(floor) + 1;
-                let envelope =
-                    Envelope { number, time: self.at.now, from: from.clone(), generation, to, content: content.clone() };
+                let envelope = Envelope {
+                    number,
+                    time: self.at.now,
+                    from: from.clone(),
+                    generation,
+                    except: self.exceptions(&sender, &to, content),
+                    to,
+                    content: content.clone(),
+                };
                 self.push(AccountStep::Post(shard, envelope));
             }
         }
+    }
+
+    /// See [`Envelope::except`].
+    fn exceptions(&self, sender: &BareJid, to: &[Jid], content: &Content) -> Vec<Jid> {
+        let is_broadcast = matches!(content, Content::Presence(_) | Content::Unavailable(_) | Content::Event { .. });
+        let blocked = self.state.stored_data(sender).filter(|_| is_broadcast).into_iter().flat_map(AccountData::blocked_sessions);
+        let is_receiver = |jid: &&Jid| to.iter().any(|to| (to.local(), to.domain()) == (jid.local(), jid.domain()));
+        blocked.filter(is_receiver).cloned().collect()
     }
 
     /// Refuses a user's stanza while the shard of `to` does not take its envelopes.

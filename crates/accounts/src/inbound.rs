@@ -3,9 +3,9 @@
 
 use conclave_xmpp::{Encoded, Jid, Message, MessageKind, PresenceKind, Stanza, StanzaError};
 
-use crate::features::{blocking, messages, pep, presence, subscription, unavailable};
+use crate::features::{blocking, last_activity, messages, pep, presence, subscription, unavailable};
 use crate::planted::{self, Bug};
-use crate::{AccountIq, Content, Decision, Delivery, Envelope};
+use crate::{AccountIq, AccountStep, Content, Decision, Delivery, Envelope};
 
 impl Decision {
     /// Decides an envelope. The errors for its sender go into the outbox.
@@ -19,6 +19,7 @@ impl Decision {
         }
         // A blocked sender gets no answer to a probe, because `unsubscribed` would change its roster.
         let to: Vec<&Jid> = envelope.to.iter().filter(|to| !self.state.blocks(&to.to_bare(), from)).collect();
+        let first = self.steps.len();
         match content {
             Content::Presence(stanza) => presence::deliver(self, &to, Some(&from.to_bare()), stanza),
             Content::Unavailable(stanza) => presence::deliver(self, &to, None, stanza),
@@ -30,6 +31,11 @@ impl Decision {
                 pep::events::deliver(self, (&from.to_bare(), node), &to, *is_explicit, stanza)
             }
             Content::Stanza(_) => {}
+        }
+        for step in &mut self.steps[first..] {
+            if let AccountStep::Send(sessions, ..) = step {
+                sessions.retain(|session| !envelope.except.contains(&session.jid));
+            }
         }
     }
 
@@ -88,6 +94,9 @@ impl Decision {
                 pep::subscribers::welcome(self, &request);
             }
             Stanza::Iq(_) | Stanza::Presence(_) => {
+                if let Stanza::Iq(iq) = stanza {
+                    last_activity::check_idle_query(self, from, to, iq)?;
+                }
                 let receivers = self.state.receivers_of(from, to, stanza).into_iter().filter(|bound| !bound.is_orphaned());
                 let receivers: Vec<_> = receivers.map(|bound| bound.session).collect();
                 if receivers.is_empty() {
@@ -111,5 +120,5 @@ fn undeliverable(stanza: &Stanza) -> Result<(), StanzaError> {
 
 /// Headlines are dropped in silence (RFC 6121 §8.5.2.2.1). So are chat states, because clients would show an error for each.
 pub(crate) fn undeliverable_message(message: &Message) -> Result<(), StanzaError> {
-    if message.kind == MessageKind::Headline || message.is_only_chat_state() { Ok(()) } else { Err(unavailable()) }
+    if message.kind == MessageKind::Headline || messages::is_transient(message) { Ok(()) } else { Err(unavailable()) }
 }

@@ -1,6 +1,6 @@
 //! The home of the sender's account decides each stanza that a session sends to its own account or to another user.
 
-use conclave_xmpp::{Condition, Jid, Limit, PresenceKind, Session, Stanza, StanzaError};
+use conclave_xmpp::{Condition, Encoded, Jid, Limit, PresenceKind, Session, Stanza, StanzaError, ns};
 
 use crate::features::{avatar, blocking, caps, messages, presence, subscription};
 use crate::sessions::relayed;
@@ -9,13 +9,18 @@ use crate::{AccountIq, AccountStep, Content, Decision, Delivery};
 /// The entry at the receiver's shard must have room for the stanza, and for the list of the receiving sessions.
 const STANZA: Limit = Limit::xml_bytes("a stanza to another user", 448 * 1024);
 
+pub(crate) fn check_size(stanza: &Encoded) -> Result<(), StanzaError> {
+    STANZA.check_len(stanza.rest.len()).map_err(|long| long.to_error(Condition::PolicyViolation))
+}
+
 impl Decision {
     /// Decides a stanza of `session` that is not a query. After an error, the caller must drop the decision.
     pub fn outbound(&mut self, session: &Session, stanza: &Stanza) -> Result<(), StanzaError> {
         let account = session.jid.to_bare();
         let to = stanza.head().to.clone().unwrap_or_else(|| account.clone().into());
         if self.data(&account).blocks(&account, &to) && !subscription::cancels(stanza) {
-            return Err(blocking::refusal());
+            let is_silent = matches!(stanza, Stanza::Message(message) if messages::is_transient(message));
+            return if is_silent { Ok(()) } else { Err(blocking::refusal()) };
         }
         match stanza {
             Stanza::Iq(iq) if account == to => match AccountIq::of(&session.jid, iq) {
@@ -33,13 +38,18 @@ impl Decision {
             }
             Stanza::Presence(sent) => {
                 let is_owed = presence::note_directed(self, session, &to, sent)?;
-                self.forward(session, &to, stanza, is_owed)
+                let shown = avatar::directed(&self.data(&account), &to, sent);
+                self.forward(session, &to, &Stanza::Presence(shown), is_owed)
             }
             Stanza::Iq(_) | Stanza::Message(_) => self.forward(session, &to, stanza, false),
         }
     }
 
     fn own_set(&mut self, session: &Session, request: &AccountIq) -> Result<(), StanzaError> {
+        // The flag belongs to the holder of the full JID, which may be a newer session.
+        if request.iq.payload().is_some_and(|payload| payload.namespace() == ns::CARBONS) && self.state.get(session).is_none() {
+            return Err(StanzaError::wait("your session has ended"));
+        }
         let (first, before) = (self.steps.len(), self.data(&request.account));
         let result = request.iq.result(self.set(request)?.as_ref());
         // The result precedes the pushes and events.
@@ -51,7 +61,7 @@ impl Decision {
     /// Sends a stanza on to its receiver. If it `is_owed`, a full outbox does not stop it.
     fn forward(&mut self, session: &Session, to: &Jid, stanza: &Stanza, is_owed: bool) -> Result<(), StanzaError> {
         let encoded = relayed(&session.jid, stanza);
-        STANZA.check_len(encoded.rest.len()).map_err(|long| long.to_error(Condition::PolicyViolation))?;
+        check_size(&encoded)?;
         if to.to_bare() == session.jid.to_bare() {
             return self.inbound(&session.jid, to, stanza, &encoded);
         }

@@ -29,6 +29,8 @@ pub struct Envelope {
     pub generation: u64,
     /// The receivers.
     pub to: Vec<Jid>,
+    /// The sessions of the receivers that the sender blocks by their full JIDs. They get no presence and no event.
+    pub except: Vec<Jid>,
     /// What the receivers get.
     pub content: Content,
 }
@@ -66,7 +68,8 @@ impl Envelope {
             Content::ItemProbe(nodes) => nodes.len(),
             Content::Probe => 0,
         };
-        content + self.to.iter().chain([&self.from]).map(|jid| FIELD_BYTES + jid.as_str().len()).sum::<usize>()
+        content
+            + self.to.iter().chain(&self.except).chain([&self.from]).map(|jid| FIELD_BYTES + jid.as_str().len()).sum::<usize>()
     }
 }
 

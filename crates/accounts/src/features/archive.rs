@@ -5,7 +5,7 @@ use std::sync::Arc;
 use conclave_xmpp::archive::{self, AccountMessage, ArchiveQuery, ArchiveRequest, Selection};
 use conclave_xmpp::{BareJid, Element, Iq, Jid, Limit, Message, MessageKind, StanzaError, ns};
 
-use super::{AccountFeature, bad_request, check_name, parse_jid};
+use super::{AccountFeature, bad_request, check_name, messages, parse_jid};
 use crate::query::AccountQuery;
 use crate::{AccountData, AccountIq, DataChange, Decision, QueryOutcome};
 
@@ -61,7 +61,7 @@ impl Archiving {
 pub(super) fn is_storable(message: &Message) -> bool {
     let forbids = |hint: &Element| hint.is("no-store", ns::HINTS) || hint.is("no-permanent-store", ns::HINTS);
     matches!(message.kind, MessageKind::Chat | MessageKind::Normal)
-        && !message.is_only_chat_state()
+        && !messages::is_transient(message)
         && !message.payloads.iter().any(forbids)
 }
 

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::{BareJid, Element, Encoded, Photo, Presence, PresenceKind, Stanza, StanzaError, ns, stanza_text};
+use conclave_xmpp::{BareJid, Element, Encoded, Jid, Photo, Presence, PresenceKind, Stanza, StanzaError, ns, stanza_text};
 
 use super::pep::{Access, Item, NodeConfig, publishing};
 use super::{presence, vcard};
@@ -121,6 +121,14 @@ fn with_new_hash(bound: &BoundSession, hash: Option<&str>) -> Option<(Encoded, E
     // An empty `<photo/>` of the server is not stored, because it would hide the next avatar.
     presence.payloads.retain(|payload| hash.is_some() || !is_update(payload));
     Some((shown, Stanza::Presence(presence).relayed(jid)))
+}
+
+/// A directed presence, with the avatar's hash if its receiver may read the avatar (XEP-0398 §4).
+pub(crate) fn directed(data: &AccountData, to: &Jid, sent: &Presence) -> Presence {
+    let mut shown = sent.clone();
+    data.avatar(|access| access.admits(data.subscription(&to.to_bare()).from))
+        .inspect(|avatar| add_hash(&mut shown, avatar.hash));
+    shown
 }
 
 fn is_update(payload: &Element) -> bool {

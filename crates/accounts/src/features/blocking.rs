@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use conclave_xmpp::element::escaped_len;
 use conclave_xmpp::{BareJid, Condition, Element, ErrorKind, Jid, Limit, PresenceKind, Stanza, StanzaError, ns};
 
+use super::subscription::Subscription;
 use super::{AccountFeature, bad_request, check_name, jid_of, presence, subscription};
 use crate::query::AccountQuery;
 use crate::{AccountData, AccountIq, BoundSession, BoundSessions, Content, Decision, Delivery, QueryOutcome};
@@ -40,6 +41,11 @@ impl AccountData {
         }
         let (bare, domain) = (jid.to_bare(), BareJid::from_stored(jid.domain()));
         bare != *account && [jid, &bare, &domain].into_iter().any(|pattern| self.blocked.get(pattern).is_some())
+    }
+
+    /// The full JIDs in the blocklist.
+    pub(crate) fn blocked_sessions(&self) -> impl Iterator<Item = &Jid> {
+        self.blocked.entries().iter().map(|(jid, ())| jid).filter(|jid| jid.resource().is_some())
     }
 
     /// The `<blocklist/>` element.
@@ -90,15 +96,23 @@ fn set(decision: &mut Decision, request: &AccountIq, payload: &Element) -> Resul
     Ok(None)
 }
 
+/// The contacts with such a subscription, and their single sessions, that `one` blocks and `other` does not.
+fn blocked_only_in(one: &AccountData, other: &AccountData, account: &BareJid, has: fn(Subscription) -> bool) -> Vec<Jid> {
+    let sessions =
+        one.blocked_sessions().filter(|jid| has(one.subscription(&jid.to_bare())) && !one.blocks(account, &jid.to_bare()));
+    let all = other.contacts_with(account, has).map(|jid| &**jid).chain(sessions);
+    all.filter(|jid| one.blocks(account, jid) && !other.blocks(account, jid)).cloned().collect()
+}
+
 /// §3.3: those who are blocked `after` the change see the account go offline. The account sees the same of them, because it will
 /// miss their changes.
 fn cut_off(decision: &mut Decision, account: &BareJid, after: &AccountData) {
     let (before, available) = (decision.data(account), decision.sessions(account, BoundSession::is_available));
     let is_blocked = |jid: &Jid| after.blocks(account, jid);
-    for subscriber in before.contacts_with(account, |subscription| subscription.from).filter(|jid| is_blocked(jid)) {
+    for subscriber in &blocked_only_in(after, &before, account, |subscription| subscription.from) {
         presence::hide_from(decision, account, subscriber);
     }
-    for contact in before.contacts_with(account, |subscription| subscription.to).filter(|jid| is_blocked(jid)) {
+    for contact in &blocked_only_in(after, &before, account, |subscription| subscription.to) {
         decision.send(&available, Delivery::Account, &presence::plain(contact, PresenceKind::Unavailable));
     }
     for session in decision.sessions(account, |_| true) {
@@ -110,11 +124,13 @@ fn cut_off(decision: &mut Decision, account: &BareJid, after: &AccountData) {
 
 /// §3.4: the account and those who were blocked `before` exchange their presences again.
 fn reconnect(decision: &mut Decision, account: &BareJid, before: &AccountData) {
-    let (after, was_blocked) = (decision.data(account), |jid: &BareJid| before.blocks(account, jid));
-    for subscriber in after.contacts_with(account, |subscription| subscription.from).filter(|jid| was_blocked(jid)) {
+    let after = decision.data(account);
+    let contacts: BTreeSet<BareJid> =
+        blocked_only_in(before, &after, account, |subscription| subscription.to).iter().map(Jid::to_bare).collect();
+    for subscriber in &blocked_only_in(before, &after, account, |subscription| subscription.from) {
         subscription::welcome(decision, account, subscriber);
     }
     for session in decision.sessions(account, BoundSession::is_available) {
-        presence::probe(decision, &session, was_blocked);
+        presence::probe(decision, &session, |contact| contacts.contains(contact));
     }
 }

@@ -26,9 +26,10 @@ pub(super) fn query(state: &mut SessionState, account: &BareJid, presence: &Pres
     let node = format!("{}#{}", caps.attribute("node")?, caps.attribute("ver")?);
     let digits: String = Sha256::digest(&node).iter().take(8).map(|byte| format!("{byte:02x}")).collect();
     let id: Arc<str> = format!("{ID_PREFIX}{digits}").into();
-    if std::mem::replace(&mut state.caps, id.clone()) == id {
+    if state.caps.ends_with(&digits) {
         return None;
     }
+    state.caps = id.clone();
     let writer =
         StanzaWriter::new(StanzaName::Iq).attribute("from", account.as_str()).attribute("id", &id).attribute("type", "get");
     Some(writer.element(&Element::new("query", ns::DISCO_INFO).with("node", &node)).finish())
@@ -43,7 +44,9 @@ pub(crate) fn note_features(decision: &mut Decision, session: &Session, result: 
     let features = result.payload().into_iter().flat_map(Element::children).filter_map(|feature| feature.attribute("var"));
     let nodes = features.filter_map(|var| var.strip_suffix("+notify")).filter(|node| pep::check_node_name(node).is_ok());
     let wanted = Vec::from_iter(nodes.take(WANTED_MAX).collect::<BTreeSet<&str>>());
-    decision.change_session(session, |state| state.wanted = wanted.join("\n").into());
+    // Without its prefix, the id matches no second answer. No budget refuses a result, and each could probe all contacts.
+    let answered = state.caps.trim_start_matches(ID_PREFIX).into();
+    decision.change_session(session, |state| (state.caps, state.wanted) = (answered, wanted.join("\n").into()));
 
     let new = Vec::from_iter(wanted.into_iter().filter(|node| !state.wants(node))).join("\n");
     if !new.is_empty() {

@@ -2,7 +2,7 @@
 
 use conclave_xmpp::{Element, Encoded, Fragment, Jid, Message, MessageKind, StanzaError, StanzaName, StanzaWriter, ns};
 
-use super::messages::FiledMessage;
+use super::messages::{self, FiledMessage};
 use super::{AccountFeature, archive, bad_request};
 use crate::{AccountIq, BoundSession, Decision};
 
@@ -32,7 +32,7 @@ fn is_copied(message: &Message) -> bool {
     let is_marker = || message.payloads.iter().any(|payload| matches!(payload.namespace(), ns::RECEIPTS | ns::CHAT_MARKERS));
     !is_private
         && match message.kind {
-            MessageKind::Chat => !message.is_only_chat_state(),
+            MessageKind::Chat => !messages::is_transient(message),
             MessageKind::Normal => archive::is_storable(message) || message.is_talk() || is_marker(),
             MessageKind::Groupchat | MessageKind::Headline | MessageKind::Error => false,
         }

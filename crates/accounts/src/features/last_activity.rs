@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::{Condition, Element, StanzaError, Timestamp, ns};
+use conclave_xmpp::{Condition, Element, Iq, Jid, StanzaError, Timestamp, ns};
 
 use super::AccountFeature;
-use crate::QueryOutcome;
 use crate::query::AccountQuery;
+use crate::{Decision, QueryOutcome};
 
 pub(super) const FEATURE: AccountFeature =
     AccountFeature { of_domain: &[ns::LAST], is_public: true, get: Some(get), ..AccountFeature::new(ns::LAST) };
@@ -34,11 +34,28 @@ pub fn result(seconds: u64) -> Element {
 
 fn get(query: &AccountQuery) -> Result<QueryOutcome, StanzaError> {
     match &query.data.last_activity {
-        _ if !query.sees_presence() => {
-            Err(StanzaError::new(Condition::Forbidden).text("you are not subscribed to this account's presence"))
-        }
+        _ if !query.sees_presence() => Err(not_subscribed()),
         _ if query.is_online => query.result(&result(0)),
         Some(last) => query.result(&result(query.now.0.saturating_sub(last.time.0) / 1000).with_text(&last.status)),
         None => Err(StanzaError::new(Condition::ItemNotFound).text("the account has never been online")),
     }
+}
+
+/// §4: only those who see the presence of the session `to` may ask how long it has been idle.
+pub(crate) fn check_idle_query(decision: &Decision, from: &Jid, to: &Jid, iq: &Iq) -> Result<(), StanzaError> {
+    if !iq.is_request() || !iq.payload().is_some_and(|query| query.is("query", ns::LAST)) {
+        return Ok(());
+    }
+    let (account, asker) = (to.to_bare(), from.to_bare());
+    let session = to.to_full().and_then(|to| decision.state.holder(&to));
+    let is_directed = session.is_some_and(|bound| bound.is(|state| state.directed.iter().any(|to| to.to_bare() == asker)));
+    if asker == account || is_directed || decision.data(&account).subscription(&asker).from {
+        Ok(())
+    } else {
+        Err(not_subscribed())
+    }
+}
+
+fn not_subscribed() -> StanzaError {
+    StanzaError::new(Condition::Forbidden).text("you are not subscribed to this account's presence")
 }

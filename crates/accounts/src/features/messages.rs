@@ -5,6 +5,7 @@ use conclave_xmpp::{BareJid, Element, Encoded, Jid, Message, MessageKind, Sessio
 
 use super::{archive, carbons};
 use crate::inbound::undeliverable_message;
+use crate::outbound::check_size;
 use crate::planted::{self, Bug};
 use crate::sessions::goes_to_account;
 use crate::{AccountStep, BoundSession, BoundSessions, Decision, Delivery};
@@ -28,6 +29,12 @@ pub struct FiledMessage {
     pub receivers: Vec<Session>,
     /// The sessions that get a carbon.
     pub carbons: Vec<Session>,
+}
+
+/// Whether a message is only a chat state, without the hint to store it (XEP-0334 §4.4). It is not archived, not copied, and never
+/// answered with an error, which clients would show.
+pub fn is_transient(message: &Message) -> bool {
+    message.is_only_chat_state() && !message.payloads.iter().any(|hint| hint.is("store", ns::HINTS))
 }
 
 /// Files a message at its sender's account.
@@ -69,6 +76,10 @@ pub(crate) fn file_received(
     if !is_storable && !has(&is_receiver) {
         return undeliverable_message(message);
     }
+    // A message that has not passed the outbox may be too long for the entry that delivers it as an offline message.
+    if is_storable {
+        check_size(stanza)?;
+    }
     let gets_carbon = |bound: &BoundSession| !is_receiver(bound) && carbons::goes_to(bound, from, message);
     let is_fetching = |bound: &BoundSession| bound.is(|state| state.is_fetching) && !planted::is(Bug::OfflineOvertaken);
     // The message must not overtake the offline messages that a receiver is fetching.
@@ -84,7 +95,7 @@ pub(crate) fn file_received(
 }
 
 fn check_disk(decision: &Decision, message: &Message) -> Result<(), StanzaError> {
-    if message.kind == MessageKind::Error || message.is_only_chat_state() { Ok(()) } else { decision.check_disk() }
+    if message.kind == MessageKind::Error || is_transient(message) { Ok(()) } else { decision.check_disk() }
 }
 
 /// An archived message with its stanza id, as the account's sessions get it.

@@ -52,8 +52,20 @@ impl AccountData {
 }
 
 impl BoundSessions {
+    /// Whether a session of `account` is fetching, and is likely to get what it is sent.
+    pub fn awaits_offline(&self, account: &BareJid) -> bool {
+        self.of(account).any(|bound| bound.is(|state| state.is_fetching && !state.is_orphaned))
+    }
+
+    /// Whether a new message of this size could evict an offline message that a session is fetching.
+    pub fn would_evict_awaited(&self, account: &BareJid, bytes: usize) -> bool {
+        let Some(data) = self.stored_data(account).filter(|_| self.awaits_offline(account)) else { return false };
+        let listed = data.offline.entries();
+        listed.len() >= MESSAGES_MAX || listed.iter().map(|(_, bytes)| *bytes as usize).sum::<usize>() + bytes > BYTES_MAX
+    }
+
     /// The sessions that wait for the offline messages of `account`.
-    pub fn fetching(&self, account: &BareJid) -> Vec<Session> {
+    fn fetching(&self, account: &BareJid) -> Vec<Session> {
         self.of(account).filter(|bound| bound.is(|state| state.is_fetching)).map(|bound| bound.session.clone()).collect()
     }
 }
@@ -86,7 +98,10 @@ impl Decision {
             let stanza = with_stanza_id(record).with_child(&delay(account.domain(), record.time));
             self.send(&to, Delivery::Archived { to: record.to.clone(), is_copy: to.len() > 1 }, &stanza);
         }
-        self.change(account, DataChange::Offline(index, None));
+        // Nothing bounces from an orphaned session, so the message stays listed for the next login.
+        if self.state.awaits_offline(account) {
+            self.change(account, DataChange::Offline(index, None));
+        }
     }
 
     /// Lets the fetching sessions of `account` receive new messages.

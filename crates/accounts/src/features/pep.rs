@@ -203,6 +203,9 @@ fn get(query: &AccountQuery) -> Result<QueryOutcome, StanzaError> {
     let mut out = format!("<pubsub xmlns='{}'>", ns::PUBSUB);
     if node == ns::BOOKMARKS_OLD && request.is_from_owner() {
         write_items(&mut out, node, None, [(bookmarks::LIST_ID, bookmarks::list(data).ok_or_else(|| no_node(node))?)]);
+    } else if node == ns::BOOKMARKS && request.is_from_owner() && data.nodes.get(node).is_none() {
+        // After an error, Dino 0.4 would never store its first bookmark.
+        write_items(&mut out, node, None, []);
     } else {
         let publisher = readable(data, request, node)?.names_publisher.then(|| request.account.as_str());
         let items = selected(data, node, operation)?.into_iter().rev();

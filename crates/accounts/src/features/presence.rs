@@ -160,25 +160,27 @@ pub(super) fn show_to(decision: &mut Decision, account: &BareJid, subscriber: &J
 }
 
 /// Tells a former subscriber that all sessions of `account` are unavailable (§3.2.2). A blocked one believes that already.
-pub(super) fn hide_from(decision: &mut Decision, account: &BareJid, subscriber: &BareJid) {
-    if subscriber == account || decision.state.blocks(account, subscriber) {
+pub(super) fn hide_from(decision: &mut Decision, account: &BareJid, subscriber: &Jid) {
+    if account == subscriber || decision.state.blocks(account, subscriber) {
         return;
     }
     for bound in visible(decision, account) {
         let jid = &bound.session.jid;
-        decision.post(jid, [subscriber.clone().into()], &Content::Unavailable(plain(jid, PresenceKind::Unavailable)));
+        decision.post(jid, [subscriber.clone()], &Content::Unavailable(plain(jid, PresenceKind::Unavailable)));
     }
 }
 
 /// Delivers a presence to accounts and sessions of this shard. With a `contact`, only its subscribers get the presence.
 pub(crate) fn deliver(decision: &mut Decision, to: &[&Jid], contact: Option<&BareJid>, stanza: &Encoded) {
     let (mut of_accounts, mut addressed) = (Vec::new(), Vec::new());
+    // An unavailable session would miss the contact's next change, and so keep a stale presence.
+    let is_told = |bound: &BoundSession| contact.is_none() || bound.is_available();
     for to in to {
         let account = to.to_bare();
         if contact.is_none_or(|contact| decision.data(&account).subscription(contact).to) {
             match to.resource() {
                 None => of_accounts.extend(decision.sessions(&account, BoundSession::is_available)),
-                Some(_) => addressed.extend(decision.sessions(&account, |bound| bound.session.jid == **to)),
+                Some(_) => addressed.extend(decision.sessions(&account, |bound| bound.session.jid == **to && is_told(bound))),
             }
         }
     }

@@ -6,7 +6,7 @@ use conclave_xmpp::element::escaped_len;
 use conclave_xmpp::{BareJid, Condition, Element, Limit, StanzaError, ns};
 
 use super::subscription::{self, Subscription};
-use super::{AccountFeature, bad_request, check_name, jid_of};
+use super::{AccountFeature, bad_request, check_name, jid_of, pep};
 use crate::query::AccountQuery;
 use crate::{AccountData, AccountIq, DataChange, Decision, QueryOutcome};
 
@@ -145,6 +145,7 @@ pub(super) fn store(decision: &mut Decision, account: &BareJid, jid: &BareJid, c
     let item = contact.as_ref().map_or_else(|| item(jid, "remove"), |contact| contact.to_element(jid));
     decision.change(account, DataChange::Contact(jid.clone(), contact));
     decision.change(account, DataChange::RosterVersion(Some(version.as_str().into())));
+    pep::subscribers::cancel_unauthorized(decision, account);
     decision.send_push(
         account,
         |state| state.has_roster,

@@ -1,7 +1,7 @@
 //! Presence subscriptions (RFC 6121 §3), with pre-approval. `after_sending` and `after_receiving` are the tables of appendix A.
 
 use conclave_xmpp::PresenceKind::{Subscribe, Subscribed, Unsubscribe, Unsubscribed};
-use conclave_xmpp::{BareJid, Encoded, Head, Presence, PresenceKind, Stanza, StanzaError};
+use conclave_xmpp::{BareJid, Encoded, Head, Jid, Presence, PresenceKind, Stanza, StanzaError};
 
 use super::roster::{self, Contact};
 use super::{pep, presence};
@@ -94,7 +94,10 @@ pub(crate) fn outbound(
     if before.0.from && !after.0.from {
         presence::hide_from(decision, account, contact);
     }
-    if is_routed {
+    if sent.kind == Subscribe && !before.0.to && decision.at.directory.is_being_deleted(contact) {
+        // The contact's home may not know of the deletion yet. It would store the request, and then erase it without an answer.
+        inbound(decision, account, contact, Unsubscribed, Some(&presence::plain(contact, Unsubscribed)));
+    } else if is_routed {
         // §3.1.2: subscriptions are between bare JIDs.
         let whole = Some(Stanza::Presence(sent.clone()).relayed_from(account.as_str()));
         let whole = whole.filter(|stanza| stanza.rest.len() <= REQUEST_BYTES_MAX && !data.blocks(account, contact));
@@ -137,7 +140,12 @@ pub(crate) fn inbound(
     store(decision, account, contact, after, stanza);
     if kind == Subscribe && after.0.from {
         post(decision, account, contact, Subscribed);
-        welcome(decision, account, contact);
+        // A repeated request costs its sender next to nothing, so it must not bring all last items again.
+        if !before.0.from {
+            welcome(decision, account, contact);
+        } else if contact != account {
+            presence::show_to(decision, account, contact);
+        }
     } else if before.0.from && !after.0.from {
         presence::hide_from(decision, account, contact);
     }
@@ -199,8 +207,8 @@ pub(super) fn store(
 }
 
 /// A new subscriber gets the account's presences (§3.1.5) and its last PEP items (XEP-0163 §4.3.4).
-pub(super) fn welcome(decision: &mut Decision, account: &BareJid, contact: &BareJid) {
-    if contact != account {
+pub(super) fn welcome(decision: &mut Decision, account: &BareJid, contact: &Jid) {
+    if account != contact {
         presence::show_to(decision, account, contact);
         pep::events::send_last_items(decision, account, contact, None);
     }

@@ -16,7 +16,7 @@ pub struct SessionState {
     pub presence: Option<(Encoded, Timestamp)>,
     /// The receivers of directed presence (RFC 6121 §4.6). They must learn when the session becomes unavailable.
     pub directed: Vec<Jid>,
-    /// The id of the last query for the client's features, which derives from its caps (XEP-0115).
+    /// The id of the last query for the client's features, which derives from its caps (XEP-0115). The answer removes its prefix.
     pub caps: Arc<str>,
     /// The PEP nodes whose events the client wants, one name a line.
     pub wanted: Arc<str>,
@@ -87,7 +87,8 @@ impl Decision {
             priority,
             Arc::new(SessionState { has_carbons: options.carbons, ..SessionState::default() }),
         ));
-        if options.syncs && self.data(&account).archive.is_some() {
+        // A session that is fetching the offline messages would miss them.
+        if options.syncs && !self.state.awaits_offline(&account) && self.data(&account).archive.is_some() {
             self.push(AccountStep::Sync(account));
         }
     }

@@ -90,7 +90,8 @@ impl Home {
     /// entry makes all changes. If the home crashes in between, the request is retried, and sends them again.
     fn propose_in_parts(&mut self, steps: &[AccountStep], origin: Option<Origin>, out: &mut Vec<HomeOutput>) -> bool {
         let (sending, changes): (Vec<_>, Vec<_>) = steps.iter().cloned().partition(AccountStep::only_sends);
-        let (mut parts, mut bytes) = (Vec::<Vec<AccountStep>>::new(), 0);
+        // An empty entry goes first. It releases the waiting queries, whose results are older than the events.
+        let (mut parts, mut bytes) = (vec![Vec::new()], BATCH_BYTES);
         for step in sending {
             let weight = step.weight();
             match parts.last_mut().filter(|_| bytes < BATCH_BYTES) {

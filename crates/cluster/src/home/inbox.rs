@@ -36,7 +36,7 @@ impl Home {
         let is_known = |envelope: &Envelope| envelope.number <= heard(self) && !planted::is(Bug::HeardIgnored);
         let mut rest = &envelopes[envelopes.partition_point(is_known)..];
         while self.has_capacity()
-            && let Some(first) = rest.first().filter(|first| !self.must_wait(first))
+            && let Some(first) = rest.first().filter(|first| !self.must_wait(shard, first))
         {
             let (mut decision, mut taken) = (self.decision(shard, context.disk_full), 1);
             decision.open(first);
@@ -64,8 +64,12 @@ impl Home {
         self.confirm_envelopes(shard, out);
     }
 
-    fn must_wait(&self, envelope: &Envelope) -> bool {
-        is_stanza(envelope) && envelope.to.iter().any(|to| self.fetches.is_catching_up(&to.to_bare()))
+    /// Whether the envelope must stay in its outbox until its receiver has fetched the offline messages.
+    fn must_wait(&self, shard: &Shard, envelope: &Envelope) -> bool {
+        let is_busy = |account| {
+            self.fetches.is_catching_up(&account) || self.ahead.sessions(shard).would_evict_awaited(&account, envelope.bytes())
+        };
+        is_stanza(envelope) && envelope.to.iter().any(|to| is_busy(to.to_bare()))
     }
 
     /// Confirms the batches whose entries are committed. That needs no barrier, because a committed number stays true.

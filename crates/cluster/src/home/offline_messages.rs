@@ -101,7 +101,7 @@ impl Home {
         }
         let (ahead, rounds) =
             (self.ahead.sessions(shard), self.fetches.running.get(&account).map_or(ROUNDS_MAX, |rounds| rounds + 1));
-        if rounds < ROUNDS_MAX && !ahead.data(&account).offline.entries().is_empty() && !ahead.fetching(&account).is_empty() {
+        if rounds < ROUNDS_MAX && !ahead.data(&account).offline.entries().is_empty() && ahead.awaits_offline(&account) {
             return self.begin_round(account, rounds, out);
         }
         self.end_fetch(shard, &account, out);

@@ -2,7 +2,7 @@
 
 use conclave_accounts::AccountIq;
 use conclave_accounts::features::registration::Registration;
-use conclave_accounts::features::{self, caps, discovery};
+use conclave_accounts::features::{self, caps, discovery, messages};
 use conclave_xmpp::{Condition, FullJid, Iq, IqKind, Stanza, StanzaError, ns};
 
 use super::{Destination, RoutingContext, to_own_account};
@@ -23,7 +23,7 @@ pub(super) fn route(sender: &FullJid, stanza: Stanza, context: &RoutingContext) 
         ),
         (Stanza::Presence(_), None) => to_own_account(sender, stanza),
         // A chat state is not logged, unless the sender's home must check its blocklist.
-        (Stanza::Message(message), Some(to)) if message.is_only_chat_state() && !(context.has_blocklist)() => {
+        (Stanza::Message(message), Some(to)) if messages::is_transient(message) && !(context.has_blocklist)() => {
             Destination::User(to.clone(), stanza)
         }
         _ => Destination::Accounts(sender.to_bare(), stanza),

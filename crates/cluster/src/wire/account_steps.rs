@@ -144,12 +144,14 @@ fn encode_envelope(envelope: &Envelope, stanzas: &mut Stanzas) -> proto::Envelop
         }
     });
     let Envelope { number, time, generation, .. } = *envelope;
-    proto::Envelope { number, time_ms: time.0, from: envelope.from.to_string(), generation, to: texts(&envelope.to), content }
+    let (to, except) = (texts(&envelope.to), texts(&envelope.except));
+    proto::Envelope { number, time_ms: time.0, from: envelope.from.to_string(), generation, to, except, content }
 }
 
 fn decode_envelope(envelope: proto::Envelope, stanzas: &[Encoded]) -> Decoded<Envelope> {
     use proto::envelope::Content as From;
-    let proto::Envelope { number, time_ms, from, generation, to, content } = envelope;
+    let proto::Envelope { number, time_ms, from, generation, to, except, content } = envelope;
+    let (to, except) = (jids(&to), jids(&except));
     let content = match content.ok_or_else(|| Undecodable::lacks("the content of an envelope"))? {
         From::Stanza(stanza) => Content::Stanza(at(stanzas, stanza)?),
         From::Presence(stanza) => Content::Presence(at(stanzas, stanza)?),
@@ -160,7 +162,7 @@ fn decode_envelope(envelope: proto::Envelope, stanzas: &[Encoded]) -> Decoded<En
             Content::Event { node: node.into(), is_explicit, stanza: at(stanzas, stanza)? }
         }
     };
-    Ok(Envelope { number, time: Timestamp(time_ms), from: Jid::from_stored(&from), generation, to: jids(&to), content })
+    Ok(Envelope { number, time: Timestamp(time_ms), from: Jid::from_stored(&from), generation, to, except, content })
 }
 
 pub(super) fn encode_state(state: &SessionState) -> proto::State {

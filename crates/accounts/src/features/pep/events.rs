@@ -9,6 +9,10 @@ use super::{Item, LastItem, NodeConfig, write_items};
 use crate::features::bookmarks;
 use crate::{AccountData, Content, Decision, Delivery};
 
+/// The most that a subscriber gets of an account's last items at once. An approval must fit into one log entry with them, or a
+/// crash could leave it half made.
+const LAST_ITEMS_BYTES_MAX: usize = 128 * 1024;
+
 /// The content of the event for a new item.
 pub(super) fn published(account: &BareJid, (node, config): (&str, NodeConfig), id: &str, item: &Item) -> String {
     let mut out = String::new();
@@ -98,12 +102,15 @@ pub(super) fn last_item(data: &AccountData, account: &BareJid, (node, config): (
 pub(crate) fn send_last_items(decision: &mut Decision, account: &BareJid, to: &Jid, nodes: Option<&str>) {
     let data = decision.data(account);
     let is_asked = |node: &str| nodes.is_some_and(|nodes| nodes.lines().any(|asked| asked == node));
+    let mut room = LAST_ITEMS_BYTES_MAX;
     for (node, config) in data.nodes.entries() {
         let is_due = nodes.is_none() || (config.last_item == LastItem::OnPresence && is_asked(node));
         if is_due
             && may_read(&data, account, *config, to)
             && let Some(stanza) = last_item(&data, account, (node, *config))
+            && let Some(left) = room.checked_sub(stanza.rest.len())
         {
+            room = left;
             send(decision, (account, node), [to], false, &stanza);
         }
     }

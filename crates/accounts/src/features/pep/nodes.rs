@@ -2,7 +2,7 @@
 
 use conclave_xmpp::{BareJid, Condition, Element, Limit, StanzaError, ns};
 
-use super::{NodeConfig, error, events, no_node, node_of, operation, unsupported};
+use super::{NodeConfig, error, events, no_node, node_of, operation, subscribers, unsupported};
 use crate::features::{bad_request, bookmarks};
 use crate::query::AccountQuery;
 use crate::{AccountData, AccountIq, AccountStep, DataChange, Decision, QueryOutcome};
@@ -44,6 +44,7 @@ pub(super) fn store(decision: &mut Decision, account: &BareJid, node: &str, conf
     }
     decision.change(account, DataChange::Node(node.into(), Some(config)));
     trim(decision, account, node, config.max_items);
+    subscribers::cancel_unauthorized(decision, account);
     Ok(())
 }
 

@@ -1,6 +1,6 @@
 //! Explicit subscriptions (XEP-0060 §6.1, §6.2). Monal uses them for the OMEMO devices of people outside its roster.
 
-use conclave_xmpp::{Condition, Element, Limit, StanzaError, ns};
+use conclave_xmpp::{BareJid, Condition, Element, Limit, StanzaError, ns};
 
 use super::{error, events, no_node, node_of, readable};
 use crate::features::jid_of;
@@ -56,4 +56,15 @@ pub(super) fn unsubscribe(decision: &mut Decision, request: &AccountIq, unsubscr
     }
     decision.change(&request.account, DataChange::Subscriber(key, None));
     Ok(())
+}
+
+/// Cancels the subscriptions that the access model of their node no longer admits (XEP-0163 §7.1).
+pub(crate) fn cancel_unauthorized(decision: &mut Decision, account: &BareJid) {
+    let data = decision.data(account);
+    for (key @ (node, subscriber), _) in data.subscribers.entries() {
+        let is_admitted = data.nodes.get(node).is_some_and(|config| config.access.admits(data.subscription(subscriber).from));
+        if !is_admitted && subscriber != account {
+            decision.change(account, DataChange::Subscriber(key.clone(), None));
+        }
+    }
 }
