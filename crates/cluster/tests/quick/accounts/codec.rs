@@ -1,0 +1,160 @@
+//! Any list of steps survives its encoding, and garbled bytes never cause a panic.
+
+use std::sync::Arc;
+
+use conclave_accounts::features::archive::{Archiving, Preferences};
+use conclave_accounts::features::last_activity::LastActivity;
+use conclave_accounts::features::messages::FiledMessage;
+use conclave_accounts::features::pep::{Access, Item, LastItem, NodeConfig, Payload};
+use conclave_accounts::features::roster::Contact;
+use conclave_accounts::features::subscription::Subscription;
+use conclave_accounts::{AccountStep, Content, DataChange, Delivery, Envelope, Serial, SessionChange, SessionState};
+use conclave_cluster::meta::FEATURE_LEVEL;
+use conclave_cluster::shard::entry::{ShardChange, ShardEntry};
+use conclave_cluster::wire::log::{decode, encode};
+use conclave_xmpp::{BareJid, Encoded, Fragment, Jid, Session, StanzaName, StanzaWriter, Timestamp};
+
+use super::random::Dice;
+use super::world::account;
+
+impl Dice {
+    fn some<T>(&mut self, value: impl Fn(&mut Dice) -> T) -> Option<T> {
+        (self.below(4) > 0).then(|| value(self))
+    }
+
+    fn list<T>(&mut self, value: impl Fn(&mut Dice) -> T) -> Vec<T> {
+        (0..self.below(4)).map(|_| value(self)).collect()
+    }
+
+    fn number(&mut self) -> u64 {
+        self.pick([0, 1, 300, 1 << 44, u64::MAX])
+    }
+
+    fn text(&mut self) -> Arc<str> {
+        self.pick(["", "a", "ü\n<"]).into()
+    }
+
+    fn bare(&mut self) -> BareJid {
+        account(self.pick(["ann", "zoë"]))
+    }
+
+    fn jid(&mut self) -> Jid {
+        Jid::parse(self.pick(["rooms", "ann@o", "zoë@o/a@b/c"])).unwrap()
+    }
+
+    fn session(&mut self) -> Session {
+        Session { jid: self.bare().with_resource("é").unwrap(), id: self.number() }
+    }
+
+    fn serial(&mut self) -> Serial {
+        Serial { epoch: self.number(), entry: self.number(), part: self.number() as u32 }
+    }
+
+    fn stanza(&mut self, name: StanzaName) -> Encoded {
+        StanzaWriter::new(name).attribute("id", &self.text()).finish()
+    }
+}
+
+fn record(d: &mut Dice) -> DataChange {
+    let subscription = Subscription { to: d.flag(), from: d.flag(), is_asked: d.flag(), is_approved: d.flag() };
+    let access = d.pick([Access::Open, Access::Presence, Access::Whitelist]);
+    let last_item = d.pick([LastItem::Never, LastItem::OnSubscription, LastItem::OnPresence]);
+    let default = d.pick([Archiving::Always, Archiving::Never, Archiving::Roster]);
+    let (xml, time) = (Fragment::from_stored("<x/>"), Timestamp(d.number()));
+    let payload = d.pick([Payload::Inline(xml.clone()), Payload::Value { bytes: 5000 }]);
+    let contact = Contact { name: d.some(Dice::text), groups: d.list(|d| Box::from(&*d.text())).into(), subscription };
+    let config = NodeConfig { access, max_items: d.number() as u32, last_item, names_publisher: d.flag() };
+    match d.below(13) {
+        0 => DataChange::VCard(d.flag().then_some(xml)),
+        1 => DataChange::Contact(d.bare(), d.flag().then_some(contact)),
+        2 => DataChange::RosterVersion(d.some(Dice::text)),
+        3 => DataChange::Request(d.bare(), d.some(|d| d.stanza(StanzaName::Presence))),
+        4 => DataChange::Blocked(d.jid(), d.some(|_| ())),
+        5 => DataChange::Node(d.text(), d.flag().then_some(config)),
+        6 => DataChange::Item((d.text(), d.text()), d.some(Dice::serial).map(|serial| Item { serial, time, payload })),
+        7 => DataChange::Subscriber((d.text(), d.bare()), d.some(Dice::jid)),
+        8 => DataChange::Archive(d.some(Dice::number)),
+        9 => DataChange::Preferences(
+            d.some(|d| Preferences { default, always: d.list(Dice::jid), never: d.list(Dice::jid) }.into()),
+        ),
+        10 => DataChange::Offline(d.number(), d.some(|d| d.number() as u32)),
+        11 => DataChange::Synced(d.some(Dice::number)),
+        _ => DataChange::LastActivity(d.some(|d| LastActivity { time, status: d.text() })),
+    }
+}
+
+fn state(d: &mut Dice) -> SessionState {
+    let presence = d.some(|d| (d.stanza(StanzaName::Presence), Timestamp(d.number())));
+    let (directed, caps, wanted) = (d.list(Dice::jid), d.text(), d.text());
+    let [has_carbons, has_roster, has_blocklist, is_fetching, is_orphaned] = [(); 5].map(|()| d.flag());
+    SessionState { presence, directed, caps, wanted, has_carbons, has_roster, has_blocklist, is_fetching, is_orphaned }
+}
+
+fn envelope(d: &mut Dice, stanza: Encoded) -> Envelope {
+    let content = match d.below(6) {
+        0 => Content::Probe,
+        1 => Content::ItemProbe(d.text()),
+        2 => Content::Event { node: d.text(), is_explicit: d.flag(), stanza },
+        _ => d.pick([Content::Stanza, Content::Presence, Content::Unavailable])(stanza),
+    };
+    Envelope {
+        number: d.number(),
+        time: Timestamp(d.number()),
+        from: d.jid(),
+        generation: d.number(),
+        to: d.list(Dice::jid),
+        except: d.list(Dice::jid),
+        content,
+    }
+}
+
+fn step(d: &mut Dice, stanzas: &[Encoded; 3]) -> AccountStep {
+    let (account, from, to, shard, stanza) = (d.bare(), d.jid(), d.jid(), d.number() as u16, d.pick(stanzas.clone()));
+    let (receivers, carbons, salt, flag) =
+        (d.list(Dice::session), d.list(Dice::session), d.some(|d| d.number() as u32), d.flag());
+    match d.below(16) {
+        0 => AccountStep::Session(SessionChange::Unbound { session: d.session() }),
+        1 => AccountStep::State(d.session(), d.some(|d| d.pick([i8::MIN, 0, i8::MAX])), state(d).into()),
+        2 => AccountStep::Value(d.serial(), Fragment::from_stored(&d.text())),
+        3 => AccountStep::Trim(account, d.text(), d.number() as u32),
+        4 => d.pick([AccountStep::Sync, AccountStep::Erase])(account),
+        5 => AccountStep::Send(receivers, d.pick([Delivery::Session, Delivery::Account, Delivery::Reply]), stanza),
+        6 => AccountStep::Send(receivers, d.pick([Delivery::Archived { to, is_copy: flag }, Delivery::Refusable(from)]), stanza),
+        7 => AccountStep::Message(FiledMessage { account, from, to, stanza, salt, waits: flag, receivers, carbons }.into()),
+        8 => d.pick([AccountStep::Heard, AccountStep::Delivered])(shard, d.number()),
+        9 | 10 => AccountStep::Post(shard, envelope(d, stanza)),
+        _ => AccountStep::Data(account, record(d)),
+    }
+}
+
+/// The steps of an entry share their stanzas, which the codec stores only once.
+fn entry(d: &mut Dice) -> ShardEntry {
+    let stanzas = [StanzaName::Message, StanzaName::Presence, StanzaName::Iq].map(|name| d.stanza(name));
+    crate::codec::entry(ShardChange::Account { origin: None, steps: d.list(|d| step(d, &stanzas)) })
+}
+
+#[test]
+fn any_steps_survive_their_encoding() {
+    for seed in 0..1500 {
+        let entry = entry(&mut Dice::new(seed));
+        assert_eq!(decode(&encode(&entry, FEATURE_LEVEL)), Ok(entry), "seed {seed}");
+    }
+}
+
+#[test]
+fn garbled_steps_are_refused_or_read_without_a_panic() {
+    let (mut dice, mut outcomes) = (Dice::new(1), [0; 2]);
+    for _ in 0..500 {
+        let bytes = encode(&entry(&mut dice), FEATURE_LEVEL);
+        for _ in 0..10 {
+            let (mut garbled, at) = (bytes.clone(), dice.below(bytes.len()));
+            match dice.below(4) {
+                0 => garbled.truncate(at),
+                1 => garbled[at] = dice.pick([0, 0xff, b'@', b'/']),
+                _ => garbled[at] ^= 1 << dice.below(8),
+            }
+            outcomes[usize::from(decode(&garbled).is_ok())] += 1;
+        }
+    }
+    assert!(outcomes.iter().all(|count| *count > 500), "{outcomes:?}");
+}

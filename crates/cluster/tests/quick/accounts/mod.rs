@@ -1,0 +1,16 @@
+//! Accounts on two shards: messages, contacts and PEP, under crashes and delays.
+
+mod appendix_a;
+mod codec;
+mod deletion;
+mod limits;
+mod offline;
+mod outbox;
+mod pep;
+mod privacy;
+mod promises;
+mod random;
+mod sessions;
+mod stanzas;
+mod storage;
+mod world;

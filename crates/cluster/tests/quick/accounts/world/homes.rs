@@ -1,0 +1,151 @@
+//! The homes, with their logs, state stores and archives.
+
+use std::collections::BTreeMap;
+
+use conclave_accounts::AccountStep;
+use conclave_cluster::home::{AccountRead, HomeOutput, HomeSettings, ReadJob, ReadResult};
+use conclave_cluster::meta::FEATURE_LEVEL;
+use conclave_cluster::shard::entry::{ShardChange, ShardEntry};
+use conclave_cluster::shard::values;
+use conclave_cluster::wire::log;
+use conclave_cluster::{Incarnation, Replica};
+use conclave_muc::archive::Archived;
+use conclave_xmpp::Fragment;
+use conclave_xmpp::archive::{AccountMessage, InMemory, Retention};
+
+use super::{GRACE_MS, Lane, World};
+use crate::bench::{HERE, checkpoint};
+
+const SETTINGS: HomeSettings = HomeSettings { grace_ms: GRACE_MS, sessions_per_account_max: 10, feature_level: FEATURE_LEVEL };
+
+/// A shard's home, and what survives its crash.
+pub struct Group {
+    pub replica: Replica,
+    /// The node of the next activation.
+    pub leader: Incarnation,
+    /// The committed entries, from index 1. An empty one is Raft's own.
+    pub log: Vec<Vec<u8>>,
+    pub store: BTreeMap<Vec<u8>, Vec<u8>>,
+    /// The index of the last checkpoint.
+    stored: usize,
+    /// The messages of all archives, by index.
+    pub archives: BTreeMap<u64, AccountMessage>,
+    pub is_disk_full: bool,
+}
+
+impl Group {
+    pub(super) fn new() -> Group {
+        let (log, store, archives) = Default::default();
+        Group { replica: Replica::new(SETTINGS), leader: HERE, log, store, stored: 0, archives, is_disk_full: false }
+    }
+
+    fn apply(&mut self, index: usize, now: u64) -> Vec<HomeOutput> {
+        let mut out = Vec::new();
+        match &self.log[index - 1][..] {
+            [] => self.replica.pass(index as u64),
+            entry => self.replica.committed(index as u64, entry, now, &mut out).unwrap(),
+        }
+        for change in self.replica.take_archived() {
+            match change {
+                Archived::OfAccount(message) => drop(self.archives.insert(message.index, *message)),
+                Archived::Ended { archive, .. } => self.archives.retain(|_, message| message.archive != archive),
+                other => panic!("there are no rooms: {other:?}"),
+            }
+        }
+        out
+    }
+
+    fn read(&self, read: &AccountRead) -> ReadResult {
+        match &read.job {
+            ReadJob::Archive(job) => {
+                let messages: Vec<_> = self.archives.values().filter(|message| message.archive == job.archive).cloned().collect();
+                job.run(&InMemory(&messages), Retention::default()).unwrap()
+            }
+            ReadJob::Values(serials) => {
+                let value = |serial| Some(Fragment::from_stored(str::from_utf8(self.store.get(&values::key(serial))?).unwrap()));
+                ReadResult::Values(serials.iter().map(|serial| (*serial, value(*serial))).collect())
+            }
+        }
+    }
+}
+
+impl World {
+    pub(super) fn at_home<T>(&mut self, shard: usize, call: impl FnOnce(&mut Replica, &mut Vec<HomeOutput>) -> T) -> T {
+        let mut out = Vec::new();
+        let result = call(&mut self.homes[shard].replica, &mut out);
+        out.into_iter().for_each(|output| self.carry_out(shard, output));
+        result
+    }
+
+    fn carry_out(&mut self, shard: usize, output: HomeOutput) {
+        match output {
+            HomeOutput::Propose(entry) => self.later(shard, Lane::Log, move |world| world.commit(shard, entry.clone())),
+            HomeOutput::Barrier => self
+                .later(shard, Lane::Barrier, move |world| world.at_home(shard, |replica, out| replica.barrier_ended(true, out))),
+            HomeOutput::Frame(frame) => frame.nodes.iter().for_each(|node| self.send_frame(shard, *node, &frame)),
+            HomeOutput::ReadAccount(read) => self.later(shard, Lane::Disk, move |world| {
+                let result = world.homes[shard].read(&read);
+                world.at_home(shard, |replica, out| replica.account_was_read((*read).clone(), Ok(result), out));
+            }),
+            HomeOutput::Envelopes(to, batch) => self.later(shard, Lane::Batches, move |world| {
+                let number = world.ask_own(to.into(), (*batch).clone());
+                world.batches.insert(number, shard);
+            }),
+            HomeOutput::Bounce(bounce) => self.bounce(&bounce),
+            HomeOutput::Cleared(account, _) => self.note_cleared(shard, &account),
+            other => panic!("there are no rooms: {other:?}"),
+        }
+    }
+
+    /// Appends an entry to the log, and applies it.
+    pub fn commit(&mut self, shard: usize, entry: Vec<u8>) {
+        let home = &mut self.homes[shard];
+        home.log.push(entry);
+        home.apply(home.log.len(), self.context.now.0).into_iter().for_each(|output| self.carry_out(shard, output));
+        self.connect(shard);
+    }
+
+    /// Writes the changed records, and checks that the store then equals a snapshot. Does nothing while an edge lacks frames: a
+    /// crash would lose them, because there is no other replica.
+    pub fn checkpoint(&mut self, shard: usize) {
+        if self.advance_edges(shard) {
+            let home = &mut self.homes[shard];
+            checkpoint(&mut home.store, home.replica.changes());
+            home.stored = home.log.len();
+            assert!(home.store == home.replica.freeze().collect(), "the checkpoints differ from a snapshot");
+        }
+    }
+
+    /// The home dies with its uncommitted entries. The next one must reach the same state from the checkpoint and the log.
+    pub fn crash(&mut self, shard: usize) {
+        let state = |home: &Group| (home.replica.shard().accounts().clone(), home.archives.clone());
+        let before = state(&self.homes[shard]);
+        self.restart(shard);
+        assert_eq!(state(&self.homes[shard]), before);
+    }
+
+    /// Starts a new replica as the home. The batches of the former one are still under way.
+    pub fn restart(&mut self, shard: usize) {
+        self.tasks.retain(|((of, lane), _)| *of != shard || *lane == Lane::Batches);
+        self.disconnect(shard);
+        let (home, now) = (&mut self.homes[shard], self.context.now);
+        home.replica = Replica::new(SETTINGS);
+        home.replica.restore(Some(home.stored as u64), &Vec::from_iter(&home.store)).unwrap();
+        (home.stored..home.log.len()).for_each(|before| drop(home.apply(before + 1, now.0)));
+        let leader = home.leader;
+        self.tell_meta(shard);
+        self.at_home(shard, |replica, out| replica.begin(leader, now, out));
+    }
+
+    /// Logs steps past the rules, for a state that would take thousands of requests.
+    pub fn preload(&mut self, shard: usize, steps: impl IntoIterator<Item = AccountStep>) {
+        self.settle();
+        let home = &mut self.homes[shard];
+        let last = log::decode(home.log.last().unwrap()).unwrap();
+        let change = ShardChange::Account { origin: None, steps: steps.into_iter().collect() };
+        let entry = ShardEntry { epoch: home.replica.shard().epoch(), number: last.number + 1, change, ..last };
+        home.log.push(log::encode(&entry, FEATURE_LEVEL));
+        self.restart(shard);
+        self.settle();
+    }
+}

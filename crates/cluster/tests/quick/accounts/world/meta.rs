@@ -1,0 +1,68 @@
+//! What meta tells the homes: which accounts exist, which are being deleted, and which nodes live.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, LazyLock};
+
+use conclave_accounts::{Account, AccountChange, Accounts};
+use conclave_cluster::home::Directory;
+use conclave_cluster::meta::DeletedAccount;
+use conclave_cluster::{Lives, ShardMap};
+use conclave_xmpp::sasl::ITERATIONS_MIN;
+use conclave_xmpp::{BareJid, Credentials};
+
+use super::{Lane, World, account};
+
+static CREDENTIALS: LazyLock<Arc<Credentials>> =
+    LazyLock::new(|| Credentials::derive("p", b"salt", ITERATIONS_MIN).unwrap().into());
+
+#[derive(Default)]
+pub struct Meta {
+    pub accounts: Accounts,
+    deletions: u64,
+    /// The number of each open deletion, and whether each shard has yet to report.
+    deleted: BTreeMap<BareJid, (u64, [bool; 2])>,
+}
+
+impl World {
+    pub fn create(&mut self, name: &str) {
+        assert!(!self.is_being_deleted(name));
+        let created = Account { credentials: CREDENTIALS.clone(), generation: self.meta.deletions };
+        self.meta.accounts.apply(&AccountChange::Put(account(name), created));
+        self.spread_meta();
+    }
+
+    pub fn delete(&mut self, name: &str) {
+        self.meta.accounts.apply(&AccountChange::Delete(account(name)));
+        self.meta.deletions += 1;
+        self.meta.deleted.insert(account(name), (self.meta.deletions, [true; 2]));
+        self.spread_meta();
+    }
+
+    pub fn is_being_deleted(&self, name: &str) -> bool {
+        self.meta.deleted.contains_key(&account(name))
+    }
+
+    pub(super) fn note_cleared(&mut self, shard: usize, account: &BareJid) {
+        self.meta.deleted.entry(account.clone()).and_modify(|(_, open)| open[shard] = false);
+        self.meta.deleted.retain(|_, (_, open)| open.contains(&true));
+        self.spread_meta();
+    }
+
+    fn spread_meta(&mut self) {
+        (0..2).for_each(|shard| self.later(shard, Lane::Meta, move |world| world.tell_meta(shard)));
+    }
+
+    pub(super) fn tell_meta(&mut self, shard: usize) {
+        let Meta { accounts, deleted, .. } = &self.meta;
+        let (accounts, being_deleted) = (accounts.clone(), deleted.keys().cloned().collect());
+        let deleted =
+            deleted.clone().into_iter().map(|(account, (number, open))| DeletedAccount { account, number, here: open[shard] });
+        let lives = Lives::new(self.nodes.values().map(|node| (node.me, node.is_living)), 2);
+        self.at_home(shard, |replica, out| {
+            replica.note_directory(Directory { shard: shard as u16, map: ShardMap::new(2), accounts, being_deleted });
+            replica.note_deleted_accounts(deleted.collect());
+            replica.living(lives, out);
+        });
+        self.connect(shard);
+    }
+}
