@@ -45,7 +45,7 @@ impl Decision {
         for to in &envelope.to {
             let reply = Stanza::from_text(&encoded.for_receiver(to.as_str())).ok().and_then(|stanza| stanza.error_reply(error));
             if let Some(reply) = reply.filter(|_| !self.is_from_deleted(envelope)) {
-                self.post(to, [envelope.from.clone()], &Content::Stanza(reply));
+                self.post(&to.to_bare(), [envelope.from.clone()], &Content::Stanza(reply));
             }
         }
     }
@@ -77,6 +77,7 @@ impl Decision {
         let account = to.to_bare();
         let exists = self.state.exists(&account, &*self.at.directory);
         let is_blocked = [from].into_iter().chain(&blocking::inviter(stanza)).any(|from| self.state.blocks(&account, from))
+            && !is_servers_reply(from, to, stanza)
             && !planted::is(Bug::BlocklistIgnored);
         match stanza {
             Stanza::Presence(request) if request.kind == PresenceKind::Subscribe && !exists => {
@@ -107,6 +108,12 @@ impl Decision {
         }
         Ok(())
     }
+}
+
+/// Whether a home answers a message or an IQ in the name of an account. A user's own come from a full JID. The answer passes a
+/// blocklist, because the sender must learn that its stanza was refused.
+fn is_servers_reply(from: &Jid, to: &Jid, stanza: &Stanza) -> bool {
+    from.resource().is_none() && from.domain() == to.domain() && !matches!(stanza, Stanza::Presence(_))
 }
 
 /// RFC 6121 §8.5: presences are dropped in silence.

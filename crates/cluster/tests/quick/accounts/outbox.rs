@@ -87,3 +87,16 @@ fn a_full_outbox_refuses_stanzas_for_its_shard_only_and_loses_none() {
     has(&world.read("bob/1"), "<show>xa</show>");
     assert_eq!(world.ask("ann/1", &chat("bob", "3")), "");
 }
+
+#[test]
+fn a_shard_without_a_home_times_out_its_requests_and_gets_its_envelopes_later() {
+    let mut world = World::with(&["ann/1", "bob/2"]);
+    world.held.push((1, Lane::Log));
+    world.crash(1);
+    world.ask("ann/1", &chat("bob", "1"));
+    world.send_all("bob/2", [chat("ann", "2"), contact("cat", ""), ROSTER.into()]);
+    world.time_out(1);
+    assert_eq!(world.read("bob/2").matches(WAIT).count(), 3);
+    world.release();
+    assert_eq!((world.archived("bob").concat(), world.data("bob").contacts.entries().len()), ("1".into(), 0));
+}

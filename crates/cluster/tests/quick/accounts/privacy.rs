@@ -108,3 +108,13 @@ fn only_those_who_see_a_session_may_ask_for_its_idle_time() {
         assert_eq!((world.ask(who, query).contains("<forbidden"), world.read("ann/1").contains(ns::LAST)), (!may, may), "{who}");
     }
 }
+
+#[test]
+fn the_servers_error_reaches_a_sender_who_has_blocked_the_receiver_since() {
+    let mut world = World::with(&["ann/1", "bob/1"]);
+    world.homes[1].is_disk_full = true;
+    world.send_all("ann/1", [chat("bob", "1"), chat("bob", "2").replace("@o", "@o/1"), blocking("block", "bob")]);
+    assert_eq!(world.read("ann/1").matches(WAIT).count(), 2);
+    world.send("bob/1", "<message type='error' to='ann@o/1' from='bob@o'><body>hi</body></message>");
+    assert_eq!(world.read("ann/1"), "");
+}

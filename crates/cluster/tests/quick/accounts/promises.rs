@@ -41,6 +41,8 @@ struct View {
     items: BTreeSet<String>,
     stanza_ids: BTreeSet<String>,
     errors: BTreeSet<String>,
+    /// The stanzas that the client's lists did not allow.
+    leaks: Vec<String>,
 }
 
 impl View {
@@ -50,7 +52,9 @@ impl View {
             let stanza = stanza_text::element(text.as_bytes()).unwrap();
             let (from, kind) = (stanza.attribute("from").unwrap_or(own.as_str()), stanza.attribute("type"));
             let is_own = from.starts_with(own.as_str());
-            assert!(is_own || view.may_get(&client.name, &stanza), "I29: {} got {text}", client.name);
+            if !is_own && !view.may_get(&client.name, &stanza) {
+                view.leaks.push(text.clone());
+            }
             view.stanza_ids.extend(between(text, &format!("by='{own}' id='"), '\''));
             match (stanza.name(), kind) {
                 ("message", Some("error")) => view.errors.extend(stanza.attribute("id").map(str::to_owned)),
@@ -123,6 +127,7 @@ pub fn check(world: &World, history: &History) {
         check_device(world, client, view);
         ACCOUNTS.iter().for_each(|contact| check_presences(world, history, (client, view), contact));
     }
+    views.iter().for_each(|view| assert!(view.leaks.is_empty(), "I29: {:?}", view.leaks));
 }
 
 fn check_archives(world: &World, history: &History, views: &[View]) {

@@ -1,4 +1,4 @@
-//! Seeded traffic under crashes and delays. `ACCOUNT_SEEDS=1000` runs more seeds.
+//! Seeded traffic under crashes and delays.
 
 use conclave_accounts::BindOptions;
 use proptest::prelude::Rng;
@@ -9,6 +9,7 @@ use super::stanzas::*;
 use super::world::{ACCOUNTS, Lane, World};
 use crate::bench::finds;
 
+/// A seed takes a quarter of a second. Try some hundred after a change of the rules.
 const SEEDS: u64 = 6;
 const ACTIONS: usize = 150;
 
@@ -125,8 +126,7 @@ fn play(seed: u64) {
 
 #[test]
 fn random_traffic_keeps_the_five_promises() {
-    let seeds = std::env::var("ACCOUNT_SEEDS").map_or(SEEDS, |seeds| seeds.parse().unwrap());
-    let failed: Vec<u64> = (0..seeds).filter(|seed| std::panic::catch_unwind(|| play(*seed)).is_err()).collect();
+    let failed: Vec<u64> = (0..SEEDS).filter(|seed| std::panic::catch_unwind(|| play(*seed)).is_err()).collect();
     assert!(failed.is_empty(), "these seeds fail: {failed:?}");
 }
 

@@ -4,7 +4,7 @@ use conclave_accounts::features::offline::Untaken;
 use conclave_cluster::delivery::SharedFrame;
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::{Request, RequestKind};
-use conclave_cluster::edge::{Bounce, EdgeOutput, Undelivered};
+use conclave_cluster::edge::{Bounce, EdgeOutput, PATIENCE_MS, Undelivered};
 use conclave_cluster::replica::Subscription;
 use conclave_cluster::wire::delivery::{Subscribe, ToEdge, ToHome};
 use conclave_cluster::{Edge, EncodedFrame, Frame, Incarnation};
@@ -40,13 +40,13 @@ impl World {
                 EdgeOutput::Ask(request) => self.send_home(shard, node, &ToHome::Request(request.into())),
                 EdgeOutput::Acknowledge(index) => self.send_home(shard, node, &ToHome::Acknowledge(index)),
                 EdgeOutput::Bounce(bounce) => self.bounce(&bounce),
-                EdgeOutput::Answered { number, verdict: Some(Verdict::Heard(heard)), .. } => {
-                    let from = self.batches.remove(&number).unwrap();
+                EdgeOutput::Answered { session: OWN, number, verdict } => {
+                    let Some(from) = self.batches.remove(&number) else { continue };
+                    let heard = if let Some(Verdict::Heard(heard)) = verdict { Some(heard) } else { None };
                     self.later(from, Lane::Confirmations, move |world| {
-                        world.at_home(from, |replica, out| replica.envelopes_heard(shard as u16, Some(heard), out))
+                        world.at_home(from, |replica, out| replica.envelopes_heard(shard as u16, heard, out))
                     });
                 }
-                EdgeOutput::Answered { session: OWN, .. } => {}
                 EdgeOutput::Answered { session, number, .. } => {
                     self.clients[session as usize].answered.insert(number, self.nodes[&node].edges[shard].have().unwrap());
                 }
@@ -120,6 +120,11 @@ impl World {
 
     pub(super) fn disconnect(&mut self, shard: usize) {
         (1..=2).for_each(|node| self.at_edge(shard, node, |edge, clients, out| edge.unsubscribed(clients, out)));
+    }
+
+    /// The edges give up on their unanswered requests to a shard.
+    pub fn time_out(&mut self, shard: usize) {
+        (1..=2).for_each(|node| self.at_edge(shard, node, |edge, clients, out| edge.tick(PATIENCE_MS, clients, out)));
     }
 
     /// Tells the edges the end of the log, if they have all their frames.
