@@ -82,6 +82,12 @@ struct SoakArguments {
     /// The first seed.
     #[arg(long, default_value_t = 1)]
     seed: u64,
+    /// Stops after this many runs, even if time is left.
+    #[arg(long)]
+    runs: Option<u64>,
+    /// The traffic profile of all runs. By default the seed selects it.
+    #[arg(long, value_parser = Profile::parse)]
+    traffic: Option<Profile>,
     /// The number of parallel runs, each with its own cluster.
     #[arg(long, default_value_t = 1)]
     abreast: usize,
@@ -121,8 +127,9 @@ struct SimulateArguments {
 pub fn chaos() -> ExitCode {
     let all_passed = match Chaos::parse().command {
         Command::Run(arguments) => run(&arguments),
-        Command::Soak(SoakArguments { long, seed, abreast, common }) => {
-            runner::soak(long, seed, abreast, &common.programs(), &common.dir)
+        Command::Soak(SoakArguments { long, seed, runs, traffic, abreast, common }) => {
+            let seeds = seed..seed.saturating_add(runs.unwrap_or(u64::MAX));
+            runner::soak(long, seeds, traffic, abreast, &common.programs(), &common.dir)
         }
         Command::Upgrade(arguments) => said(upgrade(&arguments)),
         Command::Record { commit } => said(released::record(&commit).map(|()| true)),

@@ -4,6 +4,7 @@
 //! I22 (versions side by side) has no checker of its own: in runs with nodes of two versions, the others judge it. A plan that names
 //! it is inconclusive.
 
+mod account_event;
 mod act;
 pub mod checkers;
 pub(crate) mod columns;
@@ -30,6 +31,7 @@ use crate::judge::checkers::*;
 use crate::judge::evidence::Evidence;
 use crate::judge::sums::Sums;
 
+pub use account_event::{AccountEvent, List, Request, Via};
 pub use act::{Act, ActResult};
 pub use committed::{Committed, CommittedMessage};
 pub use history::{Event, FaultLine, FaultStage, History, HistoryError, HistoryLine, Phase, ResumeOutcome, by_session};
@@ -85,6 +87,11 @@ pub(crate) const PROMISES: &[Promise] = &[
     promise("I21", "replicas agree", i21_replicas_agree::check),
     promise("I23", "bounded", i23_bounded::check).without_journal(),
     promise("I24", "one whole answer", i24_answered::check).without_journal(),
+    promise("I25", "direct messages", i25_direct_messages::check).without_journal(),
+    promise("I26", "catching up", i26_catching_up::check).without_journal(),
+    promise("I27", "contacts converge", i27_contacts_converge::check).without_journal(),
+    promise("I28", "account data", i28_account_data::check).without_journal(),
+    promise("I29", "no leak", i29_no_leak::check).without_journal(),
 ];
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

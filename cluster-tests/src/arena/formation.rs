@@ -14,7 +14,7 @@ use super::net::Net;
 use super::place::{NodeSite, free_address};
 use super::program::Program;
 use super::wait::{START_LIMIT, within};
-use super::{Arena, Ground, Node, queries};
+use super::{Arena, Ground, Node};
 use crate::traffic::ACCOUNTS;
 
 impl Arena {
@@ -35,7 +35,7 @@ impl Arena {
         numbers.iter().zip(places).try_for_each(|(node, place)| arena.place(*node, place))?;
         arena.restart_all(&numbers, START_LIMIT)?;
         (founders..ground.nodes).try_for_each(|_| arena.take_in())?;
-        arena.add_accounts()?;
+        arena.add_accounts(&ACCOUNTS)?;
         arena.await_whole(START_LIMIT)?;
         Ok(arena)
     }
@@ -70,20 +70,19 @@ impl Arena {
         self.restart(invitation.node, START_LIMIT)
     }
 
-    fn add_accounts(&self) -> Result<(), String> {
+    /// Adds accounts, and waits until all nodes know them.
+    pub(super) fn add_accounts(&self, names: &[&str]) -> Result<(), String> {
         let known_at = |node: u32, name: &str| {
-            let accounts = queries::accounts(&self.node_dir(node))?;
-            let is_known = accounts.iter().any(|account| account.split('@').next() == Some(name));
-            if is_known { Ok(()) } else { Err(format!("node {node} does not know {name}")) }
+            if self.knows_account(node, name)? { Ok(()) } else { Err(format!("node {node} does not know {name}")) }
         };
-        for name in ACCOUNTS {
+        for name in names {
             within(START_LIMIT, &format!("the account {name}"), || {
                 // The cluster may have added the account although the answer was lost.
                 self.add_account(1, name).or_else(|refused| known_at(1, name).map_err(|_| refused))
             })?;
         }
         within(START_LIMIT, "accounts that all nodes know", || {
-            self.nodes().into_iter().try_for_each(|node| ACCOUNTS.iter().try_for_each(|name| known_at(node, name)))
+            self.nodes().into_iter().try_for_each(|node| names.iter().try_for_each(|name| known_at(node, name)))
         })
     }
 }

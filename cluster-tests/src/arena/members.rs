@@ -1,5 +1,7 @@
 //! Adds nodes to the cluster and removes them, by the commands that people have.
 
+use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::fs;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -32,6 +34,28 @@ impl Arena {
     /// Runs `conclave user add` at the node `by`.
     pub fn add_account(&self, by: u32, name: &str) -> Result<(), String> {
         self.tell(by, &["user", "add", name]).map(drop)
+    }
+
+    pub(super) fn knows_account(&self, node: u32, name: &str) -> Result<bool, String> {
+        Ok(queries::accounts(&self.node_dir(node))?.iter().any(|account| account.split('@').next() == Some(name)))
+    }
+
+    /// Deletes an account and adds it again, while faults come and go. A command may take effect although it fails, so this goes
+    /// on until one node has been seen without the account, and then with it.
+    pub(super) fn recreate_account(&self, name: &str, limit: Duration) -> Result<(), String> {
+        let seen_without = RefCell::new(BTreeSet::new());
+        let advance = |node: u32| {
+            let mut seen_without = seen_without.borrow_mut();
+            if seen_without.is_empty() && self.knows_account(node, name)? {
+                self.tell(node, &["user", "del", name])?;
+            }
+            if !self.knows_account(node, name)? {
+                seen_without.insert(node);
+                return self.add_account(node, name);
+            }
+            if seen_without.contains(&node) { Ok(()) } else { Err(format!("node {node} still knows {name}")) }
+        };
+        within(limit, &format!("a new account {name}"), || self.by_any(None, advance))
     }
 
     /// Runs `conclave cluster drain` at the node `by`.

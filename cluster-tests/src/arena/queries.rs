@@ -3,6 +3,7 @@
 //! people have: `program.rs`.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::net::{SocketAddr, TcpStream};
 use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::time::Duration;
@@ -58,6 +59,17 @@ pub(super) fn drain_when_safe(dir: &Path, node: u32) -> Result<(), String> {
         AdminResponse::Drains { waits, .. } => Err(waits.join("; ")),
         other => Err(strange(&other)),
     }
+}
+
+/// The value of a metric without labels; none if the node does not have it.
+pub(super) fn gauge(http: SocketAddr, name: &str) -> Result<Option<u64>, String> {
+    let page = TcpStream::connect(http).and_then(|mut stream| {
+        stream.set_read_timeout(Some(ANSWER_MAX))?;
+        stream.write_all(b"GET /metrics HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")?;
+        std::io::read_to_string(stream)
+    });
+    let page = page.map_err(|error| format!("the metrics at {http}: {error}"))?;
+    Ok(page.lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok()))
 }
 
 /// What the cluster lacks, as the node with this directory sees it.

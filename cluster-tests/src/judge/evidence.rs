@@ -1,6 +1,7 @@
 //! A run as the checkers need it: rooms with their entries, sessions with their stays, and requests with their answers. It is
 //! made once, and every checker reads it.
 
+mod accounts;
 mod goodbyes;
 mod kept;
 mod order;
@@ -18,6 +19,7 @@ use crate::judge::{
     Act, ActResult, Committed, CommittedMessage, Deed, Event, FaultLine, Findings, HistoryLine, LoggedEntry, Phase, Run,
 };
 
+pub(crate) use accounts::{Accounts, Call, DeviceSession, FinalArchive, Life};
 pub(crate) use goodbyes::goodbyes;
 pub(crate) use kept::Kept;
 pub(crate) use order::Order;
@@ -46,6 +48,7 @@ pub(crate) struct Evidence<'a> {
     pub naps: Naps<'a>,
     /// When the machine was late.
     pub stalls: Stalls,
+    pub accounts: Accounts<'a>,
 }
 
 /// A request of a session.
@@ -95,7 +98,8 @@ impl<'a> Evidence<'a> {
         }
         let faults = faults(run);
         let troubles = trouble::troubles(&faults);
-        Evidence { run, rooms, asked, orders, phases, faults, troubles, naps: Naps::of(run), stalls: Stalls::of(run) }
+        let (naps, stalls, accounts) = (Naps::of(run), Stalls::of(run), Accounts::of(run));
+        Evidence { run, rooms, asked, orders, phases, faults, troubles, naps, stalls, accounts }
     }
 
     /// When a phase began; none if the run never reached it.
@@ -316,8 +320,12 @@ impl<'a> Naps<'a> {
 
     /// Whether the session that asked was asleep at any time during the first `within` microseconds after its request.
     pub fn are_in(&self, asked: &Asked<'_>, within: u64) -> bool {
-        let (from, to) = (asked.line.at, asked.line.at + within);
-        let naps = self.0.get(asked.line.session.as_str()).into_iter().flatten();
+        self.touch(&asked.line.session, asked.line.at, asked.line.at + within)
+    }
+
+    /// Whether a session was asleep at any time in a span.
+    pub fn touch(&self, session: &str, from: u64, to: u64) -> bool {
+        let naps = self.0.get(session).into_iter().flatten();
         naps.into_iter().any(|(begun, over)| *begun <= to && *over >= from)
     }
 }

@@ -5,7 +5,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::judge::{Act, ActResult};
+use crate::judge::{AccountEvent, Act, ActResult};
 
 /// One thing that one session did or saw.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -119,6 +119,8 @@ pub enum Event {
     /// A fault begins, is felt or ends. The session of the line is `injector`, and the node is the one that has the fault, if it
     /// is a single one.
     Fault(FaultLine),
+    /// An event of the traffic `contacts`. The line names no room.
+    Account(AccountEvent),
 }
 
 /// What came of a client's wish to go on with its session.

@@ -10,12 +10,16 @@
 //! - fault N CLASS STAGE NODE  a line of the injector
 //! ```
 
+mod accounts;
+
 use std::collections::BTreeMap;
 
 use crate::judge::{
     Act, ActResult, Committed, CommittedMessage, Deed, Event, FaultLine, History, HistoryLine, LoggedEntry, NewRank, Run, RunPlan,
 };
 use crate::traffic::payload::RETRACTION;
+
+pub use accounts::TWO;
 
 /// The room of all sketches.
 pub const ROOM: &str = "r@s";
@@ -65,6 +69,7 @@ fn event(words: &[&str]) -> Event {
     let must = |at: usize| word(at).expect("an argument");
     let done = |answer: ActResult| Event::Ok { send: must(1), answer };
     match words[0] {
+        "." => Event::Account(accounts::event(&words[1..])),
         "joined" => Event::Joined,
         "left" => Event::Left { why: must(1) },
         "invoke" => Event::say(&must(1)),

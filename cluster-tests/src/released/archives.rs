@@ -93,6 +93,7 @@ async fn furnish(door: &str) {
     let photo = format!("<PHOTO><TYPE>image/png</TYPE><BINVAL>{PICTURE}</BINVAL></PHOTO>");
     owner.ask(&room, "set", &format!("<vCard xmlns='vcard-temp'>{photo}</vCard>")).await;
     owner.ask("user@localhost", "set", &format!("<vCard xmlns='vcard-temp'><FN>Ada of the Library</FN>{photo}</vCard>")).await;
+    super::accounts::furnish(&mut owner, &mut member).await;
     owner.close().await;
     member.close().await;
 }

@@ -1,5 +1,6 @@
 //! Programs of released versions, for runs with nodes of two versions, and what their nodes store, for tests that open it.
 
+mod accounts;
 mod archives;
 mod build;
 mod logs;

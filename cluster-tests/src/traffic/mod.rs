@@ -21,6 +21,7 @@
 mod answers;
 pub mod cast;
 pub mod client;
+pub mod contacts;
 mod errand;
 mod finale;
 pub mod kind;

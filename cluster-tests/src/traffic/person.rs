@@ -20,10 +20,10 @@ use crate::dice::Dice;
 use crate::judge::{Act, ActResult, Event, Phase};
 
 /// How long a person listens before it looks again whether there is something to do.
-const TICK: Duration = Duration::from_millis(20);
+pub(super) const TICK: Duration = Duration::from_millis(20);
 
 /// The most sends of one person that are under way. The server stops reading at 64 unanswered ones.
-const UNDER_WAY_MAX: usize = 8;
+pub(super) const UNDER_WAY_MAX: usize = 8;
 
 /// The time between two storms, and the time until the first one.
 const STORM_EVERY: Duration = Duration::from_secs(4);
@@ -37,7 +37,7 @@ const RESTS_MS: [u64; 8] = [0, 0, 50, 50, 300, 300, 1500, 6000];
 const OUT: Duration = Duration::from_secs(10);
 
 /// The pause after all nodes have refused to let a person in.
-const KNOCK_AGAIN: Duration = Duration::from_millis(100);
+pub(super) const KNOCK_AGAIN: Duration = Duration::from_millis(100);
 
 /// Why a person gives up a session although its connection has not broken.
 const NO_ANSWER: &str = "no answer at the door";

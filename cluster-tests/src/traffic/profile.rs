@@ -28,10 +28,12 @@ pub enum Profile {
     Mixed,
     /// Clients ask for many pages of archives at once, and read slowly.
     BusyReaders,
+    /// A little talk in rooms, to which a run adds the devices of [`contacts`](super::contacts).
+    Contacts,
 }
 
 impl Profile {
-    pub const ALL: [Profile; 11] = [
+    pub const ALL: [Profile; 12] = [
         Profile::Chat,
         Profile::Churn,
         Profile::Moderation,
@@ -43,6 +45,7 @@ impl Profile {
         Profile::Whispers,
         Profile::Mixed,
         Profile::BusyReaders,
+        Profile::Contacts,
     ];
 
     /// The name in plans.
@@ -59,6 +62,7 @@ impl Profile {
             Profile::Whispers => "whispers",
             Profile::Mixed => "mixed",
             Profile::BusyReaders => "busy_readers",
+            Profile::Contacts => "contacts",
         }
     }
 
@@ -80,6 +84,7 @@ impl Profile {
             Profile::Nicks => &["I1", "I3", "I4", "I5", "I9", "I11", "I13", "I16", "I21"],
             Profile::SlowReaders => &["I1", "I2", "I3", "I4", "I5", "I7", "I8", "I13", "I21", "I23"],
             Profile::BusyReaders => &["I1", "I2", "I3", "I4", "I5", "I7", "I8", "I13", "I21", "I24"],
+            Profile::Contacts => &["I1", "I3", "I21", "I25", "I26", "I27", "I28", "I29"],
             Profile::ReconnectStorm => &["I1", "I2", "I3", "I4", "I5", "I7", "I8", "I13", "I14", "I15", "I21"],
             Profile::Whispers => &["I1", "I3", "I4", "I5", "I13", "I16", "I19", "I21"],
             Profile::Mixed => {
@@ -116,6 +121,7 @@ impl Profile {
             Profile::Presence => Cast::new(12, Steady, &[("mood1", Presence), ("mood2", Presence)]),
             Profile::SlowReaders => Cast::new(12, Sleepy, &[("slow1", Talk), ("slow2", Talk), ("slow3", Presence)]),
             Profile::BusyReaders => Cast::new(8, Greedy, &[("busy1", Talk), ("busy2", Talk)]),
+            Profile::Contacts => Cast::new(8, Steady, &[("aside1", Presence), ("aside2", Presence)]),
             Profile::ReconnectStorm => Cast::new(18, Stormy, &[("storm1", Talk), ("storm2", Talk), ("storm3", Talk)]),
             Profile::Whispers => Cast::new(10, Steady, &[("masks1", Whispers), ("masks2", Whispers)]),
             Profile::Mixed => {

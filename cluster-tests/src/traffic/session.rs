@@ -43,6 +43,8 @@ pub(super) struct Session<'a> {
     alive: Alive,
     /// When its connection broke, until it is resumed.
     broken: Option<Instant>,
+    /// How many stanzas it has sent; none without stream management.
+    sent: Option<usize>,
 }
 
 /// Whether the server is still there.
@@ -89,8 +91,8 @@ impl<'a> Session<'a> {
             connection.enable(RESUMABLE_FOR.as_secs(), Instant::now() + OPEN_LIMIT).await.map_err(|error| error.to_string())?;
         }
         let name = format!("{}#{}", login.jid, login.life);
-        let sends = Sends::default();
-        Ok(Session { connection, name, node, rooms, recorder, sends, seats, alive: Alive::Heard(Instant::now()), broken: None })
+        let (sends, alive, sent) = (Sends::default(), Alive::Heard(Instant::now()), login.resumes.then_some(0));
+        Ok(Session { connection, name, node, rooms, recorder, sends, seats, alive, broken: None, sent })
     }
 
     /// Asks for something. No other send of the run has the name `send`.
@@ -113,7 +115,7 @@ impl<'a> Session<'a> {
 
     /// Waits for a stanza until the deadline, and returns what it says; nothing if none comes.
     pub async fn next(&mut self, deadline: Instant) -> Result<Vec<News>, ConnectionError> {
-        let Some(stanza) = self.connection.next(deadline).await.inspect_err(|error| self.note_miscount(error))? else {
+        let Some(stanza) = self.read(deadline).await? else {
             return Ok(Vec::new());
         };
         if let Some(answer) = courtesy(&stanza) {
@@ -121,6 +123,28 @@ impl<'a> Session<'a> {
             let _ = self.write(&answer).await;
         }
         Ok(self.take(&stanza))
+    }
+
+    /// The next stanza that is not the answer to [`Session::keep_alive`]. The caller must record it.
+    pub async fn read(&mut self, deadline: Instant) -> Result<Option<Element>, ConnectionError> {
+        loop {
+            match self.connection.next(deadline).await.inspect_err(|error| self.note_miscount(error))? {
+                Some(stanza) if stanza.attribute("id") == Some(ALIVE) && stanza.name() == "iq" => {
+                    self.alive = Alive::Heard(Instant::now());
+                }
+                other => return Ok(other),
+            }
+        }
+    }
+
+    /// How many stanzas the server has acknowledged, and how many were sent; none without stream management.
+    pub fn counts(&self) -> Option<(usize, usize)> {
+        self.sent.map(|sent| (sent - self.connection.unacknowledged(), sent))
+    }
+
+    /// Records an event that is about no room.
+    pub fn note(&self, event: Event) {
+        self.recorder.record(&self.name, self.node, "", event);
     }
 
     /// Gives up the sends that have waited too long.
@@ -148,7 +172,7 @@ impl<'a> Session<'a> {
     /// meanwhile.
     pub fn awake(&mut self, since: Instant) {
         let since = self.recorder.time_of(since.into_std());
-        self.recorder.record(&self.name, self.node, "", Event::Slept { since });
+        self.note(Event::Slept { since });
         if let Alive::Asked(at) = &mut self.alive {
             *at = Instant::now();
         }
@@ -183,12 +207,8 @@ impl<'a> Session<'a> {
             let condition = stanza.children().next().map_or("none", Element::name);
             return vec![News::Ending(condition.to_owned())];
         }
-        if stanza.attribute("id") == Some(ALIVE) && stanza.name() == "iq" {
-            self.alive = Alive::Heard(Instant::now());
-            return Vec::new();
-        }
         let Some(room) = self.room_of(stanza) else {
-            self.recorder.record(&self.name, self.node, "", Event::Seen { stanza: stanza.to_string() });
+            self.note(Event::Seen { stanza: stanza.to_string() });
             return Vec::new();
         };
         self.record(room, shown(stanza));
@@ -228,7 +248,8 @@ impl<'a> Session<'a> {
         self.recorder.record_since(self.broken.map(Instant::into_std), &self.name, self.node, &self.rooms[room].jid(), event);
     }
 
-    async fn write(&mut self, stanza: &Element) -> Result<(), ConnectionError> {
+    pub async fn write(&mut self, stanza: &Element) -> Result<(), ConnectionError> {
+        self.sent = self.sent.map(|sent| sent + 1);
         self.connection.send(stanza, Instant::now() + OPEN_LIMIT).await
     }
 }

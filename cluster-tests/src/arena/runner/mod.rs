@@ -1,6 +1,7 @@
 //! One run, from its plan to its judgement: a cluster with traffic and faults in phases. One directory keeps all that is needed
 //! to judge it.
 
+mod accounts;
 mod order;
 mod programs;
 mod regressions;
@@ -16,6 +17,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use conclave_cluster::meta::FEATURE_LEVEL;
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
@@ -27,6 +29,7 @@ pub use row::{Row, table};
 pub use soak::soak;
 pub use upgrade::upgrade_and_judge;
 
+use self::accounts::Devices;
 use self::samples::Sampling;
 use self::stalls::Stalls;
 use crate::arena::faults::{Class, Injector, Schedule};
@@ -34,7 +37,7 @@ use crate::arena::{Arena, Ground};
 use crate::judge::journal::reader;
 use crate::judge::{Act, ActResult, Event, Finding, Judgement, Phase, Run, RunPlan, report, write_lines};
 use crate::traffic::recorder::Recorder;
-use crate::traffic::{Manner, Traffic};
+use crate::traffic::{Manner, Profile, Traffic};
 
 /// How long detached occupants keep their seats. It is less than in a cluster that serves people, so that graces end within the
 /// run.
@@ -48,6 +51,9 @@ const RATE: u32 = 60;
 
 /// The same while nodes are upgraded. More than 50 messages a second go through the rooms then, and even short silences show.
 const RATE_OF_UPGRADES: u32 = 120;
+
+/// The same for the rooms of the traffic `contacts`, whose devices make most of the load.
+const RATE_BESIDE_CONTACTS: u32 = 15;
 
 /// How many messages a room keeps: all of a run.
 const HISTORY_MAX: u32 = 10_000;
@@ -116,9 +122,9 @@ pub(crate) fn run(
     fs::create_dir_all(&dir).map_err(io)?;
     let recorder = Recorder::to(&dir.join("history.jsonl")).map_err(io)?;
     let arena = Arc::new(Arena::start(ground(order, programs, &dir)?)?);
-    let has_archives =
-        !order.needs_two_versions() || upgrade::status(&arena)?.feature_level >= conclave_muc::archive::SINCE_LEVEL;
-    let plan = serde_json::to_string_pretty(&plan(order, programs, has_archives)?).map_err(|error| error.to_string())?;
+    let level = if order.needs_two_versions() { upgrade::status(&arena)?.feature_level } else { FEATURE_LEVEL };
+    let has_archives = level >= conclave_muc::archive::SINCE_LEVEL;
+    let plan = serde_json::to_string_pretty(&plan(order, programs, level)?).map_err(|error| error.to_string())?;
     fs::write(dir.join("plan.json"), plan).map_err(io)?;
     let sampling = {
         let arena = arena.clone();
@@ -162,11 +168,11 @@ async fn live(
         phase.send_replace(next);
     };
     enter(Phase::Setting);
-    let rate = if order.upgrades > 0 { RATE_OF_UPGRADES } else { RATE };
     let (resumes, kept) = (order.resumes(), Some(HISTORY_MAX as usize));
-    let manner = Manner { profile: order.traffic, seed: order.seed, rate, kept, has_archives, resumes };
+    let manner = Manner { profile: order.traffic, seed: order.seed, rate: rate(order), kept, has_archives, resumes };
     let traffic = Traffic::begin(manner, arena.doors(), recorder.clone(), phase.subscribe());
     traffic.arrived(ARRIVED_MAX).await?;
+    let mut devices = Devices::begin(order, arena, recorder, phase.subscribe()).await?;
 
     enter(Phase::Safety);
     let (ordered, on, recorded, rooms) = (order.clone(), arena.clone(), recorder.clone(), traffic.rooms());
@@ -177,6 +183,7 @@ async fn live(
     let on = arena.clone();
     let healed = spawn_blocking(move || on.heal(HEALED_MAX)).await.map_err(|error| error.to_string())?;
     healed.map_err(|why| format!("the cluster did not become whole again: {why}"))?;
+    devices.replaced().await?;
 
     enter(Phase::Liveness);
     let least = tokio::time::sleep(PROVING_MIN);
@@ -184,6 +191,7 @@ async fn live(
     least.await;
 
     enter(Phase::Looking);
+    findings.extend(devices.look(order, arena).await.err());
     findings.extend(traffic.quiet(QUIET_MAX).await.err());
     findings.extend(traffic.look().await.err());
     let (on, recorded, rooms) = (arena.clone(), recorder.clone(), traffic.rooms());
@@ -203,6 +211,14 @@ fn disturb(order: &Order, arena: &Arena, recorder: &Recorder, rooms: &[String]) 
     }
     let schedule = Schedule::of(order.seed, &order.faults, arena.nodes().len(), order.safety)?;
     Injector { arena, recorder, rooms, spared: &[] }.run(&schedule)
+}
+
+fn rate(order: &Order) -> u32 {
+    match order.traffic {
+        _ if order.upgrades > 0 => RATE_OF_UPGRADES,
+        Profile::Contacts => RATE_BESIDE_CONTACTS,
+        _ => RATE,
+    }
 }
 
 fn grace(order: &Order) -> Duration {
@@ -226,13 +242,13 @@ fn ground(order: &Order, programs: &Programs, said: &Path) -> Result<Ground, Str
     })
 }
 
-fn plan(order: &Order, programs: &Programs, has_archives: bool) -> Result<RunPlan, String> {
+fn plan(order: &Order, programs: &Programs, level: u32) -> Result<RunPlan, String> {
     let milliseconds = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
     Ok(RunPlan {
         seed: order.seed,
         traffic: order.traffic.name().to_owned(),
         faults: order.faults.iter().map(|class: &Class| class.name().to_owned()).collect(),
-        promises: order.promises().into_iter().filter(|promise| has_archives || *promise != "I8").map(str::to_owned).collect(),
+        promises: order.promises().into_iter().filter(|promise| level >= level_of(promise)).map(str::to_owned).collect(),
         nodes: order.nodes,
         safety_ms: milliseconds(order.safety),
         liveness_ms: milliseconds(PROVED_MAX),
@@ -240,6 +256,15 @@ fn plan(order: &Order, programs: &Programs, has_archives: bool) -> Result<RunPla
         planted: order.planted.clone(),
         program: programs.versions(order)?,
     })
+}
+
+/// The feature level from which a run can test an invariant.
+fn level_of(promise: &str) -> u32 {
+    match promise {
+        "I8" => conclave_muc::archive::SINCE_LEVEL,
+        "I26" | "I27" | "I28" | "I29" => conclave_accounts::features::SINCE_LEVEL,
+        _ => 0,
+    }
 }
 
 fn running(arena: &Arena) -> Vec<samples::SampledNode> {

@@ -83,11 +83,23 @@ impl Order {
         self.upgrades == 0
     }
 
+    /// Whether the devices of the traffic `contacts` take part.
+    pub fn has_direct_messages(&self) -> bool {
+        self.traffic == Profile::Contacts || self.upgrades > 0
+    }
+
     /// The invariants that the run must put to the test. The traffic tests some of them under all faults, and a class of faults
     /// tests some if it comes alone.
     pub fn promises(&self) -> Vec<&'static str> {
         let of_fault = if let [only] = self.faults[..] { only.promises() } else { &[] };
-        self.traffic.promises().iter().chain(of_fault).copied().chain(self.resumes().then_some("I17")).collect()
+        self.traffic
+            .promises()
+            .iter()
+            .chain(of_fault)
+            .copied()
+            .chain(self.resumes().then_some("I17"))
+            .chain((self.upgrades > 0).then_some("I25"))
+            .collect()
     }
 
     /// The name of the run's directory.

@@ -180,7 +180,7 @@ mod tests {
             all runs               2          20      1     0             1
             messages: sent 8, acknowledged 6, delivered 24, lost 0, doubled 0, out of order 0
             sessions: resumed 0, of these at another node 0; not resumed 0
-            put to the test in so many runs: I1 2, I2 1, I3 0, I4 1, I5 0, I6 0, I7 0, I8 0, I9 0, I10 0, I11 0, I12 0, I13 0, I14 0, I15 0, I16 0, I17 0, I18 0, I19 0, I20 0, I21 0, I23 0, I24 0
+            put to the test in so many runs: I1 2, I2 1, I3 0, I4 1, I5 0, I6 0, I7 0, I8 0, I9 0, I10 0, I11 0, I12 0, I13 0, I14 0, I15 0, I16 0, I17 0, I18 0, I19 0, I20 0, I21 0, I23 0, I24 0, I25 0, I26 0, I27 0, I28 0, I29 0
         "#]]
         .assert_eq(&table(&rows));
     }

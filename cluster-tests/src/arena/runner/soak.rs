@@ -2,6 +2,7 @@
 
 use std::fs::{self, File};
 use std::io::{self, Write};
+use std::ops::Range;
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -9,19 +10,32 @@ use std::time::{Duration, Instant};
 
 use super::row::{Row, never_tested, table};
 use super::{Order, Programs, judged, run};
+use crate::traffic::Profile;
 
 /// The file in the directory of the soak that has a line for each run.
 const ROWS: &str = "soak.jsonl";
 
-/// Runs the orders of all seeds from `first` on, `abreast` of them at a time, until the time is over. Runs that are under way
+/// Runs the orders of the seeds, `abreast` of them at a time, until the time is over. Runs that are under way
 /// then come to their end. Each run's line is printed, and added to `dir/soak.jsonl`. At the end the table of all runs is
 /// printed, and written to `dir/soak.html`. Returns whether all runs passed, and together put every invariant to the test.
-pub fn soak(long: Duration, first: u64, abreast: usize, programs: &Programs, dir: &Path) -> bool {
-    let (start, next) = (Instant::now(), AtomicU64::new(first));
+/// With a `traffic`, all runs have that one, and need to test only its invariants.
+pub fn soak(
+    long: Duration,
+    seeds: Range<u64>,
+    traffic: Option<Profile>,
+    abreast: usize,
+    programs: &Programs,
+    dir: &Path,
+) -> bool {
+    let (start, next) = (Instant::now(), AtomicU64::new(seeds.start));
     let rows = Mutex::new(Vec::new());
     let line = || {
         while start.elapsed() < long {
-            let order = Order::choosing(next.fetch_add(1, Ordering::Relaxed), programs.released.is_some());
+            let chosen = Order::choosing(next.fetch_add(1, Ordering::Relaxed), programs.released.is_some());
+            if !seeds.contains(&chosen.seed) {
+                return;
+            }
+            let order = Order { traffic: traffic.unwrap_or(chosen.traffic), ..chosen };
             let row = one(&order, programs, dir);
             let mut rows = rows.lock().unwrap_or_else(PoisonError::into_inner);
             println!("{order}: {} ({} of {:?})", row.outcome, rows.len() + 1, start.elapsed());
@@ -41,7 +55,7 @@ pub fn soak(long: Duration, first: u64, abreast: usize, programs: &Programs, dir
     std::thread::scope(|scope| (0..abreast.max(1)).for_each(|_| drop(scope.spawn(line))));
     let rows = rows.into_inner().unwrap_or_else(PoisonError::into_inner);
     println!("{}", table(&rows));
-    let untested = never_tested(&rows);
+    let untested = if traffic.is_some() { Vec::new() } else { never_tested(&rows) };
     if !untested.is_empty() {
         println!("inconclusive: {} runs, and none put to the test: {}", rows.len(), untested.join(", "));
     }

@@ -43,6 +43,7 @@ pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
                 continue;
             }
             ResumeOutcome::Miscounted => format!("{session} is told a count that goes back, or is too high"),
+            ResumeOutcome::Refused | ResumeOutcome::Unanswered if is_of_deleted_account(evidence, line) => continue,
             ResumeOutcome::Refused if is_calm && is_survived && line.at - since < IN_TIME => {
                 format!("{session} comes in time, and is refused")
             }
@@ -53,6 +54,11 @@ pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
         findings.breaches.push(Breach::new(what, &[line]));
     }
     findings.verdict("nobody resumed a session")
+}
+
+fn is_of_deleted_account(evidence: &Evidence<'_>, line: &HistoryLine) -> bool {
+    let accounts = &evidence.accounts;
+    accounts.sessions.get(line.session.as_str()).is_some_and(|session| accounts.is_deleted(session.life, line.at))
 }
 
 /// The requests that were under way at a resumption, and that the client gave up long afterwards.

@@ -2,7 +2,7 @@
 //!
 //! Most checkers compare what sessions were shown (`evidence`) with the journal. If the order of two things is not known, a
 //! checker accepts every possible order. I9, I11 and I12 search for an order that explains everything. I20 and I23 use only times
-//! and sizes.
+//! and sizes. I25 to I29 compare what devices sent with what they and the others were shown.
 
 pub(crate) mod i10_ban;
 pub mod i11_nick;
@@ -19,6 +19,11 @@ pub(crate) mod i20_recovery;
 pub(crate) mod i21_replicas_agree;
 pub(crate) mod i23_bounded;
 pub(crate) mod i24_answered;
+pub(crate) mod i25_direct_messages;
+pub(crate) mod i26_catching_up;
+pub(crate) mod i27_contacts_converge;
+pub(crate) mod i28_account_data;
+pub(crate) mod i29_no_leak;
 pub mod i2_gap_free;
 pub mod i3_durable;
 pub mod i4_at_most_once;

@@ -12,7 +12,7 @@ const BREACHES_MAX: usize = 10;
 const LINES_MAX: usize = 20;
 
 /// The text of each invariant, by its number.
-const WORDS: [(&str, &str); 24] = [
+const WORDS: [(&str, &str); 29] = [
     ("I1", "All occupants of a room see its messages in the same order."),
     ("I2", "A client that stays in a room sees every message once, with no gap and no duplicate."),
     ("I3", "An acknowledged message is never lost."),
@@ -37,6 +37,17 @@ const WORDS: [(&str, &str); 24] = [
     ("I22", "All invariants hold while nodes run different versions."),
     ("I23", "Memory, queues and disk stay within bounds."),
     ("I24", "Every IQ gets exactly one answer, and a page of an archive is whole or refused."),
+    (
+        "I25",
+        "An acknowledged direct message is once in the archives of sender and receiver, in the order of sending, or an error goes back.",
+    ),
+    ("I26", "A device that catches up from its last stanza id ends with the whole archive."),
+    ("I27", "Soon after the last fault, all presences are true, all outboxes are empty, and both sides of a subscription agree."),
+    (
+        "I28",
+        "Rosters, blocklists and PEP nodes are linearizable, and a client that applies results and pushes in order has the server's state.",
+    ),
+    ("I29", "Nothing reaches a blocked or unsubscribed account, or a later account of the same name."),
 ];
 
 /// A table of the verdicts, the worst first.
