@@ -5,7 +5,7 @@
 //! |---|---|
 //! | setting | log in, and subscribe to most of the others |
 //! | safety, heal | what their dice say; after each login they catch up from their last stanza id |
-//! | liveness | send a few more messages, and fall silent; some that are offline stay so |
+//! | liveness | send a few more messages, and fall silent; some go or stay offline |
 //! | looking | log in if they must, and read their lists and their whole archive |
 
 mod conversation;

@@ -6,7 +6,7 @@ use conclave_xmpp::{Element, ns};
 use tokio::time::{Duration, Instant, sleep, timeout};
 
 use super::conversation::Conversation;
-use super::{Deletion, PHONE, Surroundings, wishes};
+use super::{Deletion, NAMES, PHONE, Surroundings, wishes};
 use crate::dice::Dice;
 use crate::judge::{AccountEvent, Phase, Request};
 use crate::traffic::cast::bare;
@@ -39,6 +39,8 @@ pub(super) struct Device {
     troubled: Instant,
     /// The phase in which the session began.
     bound_in: Phase,
+    /// Whether it goes offline after the last fault, so that the others must be told. One phone and one desk do.
+    vanishes: bool,
     has_arrived: bool,
     is_auditing: bool,
     memory: Memory,
@@ -67,6 +69,7 @@ impl Device {
     pub fn new(around: Arc<Surroundings>, name: &'static str, resource: &'static str, at: u32) -> Device {
         Device {
             dice: Dice::new(around.seed.wrapping_mul(104_729).wrapping_add(at.into())),
+            vanishes: !around.is_steady && around.seed % NAMES.len() as u64 == u64::from(at) % NAMES.len() as u64,
             around,
             name,
             resource,
@@ -127,7 +130,7 @@ impl Device {
     async fn rest(&mut self) {
         let (mut phase, pause) = (self.around.phase.clone(), Duration::from_millis(*self.dice.pick(&RESTS_MS)));
         let is_whole = timeout(pause, phase.wait_for(|phase| *phase >= Phase::Liveness)).await.is_ok();
-        if is_whole && !self.around.is_steady && self.dice.below(2) == 0 {
+        if is_whole && !self.around.is_steady && (self.vanishes || self.dice.below(2) == 0) {
             // An error means that the run is over.
             let _ = phase.wait_for(|phase| *phase >= Phase::Looking).await;
         }
@@ -175,11 +178,12 @@ impl Device {
                 talk.ask(self.next_send(), request).await;
             }
         }
-        if !std::mem::replace(&mut self.has_arrived, true) {
+        if talk.under_way() == 0 && !std::mem::replace(&mut self.has_arrived, true) {
             self.around.progress.send_modify(|progress| progress.arrived += 1);
         }
         match phase {
             Phase::Setting => Ok(()),
+            Phase::Liveness if self.vanishes => Err(End::Lost("abandoned".to_owned())),
             Phase::Safety | Phase::Heal | Phase::Liveness => self.wish(talk, phase).await,
             Phase::Looking | Phase::Over => self.audit(talk),
         }

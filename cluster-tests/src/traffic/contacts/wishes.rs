@@ -15,10 +15,12 @@ pub(super) fn reads(account: &str) -> [Request; 5] {
     LISTS.map(|list| Request::Read { owner: account.to_owned(), list })
 }
 
-/// A new account asks all others for their presence, and approves all but one of them in advance.
+/// A new account asks all others for their presence, and approves all but one of them in advance. It also greets them, because
+/// some faults let no message through.
 pub(super) fn introductions(name: &str) -> Vec<Request> {
     let approvals = others(name).into_iter().skip(1).map(|to| subscription(to, "subscribed"));
-    approvals.chain(others(name).into_iter().map(|to| subscription(to, "subscribe"))).collect()
+    let greetings = others(name).into_iter().map(|to| Request::Message { to });
+    approvals.chain(others(name).into_iter().map(|to| subscription(to, "subscribe"))).chain(greetings).collect()
 }
 
 pub(super) fn message(name: &str, dice: &mut Dice) -> Request {
