@@ -396,6 +396,11 @@ impl Replica {
         self.shard.changes()
     }
 
+    /// Frees the large values of the checkpoints up to `index`, which must be on disk.
+    pub fn release_values(&mut self, index: u64) {
+        self.shard.values.release(index);
+    }
+
     /// All records of the present state, for the state store.
     pub fn freeze(&self) -> impl Iterator<Item = StoredPair> + Send + 'static {
         self.shard.freeze()

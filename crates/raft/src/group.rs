@@ -78,6 +78,16 @@ impl Group {
         Box::pin(async move { self.0.checkpoint().await })
     }
 
+    /// The index of the last checkpoint on disk. [`Group::read`] finds all that was applied up to it.
+    pub fn checkpoint_index(&self) -> Option<u64> {
+        self.0.store.summary(self.id().0).map(|(index, _)| index)
+    }
+
+    /// Reads a value of this replica's last checkpoint; `None` if it has no such key, or the node has shut down. Blocks.
+    pub fn read(&self, key: &[u8]) -> Option<Bytes> {
+        self.0.store.read(self.id().0, key).ok().flatten()
+    }
+
     /// Returns the replica's current status.
     pub fn status(&self) -> ReplicaStatus {
         consensus::status(&self.0)

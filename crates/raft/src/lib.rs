@@ -64,7 +64,7 @@ pub use repair::{Loss, accept_loss};
 pub use restore::Restoring;
 pub use settings::{RaftSettings, Sizes, Timing};
 pub use state::StateHash;
-pub use steps::{AnswerSender, Applied, Frozen, KeyChange, Pair, Step};
+pub use steps::{AnswerSender, Applied, Frozen, KeyChange, LARGE_PREFIX, Pair, Step};
 pub use transport::{Caller, Channel, Identity, PeerState, PeerStatus, Progress, TrackedChannel};
 
 /// A boxed future. Public functions return it instead of being `async`, so that their code is compiled only in this crate. An

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use crate::data_dir::DataDir;
 use crate::log::Log;
-use crate::state::StateStore;
-use crate::steps::Pair;
+use crate::state::{StateStore, ValueView};
+use crate::steps::{Frozen, Pair};
 use crate::{GroupId, InspectedEntry, NodeId, OpenError, Sizes, consensus, disk, formats};
 
 /// The maximum total size of the entries that are read from the log at once.
@@ -80,7 +80,7 @@ impl Stopped {
     }
 
     /// Returns the index and the key-value pairs of a group's last checkpoint. If there is no checkpoint, returns `None` and no
-    /// pairs; the log then has all of the group's entries.
+    /// pairs; the log then has all of the group's entries. Large values are verified, but left to [`Stopped::with_values`].
     ///
     /// # Errors
     /// The checkpoint is corrupt or cannot be read.
@@ -88,6 +88,15 @@ impl Stopped {
         let Some(state) = self.state.as_ref().filter(|_| self.has_checkpoint(group)) else { return Ok((None, Vec::new())) };
         let loaded = state.load(group.0).map_err(|error| disk::state_error(self.dir(), error))?;
         Ok(loaded.map_or((None, Vec::new()), |stored| (Some(stored.index), stored.pairs)))
+    }
+
+    /// Completes a state that was built on the group's checkpoint: reads the large values that `pairs` leaves empty.
+    pub fn with_values(&self, group: GroupId, pairs: Frozen) -> impl Iterator<Item = std::io::Result<Pair>> + use<> {
+        let values = self.state.as_ref().map(|state| ValueView::of(state, group.0));
+        pairs.map(move |pair| match &values {
+            Some(values) => values.complete(pair),
+            None => Ok(pair),
+        })
     }
 
     /// The entries after the checkpoint. The last ones may not be committed. The iterator ends after an error.

@@ -10,10 +10,19 @@ pub(crate) const STEPS_MAX: usize = 1024;
 /// A piece of a group's state: key and value, both opaque. Keys up to 1 KiB, values up to 16 MiB.
 pub type Pair = (Bytes, Bytes);
 
+/// The key prefix of large values, which the application need not hold in memory. [`Step::State`] leaves them out, and
+/// [`crate::Group::read`] reads them. A large value is never empty and never changes, but it can be deleted.
+pub const LARGE_PREFIX: &[u8] = b"value/";
+
+pub(crate) fn is_large(key: &[u8]) -> bool {
+    key.starts_with(LARGE_PREFIX)
+}
+
 /// A key that changed since the last checkpoint, with its new value, or `None` if it was deleted.
 pub type KeyChange = (Bytes, Option<Bytes>);
 
-/// The key-value pairs of an immutable copy of a state, in any order.
+/// The key-value pairs of an immutable copy of a state, in any order. A large value that a checkpoint has stored may be left
+/// empty; the group then reads it from disk.
 pub type Frozen = Box<dyn Iterator<Item = Pair> + Send>;
 
 /// An instruction from the group to the application's state machine, which must execute these instructions in order.
@@ -23,7 +32,7 @@ pub enum Step {
     State {
         /// The index of the last entry applied to this state; `None` if the group is new.
         index: Option<u64>,
-        /// The group's complete state, as key-value pairs.
+        /// The group's state, as key-value pairs, without those under [`LARGE_PREFIX`].
         pairs: Vec<Pair>,
     },
     /// Apply this entry. Its index is one more than that of the previous `Entry` or `State` step.

@@ -176,6 +176,11 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         self.replica.changes()
     }
 
+    /// Frees the large values of the checkpoints up to `index`, which must be on disk.
+    pub fn release_values(&mut self, index: u64) {
+        self.replica.release_values(index);
+    }
+
     /// Replaces the state with records from disk or from another replica. The log continues after `index`.
     pub fn restore(&mut self, index: Option<u64>, records: &[(impl AsRef<[u8]>, impl AsRef<[u8]>)]) -> Result<(), Undecodable> {
         self.replica.restore(index, records)?;

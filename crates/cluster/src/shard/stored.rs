@@ -74,7 +74,7 @@ impl Shard {
         }
         changes.extend(stored_sessions::changes(&self.dirty.sessions, &self.sessions));
         let data = self.dirty.sessions.data_changes_to(&self.sessions);
-        changes.extend(self.values.changes(&self.dirty.sessions, &data));
+        changes.extend(self.values.changes(self.applied, &self.dirty.sessions, &data));
         changes.extend(data.into_iter().map(stored_accounts::data_record));
         changes.extend(stored_accounts::outbox_changes(self.dirty.sessions.outbox(), self.sessions.outbox()));
         self.dirty.sessions = self.sessions.clone();

@@ -25,7 +25,7 @@ use conclave_muc::archive::Revision;
 use conclave_raft::{Applied, Group, Leader, Leadership, Step};
 use conclave_xmpp::{BareJid, Encoded, StanzaError, Timestamp};
 use tokio::sync::mpsc::error::TrySendError;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{Mutex, mpsc, watch};
 use tokio::time::{Instant, sleep_until};
 use tracing::{info, warn};
 
@@ -118,6 +118,7 @@ pub fn start(shared: ShardContext, shard: u16, group: Group, applied: Applied) {
     let task = ShardTask {
         driver,
         rooms_max: terms.rooms_max,
+        reading_values: Arc::default(),
         shared,
         shard,
         proposals: Proposals::of(group.clone()),
@@ -155,6 +156,8 @@ struct ShardTask {
     group: Group,
     driver: ReplicaDriver<Leadership>,
     rooms_max: usize,
+    /// Held during a read of large values. The store serves one read at a time, so further threads would only wait.
+    reading_values: Arc<Mutex<()>>,
     proposals: Proposals,
     /// The last seen value of `driver.leadership()`. The task uses it to detect and log that this node is becoming the home.
     leadership: Option<Leadership>,
@@ -304,6 +307,7 @@ impl ShardTask {
         self.shared.metrics.count_refused(self.driver.take_refused());
         self.shared.metrics.refused.count_all(Refused::Budget, self.shared.replicas.ledger.take_refused());
         self.note_figures();
+        self.release_values();
         if Instant::now() >= self.tend_at {
             self.tend_at = Instant::now() + TEND;
             self.shared.archives.tend(self.shard, self.forgotten_before());

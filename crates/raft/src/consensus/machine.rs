@@ -2,7 +2,7 @@
 //!
 //! openraft uses a "snapshot" for two purposes, which this crate separates. Before a log purge, the state only has to be durable,
 //! so a checkpoint is enough. A replica that lacks purged entries needs the state itself. It gets a snapshot file, which is
-//! written from memory on demand.
+//! written on demand, from memory and the stored large values.
 
 use std::io;
 use std::path::PathBuf;
@@ -19,8 +19,8 @@ use super::progress::Progress;
 use super::retention::Retention;
 use super::snapshot::{LastOutgoing, Outgoing, Snapshot};
 use super::types::{LogId, Payload, RaftSnapshot, SnapshotMeta, StoredMembership, Types};
-use crate::state::{SnapshotFile, StateStore};
-use crate::steps::{AnswerSender, KeyChange, Pair, Step};
+use crate::state::{SnapshotFile, StateStore, ValueView};
+use crate::steps::{AnswerSender, KeyChange, Pair, Step, is_large};
 
 pub(crate) struct Machine {
     pub group: u32,
@@ -57,8 +57,9 @@ impl Machine {
     /// Asks the application for the current state, and writes it to a snapshot file in the background.
     async fn freeze(&self) -> io::Result<Outgoing> {
         let (answer, frozen) = AnswerSender::new();
+        let values = ValueView::of(&self.store, self.group);
         self.step(Step::Freeze(answer)).await?;
-        let frozen = async move { frozen.await.ok() };
+        let frozen = async move { Some(frozen.await.ok()?.map(move |pair| values.complete(pair))) };
         let outgoing = Outgoing::write(self.snapshots.clone(), self.group, self.position.clone(), frozen, &self.outgoing);
         self.outgoing.put(outgoing.clone());
         Ok(outgoing)
@@ -73,7 +74,7 @@ impl Machine {
         let store = self.store.clone();
         let installed = tokio::task::spawn_blocking(move || {
             crate::disk::install(&store, file.clone())?;
-            file.pairs().collect::<Result<Vec<Pair>, _>>()
+            file.pairs().filter(|pair| !pair.as_ref().is_ok_and(|(key, _)| is_large(key))).collect::<Result<Vec<Pair>, _>>()
         });
         let pairs = installed.await.map_err(io::Error::other)?.map_err(io::Error::other)?;
         self.position = meta.clone();

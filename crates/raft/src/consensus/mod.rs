@@ -6,6 +6,8 @@ mod codec;
 mod failover;
 #[cfg(test)]
 mod idle_groups;
+#[cfg(test)]
+mod large_values;
 mod leadership;
 mod leases;
 mod log_store;

@@ -1,5 +1,6 @@
 //! The forms of a snapshot in openraft's API: a reference to a checkpoint, an outgoing file, or a received file.
 
+use std::io;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
@@ -10,7 +11,7 @@ use super::codec;
 use super::types::SnapshotMeta;
 use crate::node::held;
 use crate::state::SnapshotFile;
-use crate::steps::Frozen;
+use crate::steps::Pair;
 
 /// The data that openraft passes along with a snapshot's metadata.
 #[derive(Clone)]
@@ -43,11 +44,11 @@ impl Drop for Sending {
 
 impl Outgoing {
     /// Spawns a task that awaits the group's state from `frozen`, then writes the snapshot file on a blocking thread.
-    pub fn write(
+    pub fn write<P: Iterator<Item = io::Result<Pair>> + Send + 'static>(
         dir: PathBuf,
         group: u32,
         meta: SnapshotMeta,
-        frozen: impl Future<Output = Option<Frozen>> + Send + 'static,
+        frozen: impl Future<Output = Option<P>> + Send + 'static,
         last: &LastOutgoing,
     ) -> Self {
         let (done, file) = watch::channel(None);
@@ -59,7 +60,7 @@ impl Outgoing {
                 // A failure, such as a full disk, is only logged. This node does not need the file itself, and the transfer to
                 // the peer will be retried.
                 let failed = |error| tracing::error!(dir = %dir.display(), %error, "could not write a snapshot of group {group}");
-                SnapshotFile::write(&dir, group, index, note, frozen).map_err(failed).ok()
+                SnapshotFile::try_write(&dir, group, index, note, frozen).map_err(failed).ok()
             });
             if let Ok(Some(file)) = written.await {
                 done.send_replace(Some(file));

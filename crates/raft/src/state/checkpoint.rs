@@ -95,6 +95,7 @@ fn save_waiting(shared: &Shared) {
         taken = shared.queue.take();
         taken.retain(|group, checkpoint| !leads_back(writer, *group, checkpoint));
         for (group, checkpoint) in &mut taken {
+            shared.views.keep_deleted(writer, *group, &checkpoint.changes)?;
             writer.save(*group, checkpoint.index, checkpoint.note.clone(), std::mem::take(&mut checkpoint.changes))?;
         }
         writer.sync()?;

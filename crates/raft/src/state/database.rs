@@ -11,8 +11,8 @@ use std::{io, thread};
 use super::StateError;
 use crate::{directory, fatal};
 
-/// The size of sled's page cache. Values are read only at startup, so the cache mainly serves writes. With a smaller cache, a
-/// checkpoint of a thousand keys takes twice as long. A larger cache hardly helps.
+/// The size of sled's page cache. After startup only large values are read, so the cache mainly serves writes. With a smaller
+/// cache, a checkpoint of a thousand keys takes twice as long. A larger cache hardly helps.
 const CACHE_BYTES: u64 = 16 * 1024 * 1024;
 
 /// How long to wait for an exiting process to release the database's lock.

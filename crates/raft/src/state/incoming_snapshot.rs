@@ -11,7 +11,8 @@ use super::snapshot::{self, INSTALL, Name, PART, create_directory};
 use super::{SnapshotFile, StateError};
 use crate::directory::check_room;
 
-/// The maximum size of a snapshot in bytes. Real snapshots are far smaller, because every replica holds the state in memory.
+/// The maximum size of a snapshot in bytes. It bounds the disk space that a peer can take. Large values make up most of a
+/// big snapshot.
 pub(crate) const SNAPSHOT_BYTES_MAX: u64 = 4 * 1024 * 1024 * 1024;
 
 /// A snapshot that is being received. If this value is dropped, a later transfer of the same snapshot continues where it stopped,

@@ -6,6 +6,7 @@ use super::head::Head;
 use super::record::{Assembly, generation_of, generation_prefix, group_prefix};
 use super::writer::Writer;
 use super::{Pair, StateError, StateHash};
+use crate::steps::is_large;
 
 /// A group's state as its last checkpoint left it. Everything in it was verified.
 #[derive(Debug)]
@@ -15,7 +16,7 @@ pub(crate) struct Stored {
     /// Opaque metadata that the caller saved with the checkpoint.
     pub(crate) note: Bytes,
     pub(crate) hash: StateHash,
-    /// The state's key-value pairs, in arbitrary order. A pair's key and value share one allocation.
+    /// The state's key-value pairs without the large values, in arbitrary order. A pair's key and value share one allocation.
     pub(crate) pairs: Vec<Pair>,
 }
 
@@ -26,19 +27,20 @@ pub(super) fn load(writer: &Writer, group: u32) -> Result<Option<Stored>, StateE
     check_strays(writer, group, head)?;
     let Some(head) = head else { return Ok(None) };
     let damaged = |reason: String| StateError::damaged(path, format!("group {group}: {reason}"));
-    let mut pairs = Vec::new();
+    let (mut pairs, mut count) = (Vec::new(), 0);
     let mut hash = StateHash::default();
     let mut assembly = Assembly::default();
     for record in writer.database.scan(&generation_prefix(group, head.generation))? {
         let (key, chunk) = record?;
         if let Some((pair, digest)) = assembly.take(&key, &chunk).map_err(damaged)? {
             hash.add(digest);
-            pairs.push(pair);
+            count += 1;
+            pairs.extend((!is_large(&pair.0)).then_some(pair));
         }
     }
     assembly.end().map_err(damaged)?;
-    if pairs.len() as u64 != head.count {
-        return Err(damaged(format!("its header lists {} pairs, but {} were found", head.count, pairs.len())));
+    if count != head.count {
+        return Err(damaged(format!("its header lists {} pairs, but {count} were found", head.count)));
     }
     if hash != head.hash {
         return Err(damaged(format!("its header has hash {}, but its pairs hash to {hash}", head.hash)));

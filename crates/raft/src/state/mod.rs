@@ -1,7 +1,7 @@
 //! Stores the states of a node's groups: checkpoints in one sled database, and snapshots as separate files.
 //!
-//! A group's state is a set of opaque key-value pairs, which the application holds in memory. A [`StateStore`] holds the state at
-//! the last checkpoint, so that older log entries can be purged.
+//! A group's state is a set of opaque key-value pairs, which the application holds in memory, except for large values. A
+//! [`StateStore`] holds the state at the last checkpoint, so that older log entries can be purged.
 //!
 //! The log or a peer can rebuild a corrupt store, provided that the corruption is detected. So every record has a checksum, every
 //! group has a pair count and a hash, and a separate file counts the database's writes.
@@ -23,6 +23,7 @@ mod snapshot;
 mod store;
 #[cfg(test)]
 mod tests;
+mod values;
 mod writer;
 
 use std::path::Path;
@@ -36,6 +37,7 @@ pub(crate) use incoming_snapshot::Incoming;
 pub(crate) use leftovers::pending;
 pub(crate) use snapshot::SnapshotFile;
 pub(crate) use store::{StateStore, Stored, set_aside};
+pub(crate) use values::ValueView;
 
 /// Fails if a newer version wrote the state store or a received snapshot. Changes no file.
 pub(crate) fn check_formats(dir: &Path) -> Result<(), StateError> {

@@ -50,8 +50,14 @@ impl SnapshotFile {
     /// gets.
     ///
     /// # Errors
-    /// A file system error, or `InvalidInput` if a key, a value or the metadata in `note` is too long.
-    pub fn write(dir: &Path, group: u32, index: u64, note: Bytes, pairs: impl Iterator<Item = Pair>) -> io::Result<SnapshotFile> {
+    /// An error of `pairs` or of the file system, or `InvalidInput` if a key, a value or the metadata in `note` is too long.
+    pub fn try_write(
+        dir: &Path,
+        group: u32,
+        index: u64,
+        note: Bytes,
+        pairs: impl Iterator<Item = io::Result<Pair>>,
+    ) -> io::Result<SnapshotFile> {
         let mut random = [0; 8];
         getrandom::fill(&mut random).map_err(|error| io::Error::other(error.to_string()))?;
         let name = Name { group, index, random: u64::from_be_bytes(random) }.to_string();
@@ -60,6 +66,7 @@ impl SnapshotFile {
         let subject = Subject { group, index, note };
         let mut unchecked = 0;
         let pairs = pairs.map(|pair| {
+            let pair = pair?;
             unchecked += (pair.0.len() + pair.1.len()) as u64;
             if unchecked >= CHECK_ROOM_BYTES {
                 check_room(dir, std::mem::take(&mut unchecked))?;
@@ -69,6 +76,11 @@ impl SnapshotFile {
         let written = block::write(&file, &subject, pairs);
         let whole = written.inspect_err(|_| drop(std::fs::remove_file(&path)))?;
         Ok(SnapshotFile::of(path, Arc::new(file), subject, whole))
+    }
+
+    #[cfg(test)]
+    pub fn write(dir: &Path, group: u32, index: u64, note: Bytes, pairs: impl Iterator<Item = Pair>) -> io::Result<SnapshotFile> {
+        SnapshotFile::try_write(dir, group, index, note, pairs.map(Ok))
     }
 
     /// Opens a received snapshot file and verifies all of it. Dropping the last clone of the result deletes the file.

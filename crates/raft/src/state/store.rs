@@ -15,6 +15,7 @@ use super::database::{Database, guarded};
 use super::head;
 pub(crate) use super::load::Stored;
 use super::saves::{self, Saves};
+use super::values::Views;
 use super::writer::Writer;
 use super::{KeyChange, NOTE_BYTES_MAX, Pair, StateError, StateHash, check_length, check_lengths, load, replacement};
 use crate::fatal;
@@ -41,7 +42,7 @@ impl StateStore {
         let writer = guarded(&path, || open_writer(dir, &path))?;
         let summaries = writer.heads().iter().map(|(group, head)| (*group, (head.index, head.hash))).collect();
         let (writer, queue, summaries) = (Mutex::new(Some(writer)), Queue::default(), Mutex::new(summaries));
-        let shared = Arc::new(Shared { path, writer, queue, summaries });
+        let shared = Arc::new(Shared { path, writer, queue, summaries, views: Views::default() });
         let work = shared.clone();
         let thread = std::thread::Builder::new().name("state".to_owned()).spawn(move || checkpoint::run(&work));
         let thread = thread.map_err(StateError::io(dir, "start a thread for the state database in"))?;
@@ -56,6 +57,12 @@ impl StateStore {
             let writer = self.shared.writer();
             load::load(writer.as_ref().ok_or(StateError::Closed)?, group)
         })
+    }
+
+    /// Reads one value of a group's last checkpoint. Blocks, also while a checkpoint is being written. Corruption exits the
+    /// process, so that the next start rebuilds the store.
+    pub fn read(&self, group: u32, key: &[u8]) -> Result<Option<Bytes>, StateError> {
+        self.shared.live("read a value from", |writer| writer.read(group, key))
     }
 
     /// Queues a checkpoint at `index` with all changes since the previous one. `note` is opaque metadata to store with it.
@@ -120,6 +127,7 @@ pub(super) struct Shared {
     /// The writer of the database; `None` once the store is closed.
     writer: Mutex<Option<Writer>>,
     pub(super) queue: Queue,
+    pub(super) views: Views,
     summaries: Mutex<BTreeMap<u32, (u64, StateHash)>>,
 }
 

@@ -7,7 +7,7 @@ use sled::Batch;
 
 use super::database::Database;
 use super::head::{self, Head};
-use super::record::{First, PairLocation, encode, generation_prefix};
+use super::record::{Assembly, First, PairLocation, encode, generation_prefix};
 use super::saves::Saves;
 use super::{KeyChange, StateError, StateHash};
 
@@ -55,6 +55,19 @@ impl Writer {
 
     pub(super) fn heads(&self) -> &BTreeMap<u32, Head> {
         &self.heads
+    }
+
+    /// Reads and verifies the value of one key.
+    pub(super) fn read(&self, group: u32, key: &[u8]) -> Result<Option<Bytes>, StateError> {
+        let Some(head) = self.head(group) else { return Ok(None) };
+        let (place, mut assembly) = (PairLocation::of(group, head.generation, key), Assembly::default());
+        for chunk_key in (0..).map(|number| place.chunk_key(number)) {
+            let Some(chunk) = self.database.get(&chunk_key)? else { break };
+            if let Some(((_, value), _)) = assembly.take(&chunk_key, &chunk).map_err(|reason| self.damaged(&reason))? {
+                return Ok(Some(value));
+            }
+        }
+        assembly.end().map(|()| None).map_err(|reason| self.damaged(&reason))
     }
 
     /// Writes a checkpoint as one batch, without syncing it.

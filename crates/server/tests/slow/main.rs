@@ -5,6 +5,7 @@
 #[path = "../common/mod.rs"]
 mod common;
 
+mod account_data;
 mod accounts;
 mod archive;
 mod backup;

@@ -37,6 +37,8 @@ impl ShardTask {
                 self.carry_out();
             }
             Step::Changes(answer) => {
+                // A replica that is catching up may not get to its tick.
+                self.release_values();
                 let changes = self.driver.changes().into_iter();
                 let changes = changes.map(|(key, value)| (key.into(), value.map(Into::into))).collect();
                 if planted::is(Bug::CheckpointAhead) {
@@ -50,6 +52,12 @@ impl ShardTask {
                 let records = self.driver.replica().freeze();
                 answer.give(Box::new(records.map(|(key, value)| (key.into(), value.into()))));
             }
+        }
+    }
+
+    pub(super) fn release_values(&mut self) {
+        if let Some(index) = self.group.checkpoint_index() {
+            self.driver.release_values(index);
         }
     }
 

@@ -1,21 +1,28 @@
 //! The reads that a home asks for. They run in other tasks, so that the disk does not delay the shard.
 
+use conclave_accounts::Serial;
 use conclave_cluster::home::{AccountRead, LookingUp, ReadJob, ReadResult, Reading};
+use conclave_cluster::shard::values;
+use conclave_raft::{Group, LARGE_PREFIX};
 use conclave_xmpp::archive::Retention;
+use conclave_xmpp::{Fragment, StanzaError};
+use tokio::sync::Mutex;
 
 use super::{ShardTask, ToShard};
 use crate::ticks;
 
+const _: () = assert!(matches!(values::PREFIX, LARGE_PREFIX), "the shard and the store must agree on what stays on disk");
+
 impl ShardTask {
     pub(super) fn read_account(&self, read: Box<AccountRead>) {
         let (archives, shard) = (self.shared.archives.clone(), self.shard);
+        let (group, turn) = (self.group.clone(), self.reading_values.clone());
         let retention =
             Retention { since: self.shared.terms.borrow().service.archives_since(ticks::wall_clock()), messages_max: None };
         self.when_done(async move {
             let result = match read.job.clone() {
                 ReadJob::Archive(job) => archives.read_account(shard, job, retention).await,
-                // The shard has all its values in memory, so these do not exist.
-                ReadJob::Values(serials) => Ok(ReadResult::Values(serials.into_iter().map(|serial| (serial, None)).collect())),
+                ReadJob::Values(serials) => read_values(group, &turn, serials).await,
             };
             ToShard::AccountWasRead { read, result }
         });
@@ -46,4 +53,11 @@ impl ShardTask {
             }
         });
     }
+}
+
+async fn read_values(group: Group, turn: &Mutex<()>, serials: Vec<Serial>) -> Result<ReadResult, StanzaError> {
+    let _turn = turn.lock().await;
+    let read = move |serial| Some(Fragment::from_stored(str::from_utf8(&group.read(&values::key(serial))?).ok()?));
+    let read_all = move || ReadResult::Values(serials.into_iter().map(|serial| (serial, read(serial))).collect());
+    tokio::task::spawn_blocking(read_all).await.map_err(|_| StanzaError::wait("this node is shutting down"))
 }

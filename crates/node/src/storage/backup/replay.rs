@@ -31,6 +31,8 @@ pub(super) fn meta(stopped: &Stopped, group: GroupId) -> Result<Replayed<Meta>, 
 
 pub(super) struct ReplayedShard {
     pub applied: Replayed<Shard>,
+    /// All records of the state, with the large values from the replica's disk.
+    pub records: Box<dyn Iterator<Item = std::io::Result<Pair>>>,
     /// When the shard last changed.
     pub time: Timestamp,
     /// The changes to the archive from the entries after the checkpoint. These changes may be missing from the archive files.
@@ -53,7 +55,9 @@ pub(super) fn shard(stopped: &Stopped, group: GroupId) -> Result<ReplayedShard, 
         }
     }
     let (index, time) = (state.applied(), last_change(&state));
-    Ok(ReplayedShard { applied: Replayed { state, index }, time, archived })
+    let frozen = Box::new(state.freeze().map(|(key, value)| (key.into(), value.into())));
+    let records = Box::new(stopped.with_values(group, frozen));
+    Ok(ReplayedShard { applied: Replayed { state, index }, records, time, archived })
 }
 
 /// Converts state records to the pairs that the backup writer takes.

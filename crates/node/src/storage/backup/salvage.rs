@@ -69,7 +69,7 @@ pub fn salvage(dirs: &[PathBuf], without: &[u16], to: impl Write, say: &mut dyn 
     for shard in shards {
         let group = group_of(shard);
         match best(&found, group, say, replay::shard) {
-            Some(ReplayedShard { applied: Replayed { state, index }, time, archived }) => {
+            Some(ReplayedShard { applied: Replayed { state, index }, records, time, archived }) => {
                 say(format!("{}: recovered up to entry {index}, written at {time}", name_of(group)));
                 if meta.feature_level() >= archive::SINCE_LEVEL {
                     let dirs = found.iter().map(|found| archive_dir(&found.dir, shard));
@@ -79,7 +79,7 @@ pub fn salvage(dirs: &[PathBuf], without: &[u16], to: impl Write, say: &mut dyn 
                         say(format!("{} is damaged; another directory may have the lost records", file.display()))
                     });
                 }
-                writer.group(group, index, replay::pairs(state.freeze()))?;
+                writer.group(group, index, records)?;
             }
             None => check_missing(&meta, without, [shard].into_iter())?,
         }

@@ -7,6 +7,7 @@ mod queue;
 mod records;
 mod round_trip;
 mod transfer;
+mod values;
 
 use std::collections::BTreeMap;
 use std::path::Path;

@@ -1,0 +1,67 @@
+//! An account with data of each kind.
+
+use conclave_testkit::{Execute, Serving};
+
+use super::{CONCLAVE, RawClient, Reach};
+
+pub const ARCHIVE: &str = "<query xmlns='urn:xmpp:mam:2'/>";
+
+/// The payloads of an IQ set and of an IQ get, and a part of the get's result. `LARGE` stands for [`large_text`].
+pub const STORED: [(&str, &str, &str); 6] = [
+    (
+        "<query xmlns='jabber:iq:roster'><item jid='nurse@localhost' name='Nurse'><group>House</group></item></query>",
+        "<query xmlns='jabber:iq:roster'/>",
+        "name='Nurse'><group>House</group>",
+    ),
+    (
+        "<block xmlns='urn:xmpp:blocking'><item jid='tybalt@localhost'/></block>",
+        "<blocklist xmlns='urn:xmpp:blocking'/>",
+        "tybalt@localhost",
+    ),
+    ("<vCard xmlns='vcard-temp'><FN>Juliet</FN></vCard>", "<vCard xmlns='vcard-temp'/>", "<FN>Juliet</FN>"),
+    (
+        "<query xmlns='jabber:iq:private'><notes xmlns='urn:example:notes'>LARGE</notes></query>",
+        "<query xmlns='jabber:iq:private'><notes xmlns='urn:example:notes'/></query>",
+        ">LARGE</notes>",
+    ),
+    (
+        "<pubsub xmlns='http://jabber.org/protocol/pubsub'><publish node='urn:xmpp:bookmarks:1'>\
+         <item id='garden@conference.localhost'><conference xmlns='urn:xmpp:bookmarks:1' name='Garden'/></item></publish></pubsub>",
+        "<pubsub xmlns='http://jabber.org/protocol/pubsub'><items node='urn:xmpp:bookmarks:1'/></pubsub>",
+        "name='Garden'",
+    ),
+    (
+        "<pubsub xmlns='http://jabber.org/protocol/pubsub'><publish node='urn:example:keys'>\
+         <item id='current'><keys xmlns='urn:example:keys'>LARGE</keys></item></publish></pubsub>",
+        "<pubsub xmlns='http://jabber.org/protocol/pubsub'><items node='urn:example:keys'/></pubsub>",
+        ">LARGE</keys>",
+    ),
+];
+
+/// 60 KB that differ from place to place.
+pub fn large_text() -> String {
+    (10_000..20_000).map(|number| format!("{number}\"")).collect()
+}
+
+/// Sends an IQ to the own account, which must succeed. Returns all that came up to the end of its result.
+#[track_caller]
+pub fn request(client: &mut RawClient, kind: &str, payload: &str) -> String {
+    let mut said = client.ask(&format!("<iq type='{kind}' id='own'>{payload}</iq>"), " id='own'") + &client.until(">");
+    if !said.ends_with("/>") {
+        said += &client.until("</iq>");
+    }
+    assert!(!said.contains("type='error'"), "{said}");
+    said
+}
+
+/// Creates `user` with the data of [`STORED`], and `user2` without any. Returns a session of `user`.
+pub fn furnish(node: &Serving) -> RawClient {
+    for name in ["user", "user2"] {
+        CONCLAVE.at(&node.dir, &["user", "add", name]).env("CONCLAVE_PASSWORD", "password").execute().success();
+    }
+    let mut owner = node.bind("user", "owner");
+    for (set, ..) in STORED {
+        request(&mut owner, "set", &set.replace("LARGE", &large_text()));
+    }
+    owner
+}
