@@ -8,6 +8,7 @@ pub mod caps;
 pub(crate) mod carbons;
 mod deletion;
 pub mod discovery;
+pub mod export;
 pub mod last_activity;
 pub mod messages;
 pub mod offline;

@@ -355,6 +355,10 @@ impl Home {
                 self.query(Query::VCard(account.clone()), asking);
                 self.begin_barrier(out);
             }
+            RequestKind::Export(account, page) => {
+                self.query(Query::Export(account.clone(), *page), asking);
+                self.begin_barrier(out);
+            }
             RequestKind::SetVCard(vcard) => {
                 self.set_vcard(shard, (&request.session.jid.to_bare(), vcard.clone()), asking, context, out)
             }

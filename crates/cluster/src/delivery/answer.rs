@@ -1,5 +1,6 @@
 //! Answers to requests. The home answers every request once, in a frame, after all effects of the request.
 
+use conclave_accounts::features::export::ExportPage;
 use conclave_muc::{Letter, Listing, RoomPage};
 use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{BareJid, Encoded, Fragment, Session, Timestamp};
@@ -70,6 +71,8 @@ pub enum Verdict {
     Heard(u64),
     /// Each shard that has yet to confirm envelopes, with the number of the last one.
     Unconfirmed(Vec<(u16, u64)>),
+    /// A page of an account's export.
+    Exported(ExportPage),
 }
 
 /// A room as administrators see it.

@@ -1,5 +1,6 @@
 //! Requests of sessions, which an edge passes on to a home.
 
+use conclave_accounts::features::export::ExportCursor;
 use conclave_accounts::features::offline::Untaken;
 use conclave_accounts::{AccountIq, Envelope, SessionRequest};
 use conclave_muc::{RequestBody, RoomQuery};
@@ -71,6 +72,8 @@ pub enum RequestKind {
     Untaken(BareJid, Untaken),
     /// Asks which envelopes of an earlier answer are still unconfirmed. An empty list asks about all envelopes.
     Unconfirmed(Vec<(u16, u64)>),
+    /// Reads a page of an account's export, for administrators.
+    Export(BareJid, ExportCursor),
 }
 
 /// A node's request to take over a session from another node (XEP-0198).
@@ -130,6 +133,7 @@ impl RequestKind {
             | RequestKind::Envelopes(..)
             | RequestKind::Untaken(..)
             | RequestKind::Unconfirmed(_)
+            | RequestKind::Export(..)
             | RequestKind::EndSessions(_) => None,
         }
     }

@@ -2,8 +2,10 @@
 //! earlier could follow a newer push, and set the client's roster or bookmarks back.
 
 use std::collections::BTreeMap;
+use std::ops::ControlFlow;
 
 use conclave_accounts::features::archive::OwnArchiveQuery;
+use conclave_accounts::features::export::{ExportCursor, ExportPage};
 use conclave_accounts::{AccountIq, Payloads, QueryOutcome, Serial};
 use conclave_xmpp::archive::{self, AccountMessage, ArchiveRequest, InMemory, MessageSource, Retention};
 use conclave_xmpp::{Attachment, BareJid, Encoded, Fragment, Session, Stanza, StanzaError};
@@ -23,6 +25,8 @@ pub(super) enum Query {
     OfNode(AccountIq),
     /// The requester's node gets the vCard that a stranger may see, as [`Verdict::VCard`].
     VCard(BareJid),
+    /// The requester's node gets the page as [`Verdict::Exported`].
+    Export(BareJid, ExportCursor),
 }
 
 /// A query in progress.
@@ -75,6 +79,7 @@ pub struct ArchiveJob {
 pub(super) enum ArchiveWanted {
     Page(Box<AccountIq>, ArchiveRequest),
     Indexes(Vec<u64>),
+    ExportAfter(u64),
 }
 
 /// What the node has read.
@@ -82,6 +87,8 @@ pub(super) enum ArchiveWanted {
 pub enum ReadResult {
     /// The reply to an archive query.
     Page(Vec<Encoded>),
+    /// A page of an export.
+    Exported(ExportPage),
     /// Each wanted index, with its message if the archive still has it.
     Messages(Vec<(u64, Option<AccountMessage>)>),
     /// Each wanted serial, with its value if the store still has it.
@@ -100,6 +107,7 @@ impl ArchiveJob {
                 archive::answer(&OwnArchiveQuery { request, archive: self.archive }, asked, retention, source)
                     .map(ReadResult::Page)
             }
+            ArchiveWanted::ExportAfter(after) => ExportPage::archive(source, *after, retention).map(ReadResult::Exported),
             ArchiveWanted::Indexes(indexes) => {
                 let read = |index: &u64| Ok((*index, source.at(*index)?.filter(|message| Some(message.time) >= retention.since)));
                 indexes.iter().map(read).collect::<Result<_, _>>().map(ReadResult::Messages)
@@ -153,6 +161,9 @@ impl Home {
             (Reader::Query(open), Ok(ReadResult::Page(stanzas))) => {
                 self.finish_query(shard, &open, Ok((stanzas, Verdict::Done)), out)
             }
+            (Reader::Query(open), Ok(ReadResult::Exported(page))) => {
+                self.finish_query(shard, &open, Ok((Vec::new(), Verdict::Exported(page))), out)
+            }
             (Reader::Query(open), other) => self.finish_query(shard, &open, Err(other.err().unwrap_or_else(unreadable)), out),
         }
     }
@@ -161,6 +172,10 @@ impl Home {
         let find = |serial| shard.values.get(serial).or_else(|| open.values.get(&serial)?.clone());
         let payloads = Payloads::new(&find);
         let reply = match &open.query {
+            Query::Export(account, page) => match export(shard, account, *page, &payloads) {
+                ControlFlow::Break(page) => Ok((Vec::new(), Verdict::Exported(page))),
+                ControlFlow::Continue(job) => return out.push(self.read_for(Reader::Query(open.clone()), ReadJob::Archive(job))),
+            },
             Query::VCard(account) => Ok((Vec::new(), Verdict::VCard(shard.sessions.data(account).vcard_for(None, &payloads)))),
             Query::OfSession(request) | Query::OfNode(request) => {
                 match shard.sessions.query(request, &*self.directory, &payloads, self.time) {
@@ -214,7 +229,7 @@ impl Home {
             Query::OfSession(request) | Query::OfNode(request) => {
                 (Vec::from_iter(Stanza::Iq(request.iq.clone()).error_reply(&error)), Verdict::Done)
             }
-            Query::VCard(_) => (Vec::new(), Verdict::Declined),
+            Query::VCard(_) | Query::Export(..) => (Vec::new(), Verdict::Declined),
         });
         if let Query::OfNode(_) = query {
             verdict = stanzas.drain(..).next_back().map_or(Verdict::Unreadable, Verdict::AccountReply);
@@ -223,6 +238,19 @@ impl Home {
             stanzas.iter().map(|stanza| (direct(session.clone(), *at, stanza.for_receiver(session.jid.as_str())), *at)).collect();
         let answers = vec![(Answer { session: session.id, number: *number, verdict }, *at)];
         self.send_now(shard, Unlogged { direct, answers, ..Unlogged::default() }, out);
+    }
+}
+
+/// A page of an export, or the job that reads it from the archive.
+fn export(shard: &Shard, account: &BareJid, page: ExportCursor, payloads: &Payloads) -> ControlFlow<ExportPage, ArchiveJob> {
+    let data = shard.sessions.data(account);
+    match (page, data.archive) {
+        (ExportCursor::Contacts, _) => ControlFlow::Break(ExportPage::contacts(account, &data)),
+        (ExportCursor::Storage, _) => ControlFlow::Break(ExportPage::storage(&data, payloads)),
+        (ExportCursor::Archive(_), None) => ControlFlow::Break(ExportPage::last(String::new())),
+        (ExportCursor::Archive(after), Some(archive)) => {
+            ControlFlow::Continue(ArchiveJob { account: account.clone(), archive, wanted: ArchiveWanted::ExportAfter(after) })
+        }
     }
 }
 

@@ -294,6 +294,7 @@ fn encode_request(request: &Request) -> proto::Request {
         RequestKind::Envelopes(shard, envelopes) => To::Envelopes(account_steps::encode_envelopes(*shard, envelopes)),
         RequestKind::Untaken(account, untaken) => To::Untaken(accounts::encode_untaken(account, *untaken)),
         RequestKind::Unconfirmed(only) => To::Unconfirmed(accounts::encode_last(only)),
+        RequestKind::Export(account, page) => To::Export(proto::Export { account: account.to_string(), page: page.to_string() }),
         RequestKind::VCardOf(account) => To::VcardOf(account.to_string()),
         RequestKind::SetVCard(vcard) => To::SetVcard(card(vcard.as_ref())),
         RequestKind::RoomPage(query) => To::RoomPage(listings::encode_query(query)),
@@ -365,6 +366,9 @@ fn decode_kind(kind: proto::request::Ask, session: &Session) -> Decoded<RequestK
         }
         From::Untaken(untaken) => accounts::decode_untaken(untaken),
         From::Unconfirmed(only) => RequestKind::Unconfirmed(accounts::decode_last(only)?),
+        From::Export(export) => {
+            RequestKind::Export(BareJid::from_stored(&export.account), accounts::decode_cursor(&export.page)?)
+        }
         From::VcardOf(account) => RequestKind::VCardOf(BareJid::from_stored(&account)),
         From::SetVcard(card) => RequestKind::SetVCard(card.xml.as_deref().map(Fragment::from_stored)),
         From::RoomPage(query) => RequestKind::RoomPage(listings::decode_query(query)?),

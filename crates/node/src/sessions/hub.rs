@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
+use conclave_accounts::features::export::{ExportCursor, ExportPage};
 use conclave_cluster::ShardMap;
 use conclave_cluster::delivery::answer::{BoundAt, FoundRoom, RoomLine, Verdict};
 use conclave_cluster::delivery::request::{Request, RequestKind, Search, WhichSessions};
@@ -283,6 +284,12 @@ impl Hub {
         let request = Request { session: self.own.clone(), generation: 0, number, floor: number, kind };
         self.put(shard, PendingRequest { request, turn: Turn::default(), done: Some(done) });
         answer
+    }
+
+    /// A page of an account's export. `None` if the account's home is unreachable, too old, or cannot read the data.
+    pub async fn export(&self, account: &BareJid, page: ExportCursor) -> Option<ExportPage> {
+        let verdict = self.ask_own(self.shard_of(account), RequestKind::Export(account.clone(), page)).await;
+        if let Ok(Some(Verdict::Exported(page))) = verdict { Some(page) } else { None }
     }
 
     /// The rooms that match, sorted by JID. `Err` lists the shards that could not be searched: their homes are unreachable or too

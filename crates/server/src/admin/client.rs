@@ -5,6 +5,7 @@ use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use super::operations::accounts::UserExport;
 use super::{ANSWER_BYTES_MAX, AdminRequest, AdminResponse, identity, socket};
 use crate::cli::terminal;
 
@@ -82,7 +83,8 @@ impl AdminClient {
         line.push('\n');
         self.stream.get_mut().write_all(line.as_bytes())?;
         line.clear();
-        self.stream.by_ref().take(ANSWER_BYTES_MAX as u64).read_line(&mut line)?;
+        let bytes_max = if let AdminRequest::UserExport(_) = ask { UserExport::ANSWER_BYTES_MAX } else { ANSWER_BYTES_MAX };
+        self.stream.by_ref().take(bytes_max as u64).read_line(&mut line)?;
         if line.ends_with('\n') { Ok(line) } else { Err(io::ErrorKind::UnexpectedEof.into()) }
     }
 }

@@ -15,6 +15,7 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout;
 use tracing::{debug, info, warn};
 
+use super::operations::accounts::UserExport;
 use super::{ANSWER_BYTES_MAX, AdminRequest, AdminResponse, LINE_BYTES_MAX, Reason, backup};
 use crate::cli::terminal;
 
@@ -144,7 +145,8 @@ pub(super) async fn read_line(from: &mut (impl AsyncBufRead + Unpin)) -> io::Res
 pub(super) async fn say(stream: &mut BufReader<UnixStream>, answer: &AdminResponse) -> io::Result<()> {
     let mut line = serde_json::to_vec(answer)?;
     line.push(b'\n');
-    debug_assert!(line.len() <= ANSWER_BYTES_MAX);
+    let bytes_max = if let AdminResponse::Exported { .. } = answer { UserExport::ANSWER_BYTES_MAX } else { ANSWER_BYTES_MAX };
+    debug_assert!(line.len() <= bytes_max);
     timeout(SILENCE_MAX, stream.write_all(&line)).await?
 }
 

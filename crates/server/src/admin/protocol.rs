@@ -61,6 +61,7 @@ pub enum AdminRequest {
     RoomIdle(rooms::RoomIdle),
     UserCheck(accounts::UserPassword),
     UserRooms(accounts::UserRooms),
+    UserExport(accounts::UserExport),
     SessionList(sessions::SessionList),
     SessionEnd(sessions::SessionEnd),
     TokenAdd(tokens::TokenAdd),
@@ -130,6 +131,8 @@ pub enum AdminResponse {
     RoomChanged { room: String },
     /// `fits` is true if the account exists and has this password.
     Checked { fits: bool },
+    /// A piece of an account's export, and the name of the next page.
+    Exported { xml: String, next: Option<String> },
     /// A page of sessions, sorted by JID.
     Sessions { sessions: Vec<SessionLine>, more: bool },
     /// The number of sessions that were closed.
@@ -228,6 +231,7 @@ impl AdminRequest {
             Self::RoomIdle(request) => request.run(target.rooms()).await,
             Self::UserCheck(request) => request.check(target.node()).await,
             Self::UserRooms(request) => request.run(target.node()).await,
+            Self::UserExport(request) => request.run(target.node()).await,
             Self::SessionList(request) => request.run(target.node()).await,
             Self::SessionEnd(request) => request.run(target.node()).await,
             Self::TokenAdd(request) => request.run(target.node()).await,

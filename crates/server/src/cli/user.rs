@@ -11,7 +11,7 @@ use clap::{Args, Subcommand};
 
 use crate::admin::call::{CliError, connect, obtain};
 use crate::admin::client::AdminClient;
-use crate::admin::operations::accounts::{UserDel, UserList, UserPassword, UserRooms};
+use crate::admin::operations::accounts::{UserDel, UserExport, UserList, UserPassword, UserRooms};
 use crate::admin::rooms::UserRoomLine;
 use crate::admin::{AdminRequest, AdminResponse};
 use crate::cli::args::{WhichNode, WithJson};
@@ -42,6 +42,8 @@ pub enum UserCommand {
     Check(WithPassword),
     /// List the rooms that an account has joined or is affiliated with
     Rooms(WithJson<UserRooms>),
+    /// Write the contacts, stored data and messages of an account to standard output, as XML (XEP-0227)
+    Export(UserExport),
 }
 
 #[derive(Args, Debug)]
@@ -66,6 +68,7 @@ pub fn run(User { command, node }: &User, out: &mut impl Write) -> Result<(), Cl
         }
         UserCommand::Del(request) => change(&AdminRequest::UserDel(request.clone()), "deleted", node)?,
         UserCommand::List => return list(&mut connect(node)?, out),
+        UserCommand::Export(request) => return export(request.clone(), node, out),
         UserCommand::Check(account) => check(account.read(Typed::Once)?, node)?,
         UserCommand::Rooms(asked) => rooms(asked, node)?,
     };
@@ -109,6 +112,19 @@ fn list(client: &mut AdminClient, out: &mut impl Write) -> Result<(), CliError> 
             return Ok(());
         }
         after = accounts.last().cloned();
+    }
+}
+
+/// Writes each page as soon as it arrives. After a failure the document lacks its end, so no parser takes it for complete.
+fn export(mut request: UserExport, node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
+    loop {
+        let page = obtain(node, &AdminRequest::UserExport(request.clone()))?;
+        let AdminResponse::Exported { xml, next } = page else { return Err(CliError::strange()) };
+        out.write_all(xml.as_bytes()).map_err(CliError::Output)?;
+        if next.is_none() {
+            return out.flush().map_err(CliError::Output);
+        }
+        request.page = next;
     }
 }
 

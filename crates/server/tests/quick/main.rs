@@ -16,6 +16,7 @@ mod dev;
 mod dev_page;
 mod disk;
 mod ending;
+mod export;
 mod guessing;
 mod logins;
 mod long_values;

@@ -1,6 +1,7 @@
 //! Encodes and decodes the requests and stanzas that concern accounts.
 
 use conclave_accounts::AccountIq;
+use conclave_accounts::features::export::{ExportCursor, ExportPage};
 use conclave_accounts::features::offline::Untaken;
 use conclave_xmpp::{BareJid, FullJid, Iq, Jid, Message, Presence, Stanza};
 
@@ -70,4 +71,16 @@ pub(super) fn encode_last(last: &[(u16, u64)]) -> proto::LastEnvelopes {
 
 pub(super) fn decode_last(last: proto::LastEnvelopes) -> Decoded<Vec<(u16, u64)>> {
     last.shards.into_iter().zip(last.numbers).map(|(shard, number)| Ok((account_steps::decode_shard(shard)?, number))).collect()
+}
+
+pub(super) fn decode_cursor(text: &str) -> Decoded<ExportCursor> {
+    ExportCursor::parse(text).ok_or_else(|| Undecodable::lacks("a known page of an export"))
+}
+
+pub(super) fn encode_export(page: &ExportPage) -> proto::ExportPage {
+    proto::ExportPage { xml: page.xml.clone(), next: page.next.map(|next| next.to_string()) }
+}
+
+pub(super) fn decode_export(page: proto::ExportPage) -> Decoded<ExportPage> {
+    Ok(ExportPage { xml: page.xml, next: page.next.as_deref().map(decode_cursor).transpose()? })
 }

@@ -29,6 +29,7 @@ pub(super) fn encode_answer(answer: &Answer) -> proto::Answer {
         }
         Verdict::Heard(number) => Some(To::Heard(*number)),
         Verdict::Unconfirmed(last) => Some(To::Unconfirmed(accounts::encode_last(last))),
+        Verdict::Exported(page) => Some(To::Exported(accounts::encode_export(page))),
         Verdict::Missed => Some(To::Missed(proto::Nothing {})),
         Verdict::Moved => Some(To::Moved(proto::Nothing {})),
         Verdict::RoomPage(page) => Some(To::RoomPage(listings::encode_page(page))),
@@ -87,6 +88,7 @@ pub(super) fn decode_answer(answer: proto::Answer) -> Answer {
         }
         Some(From::Heard(number)) => Verdict::Heard(number),
         Some(From::Unconfirmed(last)) => accounts::decode_last(last).map_or(Verdict::Unreadable, Verdict::Unconfirmed),
+        Some(From::Exported(page)) => accounts::decode_export(page).map_or(Verdict::Unreadable, Verdict::Exported),
         Some(From::Missed(_)) => Verdict::Missed,
         Some(From::Moved(_)) => Verdict::Moved,
         Some(From::RoomPage(page)) => Verdict::RoomPage(listings::decode_page(page)),

@@ -2,6 +2,7 @@
 
 use clap::Args;
 use conclave_accounts::AccountRefusal;
+use conclave_accounts::features::export::ExportCursor;
 use conclave_cluster::delivery::request::Search;
 use conclave_cluster::meta::ApiRight;
 use conclave_node::Node;
@@ -16,7 +17,7 @@ use crate::admin::pages::page;
 use crate::admin::rooms::{Rooms, UserRoomLine};
 use crate::admin::{AdminError, AdminRequest, AdminResponse, AdminResult, LIST_MAX, Reason};
 use crate::http::api::calls::{Call, Verb};
-use crate::http::api::reply::{AccountCreated, Checked};
+use crate::http::api::reply::{AccountCreated, Checked, Exported};
 use crate::http::api::schema::{AccountName, After, Password};
 
 /// The request to add an account, to change its password, or to check it.
@@ -97,6 +98,36 @@ impl UserRooms {
     }
 }
 
+/// Reads one page of an account's data, in the format of XEP-0227.
+#[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct UserExport {
+    /// romeo or romeo@example.org
+    #[schemars(with = "AccountName")]
+    pub name: String,
+    #[arg(skip)]
+    #[schemars(with = "Option<After>")]
+    pub page: Option<String>,
+}
+
+impl UserExport {
+    /// The size limit of a response. The fullest account has a page of about 5 MiB, and JSON can double that.
+    pub(crate) const ANSWER_BYTES_MAX: usize = 16 * 1024 * 1024;
+
+    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+        let account = node.accounts.find(&self.name)?;
+        let invalid =
+            || AdminError { reason: Reason::Invalid, text: "`page` must be the `next` of the previous page".to_owned() };
+        let cursor = self.page.as_deref().map_or(Some(ExportCursor::Contacts), ExportCursor::parse).ok_or_else(invalid)?;
+        let failed =
+            || format!("cannot export {account}: its home is not responding, cannot read the data, or is too old; retry");
+        let page = in_time(async { node.hub.export(&account, cursor).await.ok_or_else(failed) }).await?;
+        // An account that was deleted meanwhile has empty pages, which must not pass for its data.
+        node.accounts.find(&self.name)?;
+        Ok(AdminResponse::Exported { xml: page.xml, next: page.next.map(|next| next.to_string()) })
+    }
+}
+
 /// Builds a page of at most `LIST_MAX` accounts. If `accounts` is longer, the response says that more follow.
 pub(crate) fn page_of(accounts: &[BareJid]) -> AdminResponse {
     let more = accounts.len() > LIST_MAX;
@@ -139,6 +170,10 @@ pub(crate) fn calls() -> Vec<Call> {
             .named("check_password", "user check", "Check the password of an account")
             .rename("name", "account")
             .gives::<Checked>(json!({"fits": true})),
+        Call::new(Verb::Get, "/accounts/{account}/export", ApiRight::Accounts, AdminRequest::UserExport)
+            .named("export_account", "user export", "Export the data of an account as XEP-0227, page by page")
+            .rename("name", "account")
+            .gives::<Exported>(json!({"xml": "</archive></user></host></server-data>", "next": null})),
         Call::new(Verb::Get, "/accounts/{account}/rooms", ApiRight::Accounts, AdminRequest::UserRooms)
             .named("list_rooms_of_account", "user rooms", "List the rooms that an account has joined or is affiliated with")
             .rename("name", "account")

@@ -49,6 +49,14 @@ pub struct Checked {
 }
 
 #[derive(Serialize, JsonSchema)]
+pub struct Exported {
+    /// A piece of the XEP-0227 document. Join the pieces of all pages in order
+    xml: String,
+    /// Pass this as `page` to get the next page. Null on the last page
+    next: Option<String>,
+}
+
+#[derive(Serialize, JsonSchema)]
 pub struct SessionsEnded {
     /// The number of sessions closed
     #[schemars(range(min = 1))]
@@ -132,6 +140,7 @@ pub fn reply(answer: AdminResponse, gives: &Gives, limit: usize) -> Result<Reply
         AdminResponse::RoomChanged { room } | AdminResponse::RoomDestroyed { room } => {
             Ok(done("rooms", &room, RoomCreated { room: room.clone() }, gives))
         }
+        AdminResponse::Exported { xml, next } => Ok(Reply::json(json!(Exported { xml, next }))),
         AdminResponse::Checked { fits } => Ok(Reply::json(json!(Checked { fits }))),
         AdminResponse::SessionsEnded { sessions } => Ok(Reply::json(json!(SessionsEnded { sessions }))),
         AdminResponse::Cluster(status) => Ok(Reply::json(json!(status))),

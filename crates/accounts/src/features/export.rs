@@ -1,0 +1,186 @@
+//! Exports an account as an XEP-0227 document, in pages. Joined in order, the pages are well-formed XML, even if the account
+//! changes between them. The limits of an account bound the first two pages; only the archive takes more.
+
+use std::fmt;
+
+use conclave_xmpp::archive::{AccountMessage, MessageSource, Retention, Wanted};
+use conclave_xmpp::{BareJid, Element, FormKind, ns};
+
+use super::pep::{self, NodeConfig};
+use super::{bookmarks, private_xml};
+use crate::{AccountData, Payloads};
+
+const PIE: &str = "urn:xmpp:pie:0";
+const PRIVACY: &str = "jabber:iq:privacy";
+
+/// A page of the archive ends once it has this many bytes, so that it does not delay the shard's other answers.
+const ARCHIVE_PAGE_BYTES: usize = 256 * 1024;
+/// How many messages are read at once. Each may be as large as a page.
+const READ_MESSAGES: usize = 32;
+
+/// Names a page of an export.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum ExportCursor {
+    /// The first page: roster, subscription requests, blocklist and archive preferences.
+    Contacts,
+    /// The vCard, private XML and PEP. They share a page, so that no item lacks the access model of its node.
+    Storage,
+    /// The archived messages after this log index.
+    Archive(u64),
+}
+
+/// A piece of the document.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct ExportPage {
+    /// The text.
+    pub xml: String,
+    /// The next page; `None` if the document is complete.
+    pub next: Option<ExportCursor>,
+}
+
+impl ExportCursor {
+    /// The reverse of `to_string`.
+    pub fn parse(text: &str) -> Option<ExportCursor> {
+        match text {
+            "contacts" => Some(ExportCursor::Contacts),
+            "storage" => Some(ExportCursor::Storage),
+            _ => text.strip_prefix("archive-")?.parse().ok().map(ExportCursor::Archive),
+        }
+    }
+}
+
+impl fmt::Display for ExportCursor {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            ExportCursor::Contacts => f.write_str("contacts"),
+            ExportCursor::Storage => f.write_str("storage"),
+            ExportCursor::Archive(after) => write!(f, "archive-{after}"),
+        }
+    }
+}
+
+impl ExportPage {
+    /// The page [`ExportCursor::Contacts`].
+    pub fn contacts(account: &BareJid, data: &AccountData) -> ExportPage {
+        let mut xml = format!("<?xml version='1.0' encoding='UTF-8'?>\n<server-data xmlns='{PIE}'>");
+        Element::new("host", PIE).with("jid", account.domain()).write_start(&mut xml, PIE);
+        Element::new("user", PIE).with_some("name", account.local()).write_start(&mut xml, PIE);
+        let contacts = data.contacts.entries().iter().map(|(jid, contact)| contact.to_element(jid));
+        Element::new("query", ns::ROSTER).with_children(contacts).write(new_line(&mut xml), PIE);
+        for (_, request) in data.requests.entries() {
+            request.write_nested(new_line(&mut xml), account.as_str());
+        }
+        for element in blocklist(data).into_iter().chain(data.preferences.as_ref().map(|preferences| preferences.to_element())) {
+            element.write(new_line(&mut xml), PIE);
+        }
+        ExportPage { xml, next: Some(ExportCursor::Storage) }
+    }
+
+    /// The page [`ExportCursor::Storage`].
+    pub fn storage(data: &AccountData, payloads: &Payloads) -> ExportPage {
+        let mut xml = String::new();
+        // Anybody may read an imported vCard. So it has only a public avatar; any other is among the PEP items alone.
+        if let Some(vcard) = data.vcard_for(None, payloads) {
+            new_line(&mut xml).push_str(vcard.as_str());
+        }
+        write_private_xml(&mut xml, data, payloads);
+        write_pep(&mut xml, data, payloads);
+        new_line(&mut xml).push_str("<archive xmlns='urn:xmpp:pie:0#mam'>");
+        ExportPage { xml, next: Some(ExportCursor::Archive(0)) }
+    }
+
+    /// A page [`ExportCursor::Archive`].
+    pub fn archive<S: MessageSource<Record = AccountMessage>>(
+        source: &S,
+        after: u64,
+        retention: Retention,
+    ) -> Result<ExportPage, S::Damage> {
+        let (mut xml, mut after) = (String::new(), source.extent(retention)?.after.unwrap_or(0).max(after));
+        loop {
+            let read = source.page(&Wanted { after: Some(after), max: READ_MESSAGES, ..Wanted::default() })?;
+            for message in &read.messages {
+                if xml.len() >= ARCHIVE_PAGE_BYTES {
+                    return Ok(ExportPage { xml, next: Some(ExportCursor::Archive(after)) });
+                }
+                write_message(new_line(&mut xml), message);
+                after = message.index;
+            }
+            if read.complete || read.messages.is_empty() {
+                return Ok(ExportPage::last(xml));
+            }
+        }
+    }
+
+    /// The page that ends the document after the last `messages` of the archive.
+    pub fn last(messages: String) -> ExportPage {
+        ExportPage { xml: messages + "\n</archive>\n</user></host></server-data>\n", next: None }
+    }
+}
+
+fn new_line(xml: &mut String) -> &mut String {
+    xml.push('\n');
+    xml
+}
+
+/// XEP-0227 has no blocklists, but privacy lists. XEP-0191 maps a blocklist to the default one.
+fn blocklist(data: &AccountData) -> Option<Element> {
+    let named = |name| Element::new(name, PRIVACY).with("name", "blocklist");
+    let items = data.blocked.entries().iter().enumerate().map(|(order, (jid, ()))| {
+        let item = Element::new("item", PRIVACY).with("type", "jid").with("value", jid.as_str());
+        item.with("action", "deny").with("order", &order.to_string())
+    });
+    (items.len() > 0)
+        .then(|| Element::new("query", PRIVACY).with_children([named("default"), named("list").with_children(items)]))
+}
+
+fn write_private_xml(xml: &mut String, data: &AccountData, payloads: &Payloads) {
+    // The stored item has only a part of the old bookmark list.
+    let partial = format!("storage {}", ns::BOOKMARKS_OLD);
+    let items = data.items.under(private_xml::NODE).iter().filter(|((_, id), _)| **id != *partial);
+    Element::new("query", ns::PRIVATE).write_start(new_line(xml), PIE);
+    for element in items.map(|(_, item)| payloads.of(item)).chain(bookmarks::list(data)) {
+        new_line(xml).push_str(element.as_str());
+    }
+    xml.push_str("</query>");
+}
+
+fn write_pep(xml: &mut String, data: &AccountData, payloads: &Payloads) {
+    Element::new("pubsub", ns::PUBSUB_OWNER).write_start(new_line(xml), PIE);
+    for (node, config) in data.nodes.entries() {
+        configuration(node, *config).write(new_line(xml), ns::PUBSUB_OWNER);
+        subscriptions(data, node).inspect(|list| list.write(new_line(xml), ns::PUBSUB_OWNER));
+    }
+    xml.push_str("</pubsub>");
+    Element::new("pubsub", ns::PUBSUB).write_start(new_line(xml), PIE);
+    for (node, _) in data.nodes.entries() {
+        // The oldest item comes first, so that an import which publishes them one by one keeps their order.
+        let items = data.newest_items(node).into_iter().rev();
+        pep::write_items(new_line(xml), node, None, items.map(|(id, item)| (&**id, payloads.of(item))));
+    }
+    xml.push_str("</pubsub>");
+}
+
+fn configuration(node: &str, config: NodeConfig) -> Element {
+    let mut form = config.to_form();
+    form.kind = FormKind::Submit;
+    for field in &mut form.fields {
+        (field.kind, field.label, field.options) = Default::default();
+    }
+    Element::new("configure", ns::PUBSUB_OWNER).with("node", node).with_child(form.to_element())
+}
+
+/// Names each subscriber by its bare JID, because sessions do not move to another server.
+fn subscriptions(data: &AccountData, node: &str) -> Option<Element> {
+    let all = data.subscribers.under(node).iter().map(|((_, jid), _)| {
+        Element::new("subscription", ns::PUBSUB_OWNER).with("jid", jid.as_str()).with("subscription", "subscribed")
+    });
+    (all.len() > 0).then(|| Element::new("subscriptions", ns::PUBSUB_OWNER).with("node", node).with_children(all))
+}
+
+fn write_message(xml: &mut String, message: &AccountMessage) {
+    Element::new("result", ns::MAM).with("id", &message.stanza_id).write_start(xml, PIE);
+    Element::new("forwarded", ns::FORWARD).write_start(xml, ns::MAM);
+    Element::new("delay", ns::DELAY).with("stamp", &message.time.to_string()).write(xml, ns::FORWARD);
+    message.stanza.write_nested(xml, message.to.as_str());
+    xml.push_str("</forwarded></result>");
+}
