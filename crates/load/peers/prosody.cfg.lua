@@ -9,7 +9,10 @@ allow_unencrypted_plain_auth = true
 allow_registration = true
 authentication = "internal_hashed"
 default_iteration_count = 4096
-modules_enabled = { "saslauth", "disco", "register" }
+modules_enabled = {
+  "saslauth", "disco", "register",
+  --accounts: "roster", "carbons", "mam",
+}
 modules_disabled = { "s2s", "limits" }
 -- Writes go out at once, as with the other servers.
 network_settings = { nagle = false }

@@ -105,6 +105,11 @@ impl LoadClient {
         is_asked.then(|| format!("<a xmlns='urn:xmpp:sm:3' h='{has}'/>"))
     }
 
+    /// Ends the stream, and waits until the server has ended the session.
+    pub async fn close(mut self) -> Result<()> {
+        self.exchange("</stream:stream>", "</stream:stream>").await
+    }
+
     /// Says something, and reads up to a mark of the answer.
     pub async fn exchange(&mut self, said: &str, answer: &str) -> Result<()> {
         self.mouth.write_all(said.as_bytes()).await?;
@@ -144,10 +149,28 @@ impl Ear {
     }
 
     pub async fn until(&mut self, what: &str) -> Result<()> {
+        let end = self.find(what).await?;
+        self.received.drain(..end);
+        Ok(())
+    }
+
+    /// Reads up to the `count`th `what`. Fails if an error stanza comes before it.
+    pub async fn expect(&mut self, what: &str, count: usize) -> Result<()> {
+        for _ in 0..count {
+            let end = self.find(what).await?;
+            if memmem::find(&self.received[..end], b" type='error'").is_some() {
+                return Err(format!("the server sent an error: {}", String::from_utf8_lossy(&self.received)).into());
+            }
+            self.received.drain(..end);
+        }
+        Ok(())
+    }
+
+    /// Reads until `what` has come, and returns the position of its end.
+    async fn find(&mut self, what: &str) -> Result<usize> {
         loop {
             if let Some(at) = memmem::find(&self.received, what.as_bytes()) {
-                self.received.drain(..at + what.len());
-                return Ok(());
+                return Ok(at + what.len());
             }
             let read = timeout(ANSWER_MAX, self.read()).await;
             let received = || String::from_utf8_lossy(&self.received);

@@ -177,6 +177,15 @@ impl MeasuredCluster {
         Ok(kill_process(pid.ok_or("no such node")?, signal)?)
     }
 
+    /// Where the nodes listen for clients.
+    pub fn doors(&self) -> Vec<SocketAddr> {
+        self.nodes.iter().map(|node| node.c2s).collect()
+    }
+
+    pub fn admin_socket(&self) -> PathBuf {
+        self.dir.path().join("node1/admin.sock")
+    }
+
     pub fn processes(&self) -> Processes {
         Processes(self.nodes.iter().map(|node| node.pid.unsigned_abs()).collect())
     }

@@ -12,7 +12,7 @@ use crate::cluster::{Clusters, MeasuredCluster};
 use crate::crowd::Crowd;
 use crate::etcd::Etcd;
 use crate::figures::Distribution;
-use crate::peers::{self, Peer};
+use crate::peers::{self, Modules, Peer};
 use crate::processes::Processes;
 
 /// The number of clients of each XMPP server. The first half is a warm-up; memory is measured for the second.
@@ -32,9 +32,9 @@ const TURN: Duration = Duration::from_secs(3);
 const LONE_TURN: Duration = Duration::from_secs(10);
 
 /// As many rounds of PBKDF2 for a password as ejabberd makes.
-const SETTINGS: [(&str, &str); 1] = [("CONCLAVE_PASSWORD_ITERATIONS", "4096")];
+pub const SETTINGS: [(&str, &str); 1] = [("CONCLAVE_PASSWORD_ITERATIONS", "4096")];
 
-const COLUMNS: [&str; 6] = ["Conclave", "Conclave x3", "ejabberd", "Prosody", "etcd", "etcd x3"];
+pub const COLUMNS: [&str; 6] = ["Conclave", "Conclave x3", "ejabberd", "Prosody", "etcd", "etcd x3"];
 
 /// The ratios that are shown where both columns have a figure.
 const RATIOS: [(usize, usize); 5] = [(0, 2), (0, 3), (0, 4), (1, 5), (1, 0)];
@@ -74,9 +74,10 @@ struct Servers {
 pub async fn measure(clusters: &Clusters, only: &[ComparedLoad], is_alone: bool, rounds: usize) -> Result<()> {
     let (peers, etcd) = match is_alone {
         true => Default::default(),
-        false => {
-            (vec![peers::ejabberd().await?, peers::prosody().await?], vec![Etcd::start::<1>().await?, Etcd::start::<3>().await?])
-        }
+        false => (
+            vec![peers::ejabberd(Modules::Rooms).await?, peers::prosody(Modules::Rooms).await?],
+            vec![Etcd::start::<1>().await?, Etcd::start::<3>().await?],
+        ),
     };
     let ours = [clusters.start_with(1, &SETTINGS).await?, clusters.start_with(3, &SETTINGS).await?];
     let xmpp = ours.iter().map(Server::of).chain(peers.iter().map(Server::of_peer)).collect();
@@ -87,7 +88,7 @@ pub async fn measure(clusters: &Clusters, only: &[ComparedLoad], is_alone: bool,
     println!(
         "Each client of another server has its own account; Conclave's clients share four. Only Conclave and etcd write to disk."
     );
-    println!("{:58}{}", "", COLUMNS.map(|column| format!("{column:>12}"))[..servers.xmpp.len() + servers.etcd.len()].concat());
+    print_heading(servers.xmpp.len() + servers.etcd.len());
     for load in ComparedLoad::value_variants().iter().filter(|load| only.is_empty() || only.contains(load)) {
         servers.run(*load).await?;
     }
@@ -97,8 +98,7 @@ pub async fn measure(clusters: &Clusters, only: &[ComparedLoad], is_alone: bool,
 
 impl Server {
     fn of(cluster: &MeasuredCluster) -> Server {
-        let doors = cluster.nodes.iter().map(|node| node.c2s).collect();
-        Server { doors, processes: cluster.processes(), crowd: Crowd::default(), is_peer: false }
+        Server { doors: cluster.doors(), processes: cluster.processes(), crowd: Crowd::default(), is_peer: false }
     }
 
     fn of_peer(peer: &Peer) -> Server {
@@ -226,8 +226,12 @@ impl Servers {
     }
 }
 
+pub fn print_heading(columns: usize) {
+    println!("{:58}{}", "", COLUMNS.map(|column| format!("{column:>12}"))[..columns].concat());
+}
+
 /// Prints a line of figures, and one of their ratios. A ratio is the median of those of the rounds.
-fn tell(what: &str, rounds: &[Vec<f64>]) {
+pub fn tell(what: &str, rounds: &[Vec<f64>]) {
     let median = |of: &dyn Fn(&Vec<f64>) -> f64| Distribution::new(rounds.iter().map(of), "").median();
     let columns = rounds.first().map_or(0, Vec::len);
     let figure = |column: usize| {

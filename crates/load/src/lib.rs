@@ -4,6 +4,8 @@
 //! them. Processor time is that of the nodes, user and system, of all threads, from `/proc`. It does not include the clients. All
 //! clients run in one thread. They look for marks in the bytes and parse nothing, because they use the same machine as the nodes.
 
+mod account_memory;
+mod accounts;
 mod chat;
 mod client;
 mod cluster;
@@ -16,12 +18,16 @@ mod growth;
 mod heard;
 mod idle;
 mod latency;
+mod login_cost;
+mod login_storm;
+mod logins;
 mod peers;
 mod processes;
 mod resumed;
 mod room;
 
 use std::error::Error;
+use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -45,7 +51,7 @@ struct Arguments {
     /// Append the nodes' logs to this file; CONCLAVE_LOG sets the log level
     #[arg(long, global = true, value_name = "FILE")]
     log: Option<PathBuf>,
-    /// The number of rounds, each with a new cluster [default: 5; compare 3, kills and freezes 30, drains 10]
+    /// The number of rounds, each with a new cluster [default: 5; compare and logins 3, kills and freezes 30, drains 10]
     #[arg(long, global = true, value_name = "NUMBER", value_parser = clap::value_parser!(u16).range(1..=1000))]
     rounds: Option<u16>,
     /// Enable stream resumption (XEP-0198) for the clients of `idle` and `chat`, and of the first program in `against`
@@ -70,6 +76,15 @@ enum What {
         /// Only these benchmarks, separated by commas [default: all]
         #[arg(long, value_delimiter = ',', value_name = "THINGS")]
         only: Vec<growth::Thing>,
+    },
+    /// Accounts with contacts: a node with thousands of sessions is killed; and the CPU time of a login and of a direct message,
+    /// beside ejabberd and Prosody with their archives on
+    Logins(logins::Logins),
+    /// Memory per account with 50 contacts, OMEMO keys and an avatar, on one node. Each account stores 50 KB in TMPDIR
+    Accounts {
+        /// Measure at these numbers of accounts, separated by commas
+        #[arg(long, value_delimiter = ',', value_name = "NUMBERS", default_value = "10000,100000")]
+        sizes: Vec<NonZeroUsize>,
     },
     /// Memory per idle session
     Idle,
@@ -115,6 +130,8 @@ async fn measure(arguments: Arguments) -> Result<()> {
             What::Compare { only, alone } => compare::measure(&clusters, &only, alone, rounds(3)).await,
             What::Growth { only } => growth::measure(&clusters, &only).await,
             What::Freezes => gap::measure(&clusters, Ending::Frozen, rounds(30)).await,
+            What::Logins(logins) => logins.measure(&clusters, rounds(3)).await,
+            What::Accounts { sizes } => account_memory::measure(&clusters, &sizes).await,
             What::Idle => idle::measure(&clusters, arguments.resumable).await,
             What::Chat => chat::measure(&clusters, arguments.resumable, rounds(5)).await,
             What::Against { other } => {

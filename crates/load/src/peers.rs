@@ -21,6 +21,14 @@ use crate::processes::Processes;
 /// How long a peer may take to listen.
 const START_MAX: Duration = Duration::from_secs(60);
 
+/// What an XMPP peer serves.
+#[derive(Clone, Copy)]
+pub enum Modules {
+    Rooms,
+    /// Also rosters, carbons and archives, in the peer's default storage. Turns on the settings behind the comment `accounts:`.
+    Accounts,
+}
+
 /// A process of another program. It is killed when this is dropped.
 pub struct Peer {
     pub address: SocketAddr,
@@ -72,9 +80,9 @@ pub fn free_addresses<const N: usize>() -> Result<[SocketAddr; N]> {
 }
 
 /// Without `ejabberdctl`, which would change the user and open ports for other Erlang nodes. The flags are its own.
-pub async fn ejabberd() -> Result<Peer> {
+pub async fn ejabberd(modules: Modules) -> Result<Peer> {
     let (dir, [address]) = (tempfile::tempdir()?, free_addresses()?);
-    let settings = write_settings(dir.path(), "ejabberd.yml", include_str!("../peers/ejabberd.yml"), address)?;
+    let settings = write_settings(dir.path(), "ejabberd.yml", include_str!("../peers/ejabberd.yml"), address, modules)?;
     let mut command = Command::new("erl");
     command.args(["+K", "true", "+P", "250000", "-noinput", "-mnesia", "dir", "\"spool\"", "-s", "ejabberd"]);
     command.env("ERL_LIBS", format!("/usr/lib/{}-linux-gnu", std::env::consts::ARCH)).env("ERL_MAX_PORTS", "32000");
@@ -82,14 +90,18 @@ pub async fn ejabberd() -> Result<Peer> {
     Peer::start("ejabberd", &mut command, dir, address)?.listening().await
 }
 
-pub async fn prosody() -> Result<Peer> {
+pub async fn prosody(modules: Modules) -> Result<Peer> {
     let (dir, [address]) = (tempfile::tempdir()?, free_addresses()?);
-    let settings = write_settings(dir.path(), "prosody.cfg.lua", include_str!("../peers/prosody.cfg.lua"), address)?;
+    let settings = write_settings(dir.path(), "prosody.cfg.lua", include_str!("../peers/prosody.cfg.lua"), address, modules)?;
     Peer::start("prosody", Command::new("prosody").arg("-F").arg("--config").arg(settings), dir, address)?.listening().await
 }
 
-fn write_settings(dir: &Path, name: &str, text: &str, address: SocketAddr) -> Result<PathBuf> {
+fn write_settings(dir: &Path, name: &str, text: &str, address: SocketAddr, modules: Modules) -> Result<PathBuf> {
     let text = text.replace("@PORT@", &address.port().to_string()).replace("@DIR@", &dir.to_string_lossy());
+    let text = match modules {
+        Modules::Rooms => text,
+        Modules::Accounts => text.replace("#accounts: ", "").replace("--accounts: ", ""),
+    };
     std::fs::write(dir.join(name), text)?;
     Ok(dir.join(name))
 }
