@@ -262,6 +262,9 @@ settings! {
     /// Free disk space below which the node raises the alarm `disk_full`, and rooms refuse whatever adds data.
     disk_reserve_bytes: u64 = 0,
         number(0..=1_099_511_627_776, "bytes; 0 for a tenth of the disk, from 64 MiB to 1 GiB, at most a third"), Node, Disk;
+    /// How often the clients of one account may change its password at this node. Each change derives keys, and is logged on all
+    /// nodes.
+    password_changes_per_minute: u32 = 3, number(0..=1_000_000, "changes per minute; 0 for no limit"), Node, Rates;
     /// Rate of failed logins, from one address or for one account, above which the node delays or refuses further attempts.
     login_failures_per_minute: u32 = 10, number(0..=1_000_000, "failures per minute; 0 for no limit"), Node, Rates;
 }

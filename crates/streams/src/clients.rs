@@ -122,7 +122,7 @@ pub fn terms(
 }
 
 fn registrar(node: &Node) -> Arc<Registrar> {
-    Registrar::new(node.accounts.clone(), node.hub.clone())
+    Registrar::new(node.accounts.clone(), node.hub.clone(), node.settings.limits.password_changes_per_minute)
 }
 
 fn logins(node: &Node) -> Arc<Logins> {

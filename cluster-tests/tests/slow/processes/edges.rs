@@ -135,8 +135,8 @@ async fn an_edge_that_is_back_at_once_is_not_noticed_but_by_those_who_stay_away(
     }
 }
 
-/// I15: a node is silent until its occupants lose their seats, while their connections live on. They are told that they are out,
-/// although no replica keeps any more what they missed.
+/// I15: a node is silent until its occupants lose their seats, while their connections live on. Their streams end, because
+/// they have also missed the stanzas of their accounts.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn who_was_given_up_with_a_frozen_node_is_told_when_it_is_back() {
     let mut scene = Scene::set(Duration::from_secs(1), false).await;
@@ -150,9 +150,8 @@ async fn who_was_given_up_with_a_frozen_node_is_told_when_it_is_back() {
         scene.everybody_hears(&format!("missed{number}")).await;
     }
     scene.cluster.thaw(scene.victim);
-    let told = victim.until("that it is out", left).await;
-    assert!(["110", "333"].iter().all(|code| codes(&told).contains(code)), "{told}");
-    victim.enter(ROOM, "Victim").await;
+    victim.until_ended_by("reset").await;
+    let mut victim = scene.enter(scene.victim).await;
     scene.everybody_hears("after").await;
     victim.hear("after").await;
     let passed = victim.passed();
@@ -169,8 +168,8 @@ async fn what_is_said_to_one_person_whose_node_has_just_died_goes_back() {
         scene.cluster.kill(scene.victim);
         let addresses = [format!("{ROOM}@{SERVICE}/Victim"), "user3@localhost/edge".to_owned()];
         for (number, to) in addresses.iter().enumerate() {
-            let id = format!("psst{number}");
-            scene.one.send(&format!("<message type='chat' id='{id}' to='{to}'><body>{id}</body></message>")).await;
+            let (id, hint) = (format!("psst{number}"), "<no-store xmlns='urn:xmpp:hints'/>");
+            scene.one.send(&format!("<message type='chat' id='{id}' to='{to}'><body>{id}</body>{hint}</message>")).await;
             let back = |stanza: &Element| is_error(stanza) && stanza.attribute("id") == Some(&id);
             scene.one.until(&format!("what was said to {to}"), back).await;
         }

@@ -265,10 +265,16 @@ async fn a_target_waits_beyond_the_grace_and_the_homes_of_a_dead_node_do_not() {
     train.cluster.restart(train.nodes[0]);
     train.cluster.await_whole();
     train.cluster.kill(train.nodes[1]);
-    train.desk.send("<message type='chat' id='unread' to='user@localhost/phone'><body>there?</body></message>").await;
+    for (id, hint) in [("archived", ""), ("unread", "<no-store xmlns='urn:xmpp:hints'/>")] {
+        let message = format!("<message type='chat' id='{id}' to='user@localhost/phone'><body>there?</body>{hint}</message>");
+        train.desk.send(&message).await;
+    }
     let returned = train.desk.until("the error", |stanza| stanza.attribute("id") == Some("unread")).await;
     assert_eq!(error_of(&returned), "cancel service-unavailable");
     assert!(matches!(train.phone.resume(&train.cluster.door(train.nodes[2])).await, Err(ConnectionError::NotResumed)));
+    let mut next = train.cluster.client(train.nodes[2], "user", "next").await;
+    next.send("<presence/>").await;
+    next.until("the offline message", |stanza| stanza.attribute("id") == Some("archived")).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -101,12 +101,17 @@ async fn sessions_end_with_their_node() {
 
     cluster.await_stands(1, 3, NodeStands::Down);
     // §8.5.3.2.1: the account has no other session.
-    let refused = refused(&mut sender, |id| chat("user2@localhost/lost", id)).await;
+    let unarchived = |id: &str| chat("user2@localhost/lost", id).replace("</body>", "</body><no-store xmlns='urn:xmpp:hints'/>");
+    let refused = refused(&mut sender, unarchived).await;
     assert_eq!(error_of(&refused), "cancel service-unavailable", "{refused}");
     let normal = refused_once(&mut sender, "<message id='normal' to='user2@localhost/lost'><body>normal</body></message>").await;
     assert_eq!(error_of(&normal), "cancel service-unavailable", "{normal}");
     let question = refused_once(&mut sender, &format!("<iq type='get' id='iq' to='user2@localhost/lost'>{}</iq>", ping())).await;
     assert_eq!(error_of(&question), "cancel service-unavailable", "{question}");
+    sender.send(&chat("user2@localhost/lost", "offline")).await;
+    let mut next = cluster.client(1, "user2", "next").await;
+    next.send("<presence/>").await;
+    next.until("the offline message", |stanza| is_chat(stanza, "offline")).await;
     // This account has another session.
     redirected(&mut sender, &mut other, "user@localhost/lost").await;
 }

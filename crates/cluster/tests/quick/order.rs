@@ -168,7 +168,7 @@ fn a_leave_that_is_repeated_does_not_undo_what_came_after_it() {
 
 #[test]
 fn a_stanza_from_user_to_user_is_logged_once_and_who_is_typing_is_not() {
-    let mut bench = Bench::new();
+    let mut bench = Bench::at_level(conclave_accounts::features::SINCE_LEVEL - 1);
     let bind = |who: &str| {
         RequestKind::Session(SessionRequest::Bind { session: session(who), attachment: Default::default(), options: None })
     };

@@ -50,6 +50,9 @@ fn verdict(bench: &mut Bench, who: &str, number: u64, kind: RequestKind) -> Verd
 #[test]
 fn the_home_replies_from_the_address_that_was_asked() {
     let mut bench = Bench::new();
+    // A bound session proves that the account exists.
+    let bind = conclave_accounts::SessionRequest::Bind { session: session("ann"), attachment: Default::default(), options: None };
+    bench.put("ann", RequestKind::Session(bind));
     bench.put("ann", to_ann("ann", "type='set'", "<FN>Ann</FN><JABBERID>ann@h</JABBERID>"));
     bench.commit_all();
     let rows = [

@@ -77,7 +77,7 @@ fn into_a_room_for_members_only_an_invitation_brings_a_membership() {
 fn the_inviter_hears_that_nobody_was_reached() {
     let mut stage = Stage::opened();
     stage.play(&invite("owner", "<invite to='absent@h'/><invite to='gus@h'/>")).assert_is(expect![[r#"
-        owner < <message from='r@c' id='i' type='error'><error type='wait'><recipient-unavailable/><text>the invitation did not reach absent@h: there is no such account, or it is not online</text></error></message>
+        owner < <message from='r@c' id='i' type='error'><error type='wait'><recipient-unavailable/><text>the invitation did not reach absent@h: there is no such account, or it takes no message now</text></error></message>
         gus < <message from='r@c' id='i'><x #='user'><invite from='r@c/Owner'><reason/></invite></x><body>r@c/Owner invited you to the room r@c</body><x xmlns='jabber:x:conference' jid='r@c'/></message>
     "#]]);
 }
@@ -170,6 +170,9 @@ fn only_invitations_of_admins_are_in_the_list_of_moderations() {
 fn a_participant_cannot_tell_a_banned_person_from_an_absent_one() {
     let mut stage = Stage::opened();
     stage.play(&(admin("owner", "<item jid='bad@h' affiliation='outcast'/>") + &join("ann", "Ann")));
+    // An invitation waits for an absent account, so the inviter hears nothing.
+    assert_eq!(stage.play(&invite("ann", "<invite to='bad@h'/>")), "");
+    stage.service.feature_level = 9;
     let mut sent = |to: &str| stage.play(&invite("ann", &format!("<invite to='{to}'/><invite to='gus@h'/>"))).replace(to, "X");
     assert_eq!(sent("bad@h"), sent("absent@h"));
 }

@@ -24,7 +24,7 @@ pub async fn carry(hub: Weak<Hub>, replicas: Arc<Replicas>, mut batches: mpsc::U
         tokio::spawn(async move {
             let heard = if let Ok(Some(Verdict::Heard(number))) = answer.await { Some(number) } else { None };
             // If the replica has stopped, the next home sends the batch again.
-            let _ = replicas.get(from).map(|inbox| inbox.send(ToShard::Heard { to, heard }));
+            replicas.get(from).inspect(|inbox| drop(inbox.send(ToShard::Heard { to, heard })));
         });
     }
 }

@@ -15,21 +15,20 @@ use crate::membership::accounts::{AccountError, AccountStore};
 use crate::sessions::hub::Hub;
 use crate::sessions::session::handle::SessionHandle;
 
-/// An account may change its password this often at one node, after a burst. Each change derives keys, and writes to meta's log on
-/// all nodes.
-const CHANGE_EVERY: Duration = Duration::from_secs(60);
-const CHANGES_BURST: u32 = 5;
+const MINUTE: Duration = Duration::from_secs(60);
 
 pub struct Registrar {
     accounts: Arc<AccountStore>,
     hub: Arc<Hub>,
+    /// The setting `password_changes_per_minute`.
+    changes_per_minute: u32,
     /// When the leaky bucket of each account's password changes will be empty.
     changes: Mutex<HashMap<BareJid, Instant>>,
 }
 
 impl Registrar {
-    pub fn new(accounts: Arc<AccountStore>, hub: Arc<Hub>) -> Arc<Registrar> {
-        Arc::new(Registrar { accounts, hub, changes: Mutex::default() })
+    pub fn new(accounts: Arc<AccountStore>, hub: Arc<Hub>, changes_per_minute: u32) -> Arc<Registrar> {
+        Arc::new(Registrar { accounts, hub, changes_per_minute, changes: Mutex::default() })
     }
 
     /// Carries out a request, and answers its IQ. The change goes on if the caller stops waiting.
@@ -65,13 +64,14 @@ impl Registrar {
     }
 
     fn count_change(&self, account: &BareJid) -> Result<(), StanzaError> {
+        let Some(interval) = MINUTE.checked_div(self.changes_per_minute) else { return Ok(()) };
         let (mut changes, now) = (self.changes.locked(), Instant::now());
         changes.retain(|_, empty_at| *empty_at > now);
         let empty_at = changes.entry(account.clone()).or_insert(now);
-        if *empty_at > now + CHANGE_EVERY * (CHANGES_BURST - 1) {
+        if *empty_at + interval > now + MINUTE {
             return Err(StanzaError::wait("the password was changed too often; try again in a minute"));
         }
-        *empty_at += CHANGE_EVERY;
+        *empty_at += interval;
         Ok(())
     }
 

@@ -23,7 +23,7 @@ pub trait Rooms: Send + Sync {
     /// Sends an operator's request to a room's home, in the name of the MUC service. Returns the response's payload, if any.
     async fn act(&self, room: BareJid, request: ServiceRequest) -> Result<Result<Option<Element>, NotDone>, String>;
     async fn search(&self, search: Search) -> Result<Vec<FoundRoom>, String>;
-    /// Sends an invitation from the room. Returns whether a session of the account received it.
+    /// Sends an invitation from the room. Returns whether the account took it.
     async fn invite(&self, room: BareJid, to: BareJid, invitation: Element) -> Result<bool, String>;
 }
 

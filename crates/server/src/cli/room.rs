@@ -73,7 +73,7 @@ pub enum RoomCommand {
     Kick(RoomKick),
     /// Send a message from the room to all occupants
     Say(RoomSay),
-    /// Invite a user who is online; in a members-only room the user becomes a member
+    /// Invite a user; in a members-only room the user becomes a member
     Invite(RoomInvite),
     /// List empty persistent rooms that have had no activity for a number of days
     Idle {

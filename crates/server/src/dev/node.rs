@@ -15,7 +15,7 @@ use crate::admin::NodeStatus;
 use crate::cli::args::DevArgs;
 
 /// The limits that `conclave dev` turns off. Tests would hit them, because they send fast, from few accounts and one address.
-const UNLIMITED: [&str; 7] = [
+const UNLIMITED: [&str; 8] = [
     "session_stanzas_per_second",
     "room_messages_per_second",
     "connections_per_address_max",
@@ -23,6 +23,7 @@ const UNLIMITED: [&str; 7] = [
     "account_bytes_per_minute",
     "account_memory_bytes_max",
     "login_failures_per_minute",
+    "password_changes_per_minute",
 ];
 
 /// The timeout for a node's first start.

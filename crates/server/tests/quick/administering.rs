@@ -110,8 +110,7 @@ fn people_who_run_the_service_can_do_everything_without_a_client() {
         > room invite garden user3 --reason tea
         garden@conference.localhost: user3 is invited
         > room invite garden user2
-        conclave: user2@localhost is not online, so the invitation was not delivered
-        (failed)
+        garden@conference.localhost: user2 is invited
         > room invite garden nobody
         conclave: garden@conference.localhost: there is no account nobody@localhost
         (failed)

@@ -201,12 +201,12 @@ fn an_invitation_that_reaches_nobody_gets_404() {
     let headers = [token.as_str(), JSON];
     assert_eq!(api.ask("POST /v1/rooms", &headers, br#"{"name": "garden"}"#).status, 201);
     assert_eq!(api.ask("POST /v1/accounts", &headers, br#"{"name": "tybalt", "password": "prince of cats"}"#).status, 201);
-    for (name, detail) in [("nobody", "there is no account nobody@localhost"), ("tybalt", "tybalt@localhost is not online")] {
-        let body = format!(r#"{{"jid": "{name}@localhost"}}"#);
-        let said = api.ask("POST /v1/rooms/garden/invitations", &headers, body.as_bytes());
-        assert_eq!(said.status, 404, "{said:?}");
-        assert!(said.json()["detail"].as_str().unwrap().contains(detail), "{said:?}");
-    }
+    let invite =
+        |name| api.ask("POST /v1/rooms/garden/invitations", &headers, format!(r#"{{"jid": "{name}@localhost"}}"#).as_bytes());
+    let said = invite("nobody");
+    assert_eq!(said.status, 404, "{said:?}");
+    assert!(said.json()["detail"].as_str().unwrap().contains("there is no account nobody@localhost"), "{said:?}");
+    assert_eq!(invite("tybalt").status, 204, "an invitation waits for an account that is offline");
 }
 
 #[test]

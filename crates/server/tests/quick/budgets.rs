@@ -62,7 +62,8 @@ fn an_account_that_has_sent_too_much_still_talks_replies_and_leaves() {
     bystanders.still_chat();
 
     set(&server, "account_bytes_per_minute", "0");
-    client.ask("<message to='user@localhost/1'><body>mark</body></message>", "mark</body></message>");
+    client.ask("<message to='user@localhost/1'><body>mark</body></message>", "mark</body>");
+    client.until("</message>");
     within(STEP_LIMIT, "the limit is off", || (!echo(&mut client, "user", 3000).contains("<error")).then_some(()));
 }
 

@@ -119,6 +119,6 @@ fn a_session_whose_queue_another_user_has_filled_gets_the_answer_to_its_iq() {
     phone.rest();
     desk.send(&"<presence to='user@localhost/phone'/>".repeat(200));
     desk.send("<iq type='result' id='asked' to='user@localhost/phone'/>");
-    desk.ask("<message type='chat' id='more' to='user@localhost/phone'><body>there?</body></message>", "<error type='wait'");
+    desk.ask("<message type='headline' id='more' to='user@localhost/phone'><body>there?</body></message>", "<error type='wait'");
     resume(&server, "user", &token, 0).until("id='asked' type='result'");
 }

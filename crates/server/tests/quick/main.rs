@@ -21,6 +21,7 @@ mod guessing;
 mod logins;
 mod long_values;
 mod monitoring;
+mod passwords;
 mod proxy_protocol;
 mod resuming;
 mod scenarios;

@@ -83,7 +83,7 @@ fn messages_and_presences_that_have_waited_say_once_when_they_were_sent() {
     desk.send("<presence to='train@conference.localhost/Desk'><status>away</status></presence>");
     desk.say("train", "to all");
     desk.send("<message type='chat' to='user@localhost/phone'><body>to you</body></message>");
-    assert!(!phone.until("to you</body></message>").contains("<delay"));
+    assert!(!(phone.until("to you") + &phone.until("</message>")).contains("<delay"));
     let after = wall_clock();
     let [first, second] = [(); 2].map(|()| {
         phone = resume(&server, "user", &token, 0);
@@ -138,7 +138,10 @@ fn a_parked_session_ends_with_its_time_and_unread_messages_go_back() {
     let server = DevServer::start_with(&[("CONCLAVE_RESUME_SECONDS_MAX", "1")]);
     let (mut desk, mut phone, token) = train(&server);
     let mut friend = server.bind("user3", "r");
-    friend.send("<message type='chat' id='unread' to='user@localhost/phone'><body>there?</body></message>");
+    friend.send("<message type='chat' to='user@localhost/phone'><body>archived</body></message>");
+    phone.until("archived</body><stanza-id");
+    let stanza_id = phone.until("/>");
+    friend.send(&unarchived("unread", "user@localhost/phone", "there?"));
     phone.until("there?");
     desk.send("<message type='chat' id='whisper' to='train@conference.localhost/Phone'><body>psst</body></message>");
     phone.until("psst");
@@ -146,6 +149,12 @@ fn a_parked_session_ends_with_its_time_and_unread_messages_go_back() {
     assert!(desk.until("type='unavailable'").contains("id='whisper' type='error'"));
     assert!(friend.until("<error").contains("id='unread'"));
     resume(&server, "user", &token, 0).until(" h='0'><item-not-found");
+    server.bind("user", "next").ask("<presence/>", &format!("archived</body><stanza-id{stanza_id}<delay"));
+}
+
+/// Only such a message bounces. An archived one becomes an offline message.
+fn unarchived(id: &str, to: &str, text: &str) -> String {
+    format!("<message type='chat' id='{id}' to='{to}'><body>{text}</body><no-store xmlns='urn:xmpp:hints'/></message>")
 }
 
 #[test]
@@ -156,8 +165,8 @@ fn a_message_that_another_session_of_the_account_gets_does_not_go_back() {
     for client in [&mut phone, &mut tablet] {
         client.ask(&format!("<presence/>{PING}"), "type='result'/>");
     }
-    desk.send("<message type='chat' id='both' to='user@localhost'><body>one</body></message>");
-    desk.send("<message type='chat' id='phone' to='user@localhost/phone'><body>two</body></message>");
+    desk.send(&unarchived("both", "user@localhost", "one"));
+    desk.send(&unarchived("phone", "user@localhost/phone", "two"));
     phone.until("two");
     drop(phone);
     let returned = desk.until("<error");

@@ -65,7 +65,7 @@ fn at(dev: &Dev, node: usize, steps: usize, resource: &str) -> RawClient {
 
 #[test]
 fn the_other_sessions_learn_of_each_end_of_an_available_session() {
-    let dev = CONCLAVE.dev(&["--nodes", "3"]);
+    let dev = CONCLAVE.dev_in(tempfile::tempdir().unwrap(), &["--nodes", "3"], &[("CONCLAVE_DETACH_GRACE_MS", "500")]);
     let mut desk = available(at(&dev, 0, 4, "desk"));
     let [mut closed, broken, _replaced, mut late, _dead] =
         ["closed", "broken", "replaced", "late", "dead"].map(|resource| available(at(&dev, 2, 4, resource)));
@@ -144,6 +144,8 @@ fn an_inviter_learns_that_the_only_session_of_the_invitee_never_took_the_invitat
         ));
         host.until("id='whois' type='result'");
         let mut phone = available(server.bind(invitee, "phone"));
+        // An archived invitation would wait for the next session.
+        phone.ask("<iq type='set' id='prefs'><prefs xmlns='urn:xmpp:mam:2' default='never'/></iq>", "</prefs>");
         enable(&mut phone, 1);
         // The session that the inviter names is gone, so the room invites the account.
         let invite = format!("<x xmlns='http://jabber.org/protocol/muc#user'><invite to='{invitee}@localhost/former'/></x>");

@@ -78,7 +78,7 @@ async fn invite(rooms: &dyn Rooms, room: BareJid, jid: BareJid, reason: Option<S
         return Ok(Ok(AdminResponse::RoomChanged { room: room.to_string() }));
     }
     let member = if is_new_member { format!("; {jid} is now a member of {room} and can join it") } else { String::new() };
-    let text = format!("{jid} is not online, so the invitation was not delivered{member}");
+    let text = format!("{jid} takes no message from this room now, so the invitation was not delivered{member}");
     Ok(Err(AdminError { reason: Reason::Absent, text }))
 }
 
