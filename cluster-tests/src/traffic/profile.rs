@@ -121,7 +121,7 @@ impl Profile {
             Profile::Presence => Cast::new(12, Steady, &[("mood1", Presence), ("mood2", Presence)]),
             Profile::SlowReaders => Cast::new(12, Sleepy, &[("slow1", Talk), ("slow2", Talk), ("slow3", Presence)]),
             Profile::BusyReaders => Cast::new(8, Greedy, &[("busy1", Talk), ("busy2", Talk)]),
-            Profile::Contacts => Cast::new(8, Steady, &[("aside1", Presence), ("aside2", Presence)]),
+            Profile::Contacts => Cast::new(8, Steady, &[("aside1", Talk), ("aside2", Talk)]),
             Profile::ReconnectStorm => Cast::new(18, Stormy, &[("storm1", Talk), ("storm2", Talk), ("storm3", Talk)]),
             Profile::Whispers => Cast::new(10, Steady, &[("masks1", Whispers), ("masks2", Whispers)]),
             Profile::Mixed => {

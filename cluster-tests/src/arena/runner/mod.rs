@@ -52,8 +52,8 @@ const RATE: u32 = 60;
 /// The same while nodes are upgraded. More than 50 messages a second go through the rooms then, and even short silences show.
 const RATE_OF_UPGRADES: u32 = 120;
 
-/// The same for the rooms of the traffic `contacts`, whose devices make most of the load.
-const RATE_BESIDE_CONTACTS: u32 = 15;
+/// The same for the rooms of the traffic `contacts`. Its devices make most of the load, but I20 needs messages in rooms.
+const RATE_BESIDE_CONTACTS: u32 = 25;
 
 /// How many messages a room keeps: all of a run.
 const HISTORY_MAX: u32 = 10_000;
