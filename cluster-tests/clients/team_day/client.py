@@ -35,7 +35,6 @@ class Client(ABC):
     """Actions block until the client has taken them. Questions answer at once, and the day polls them."""
 
     uses_websocket = False
-    reads_avatar_events = True  # else it knows only the hash in presences (XEP-0153)
     fixed_port = 0  # for a client that has no setting for the port
 
     def __init__(self, device: Device) -> None:

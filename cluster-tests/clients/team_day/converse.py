@@ -49,7 +49,6 @@ def serve(directory: Path, cleanup: ExitStack) -> str:
 
 class Converse(Client):
     uses_websocket = True
-    reads_avatar_events = False
     page: Page
 
     def __init__(self, device: Device) -> None:
@@ -79,6 +78,9 @@ class Converse(Client):
             "websocket_url": f"ws://127.0.0.1:{self.device.port}/xmpp-websocket",
             "discover_connection_methods": False,
             "muc_nickname_from_jid": True,
+            # With a second device, Converse sends these in OMEMO 2 even to contacts without it, who show an error.
+            "send_chat_state_notifications": False,
+            "send_chat_markers": [],
             "view_mode": "fullscreen",
         }
         self.page.evaluate(INITIALIZE, settings)

@@ -8,7 +8,6 @@ from .client import ROOMS, Client, Device, is_room, local_part
 from .desktop import Desktop, write
 from .waiting import PATIENCE, until
 
-# With chat states, each command in the chat with a blocked address would cause an error.
 PREFERENCES = """[ui]
 splash=false
 wrap=false
@@ -23,8 +22,6 @@ sub=false
 [connection]
 carbons=true
 reconnect=1
-[chatstates]
-enabled=false
 [logging]
 rotate=false
 [omemo]
@@ -72,10 +69,6 @@ class Profanity(Client):
         if not has_keys:
             self.console("/omemo gen", "materials generated")
             self.settle()
-            if not re.search(r'<publish node="[^"]*devicelist', self.log.read_text(errors="replace")):
-                # Profanity recognizes a missing list only by the legacy error code 404. This publishes one.
-                self.enter("/omemo clear_device_list")
-                self.sees("Going to publish own device ID")
             # The first login has complained of the missing keys.
             self.enter("/clear")
         self.settle()

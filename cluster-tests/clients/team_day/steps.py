@@ -112,11 +112,6 @@ def set_avatar(team: Team, member: Client, colleague: Client) -> None:
     colour = COLOURS[team.members.index(member)]
     convert("-size", "96x96", f"xc:rgb{colour}", "-attenuate", "0.2", "+noise", "Gaussian", f"png24:{picture}")
     member.set_avatar(picture)
-    await_avatar(team, team.witness, member)
-    if not colleague.reads_avatar_events:
-        # The login causes a new presence.
-        team.go_offline(member)
-        member.start()
     await_avatar(team, colleague, member)
 
 

@@ -202,6 +202,9 @@ class Slixmpp(Client):
         encrypted.send()
 
     def receive(self, message: Message, chat: JID) -> None:
+        # Converse adds this for its own other device. The plugin would try it, and ignore the part for us.
+        for part in message.xml.findall("{urn:xmpp:omemo:2}encrypted"):
+            message.xml.remove(part)
         if self.xep(384).is_encrypted(message):
             self.xmpp.loop.create_task(self.decrypt(message, chat))
 
