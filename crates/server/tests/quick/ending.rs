@@ -67,6 +67,8 @@ fn a_client_that_does_not_read_does_not_hold_the_end_up() {
     let drop = format!("<message type='chat' to='juliet@localhost/r'><body>{}</body></message>", "x".repeat(DROP_BYTES));
     for _ in 0..DROPS {
         talker.write_all(drop.as_bytes()).unwrap();
+        // This IQ follows the message through the outbox. Waiting for its error keeps the outbox from filling up.
+        talk(&mut talker, "<iq type='get' id='next' to='juliet@localhost/none'><ping xmlns='urn:xmpp:ping'/></iq>", "</iq>");
     }
     talk(&mut talker, "<iq type='get' id='last' to='localhost'><ping xmlns='urn:xmpp:ping'/></iq>", "id='last'");
     node.end();
