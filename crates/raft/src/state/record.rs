@@ -1,8 +1,8 @@
 //! Stores a key-value pair in sled as a sequence of small chunks. This keeps sled's pages below 128 KiB. Sled would move a larger
 //! page to a file that it never syncs.
 //!
-//! A chunk's key has five parts: the byte `r`, the group, `Head::generation`, a hash of the pair's key, and the chunk's number.
-//! The hash is the first 20 bytes of SHA-256. Chunk keys must be short, because an inner page of sled holds up to 256 of them.
+//! A chunk's key has five parts: the byte `r`, the group, `Head::generation`, the pair's id (`id_of`), and the chunk's number.
+//! Chunk keys must be short, because an inner page of sled holds up to 256 of them.
 //!
 //! The chunks hold the pair's key and then its value. When the writer replaces or deletes a pair, it subtracts the pair's digest
 //! from the state hash. The first chunk stores that digest, so the writer need not read the other chunks or cache digests.
@@ -11,6 +11,7 @@ use bytes::{Bytes, BytesMut};
 use sha2::{Digest, Sha256};
 
 use super::{KEY_BYTES_MAX, Pair, StateHash, VALUE_BYTES_MAX};
+use crate::LARGE_PREFIX;
 
 /// The maximum bytes of a chunk, including its checksum. Sled does not sync pages larger than 128 KiB. A page holds at most 17
 /// chunks, and so stays far below that size.
@@ -54,11 +55,20 @@ pub(super) fn generation_of(chunk_key: &[u8]) -> Option<u32> {
     Some(u32::from_be_bytes(chunk_key.get(5..PREFIX_BYTES)?.try_into().ok()?))
 }
 
+/// The first bytes of the key's SHA-256; or the rest of a large value's key, if it has the right length.
+///
+/// Large values thus fill pages of their own, in the order of writing. Among the small pairs, they would make every page large,
+/// and sled holds up to 16,384 pages in memory besides its cache.
+fn id_of(key: &[u8]) -> [u8; ID_BYTES] {
+    key.strip_prefix(LARGE_PREFIX).and_then(|rest| rest.try_into().ok()).unwrap_or_else(|| {
+        let hash = Sha256::digest(key);
+        std::array::from_fn(|at| hash[at])
+    })
+}
+
 impl PairLocation {
     pub(super) fn of(group: u32, generation: u32, key: &[u8]) -> PairLocation {
-        let mut id = [0; ID_BYTES];
-        id.copy_from_slice(&Sha256::digest(key)[..ID_BYTES]);
-        PairLocation { prefix: generation_prefix(group, generation), id }
+        PairLocation { prefix: generation_prefix(group, generation), id: id_of(key) }
     }
 
     pub(super) fn chunk_key(&self, number: u32) -> [u8; CHUNK_KEY_BYTES] {
@@ -185,7 +195,7 @@ fn start(first: &First, bytes: &[u8]) -> BytesMut {
 
 fn finish(begun: &Begun, (key, value): (Bytes, Bytes)) -> Result<(Pair, StateHash), String> {
     let digest = StateHash::of_pair(&key, &value);
-    if Sha256::digest(&key)[..ID_BYTES] != begun.place.id || digest != begun.first.digest {
+    if id_of(&key) != begun.place.id || digest != begun.first.digest {
         return Err("a record does not match its digest".to_owned());
     }
     Ok(((key, value), digest))

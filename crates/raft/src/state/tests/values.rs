@@ -2,7 +2,7 @@
 
 use super::*;
 
-const KEY: &str = "value/1";
+const KEY: &str = "value/00000000000000000001";
 
 fn with_value() -> (tempfile::TempDir, StateStore, StateHash) {
     let (dir, store) = create();
