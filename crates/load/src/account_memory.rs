@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 use std::num::NonZeroUsize;
+use std::time::Duration;
 
 use conclave_xmpp::ns;
 use tokio::time::{Instant, sleep};
 
-use crate::cluster::{Clusters, QUIET};
+use crate::cluster::{Clusters, MeasuredCluster, QUIET};
 use crate::compare::SETTINGS;
 use crate::{Result, accounts};
 
@@ -17,31 +18,50 @@ const PREKEYS: usize = 100;
 const AVATAR_BYTES: usize = 21_000;
 const OMEMO: &str = "eu.siacs.conversations.axolotl";
 
-/// Also stops at half of the smallest size. The growth from there leaves out the caches and buffers, which fill only once.
+/// A node reads and checks all stored data when it starts.
+const RESTART_MAX: Duration = Duration::from_secs(900);
+const RETRY_AFTER: Duration = Duration::from_millis(500);
+/// Enough accounts to have one in each shard.
+const SAMPLED: usize = 100;
+
+/// Measures each size twice: right after the writing, whose buffers the process still has, and after a restart.
 pub async fn measure(clusters: &Clusters, sizes: &[NonZeroUsize]) -> Result<()> {
-    let mut sizes: BTreeSet<usize> = sizes.iter().map(|size| size.get()).collect();
-    sizes.extend(sizes.first().map(|smallest| smallest.div_ceil(2)));
-    let (cluster, items) = (clusters.start_with(1, &SETTINGS).await?, keys() + &avatar());
+    let (mut cluster, items) = (clusters.start_with(1, &SETTINGS).await?, keys() + &avatar());
     sleep(QUIET).await;
     let empty = cluster.processes().resident()?;
     println!("An account has {CONTACTS} contacts and publishes {} bytes. The empty node has {empty} KiB resident.", items.len());
-    let (mut filled, mut before) = (0, empty);
-    for size in sizes {
+    let mut filled = 0;
+    for size in BTreeSet::from_iter(sizes.iter().map(|size| size.get())) {
+        let report = async |cluster: &MeasuredCluster, what: &str, began: Instant| {
+            let seconds = began.elapsed().as_secs();
+            sleep(QUIET).await;
+            let now = cluster.processes().resident()?;
+            let each = now.saturating_sub(empty) as f64 * 1.024 / size as f64;
+            println!("{size} accounts, after {what} of {seconds} s: {now} KiB resident, {each:.1} KB an account");
+            Result::Ok(())
+        };
         let began = Instant::now();
         accounts::create(&cluster, filled..size).await?;
         accounts::fill(cluster.nodes[0].c2s, filled..size, |number| roster(number) + &items).await?;
-        let seconds = began.elapsed().as_secs();
-        sleep(QUIET).await;
-        let now = cluster.processes().resident()?;
-        let each = |since: u64, accounts: usize| (now as f64 - since as f64) / accounts as f64;
-        let (added, of_all) = (size - filled, each(empty, size));
-        println!(
-            "{size} accounts: {now} KiB resident, {of_all:.1} KiB an account; the last {added} took {:.1} KiB each, and {seconds} s",
-            each(before, added)
-        );
-        (filled, before) = (size, now);
+        report(&cluster, "a filling", began).await?;
+        let began = Instant::now();
+        cluster.restart_lone_node(&SETTINGS).await?;
+        await_rosters(&cluster, size.min(SAMPLED)).await?;
+        report(&cluster, "a restart", began).await?;
+        filled = size;
     }
     cluster.end().await
+}
+
+async fn await_rosters(cluster: &MeasuredCluster, accounts: usize) -> Result<()> {
+    let began = Instant::now();
+    while let Err(error) = accounts::fill(cluster.nodes[0].c2s, 0..accounts, |_| String::new()).await {
+        if began.elapsed() > RESTART_MAX || cluster.processes().resident().is_err() {
+            return Err(format!("the node does not serve after its restart: {error}").into());
+        }
+        sleep(RETRY_AFTER).await;
+    }
+    Ok(())
 }
 
 /// The contacts have no subscriptions. Those take no memory of their own, but four more log entries each.

@@ -196,7 +196,23 @@ impl MeasuredCluster {
         self.nodes.iter().for_each(|node| drop(self.signal(node.node, Signal::KILL)));
     }
 
+    /// Stops a lone node, and starts it again without `conclave dev`, which would not wait for a large state to load. Returns
+    /// before the node serves.
+    pub async fn restart_lone_node(&mut self, settings: &[(&str, &str)]) -> Result<()> {
+        self.stop().await?;
+        let mut command = Command::new(&self.program);
+        command.args(["serve", "--config"]).arg(self.dir.path().join("node1/conclave.toml")).envs(settings.iter().copied());
+        command.env("CONCLAVE_C2S", self.nodes[0].c2s.to_string());
+        self.dev = command.env("CONCLAVE_LOG", "error").stdin(Stdio::null()).stdout(Stdio::null()).kill_on_drop(true).spawn()?;
+        self.nodes[0].pid = self.dev.id().ok_or("the node has exited")?.try_into()?;
+        Ok(())
+    }
+
     pub async fn end(mut self) -> Result<()> {
+        self.stop().await
+    }
+
+    async fn stop(&mut self) -> Result<()> {
         if let Some(pid) = self.dev.id().and_then(|pid| Pid::from_raw(pid as i32)) {
             kill_process(pid, Signal::TERM)?;
         }
