@@ -37,7 +37,7 @@ pub use copy::{Copied, Copying};
 pub use fetch::ArchivesServer;
 use files::Files;
 use names::Named;
-pub(crate) use names::RoomNames;
+pub(crate) use names::{Owner, OwnerNames};
 pub(crate) use records::{Wipe, is_message, records_of};
 use source::{Account, Room, Source, Unreadable};
 pub(crate) use wipe::repeat_wipes;

@@ -16,7 +16,7 @@ use tokio::sync::watch;
 
 pub use ballast::make_room_to_start;
 use reserve::Reserve;
-pub use usage::{DiskUsage, RoomUsage, bytes_below};
+pub use usage::{AccountUsage, DiskUsage, RoomUsage, bytes_below};
 
 use crate::membership::Cluster;
 use crate::storage::archives::Archives;

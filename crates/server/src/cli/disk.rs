@@ -12,7 +12,7 @@ use crate::cli::listing;
 /// The arguments of `conclave disk`.
 #[derive(Args, Debug)]
 pub struct DiskArgs {
-    /// How many of the rooms with the largest archives to list
+    /// How many of the rooms, and of the accounts, with the largest archives to list
     #[arg(long, value_name = "COUNT", default_value_t = 10)]
     pub rooms: usize,
     #[command(flatten)]
@@ -53,12 +53,15 @@ fn for_people(usage: &DiskUsage) -> String {
                 .to_owned(),
         );
     }
-    if !usage.rooms.is_empty() {
-        lines.push(format!("\n{:>14} {:>10}  ROOM", "ARCHIVE", "MESSAGES"));
-        // Room JIDs need no escaping, because a valid JID has no control characters.
-        lines.extend(usage.rooms.iter().map(|room| format!("{} {:>10}  {}", megabytes(room.bytes), room.messages, room.room)));
-    }
+    lines.extend(archives("ROOM", usage.rooms.iter().map(|it| (it.bytes, it.messages, &it.room))));
+    lines.extend(archives("ACCOUNT", usage.accounts.iter().map(|it| (it.bytes, it.messages, &it.account))));
     lines.join("\n") + "\n"
+}
+
+fn archives<'a>(owner: &str, rows: impl ExactSizeIterator<Item = (u64, u64, &'a String)>) -> impl Iterator<Item = String> {
+    let heading = (rows.len() > 0).then(|| format!("\n{:>14} {:>10}  {owner}", "ARCHIVE", "MESSAGES"));
+    // A valid JID has no control characters, so it needs no escaping.
+    heading.into_iter().chain(rows.map(|(bytes, messages, jid)| format!("{} {messages:>10}  {jid}", megabytes(bytes))))
 }
 
 /// Formats a size in MB. All sizes use this one unit, so that they can be compared at a glance.

@@ -9,7 +9,7 @@ use conclave_xmpp::Timestamp;
 use tracing::{error, info, warn};
 
 use super::cleanup::{Freeing, Pending};
-use super::names::{Named, RoomNames};
+use super::names::{Named, OwnerNames};
 use super::records::Wipe;
 use super::wipe::{repeat_wipes, wipe};
 use super::{Found, Lack};
@@ -20,7 +20,7 @@ pub(super) struct Files {
     pub dir: PathBuf,
     pub shards: BTreeMap<u16, Archive>,
     pub freeing: Freeing,
-    names: BTreeMap<u16, RoomNames>,
+    names: BTreeMap<u16, OwnerNames>,
     /// The pending erasures of each shard. They are collected and run together, so that the writer waits for the disk once per
     /// batch.
     wipes: BTreeMap<u16, Vec<Wipe>>,
@@ -50,11 +50,11 @@ impl Files {
         }
         records.iter().filter_map(Wipe::of).for_each(|wipe| self.wipes.entry(shard).or_default().push(wipe));
         self.freeing.count_appended(shard, records);
-        self.names.entry(shard).or_insert_with(|| RoomNames::read(&self.dir.join(shard.to_string()))).note(names);
+        self.names.entry(shard).or_insert_with(|| OwnerNames::read(&self.dir.join(shard.to_string()))).note(names);
     }
 
     pub fn save_names(&mut self) {
-        self.names.values_mut().for_each(RoomNames::save);
+        self.names.values_mut().for_each(OwnerNames::save);
     }
 
     /// Executes the `Wipe`s collected since the last call. A `Wipe` may run twice, because a restart replays the log.

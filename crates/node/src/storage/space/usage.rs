@@ -11,7 +11,7 @@ use serde::Serialize;
 
 use super::reserve::{Reserve, noted_setting};
 use crate::membership::raft_dir;
-use crate::storage::archives::{self, RoomNames};
+use crate::storage::archives::{self, Owner, OwnerNames};
 
 #[derive(Serialize, Debug)]
 pub struct DiskUsage {
@@ -30,6 +30,15 @@ pub struct DiskUsage {
     pub other_bytes: u64,
     /// The rooms with the largest archives, the largest first.
     pub rooms: Vec<RoomUsage>,
+    /// The accounts with the largest archives, the largest first.
+    pub accounts: Vec<AccountUsage>,
+}
+
+#[derive(Serialize, Debug)]
+pub struct AccountUsage {
+    pub account: String,
+    pub messages: u64,
+    pub bytes: u64,
 }
 
 #[derive(Serialize, Debug)]
@@ -40,7 +49,7 @@ pub struct RoomUsage {
 }
 
 impl DiskUsage {
-    /// Measures a data directory, and lists at most `rooms_max` rooms.
+    /// Measures a data directory, and lists at most `rooms_max` rooms and as many accounts.
     ///
     /// # Errors
     /// The directory is not that of a node, or cannot be read.
@@ -49,9 +58,11 @@ impl DiskUsage {
         let volume = Volume::of(dir)?;
         let (log_bytes, state_bytes) = (bytes_below(&raft_dir(dir).join("log")), state_bytes(dir));
         let archive_bytes = bytes_below(&dir.join(archives::DIR));
-        let mut rooms = if rooms_max == 0 { Vec::new() } else { rooms(dir)? };
+        let (mut rooms, mut accounts) = if rooms_max == 0 { Default::default() } else { by_owner(dir)? };
         rooms.sort_by_key(|room| Reverse(room.bytes));
         rooms.truncate(rooms_max);
+        accounts.sort_by_key(|account| Reverse(account.bytes));
+        accounts.truncate(rooms_max);
         Ok(DiskUsage {
             size_bytes: volume.size,
             free_bytes: volume.free,
@@ -61,20 +72,24 @@ impl DiskUsage {
             archive_bytes,
             other_bytes: bytes_below(dir).saturating_sub(log_bytes + state_bytes + archive_bytes),
             rooms,
+            accounts,
         })
     }
 }
 
-fn rooms(dir: &Path) -> io::Result<Vec<RoomUsage>> {
-    let mut rooms = Vec::new();
+fn by_owner(dir: &Path) -> io::Result<(Vec<RoomUsage>, Vec<AccountUsage>)> {
+    let (mut rooms, mut accounts) = (Vec::new(), Vec::new());
     for shard in entries(&dir.join(archives::DIR)).filter(|path| path.is_dir()) {
-        let owners = usage_by_owner(&shard)?;
-        rooms.extend(RoomNames::read(&shard).rooms.into_iter().filter_map(|(archive, room)| {
-            let usage = owners.get(&archive)?;
-            Some(RoomUsage { room: room.to_string(), messages: usage.records, bytes: usage.bytes })
-        }));
+        let usages = usage_by_owner(&shard)?;
+        for (archive, owner) in OwnerNames::read(&shard).owners {
+            let Some((messages, bytes)) = usages.get(&archive).map(|usage| (usage.records, usage.bytes)) else { continue };
+            match owner {
+                Owner::Room(room) => rooms.push(RoomUsage { room: room.to_string(), messages, bytes }),
+                Owner::Account(account) => accounts.push(AccountUsage { account: account.to_string(), messages, bytes }),
+            }
+        }
     }
-    Ok(rooms)
+    Ok((rooms, accounts))
 }
 
 pub(super) fn state_bytes(dir: &Path) -> u64 {
