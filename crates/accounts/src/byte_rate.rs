@@ -42,10 +42,15 @@ impl ByteRate {
     /// Counts `stanza`, of `size` bytes, against the limit. If the limit is exceeded, `Err` holds the milliseconds until the
     /// stanza would be allowed. `now` is monotonic time in milliseconds. `per_minute` must be above 0.
     pub fn count(&mut self, stanza: &Stanza, size: u64, per_minute: u64, now: u64) -> Result<(), u64> {
-        let is_short = size <= SHORT_BYTES_MAX;
-        if is_short && !may_be_refused(stanza) {
+        if size <= SHORT_BYTES_MAX && !may_be_refused(stanza) {
             return Ok(());
         }
+        self.count_bytes(size, per_minute, now)
+    }
+
+    /// Like [`ByteRate::count`], for bytes that may always be refused.
+    pub fn count_bytes(&mut self, size: u64, per_minute: u64, now: u64) -> Result<(), u64> {
+        let is_short = size <= SHORT_BYTES_MAX;
         *self = self.later(per_minute, now);
         // One stanza may overdraw the budget. Otherwise a stanza that is larger than the whole budget could never be sent.
         if let Some(over) = if is_short { self.short } else { self.all }.checked_sub(per_minute * MINUTE_MS) {

@@ -169,7 +169,7 @@ impl Decision {
         if self.state.outbox.with(self.at.directory.shard_of(&to.to_bare())).bytes < OUTBOX_BYTES_MAX {
             return Ok(());
         }
-        Err(StanzaError::wait("the recipient's nodes cannot be reached at the moment; try again later"))
+        Err(StanzaError::wait("the recipient's nodes are busy or cannot be reached; try again later"))
     }
 
     pub(crate) fn check_disk(&self) -> Result<(), StanzaError> {

@@ -81,7 +81,7 @@ impl Decision {
             && !planted::is(Bug::BlocklistIgnored);
         match stanza {
             Stanza::Presence(request) if request.kind == PresenceKind::Subscribe && !exists => {
-                subscription::post(self, &account, &from.to_bare(), PresenceKind::Unsubscribed);
+                subscription::refuse(self, &account, &from.to_bare(), &unavailable());
             }
             Stanza::Presence(sent) if exists && subscription::is_one(sent) => {
                 subscription::inbound(self, &account, &from.to_bare(), sent.kind, Some(encoded).filter(|_| !is_blocked));

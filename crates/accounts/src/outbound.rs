@@ -33,7 +33,8 @@ impl Decision {
             Stanza::Presence(sent) if sent.head.to.is_none() => presence::broadcast(self, session, sent),
             Stanza::Presence(sent) if subscription::is_one(sent) => subscription::outbound(self, &account, &to.to_bare(), sent),
             Stanza::Presence(sent) if sent.kind == PresenceKind::Probe => {
-                presence::probe(self, session, |contact| *contact == to.to_bare());
+                // A probe of a full JID is ignored. Its answer must not show other resources (RFC 6121 §4.3.2).
+                presence::probe(self, session, |contact| *contact == to);
                 Ok(())
             }
             Stanza::Presence(sent) => {

@@ -146,6 +146,8 @@ pub struct Home {
     presences: Presences,
     /// Queries to archives and accounts in progress, as session id and request number.
     reading: BTreeSet<(u64, u64)>,
+    /// The number of reads for accounts that the node has not finished.
+    disk_reads: usize,
     lookups: Lookups,
     /// When the home next checks the rooms' histories for expired messages, in monotonic milliseconds.
     next_trim: u64,
@@ -214,6 +216,7 @@ impl Home {
             shared_whispers: SharedWhispers::default(),
             presences: Presences::of(shard),
             reading: BTreeSet::new(),
+            disk_reads: 0,
             lookups: Lookups::default(),
             next_trim: 0,
             grace: Grace::default(),

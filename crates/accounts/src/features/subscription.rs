@@ -96,6 +96,8 @@ pub(crate) fn outbound(
     }
     if sent.kind == Subscribe && !before.0.to && decision.at.directory.is_being_deleted(contact) {
         // The contact's home may not know of the deletion yet. It would store the request, and then erase it without an answer.
+        let to = decision.sessions(account, |bound| bound.is_available());
+        decision.send(&to, Delivery::Account, &error_from(contact, &super::unavailable()));
         inbound(decision, account, contact, Unsubscribed, Some(&presence::plain(contact, Unsubscribed)));
     } else if is_routed {
         // §3.1.2: subscriptions are between bare JIDs.
@@ -161,10 +163,14 @@ fn check_request(decision: &Decision, data: &AccountData) -> Result<(), StanzaEr
 }
 
 /// Refuses a request. `unsubscribed` ends its pending state in the sender's roster.
-fn refuse(decision: &mut Decision, account: &BareJid, contact: &BareJid, error: &StanzaError) {
-    let reply = Presence { head: Head::default(), kind: PresenceKind::Error, payloads: vec![error.to_element()] };
-    decision.post(account, [contact.clone().into()], &Content::Stanza(Stanza::Presence(reply).relayed_from(account.as_str())));
+pub(crate) fn refuse(decision: &mut Decision, account: &BareJid, contact: &BareJid, error: &StanzaError) {
+    decision.post(account, [contact.clone().into()], &Content::Stanza(error_from(account, error)));
     post(decision, account, contact, Unsubscribed);
+}
+
+fn error_from(account: &BareJid, error: &StanzaError) -> Encoded {
+    let reply = Presence { head: Head::default(), kind: PresenceKind::Error, payloads: vec![error.to_element()] };
+    Stanza::Presence(reply).relayed_from(account.as_str())
 }
 
 /// §2.5.2: removing a contact cancels both subscriptions.

@@ -113,7 +113,7 @@ pub fn relayed(from: &FullJid, stanza: &Stanza) -> Encoded {
 
 /// Strips carbon copies (XEP-0280) and archive results (XEP-0313), which only servers may send. Otherwise a client could forge
 /// messages from any sender. Also strips the stanza ids of the accounts of `domain` (XEP-0359 §3): a client would take a message
-/// with a known id for a duplicate.
+/// with a known id for a duplicate. Nor may a client date a message in the name of the server (XEP-0203 §5).
 fn without_servers_words(stanza: &Stanza, domain: &str) -> Stanza {
     let mut stanza = stanza.clone();
     if let Stanza::Message(message) = &mut stanza {
@@ -122,6 +122,7 @@ fn without_servers_words(stanza: &Stanza, domain: &str) -> Stanza {
             let is_local = |by: &str| Jid::parse(by).is_ok_and(|by| by.domain() == domain) && !planted::is(Bug::ForgedIdKept);
             let is_local_id = payload.is("stanza-id", ns::STANZA_ID) && payload.attribute("by").is_some_and(is_local);
             !(is_local_id
+                || (payload.is("delay", ns::DELAY) && payload.attribute("from") == Some(domain))
                 || namespace == ns::INVITER
                 || namespace.starts_with("urn:xmpp:mam:")
                 || (namespace.starts_with("urn:xmpp:carbons:") && name != "private"))

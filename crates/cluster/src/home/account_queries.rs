@@ -16,6 +16,10 @@ use super::{Home, HomeOutput};
 use crate::delivery::answer::{Answer, Verdict};
 use crate::shard::Shard;
 
+/// While this many reads wait for the disk, further ones get `wait`. A session whose query has timed out may send the next, so
+/// a stalled disk would collect them without end.
+const DISK_READS_MAX: usize = 4096;
+
 /// What a requester wants to know, and how it gets the answer.
 #[derive(Clone, PartialEq, Debug)]
 pub(super) enum Query {
@@ -135,8 +139,16 @@ impl Home {
         }
     }
 
-    pub(super) fn read_for(&self, reader: Reader, job: ReadJob) -> HomeOutput {
+    pub(super) fn read_for(&mut self, reader: Reader, job: ReadJob) -> HomeOutput {
+        self.disk_reads += 1;
         HomeOutput::ReadAccount(Box::new(AccountRead { job, reader, epoch: self.epoch }))
+    }
+
+    fn read_for_query(&mut self, shard: &Shard, open: Box<OpenQuery>, job: ReadJob, out: &mut Vec<HomeOutput>) {
+        if self.disk_reads >= DISK_READS_MAX {
+            return self.finish_query(shard, &open, Err(unreadable()), out);
+        }
+        out.push(self.read_for(Reader::Query(open), job));
     }
 
     /// Continues the work that waited for `read`.
@@ -147,9 +159,12 @@ impl Home {
         result: Result<ReadResult, StanzaError>,
         out: &mut Vec<HomeOutput>,
     ) {
+        // The read began in an earlier activation. The edge retries its query, and this home has begun its own fetches.
+        if read.epoch != self.epoch {
+            return;
+        }
+        self.disk_reads = self.disk_reads.saturating_sub(1);
         match (read.reader, result) {
-            // The read began in an earlier activation. The edge retries its query, and this home has begun its own fetches.
-            _ if read.epoch != self.epoch => {}
             (Reader::Offline(account), Ok(ReadResult::Messages(messages))) => {
                 self.deliver_offline(shard, account, &messages, out)
             }
@@ -174,7 +189,7 @@ impl Home {
         let reply = match &open.query {
             Query::Export(account, page) => match export(shard, account, *page, &payloads) {
                 ControlFlow::Break(page) => Ok((Vec::new(), Verdict::Exported(page))),
-                ControlFlow::Continue(job) => return out.push(self.read_for(Reader::Query(open.clone()), ReadJob::Archive(job))),
+                ControlFlow::Continue(job) => return self.read_for_query(shard, open.clone(), ReadJob::Archive(job), out),
             },
             Query::VCard(account) => Ok((Vec::new(), Verdict::VCard(shard.sessions.data(account).vcard_for(None, &payloads)))),
             Query::OfSession(request) | Query::OfNode(request) => {
@@ -192,7 +207,7 @@ impl Home {
             missing if missing.iter().any(|serial| open.values.contains_key(serial)) => {
                 self.finish_query(shard, &open, Err(unreadable()), out)
             }
-            missing => out.push(self.read_for(Reader::Query(open), ReadJob::Values(missing))),
+            missing => self.read_for_query(shard, open, ReadJob::Values(missing), out),
         }
     }
 
@@ -210,7 +225,7 @@ impl Home {
             return self.finish_query(shard, &open, Ok((stanzas, Verdict::Done)), out);
         };
         let job = ArchiveJob { account, archive, wanted: ArchiveWanted::Page(Box::new(request), asked) };
-        out.push(self.read_for(Reader::Query(open), ReadJob::Archive(job)));
+        self.read_for_query(shard, open, ReadJob::Archive(job), out);
     }
 
     fn finish_query(

@@ -20,6 +20,9 @@ use crate::wire::account_steps;
 pub(super) const BATCH_BYTES: usize = 32 * 1024;
 /// The most bytes that an entry takes besides its steps: its header, and a request's JID and id.
 const HEADER_BYTES_MAX: usize = 8 * 1024;
+/// The offline messages that one account may fetch. Each delivery is logged, and a client that never acknowledges them can fetch
+/// the same ones again and again.
+const OFFLINE_BYTES_PER_MINUTE: u64 = 4 * 1024 * 1024;
 
 /// What the sessions of each account have made this home log and send. The nodes count only the stanzas that clients send, but
 /// one presence can go to thousands of contacts.
@@ -27,11 +30,18 @@ const HEADER_BYTES_MAX: usize = 8 * 1024;
 pub(super) struct Charges {
     rates: BTreeMap<BareJid, ByteRate>,
     per_minute: u64,
+    offline: BTreeMap<BareJid, ByteRate>,
 }
 
 impl Charges {
     pub fn forget_rested(&mut self, now: u64) {
         self.rates.retain(|_, rate| !rate.is_rested(self.per_minute, now));
+        self.offline.retain(|_, rate| !rate.is_rested(OFFLINE_BYTES_PER_MINUTE, now));
+    }
+
+    /// Counts a delivery of offline messages. Returns false if they must wait for a later presence.
+    pub fn allows_offline(&mut self, account: &BareJid, bytes: u64, now: u64) -> bool {
+        self.offline.entry(account.clone()).or_default().count_bytes(bytes, OFFLINE_BYTES_PER_MINUTE, now).is_ok()
     }
 }
 

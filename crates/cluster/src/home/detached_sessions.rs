@@ -79,7 +79,8 @@ impl Home {
         let (session, since) = (&bound.session, self.served_since.minus(self.settings.grace_ms + UNCERTAIN_MS));
         let has_waited = |frame: &Frame| had.map_or(frame.time >= since, |had| frame.index > Some(had));
         for frame in shard.ring.of_node(bound.attachment.node()).filter(|frame| has_waited(frame)) {
-            if let [Direct::Stanza { session: to, bytes, .. }] = &frame.direct[..]
+            if let Some(Direct::Stanza { session: to, bytes, .. }) = frame.direct.first()
+                && !Direct::are_copies(&frame.direct)
                 && to == session
             {
                 out.push(HomeOutput::Bounce(Bounce { session: to.clone(), stanza: bytes.clone(), why: Undelivered::Gone }));

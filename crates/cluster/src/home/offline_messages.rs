@@ -75,6 +75,10 @@ impl Home {
 
     pub(super) fn read_offline(&mut self, shard: &Shard, account: BareJid, out: &mut Vec<HomeOutput>) {
         let data = shard.sessions.data(&account);
+        let bytes = data.offline.entries().iter().map(|(_, bytes)| u64::from(*bytes)).sum();
+        if !self.charges.allows_offline(&account, bytes, self.clock.0) {
+            return self.end_fetch(shard, &account, out);
+        }
         let wanted = ArchiveWanted::Indexes(data.offline.entries().iter().map(|(index, _)| *index).collect());
         let job = ArchiveJob { account: account.clone(), archive: data.archive.unwrap_or(0), wanted };
         out.push(self.read_for(Reader::Offline(account), ReadJob::Archive(job)));

@@ -61,7 +61,8 @@ impl Shard {
         let all = self.sessions.iter().filter(|_| of.is_none());
         let is_meant = |bound: &&BoundSession| {
             let jid = &bound.session.jid;
-            !bound.is_orphaned()
+            // An orphaned session is probably gone. But its node may come back, so whoever ends an account's sessions needs it.
+            (of.is_some() || !bound.is_orphaned())
                 && of.as_ref().is_none_or(|of| of.resource().is_none() || of.as_str() == jid.as_str())
                 && after.as_ref().is_none_or(|after| order(jid) > *after)
         };

@@ -21,8 +21,7 @@ pub(crate) const SINCE: u32 = 6;
 /// equals the default occupant limit.
 const REMEMBERED_MAX: usize = 1000;
 
-/// How long a room stores an invitation to route its decline. A week is ample: only online users receive invitations, and most of
-/// them answer immediately.
+/// How long a room stores an invitation to route its decline. Most invitees answer at their next login.
 const LASTS_MS: u64 = 7 * 24 * 3_600_000;
 
 /// The room does not store the same invitation again within this period (an hour). So a request that is retried after a failover

@@ -24,7 +24,8 @@ const OUTBOUND: &str = "
     both         | yes -            | yes from    | no -            | yes to
     none+pre     | yes none+out+pre | yes -       | no -            | no none";
 
-/// Tables 6 to 9: whether the stanza is delivered. With `auto` it is not, and the server answers `subscribed`.
+/// Tables 6 to 9: whether the stanza is delivered. With `auto` it is not, and the server answers `subscribed`. It does not
+/// answer `unsubscribe` (footnote of table 7), because that answer would cancel a new request that follows at once.
 const INBOUND: &str = "
     none         | yes none+in     | no -         | no -       | no -
     none+out     | yes none+out+in | no -         | yes to     | yes none

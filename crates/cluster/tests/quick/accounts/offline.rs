@@ -131,3 +131,37 @@ fn a_chat_state_waits_only_with_the_hint_to_store_it() {
         assert_eq!(world.data("bob").offline.entries().len(), waiting);
     }
 }
+
+#[test]
+fn beyond_four_mebibytes_a_minute_offline_messages_wait_for_a_later_login() {
+    let mut world = World::with(&["ann/1"]);
+    std::sync::Arc::make_mut(&mut world.context.service).budgets.bytes_per_minute = 0;
+    let visit = |world: &mut World, messages| {
+        world.send_all("ann/1", vec![chat("bob", &"x".repeat(400 * 1024)); messages]);
+        world.settle();
+        world.log_in("bob/1");
+        let got = bodies(&world.read("bob/1")).len();
+        world.log_out("bob/1");
+        world.settle();
+        got
+    };
+    assert_eq!([2; 7].map(|messages| visit(&mut world, messages)), [2, 2, 2, 2, 2, 2, 0]);
+    (0..15).for_each(|_| {
+        world.tick(1000);
+        world.settle()
+    });
+    assert_eq!(visit(&mut world, 0), 2);
+}
+
+#[test]
+fn a_stalled_disk_collects_a_bounded_number_of_queries() {
+    let mut world = World::with(&["ann/1"]);
+    world.ask("ann/1", &chat("ann", "1"));
+    world.held.push((0, Lane::Disk));
+    let query = set("<query xmlns='urn:xmpp:mam:2'/>");
+    assert_eq!((0..5000).position(|_| world.ask("ann/1", &query).contains("type='wait'")), Some(4096));
+    has(&world.ask("ann/1", &iq("get", "ann", "<query xmlns='jabber:iq:roster'/>")), "type='result'");
+    world.release();
+    world.read("ann/1");
+    has(&world.ask("ann/1", &query), "<fin");
+}
