@@ -235,8 +235,8 @@ settings! {
     occupants_per_room_max: u32 = 1_000, number(2..=100_000, "occupants"), Service, Rooms;
     /// Maximum number of history messages that a room may keep and send to joining occupants.
     history_max: u32 = 100, number(0..=10_000, "messages; 0 for none"), Service, Rooms + 1;
-    /// Retention period of room archives. Older messages are hidden at once, and deleted together with the archive file of their
-    /// day. Owners can limit their rooms to fewer days or messages.
+    /// Retention period of the archives of rooms and accounts. Older messages are hidden at once, and deleted together with the
+    /// archive file of their day. Owners can limit their rooms to fewer days or messages.
     archive_days: u32 = 90, number(0..=36_500, "days; 0 for no expiry"), Service, Rooms + 1;
     /// Number of Raft log entries that a shard keeps before its last checkpoint. A replica that lags further behind gets a
     /// snapshot instead. A node that is short of disk space keeps fewer.
@@ -257,7 +257,7 @@ settings! {
     /// Maximum memory that one account may hold at each node: a quarter for its seats, a quarter for the affiliations in the rooms
     /// that it has created, and the rest for the queues of its sessions. Admins are exempt.
     account_memory_bytes_max: u64 = 67_108_864, number(0..=1_099_511_627_776, "bytes; 0 for no limit"), Service, Budgets;
-    /// Maximum size of all archives on a node. Above it, the node deletes the oldest messages of all rooms.
+    /// Maximum size of all archives on a node. Above it, the node deletes the oldest messages of all rooms and accounts.
     archive_bytes_max: u64 = 0, number(0..=1_125_899_906_842_624, "bytes; 0 for no limit"), Service, Disk + 1;
     /// Free disk space below which the node raises the alarm `disk_full`, and rooms refuse whatever adds data.
     disk_reserve_bytes: u64 = 0,

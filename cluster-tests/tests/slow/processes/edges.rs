@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use cluster_tests::arena::wait::LIMIT;
-use cluster_tests::traffic::client::{SERVICE, codes, is_error, is_presence_of, is_unavailable};
+use cluster_tests::traffic::client::{SERVICE, is_error, is_presence_of, is_unavailable};
 use cluster_tests::{ClusterClient, ProcessCluster};
 use conclave_xmpp::{Element, ns};
 

@@ -7,8 +7,8 @@ use std::time::Duration;
 use conclave_accounts::features::registration::Registration;
 use conclave_cluster::delivery::request::WhichSessions;
 use conclave_xmpp::backlog::Outgoing;
-use conclave_xmpp::{BareJid, Condition, Element, Iq, Stanza, StanzaError};
-use tokio::time::Instant;
+use conclave_xmpp::{BareJid, Condition, Element, Iq, Session, Stanza, StanzaError};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::locks::Locked;
 use crate::membership::accounts::{AccountError, AccountStore};
@@ -16,6 +16,11 @@ use crate::sessions::hub::Hub;
 use crate::sessions::session::handle::SessionHandle;
 
 const MINUTE: Duration = Duration::from_secs(60);
+/// How long the node tries to end the other sessions after a password change. This outlasts a failover and the grace period.
+const ENDING_MAX: Duration = Duration::from_secs(120);
+const RETRY_AFTER: Duration = Duration::from_millis(100);
+/// The client gets its result after this time even if other sessions remain, because it must store the new password.
+const REPLY_DELAY_MAX: Duration = Duration::from_secs(2);
 
 pub struct Registrar {
     accounts: Arc<AccountStore>,
@@ -57,7 +62,8 @@ impl Registrar {
             Registration::Password(password) => {
                 self.count_change(&account)?;
                 self.accounts.set_password(account.as_str(), &password).await.map_err(refusal)?;
-                self.end_other_sessions(asker).await;
+                let ending = tokio::spawn(end_other_sessions(self.hub.clone(), asker.session.clone()));
+                _ = timeout(REPLY_DELAY_MAX, ending).await;
             }
         }
         Ok(None)
@@ -74,14 +80,22 @@ impl Registrar {
         *empty_at += interval;
         Ok(())
     }
+}
 
-    /// Whoever knew the old password may have a session.
-    async fn end_other_sessions(&self, asker: &SessionHandle) {
-        let which = WhichSessions { of: Some(asker.session.jid.to_bare().into()), after: None, max: u32::MAX };
-        let bound = self.hub.bound_sessions(&which).await.unwrap_or_default();
-        self.hub
-            .end_sessions(bound.into_iter().map(|bound| bound.session).filter(|session| *session != asker.session).collect())
-            .await;
+/// Whoever knew the old password may have a session. The request to end one is not logged, so this repeats it until all are gone.
+async fn end_other_sessions(hub: Arc<Hub>, asker: Session) {
+    let which = WhichSessions { of: Some(asker.jid.to_bare().into()), after: None, max: u32::MAX };
+    let (until, mut left) = (Instant::now() + ENDING_MAX, None::<Vec<Session>>);
+    while Instant::now() < until {
+        if let Ok(bound) = hub.bound_sessions(&which).await {
+            let is_old = |session: &Session| left.as_ref().map_or(*session != asker, |left| left.contains(session));
+            let old: Vec<Session> = bound.into_iter().map(|bound| bound.session).filter(is_old).collect();
+            if old.is_empty() {
+                return;
+            }
+            hub.end_sessions(left.insert(old).clone()).await;
+        }
+        sleep(RETRY_AFTER).await;
     }
 }
 

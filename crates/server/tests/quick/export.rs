@@ -62,6 +62,9 @@ fn a_full_account_is_exported_in_pages_with_each_message_once() {
         forwarded.flat_map(Element::into_children).filter_map(|message| Some(message.child("body", "jabber:client")?.text()));
     assert!(found.eq(bodies));
 
+    let disk: Value = serde_json::from_str(&CONCLAVE.run(&node.dir, &["disk", "--json"]).success()).unwrap();
+    assert!(disk["rooms"][0].is_null() && disk["accounts"].to_string().contains("user@localhost"), "{disk}");
+
     let (url, token) =
         (node.await_said("HTTP API on http://"), CONCLAVE.run(&node.dir, &["token", "add", "t", "--may", "accounts"]).success());
     let get = |query: &str| -> Value {
@@ -75,6 +78,7 @@ fn a_full_account_is_exported_in_pages_with_each_message_once() {
     let pages = std::iter::successors(Some(get("")), |page| Some(get(&format!("?page={}", page["next"].as_str()?))));
     let pages: Vec<String> = pages.map(|page| page["xml"].as_str().unwrap().to_owned()).collect();
     assert_eq!((pages.len(), pages.concat() == document), (5, true));
+    assert_eq!(get("?page=storage.999999")["status"], 404, "a page of another account of this name");
     assert_eq!(get("?page=archive-x")["status"], 422);
     assert_eq!(get(&format!("?page=archive-{}", u64::MAX))["xml"], "\n</archive>\n</user></host></server-data>\n");
 }

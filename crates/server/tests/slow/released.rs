@@ -11,6 +11,8 @@ use crate::common::{CONCLAVE, DevServer, RawClient, Reach};
 
 /// These releases were recorded without a vCard, pictures and an archive that never expires.
 const WITHOUT_MEDIA: [&str; 4] = ["017f495", "6f18778", "1e0c760", "f96fe42"];
+/// These later ones had no rosters, PEP or archives of accounts yet.
+const WITHOUT_ACCOUNTS: [&str; 5] = ["835eb63", "9743c4d", "2a893e6", "6bf13b2", "24f8572"];
 
 const PICTURE: &str = "iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAIAAACQd1PeAAAADElEQVR42mM4Y2wMAAMBATP6P6i/AAAAAElFTkSuQmCC";
 
@@ -23,6 +25,9 @@ fn what_released_versions_have_stored_still_opens() {
             check_room(c2s);
             if !WITHOUT_MEDIA.contains(&release.commit.as_str()) {
                 check_media(c2s);
+                if !WITHOUT_ACCOUNTS.contains(&release.commit.as_str()) {
+                    check_accounts(c2s);
+                }
             }
         };
         for path in files_in(release.path()) {
@@ -61,6 +66,31 @@ fn check_media(c2s: SocketAddr) {
     owner.ask("<iq type='get' id='get'><vCard xmlns='vcard-temp'/></iq>", "<FN>Ada</FN></vCard></iq>");
     let archived = owner.archive("library");
     assert!(archived.iter().any(|(_, body)| body == "The first book is here."), "{archived:?}");
+}
+
+fn check_accounts(c2s: SocketAddr) {
+    let [mut ada, mut bruno] = ["user", "user2"].map(|name| RawClient::after(c2s, 4, name, "accounts"));
+    let pubsub = |request: &str| format!("<pubsub xmlns='http://jabber.org/protocol/pubsub'>{request}</pubsub>");
+    let stored = [
+        ("get", "<query xmlns='jabber:iq:roster'/>", "jid='user2@localhost' subscription='from' name='Bruno' ask='subscribe'"),
+        ("get", "<blocklist xmlns='urn:xmpp:blocking'/>", "user3@localhost"),
+        ("get", "<query xmlns='jabber:iq:private'><shelf xmlns='urn:example:shelf'/></query>", "Poetry"),
+        ("get", "<prefs xmlns='urn:xmpp:mam:2'/>", "user4@localhost"),
+        ("get", &pubsub("<items node='urn:xmpp:bookmarks:1'/>"), "The Library"),
+        ("get", &pubsub("<items node='urn:example:notes'/>"), "A note"),
+        ("get", &pubsub("<items node='urn:example:keys'/>"), &"k".repeat(5000)),
+        ("set", "<query xmlns='urn:xmpp:mam:2'/>", "Your book is due."),
+    ];
+    for (kind, payload, expected) in stored {
+        let answer = ada.ask(&format!("<iq type='{kind}' id='stored'>{payload}</iq>"), "</iq>");
+        assert!(answer.contains(expected), "{payload}: {answer}");
+    }
+    let waiting = bruno.ask("<presence/>", "Your book is due.");
+    assert!(waiting.contains("type='subscribe'"), "{waiting}");
+    let note =
+        pubsub("<publish node='urn:example:notes'><item><entry xmlns='urn:example:notes'>Another</entry></item></publish>");
+    ada.send(&format!("<iq type='set' id='note'>{note}</iq>"));
+    bruno.until("Another");
 }
 
 fn check_room(c2s: SocketAddr) {

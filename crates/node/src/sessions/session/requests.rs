@@ -17,7 +17,7 @@ use conclave_cluster::edge::PATIENCE_MS;
 use conclave_cluster::journal::{SnapshotHeader, numbers};
 use conclave_cluster::shard::repeats::UNANSWERED_MAX;
 use conclave_xmpp::backlog::{Backlog, Outgoing};
-use conclave_xmpp::{BareJid, Element, Encoded, Jid, Presence, Stanza, StanzaError};
+use conclave_xmpp::{BareJid, Element, Encoded, IqKind, Jid, Presence, Stanza, StanzaError};
 use tokio::sync::oneshot::error::TryRecvError;
 use tokio::time::timeout;
 
@@ -182,10 +182,19 @@ impl Requests {
 
     /// Sends a stanza to the home of `account`. The home's answer, if any, arrives in the session's queue.
     pub async fn ask_accounts(&self, account: &BareJid, stanza: Stanza) {
-        // After a join, a client asks for all vCards. Those for a shard without a home must not hold up its messages.
-        let is_query = matches!(&stanza, Stanza::Iq(iq) if iq.is_request()) && vcard::request(&stanza).is_none();
+        // The home's reply to an IQ for a bare JID can be long. But queries that wait for a shard without a home must not hold up
+        // the client's messages for long, and after a join a client asks for all vCards.
+        let shard = self.hub.shard_of(account);
+        let is_query = matches!(&stanza, Stanza::Iq(iq) if iq.is_request())
+            && stanza.head().to.as_ref().is_none_or(|to| to.resource().is_none())
+            && vcard::request(&stanza).is_none();
+        let is_get = matches!(&stanza, Stanza::Iq(iq) if iq.kind == IqKind::Get);
+        if is_query && is_get && self.hub.has_long_been_without_home(shard) {
+            self.hub.metrics.refused.count(Refused::NoHome);
+            return self.reply(stanza.error_reply(&StanzaError::wait("the account's nodes cannot be reached; try again later")));
+        }
         let turn = self.turn_for(is_query).await;
-        drop(self.hub.ask(&self.handle, self.hub.shard_of(account), RequestKind::Accounts(stanza), turn));
+        drop(self.hub.ask(&self.handle, shard, RequestKind::Accounts(stanza), turn));
     }
 
     /// Sets the session's priority, and sends the presence to the sessions of its account (RFC 6121 §4.2.2, §4.4.2, §4.5.2).

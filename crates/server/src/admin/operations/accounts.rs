@@ -11,6 +11,7 @@ use conclave_xmpp::BareJid;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
+use tracing::info;
 
 use super::in_time;
 use crate::admin::pages::page;
@@ -118,13 +119,21 @@ impl UserExport {
         let account = node.accounts.find(&self.name)?;
         let invalid =
             || AdminError { reason: Reason::Invalid, text: "`page` must be the `next` of the previous page".to_owned() };
-        let cursor = self.page.as_deref().map_or(Some(ExportCursor::Contacts), ExportCursor::parse).ok_or_else(invalid)?;
+        let generation_now = || node.accounts.get(&account).map(|found| found.generation.to_string());
+        let (cursor, generation) = match self.page.as_deref().and_then(|page| page.split_once('.')) {
+            Some((cursor, generation)) => (Some(cursor), generation.to_owned()),
+            None => (self.page.as_deref(), generation_now().unwrap_or_default()),
+        };
+        let cursor = cursor.map_or(Some(ExportCursor::Contacts), ExportCursor::parse).ok_or_else(invalid)?;
         let failed =
             || format!("cannot export {account}: its home is not responding, cannot read the data, or is too old; retry");
         let page = in_time(async { node.hub.export(&account, cursor).await.ok_or_else(failed) }).await?;
-        // An account that was deleted meanwhile has empty pages, which must not pass for its data.
-        node.accounts.find(&self.name)?;
-        Ok(AdminResponse::Exported { xml: page.xml, next: page.next.map(|next| next.to_string()) })
+        // The empty pages of a deleted account, or those of the next account of its name, must not pass for its data.
+        if generation_now().as_ref() != Some(&generation) {
+            return Err(AdminError { reason: Reason::Absent, text: format!("{account} was deleted during the export") });
+        }
+        info!(name: "account_exported", %account, page = %cursor, "account data exported");
+        Ok(AdminResponse::Exported { xml: page.xml, next: page.next.map(|next| format!("{next}.{generation}")) })
     }
 }
 

@@ -1,5 +1,5 @@
 //! Decides whether a session accepts a stanza from another user. Such stanzas must not overflow the session's queue, because any
-//! user could then end the session by flooding it.
+//! user could then end the session by flooding it. Archived messages do not pass through here: a session gets each, or ends.
 
 use conclave_cluster::edge::crowded;
 use conclave_xmpp::backlog::{Amount, Outgoing};
