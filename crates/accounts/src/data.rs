@@ -68,7 +68,7 @@ impl AccountData {
     pub fn apply(&mut self, change: &DataChange) {
         match change.clone() {
             DataChange::VCard(vcard) => self.vcard = vcard,
-            DataChange::Contact(jid, contact) => self.contacts.set(&jid, contact),
+            DataChange::Contact(jid, contact) => self.contacts.set(&jid, contact.map(|contact| self.sharing_groups(contact))),
             DataChange::RosterVersion(version) => self.roster_version = version,
             DataChange::Request(jid, request) => self.requests.set(&jid, request),
             DataChange::Blocked(jid, blocked) => self.blocked.set(&jid, blocked),

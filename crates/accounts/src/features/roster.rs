@@ -60,6 +60,12 @@ fn item(jid: &BareJid, subscription: &str) -> Element {
 }
 
 impl AccountData {
+    /// Most contacts of a roster are in the same few groups. A list for each would take a quarter of the account's memory.
+    pub(crate) fn sharing_groups(&self, contact: Contact) -> Contact {
+        let same = self.contacts.entries().iter().map(|(_, other)| &other.groups).find(|groups| **groups == contact.groups);
+        Contact { groups: same.cloned().unwrap_or(contact.groups), ..contact }
+    }
+
     pub(crate) fn subscription(&self, contact: &BareJid) -> Subscription {
         self.contacts.get(contact).map(|contact| contact.subscription).unwrap_or_default()
     }

@@ -14,7 +14,7 @@ use crate::{directory, fatal};
 /// The size of sled's page cache. After startup only large values are read, so the cache mainly serves writes. With a smaller
 /// cache, a checkpoint of a thousand keys takes twice as long. A larger cache hardly helps.
 const CACHE_BYTES: u64 = 16 * 1024 * 1024;
-/// A scan accesses the cache once for this many bytes, which keeps the pages that await eviction to about 32 MiB.
+/// A scan accesses the cache at least once for this many bytes, so that at most about 32 MiB of pages await eviction.
 const BYTES_PER_ACCESS: usize = 2048;
 
 /// How long to wait for an exiting process to release the database's lock.
@@ -68,7 +68,7 @@ impl Database {
             let (key, value) = pair.map_err(|cause| self.error("read", cause))?;
             // Each of the 256 parts of sled's cache evicts only at every 64th access, and a scan accesses a page once. Without
             // further accesses, a scan of large pages leaves hundreds of megabytes in memory.
-            for _ in 0..value.len() / BYTES_PER_ACCESS {
+            for _ in 0..value.len().div_ceil(BYTES_PER_ACCESS) {
                 self.get(&key)?;
             }
             Ok((key, value))
