@@ -66,7 +66,7 @@ impl Default for Timing {
 #[derive(Debug, Clone, Copy)]
 pub struct Sizes {
     /// A group writes a checkpoint after this many entries. After a crash, the group replays at most twice this number of
-    /// entries.
+    /// entries, unless checkpoints have fallen behind.
     pub checkpoint_entries: u64,
     /// The time between periodic checkpoints. All groups of a node write them at the same moment, to share one disk sync. After a
     /// crash, a group replays at most one interval's entries. A group checkpoints early if it reaches `checkpoint_entries` new

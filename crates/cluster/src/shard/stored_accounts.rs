@@ -10,6 +10,7 @@ use super::stored_sessions::hashed_key;
 use crate::wire::{Decoded, account_steps, sessions};
 
 const VCARD: &[u8] = b"vcard/";
+/// The state store knows this prefix, and keeps the records of one account together.
 const DATA: &[u8] = b"data/";
 const ENVELOPE: &[u8] = b"envelope/";
 const HEARD: &[u8] = b"heard/";

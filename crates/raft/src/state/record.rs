@@ -18,6 +18,9 @@ use crate::LARGE_PREFIX;
 pub(super) const CHUNK_BYTES_MAX: usize = 4096;
 
 const ID_BYTES: usize = 20;
+/// Keys with this prefix go on with a hash of their owner. Their id begins with `OWNER_BYTES` of it.
+const OWNED_PREFIX: &[u8] = b"data/";
+const OWNER_BYTES: usize = 4;
 const CRC_BYTES: usize = 4;
 /// The header size of a key-value pair's first chunk: checksum, digest, key length (2 bytes) and value length (4 bytes).
 const FIRST_HEAD_BYTES: usize = CRC_BYTES + StateHash::BYTES + 6;
@@ -55,15 +58,17 @@ pub(super) fn generation_of(chunk_key: &[u8]) -> Option<u32> {
     Some(u32::from_be_bytes(chunk_key.get(5..PREFIX_BYTES)?.try_into().ok()?))
 }
 
-/// The first bytes of the key's SHA-256; or the rest of a large value's key, if it has the right length.
-///
-/// Large values thus fill pages of their own, in the order of writing. Among the small pairs, they would make every page large,
-/// and sled holds up to 16,384 pages in memory besides its cache.
+/// Usually the first bytes of the key's SHA-256, which scatter the pairs over all pages. Two kinds of pairs stay together.
 fn id_of(key: &[u8]) -> [u8; ID_BYTES] {
-    key.strip_prefix(LARGE_PREFIX).and_then(|rest| rest.try_into().ok()).unwrap_or_else(|| {
-        let hash = Sha256::digest(key);
-        std::array::from_fn(|at| hash[at])
-    })
+    // Large values fill pages of their own, in the order of writing. Among the small pairs, they would make every page large, and
+    // sled holds up to 16,384 pages in memory besides its cache.
+    if let Some(Ok(id)) = key.strip_prefix(LARGE_PREFIX).map(<[u8; ID_BYTES]>::try_from) {
+        return id;
+    }
+    // The pairs of one owner change together. Scattered, each would cost a read from the disk, and checkpoints would fall behind.
+    let owner = key.strip_prefix(OWNED_PREFIX).and_then(|rest| rest.get(..OWNER_BYTES)).unwrap_or_default();
+    let hash = Sha256::digest(key);
+    std::array::from_fn(|at| *owner.get(at).unwrap_or(&hash[at]))
 }
 
 impl PairLocation {
