@@ -160,9 +160,11 @@ static void before_remove(const char *full, uint32_t flags) {
   if (S_ISDIR(mode)) {
     record.flags |= DIRECTORY;
   } else {
-    if ((size_t)snprintf(aside, sizeof aside, "%s.aside/%llu", journal_path, (unsigned long long)journal_len) >= sizeof aside ||
-        syscall(SYS_linkat, AT_FDCWD, full, AT_FDCWD, aside, 0))
-      die("a file that goes cannot be kept aside");
+    if ((size_t)snprintf(aside, sizeof aside, "%s.aside/%llu", journal_path, (unsigned long long)journal_len) >= sizeof aside)
+      die("the journal's path is too long");
+    // A process that was killed before it appended the record has left its link.
+    syscall(SYS_unlinkat, AT_FDCWD, aside, 0);
+    if (syscall(SYS_linkat, AT_FDCWD, full, AT_FDCWD, aside, 0)) die("a file that goes cannot be kept aside");
   }
   append(&record, NULL, full, aside);
 }
