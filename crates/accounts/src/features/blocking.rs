@@ -112,7 +112,12 @@ fn cut_off(decision: &mut Decision, account: &BareJid, after: &AccountData) {
     for subscriber in &blocked_only_in(after, &before, account, |subscription| subscription.from) {
         presence::hide_from(decision, account, subscriber);
     }
-    for contact in &blocked_only_in(after, &before, account, |subscription| subscription.to) {
+    // The account may also see a user without a subscription: by directed presence, or because it has just removed the contact.
+    let users = after.blocked.entries().iter().map(|(jid, ())| jid).filter(|jid| {
+        jid.local().is_some() && jid.domain() == account.domain() && is_blocked(jid) && !before.blocks(account, jid)
+    });
+    let contacts = blocked_only_in(after, &before, account, |subscription| subscription.to);
+    for contact in BTreeSet::from_iter(contacts.iter().chain(users)) {
         decision.send(&available, Delivery::Account, &presence::plain(contact, PresenceKind::Unavailable));
     }
     for session in decision.sessions(account, |_| true) {

@@ -118,3 +118,11 @@ fn the_servers_error_reaches_a_sender_who_has_blocked_the_receiver_since() {
     world.send("bob/1", "<message type='error' to='ann@o/1' from='bob@o'><body>hi</body></message>");
     assert_eq!(world.read("ann/1"), "");
 }
+
+#[test]
+fn a_contact_that_is_removed_and_blocked_at_once_goes_offline() {
+    let mut world = World::with(&["ann/1", "bob/1"]);
+    world.befriend("ann", "bob");
+    world.send_all("ann/1", [contact("bob", "subscription='remove'"), blocking("block", "bob")]);
+    has(&world.read("ann/1"), "from='bob@o' type='unavailable'");
+}
