@@ -4,9 +4,20 @@
 //!
 //! Each batch names a log index for each shard (`positions`). The journal then has the stanzas of all entries up to that index,
 //! and of no later entry. When a session resumes, the homes supply the later stanzas: see [`crate::Shard::said_to`].
+//!
+//! In the modules below, `now` is the time since any fixed moment of one monotonic clock. Whole milliseconds would be too coarse
+//! for the interval between two batches.
 
+pub mod arrival;
+pub mod counts;
+pub mod fetch;
+pub mod holder;
+pub mod migration;
+pub mod mirror;
 pub mod numbers;
 pub mod questions;
+pub mod queue;
+pub mod standby;
 
 use std::collections::BTreeMap;
 
@@ -103,6 +114,11 @@ impl SnapshotHeader {
         self.moves += 1;
         self.moves_level = self.moves_level.max(now).min(free).plus(MOVE_EVERY_MS);
         self.moves_level.0.saturating_sub(free.0)
+    }
+
+    /// Notes that the session has caught up after a move. From now on it has everything that this node's edges have delivered.
+    pub fn follow_edges(&mut self) {
+        self.shards.values_mut().for_each(|after| *after = None);
     }
 }
 

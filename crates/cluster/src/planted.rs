@@ -64,6 +64,20 @@ switch::bugs! {
         RepeatsForgotten = "repeats-forgotten",
         /// Planted bug: the home accepts a session's requests from a node that the session has left.
         FormerNodeHeard = "former-node-heard",
+        /// Planted bug: the node acknowledges a client's stanza before the standby has recorded the stanza as handled.
+        AcknowledgedUnkept = "acknowledged-unkept",
+        /// Planted bug: a stanza is written to the client before the standby has it.
+        WrittenUnkept = "written-unkept",
+        /// Planted bug: a shard is told to forget request numbers too early, so it cannot detect a client's retries.
+        FloorAhead = "floor-ahead",
+        /// Planted bug: when a session moves to this node, the edges learn of the session only after its seats have moved.
+        DeafAfterMove = "deaf-after-move",
+        /// Planted bug: a session that moves to this node gets new stanzas before the older ones that it has missed.
+        NewBeforeOld = "new-before-old",
+        /// Planted bug: the journal lacks the presences that are held back for an inactive client.
+        HeldUnkept = "held-unkept",
+        /// Planted bug: a target node takes over parked sessions from a stopping node, but does not mirror them to its standby.
+        TargetWithoutStandby = "heir-unkept",
         /// Planted bug: the home answers a presence probe only after the next entry. By then the answer may be stale.
         ProbeOvertaken = "probe-overtaken",
         /// Planted bug: the home bounces a session's messages as undelivered, although the session has been resumed.

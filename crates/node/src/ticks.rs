@@ -6,7 +6,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use conclave_cluster::clocks;
 use conclave_xmpp::Timestamp;
-use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at};
+use tokio::time::{Instant, Interval, MissedTickBehavior, interval_at, sleep_until};
 
 /// The value of `CHOSEN_OFFSET` until this node has derived a time from its peers' clocks. Until then, `wall_clock` returns the
 /// system time.
@@ -30,12 +30,30 @@ pub fn next(period: Duration) -> Instant {
 
 /// Monotonic milliseconds since this process first read this clock.
 pub fn now() -> u64 {
-    u64::try_from(began().elapsed().as_millis()).unwrap_or(u64::MAX)
+    u64::try_from(elapsed().as_millis()).unwrap_or(u64::MAX)
 }
 
 /// Converts a value of [`now`] to an `Instant`.
 pub fn at(now: u64) -> Instant {
-    began() + Duration::from_millis(now)
+    instant(Duration::from_millis(now))
+}
+
+/// Like [`now`], without rounding.
+pub(crate) fn elapsed() -> Duration {
+    began().elapsed()
+}
+
+/// Converts a value of [`elapsed`] to an `Instant`.
+pub(crate) fn instant(elapsed: Duration) -> Instant {
+    began() + elapsed
+}
+
+/// Waits until [`elapsed`] reaches `deadline`; for ever if that is `None`.
+pub(crate) async fn reaches(deadline: Option<Duration>) {
+    match deadline {
+        Some(deadline) => sleep_until(instant(deadline)).await,
+        None => std::future::pending().await,
+    }
 }
 
 /// The current time for timestamps. Normally this is the system clock. If that disagrees with the time chosen from the peers'

@@ -7,7 +7,8 @@ use conclave_xmpp::backlog::{Excerpt, Outgoing};
 use conclave_xmpp::{Encoded, FullJid, StanzaName, Timestamp};
 use prost::Message;
 
-use crate::journal::{Batch, Handled, SessionUpdate, SnapshotHeader};
+use crate::journal::fetch::Given;
+use crate::journal::{Batch, Handled, Journal, SessionSnapshot, SessionUpdate, SnapshotHeader};
 use crate::wire::{Decoded, Undecodable, sessions};
 use v1 as proto;
 
@@ -43,6 +44,18 @@ pub fn decode(bytes: &[u8]) -> Decoded<Batch> {
         positions: by_shard(batch.positions, |index| index)?,
         pages: pages.collect::<Decoded<_>>()?,
     })
+}
+
+/// Encodes a session snapshot as the only page of a batch with this `number`.
+pub fn encode_snapshot(session: u64, number: u64, snapshot: SessionSnapshot) -> Vec<u8> {
+    encode(&Batch { number, pages: vec![(session, Some(snapshot.into()))], ..Batch::default() })
+}
+
+/// Decodes the bytes of [`encode_snapshot`]. They give nothing if they lack the session.
+pub fn decode_snapshot(session: u64, bytes: &[u8]) -> Decoded<Given> {
+    let mut journal = Journal::default();
+    journal.apply(decode(bytes)?);
+    Ok(journal.snapshot(session).map_or(Given::Nothing, |snapshot| Given::Snapshot(journal.number(), Box::new(snapshot))))
 }
 
 /// The distinct stanzas of a batch. All sessions in a room share one allocation per stanza, so duplicates are found by pointer.

@@ -6,7 +6,7 @@ use conclave_muc::planted as muc;
 use conclave_raft::planted as raft;
 use conclave_segments::planted as segments;
 
-use super::{BUGS, Bug, switch};
+use super::switch;
 
 /// The environment variable by which a test switches on a deliberate bug in a node. Its value is the bug's name.
 pub const VARIABLE: &str = "CONCLAVE_PLANTED";
@@ -43,15 +43,6 @@ pub fn plant(name: &str) -> Result<(), NoSuchBug> {
     if known.contains(&true) { Ok(()) } else { Err(NoSuchBug(name.to_owned())) }
 }
 
-pub(crate) fn is(bug: Bug) -> bool {
-    if cfg!(test) {
-        // This crate's tests share a process, and one test plants every bug in the global `switch`. That must not affect the
-        // other tests, so read the environment variable instead.
-        return BUGS.iter().any(|(name, known)| *known == bug && std::env::var(VARIABLE).is_ok_and(|planted| planted == *name));
-    }
-    switch::is(bug)
-}
-
 /// Switches off the deliberate bug that `plant` switched on.
 pub fn weed() {
     // No bug has the empty name, so this removes the planted bug and plants no other.
@@ -65,6 +56,19 @@ pub fn plant_by_environment() -> Result<(), NoSuchBug> {
         Err(std::env::VarError::NotPresent) => Ok(()),
         Err(std::env::VarError::NotUnicode(name)) => Err(NoSuchBug(name.to_string_lossy().into_owned())),
     }
+}
+
+/// Checks that each test fails with its bug, and passes without it. Call this as the only statement of a test.
+#[cfg(test)]
+pub(crate) fn assert_found(bugs: &[(&str, fn())]) {
+    conclave_testkit::in_own_process(|| {
+        for (bug, test) in bugs {
+            plant(bug).unwrap();
+            assert!(std::panic::catch_unwind(test).is_err(), "{bug} is not found");
+            weed();
+            test();
+        }
+    });
 }
 
 #[cfg(test)]
@@ -81,35 +85,8 @@ mod tests {
         assert!(error.contains("sync-skipped") && error.contains("whisper-astray"), "{error}");
     }
 
-    /// Each test runs in a process of its own, with the bug and without.
-    #[test]
-    fn bugs_of_the_journal_are_found() {
-        for (bug, test) in [
-            ("acknowledged-unkept", "sessions::resumption::tests::a_client_is_told_only_what_the_standby_has"),
-            ("written-unkept", "sessions::resumption::tests::a_client_is_told_only_what_the_standby_has"),
-            ("floor-ahead", "sessions::resumption::tests::a_shard_forgets_only_what_the_standby_knows_to_be_handled"),
-            ("held-unkept", "sessions::resumption::tests::the_standby_has_the_presences_that_are_held_back"),
-            (
-                "new-before-old",
-                "sessions::outbound::tests::a_session_that_arrives_gets_the_old_stanzas_before_the_new_ones_and_each_once",
-            ),
-        ] {
-            let outcome = |bug| {
-                let ran = std::process::Command::new(std::env::current_exe().unwrap())
-                    .args(["--exact", test])
-                    .env(VARIABLE, bug)
-                    .output();
-                String::from_utf8(ran.unwrap().stdout).unwrap()
-            };
-            assert!(outcome(bug).contains("1 failed") && outcome("").contains("1 passed"), "{bug}");
-        }
-    }
-
     #[test]
     fn every_bug_can_be_planted() {
-        for name in names() {
-            assert_eq!(plant(name), Ok(()));
-        }
-        weed();
+        conclave_testkit::in_own_process(|| names().into_iter().for_each(|name| assert_eq!(plant(name), Ok(()))));
     }
 }

@@ -1,5 +1,5 @@
 //! Session resumption (XEP-0198). This file has the node's journal: the sessions that clients can resume elsewhere, replicated to
-//! one other node, the *standby*. [`conclave_cluster::journal`] defines its form.
+//! one other node, the *standby*. [`conclave_cluster::journal`] has its form and its rules.
 //!
 //! ```text
 //! edge ─► session ─► batch ─► standby ─► confirmation ─► connection ─► client
@@ -14,18 +14,19 @@ pub mod standby;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use conclave_cluster::journal::Batch;
+use conclave_cluster::journal::holder::NextBatch;
+use conclave_cluster::journal::mirror::Mark;
+pub(crate) use conclave_cluster::journal::mirror::Mode;
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::locks::Locked;
 use crate::sessions::session::handle::SessionHandle;
-use crate::sessions::session::mirror::Mark;
 use crate::sessions::session::table::SessionTable;
 
 #[allow(missing_docs, clippy::all)]
@@ -36,17 +37,8 @@ mod wire {
 /// The size limit of a gRPC message. The largest one is the first batch for a new standby, which has all sessions of the node.
 const MESSAGE_BYTES_MAX: usize = 1024 * 1024 * 1024;
 
-/// What the node withholds from its clients until the standby confirms that it has a copy.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Mode {
-    /// Nothing is withheld, because no other node is alive to be the standby.
-    Alone,
-    /// The normal mode: stanzas and acknowledgements go to the client only after the standby has confirmed them.
-    Withholding,
-    /// The standby confirms too slowly. Clients get their stanzas without waiting for it; only acknowledgements still wait. If
-    /// this node crashes, a client cannot resume after receiving a stanza that the standby lacks.
-    Late,
-}
+/// What each client may receive once the standby has confirmed a batch.
+type Marks = Vec<(Arc<SessionHandle>, Mark)>;
 
 /// Collects changes to resumable sessions, and batches them for replication to the standby.
 #[derive(Debug, Default)]
@@ -147,31 +139,35 @@ impl JournalWriter {
             self.mode.store(mode as u8, Ordering::SeqCst);
             sessions.all().iter().filter(|handle| handle.is_mirrored()).for_each(|handle| handle.set_mode(mode));
             self.confirmed.send_modify(|_| {});
-            self.waits_since.locked().take_if(|_| mode == Mode::Alone);
         }
     }
 
-    /// Returns the edges' log positions, by shard, that differ from the positions last sent to the standby (`told`).
-    fn moved_positions(&self, told: &BTreeMap<u16, u64>) -> impl Iterator<Item = (u16, u64)> {
-        let positions = (0..).zip(&self.positions).map(|(shard, position)| (shard, position.load(Ordering::Relaxed)));
-        positions.filter(|(shard, position)| told.get(shard).copied().unwrap_or(0) != *position)
+    /// The edges' log positions, in the order of the shards.
+    fn positions(&self) -> impl Iterator<Item = u64> {
+        self.positions.iter().map(|position| position.load(Ordering::Relaxed))
     }
 
-    /// Makes the next journal batch from the changed sessions. For a new standby, pass `all` to include every resumable session.
-    /// Each returned `Mark` says what a client may receive once the standby confirms the batch.
-    fn batch(&self, told: &BTreeMap<u16, u64>, all: Option<&SessionTable>) -> (Batch, Vec<Mark>) {
+    /// Makes the next journal batch from the changed sessions, or from all resumable ones for a new standby.
+    fn batch(&self, next: &NextBatch, sessions: &SessionTable) -> (Batch, Marks) {
         let _still = self.standstill();
         self.is_urgent.store(false, Ordering::SeqCst);
-        let number = self.made.fetch_add(1, Ordering::SeqCst) + 1;
+        self.made.store(next.number, Ordering::SeqCst);
         let touched = std::mem::take(&mut *self.touched.locked());
-        let handles = all.map_or(touched, |all| all.all().into_iter().filter(|handle| handle.is_mirrored()).collect());
+        let handles =
+            if next.is_whole { sessions.all().into_iter().filter(|handle| handle.is_mirrored()).collect() } else { touched };
         let mut marks = Vec::with_capacity(handles.len());
         let page = |handle: Arc<SessionHandle>| {
-            let (page, mark) = handle.take_update(all.is_some()).unzip();
-            marks.extend(mark);
-            (handle.session.id, page)
+            let (id, (page, mark)) = (handle.session.id, handle.take_update(next.is_whole).unzip());
+            marks.extend(mark.map(|mark| (handle, mark)));
+            (id, page)
         };
         let pages = handles.into_iter().map(page).collect();
-        (Batch { number, positions: self.moved_positions(told).collect(), pages }, marks)
+        (next.with(pages, self.positions()), marks)
+    }
+
+    /// Wakes the connections and tasks that have waited for the standby to confirm the batch `number`.
+    fn release(&self, number: u64, marks: Marks) {
+        marks.into_iter().for_each(|(handle, mark)| handle.confirm(mark));
+        self.confirmed.send_replace(number);
     }
 }

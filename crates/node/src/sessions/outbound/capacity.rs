@@ -13,6 +13,7 @@ use conclave_xmpp::backlog::Amount;
 use tokio::time::Instant;
 
 use super::Outbound;
+use crate::locks::Locked;
 use crate::planted::{self, Bug};
 
 /// The queue space reserved for one page of archive results. A page has up to 250 messages, which total 256 KiB. The rest is for
@@ -54,8 +55,9 @@ impl Outbound {
     /// Whether the queue has space for one more page of archive results. If `keeps_all` is set, all unacknowledged stanzas must
     /// still fit too, so that the session stays resumable.
     pub fn has_room_for_page(&self, keeps_all: bool) -> bool {
+        // A page is queued before its reservation ends. Reading the reservations first therefore misses no page.
+        let reserved = self.reserved.locked().iter().filter(|since| since.elapsed() < RESERVED_MAX).count();
         let queue = self.queue();
-        let reserved = queue.reserved.iter().filter(|since| since.elapsed() < RESERVED_MAX).count();
         let pages = (0..=reserved).fold(Amount::default(), |pages, _| pages.plus(PAGE));
         // The queue's limits may be too small for even one archive page. So a query may also run if no other query has reserved
         // space and the queue is at most a quarter full.
@@ -67,7 +69,7 @@ impl Outbound {
 
     /// Waits until an archive query may have released its reserved queue space. Cancel-safe.
     pub async fn reservation_ends(&self) {
-        let ends = self.queue().reserved.iter().map(|since| *since + RESERVED_MAX).find(|ends| *ends > Instant::now());
+        let ends = self.reserved.locked().iter().map(|since| *since + RESERVED_MAX).find(|ends| *ends > Instant::now());
         // `ends` is when the next reservation of queue space expires. If all have expired, still time out, so that the caller
         // checks the queue again.
         let _ = tokio::time::timeout_at(ends.unwrap_or_else(|| Instant::now() + RESERVED_MAX), self.released.notified()).await;
@@ -76,15 +78,15 @@ impl Outbound {
     /// Reserves queue space for one page of archive results. The returned time identifies the reservation.
     pub(crate) fn reserve(&self) -> Instant {
         let now = Instant::now();
-        self.queue().reserved.push(now);
+        self.reserved.locked().push(now);
         now
     }
 
     /// Releases the queue space that an archive query reserved at `since`. Call when the query is answered.
     pub(crate) fn release(&self, since: Instant) {
-        let mut queue = self.queue();
-        if let Some(at) = queue.reserved.iter().position(|other| *other == since) {
-            queue.reserved.remove(at);
+        let mut reserved = self.reserved.locked();
+        if let Some(at) = reserved.iter().position(|other| *other == since) {
+            reserved.remove(at);
         }
         self.released.notify_one();
     }

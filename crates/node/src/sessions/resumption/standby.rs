@@ -1,14 +1,14 @@
 //! The gRPC service of `proto/keeper.proto`. Through it, this node acts as a standby and stores other nodes' journals. The
 //! service also hands out session snapshots and accepts migrated sessions.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::time::Duration;
 
 use conclave_cluster::Incarnation;
-use conclave_cluster::journal::{Batch, Journal, SessionSnapshot};
-use conclave_cluster::wire::journal::{decode, encode};
+use conclave_cluster::journal::fetch::{Given, Wanted};
+use conclave_cluster::journal::standby::{BatchId, Held, Journals, KEPT_BEYOND_GRACE, Refusal};
+use conclave_cluster::wire::journal::{decode, encode_snapshot};
 use conclave_xmpp::{FullJid, Session};
 use futures_util::{Stream, StreamExt};
 use tokio::sync::{mpsc, oneshot};
@@ -20,18 +20,9 @@ use super::{JournalWriter, MESSAGE_BYTES_MAX, wire};
 use crate::locks::Locked;
 use crate::sessions::bounce;
 use crate::sessions::hub::Hub;
-use crate::sessions::session::handle::EndCause;
 use crate::shards::delivery::caller;
 use crate::telemetry::alarms::{Alarm, Alarms};
 use crate::ticks;
-
-/// How long a holder delays a session snapshot so that the session's pending requests can be answered. An unanswered request
-/// could be lost in the move, because some clients do not resend unacknowledged stanzas.
-pub(crate) const SETTLING_MAX: Duration = Duration::from_millis(100);
-
-/// After a holder disconnects, the standby keeps the journal for the grace period plus this margin. The grace period begins only
-/// when meta notices the holder's failure. The margin covers that delay.
-const KEPT_BEYOND_GRACE: Duration = Duration::from_secs(60);
 
 /// The sessions that a stopping node migrates to this one.
 pub struct Migration {
@@ -50,19 +41,7 @@ struct StandbyState {
     /// Weak, because the hub owns this service.
     hub: OnceLock<Weak<Hub>>,
     target: OnceLock<mpsc::Sender<Migration>>,
-    /// The stored journals. The key identifies the holder's process.
-    journals: Mutex<BTreeMap<u64, Held>>,
-}
-
-struct Held {
-    journal: Journal,
-    of: Incarnation,
-    /// This node's incarnation when it began to store the journal. A different incarnation now means that this node was declared
-    /// dead meanwhile. The holder may then have chosen another standby, so the journal may be stale.
-    by: Incarnation,
-    /// The sessions that another node has fetched from this journal for resumption. Their stanzas must not bounce when the
-    /// journal expires.
-    given: BTreeSet<u64>,
+    journals: Mutex<Journals>,
 }
 
 impl Standby {
@@ -88,54 +67,32 @@ impl Standby {
 
     pub(super) async fn give_to(&self, wanted: wire::Wanted) -> Result<wire::Given, Status> {
         let (hub, session) = (self.hub()?, read(wanted.session.unwrap_or_default())?);
-        let me = *hub.peers.me.borrow();
-        let (mut found, mut is_refused) = (None, false);
-        if wanted.node != me.node {
-            let mut journals = self.0.journals.locked();
-            let mut held = journals.values_mut().filter(|held| held.of.node == wanted.node && held.by == me);
-            found = held.find_map(|held| {
-                let snapshot = held.journal.snapshot(session.id).filter(|snapshot| snapshot.header.moves == wanted.moves)?;
-                if wanted.has.is_none_or(|has| snapshot.backlog.fits(has)) {
-                    held.given.insert(session.id);
-                }
-                Some((held.journal.number(), snapshot))
-            });
-        } else if let Some(handle) = hub.sessions.find(&session).filter(|handle| handle.moves() == Some(wanted.moves)) {
-            if let Some(sent) = wanted.has.and_then(|has| handle.outbound().with(|backlog| backlog.falls_short_of(has))) {
-                handle.end(EndCause::Miscounted);
-                return Ok(wire::Given { parcel: None, is_refused: true, sent: Some(sent) });
-            }
-            found = handle.give(wanted.has, SETTLING_MAX).await.map(|snapshot| (0, snapshot));
-            is_refused = found.is_none() && handle.why_ended() != Some(EndCause::Moved);
-        }
-        let batch = |(number, snapshot): (u64, SessionSnapshot)| Batch {
-            number,
-            pages: vec![(session.id, Some(snapshot.into()))],
-            ..Batch::default()
+        let (me, id) = (*hub.peers.me.borrow(), session.id);
+        let wanted = Wanted { session, holder: wanted.node, moves: wanted.moves, has: wanted.has };
+        let given = if wanted.holder != me.node {
+            self.0.journals.locked().give(&wanted, me)
+        } else if let Some(handle) = hub.sessions.find(&wanted.session).filter(|handle| handle.moves() == Some(wanted.moves)) {
+            handle.give(wanted.has).await
+        } else {
+            Given::Nothing
         };
-        Ok(wire::Given { parcel: found.map(|found| encode(&batch(found))), is_refused, sent: None })
+        let (parcel, is_refused, sent) = match given {
+            Given::Snapshot(number, snapshot) => (Some(encode_snapshot(id, number, *snapshot)), false, None),
+            Given::Nothing => (None, false, None),
+            Given::Refused => (None, true, None),
+            Given::TooHigh(sent) => (None, true, Some(sent)),
+        };
+        Ok(wire::Given { parcel, is_refused, sent })
     }
 
     fn apply(&self, node: u32, told: &wire::Told, stream: &mut JournalStream) -> Result<wire::Nothing, Status> {
         let batch = decode(&told.batch).map_err(|undecodable| Status::invalid_argument(undecodable.to_string()))?;
-        let (of, by) = (Incarnation { node, number: told.incarnation }, *self.hub()?.peers.me.borrow());
-        let mut journals = self.0.journals.locked();
-        let held = journals.get(&told.process).map(|held| held.journal.number());
-        match stream.last {
-            None if held.is_none_or(|held| held < batch.number) => {
-                journals.insert(told.process, Held { journal: Journal::default(), of, by, given: BTreeSet::new() });
-            }
-            Some((_, last)) if held == Some(last) => {}
-            _ => return Err(Status::aborted("a newer stream has taken over the journal")),
-        }
-        let held = journals.get_mut(&told.process).filter(|held| held.by == by);
-        let held = held.ok_or_else(|| Status::aborted("the standby has been declared dead since the stream began"))?;
-        stream.last = Some((told.process, batch.number));
-        for (session, _) in batch.pages.iter().filter(|(_, page)| page.is_none()) {
-            held.given.remove(session);
-        }
-        held.of = of;
-        held.journal.apply(batch);
+        let (of, me) = (Incarnation { node, number: told.incarnation }, *self.hub()?.peers.me.borrow());
+        let applied = self.0.journals.locked().apply((of, told.process), stream.last, batch, me);
+        stream.last = Some(applied.map_err(|refusal| match refusal {
+            Refusal::Overtaken => Status::aborted("a newer stream has taken over the journal"),
+            Refusal::DeclaredDead => Status::aborted("the standby has been declared dead since the stream began"),
+        })?);
         Ok(wire::Nothing {})
     }
 
@@ -143,23 +100,19 @@ impl Standby {
     /// above `last` has arrived meanwhile.
     ///
     /// If the holder is dead, the dropped journal's undelivered stanzas bounce to the users who sent them.
-    async fn expire(self, process: u64, last: u64) {
+    async fn expire(self, last: BatchId) {
         let Ok(grace) = self.hub().map(|hub| hub.grace()) else { return };
         sleep(grace + KEPT_BEYOND_GRACE).await;
-        let Some((held, hub)) = self.take(process, last).zip(self.hub().ok()) else { return };
-        if !hub.peers.meta.borrow().incarnations().has_ended(held.of) || held.by != *hub.peers.me.borrow() {
-            return;
-        }
-        for (id, snapshot) in held.journal.into_snapshots().filter(|(id, _)| !held.given.contains(id)) {
-            bounce::give_back(&hub, &Session { jid: snapshot.header.jid, id }, snapshot.backlog.stanzas.into()).await;
+        let Some((held, hub)) = self.take(last).zip(self.hub().ok()) else { return };
+        let (lives, me) = (hub.peers.meta.borrow().incarnations(), *hub.peers.me.borrow());
+        for (session, unread) in held.into_unread(&lives, me) {
+            bounce::give_back(&hub, &session, unread).await;
         }
     }
 
-    /// Removes and returns the journal of the holder's `process`, unless a batch numbered above `last` has arrived.
-    fn take(&self, process: u64, last: u64) -> Option<Held> {
-        let mut journals = self.0.journals.locked();
-        journals.get(&process).filter(|held| held.journal.number() <= last)?;
-        journals.remove(&process)
+    /// Releases the lock before it returns, because freeing a long journal takes time.
+    fn take(&self, last: BatchId) -> Option<Held> {
+        self.0.journals.locked().take(last)
     }
 
     fn hub(&self) -> Result<Arc<Hub>, Status> {
@@ -170,14 +123,14 @@ impl Standby {
 /// An incoming stream of journal batches. Dropping it starts the journal's expiry timer.
 struct JournalStream {
     standby: Standby,
-    /// The id of the holder's process, and the number of the last journal batch received; `None` before the first batch.
-    last: Option<(u64, u64)>,
+    /// The last journal batch received; `None` before the first batch.
+    last: Option<BatchId>,
 }
 
 impl Drop for JournalStream {
     fn drop(&mut self) {
-        if let Some(((process, last), runtime)) = self.last.zip(tokio::runtime::Handle::try_current().ok()) {
-            runtime.spawn(self.standby.clone().expire(process, last));
+        if let Some((last, runtime)) = self.last.zip(tokio::runtime::Handle::try_current().ok()) {
+            runtime.spawn(self.standby.clone().expire(last));
         }
     }
 }
@@ -194,7 +147,7 @@ impl keeper_server::Keeper for Standby {
 
     async fn forget(&self, request: Request<wire::Former>) -> Result<Response<wire::Nothing>, Status> {
         let wire::Former { process, number } = request.into_inner();
-        drop(self.take(process, number));
+        drop(self.take(BatchId { process, number }));
         Ok(Response::new(wire::Nothing {}))
     }
 

@@ -52,9 +52,9 @@ impl Bench {
 
     /// The standby gets a batch, and confirms it. Returns the session as the standby has it.
     fn tell(&mut self) -> Option<SessionSnapshot> {
-        let (batch, marks) = self.journal.batch(&BTreeMap::new(), None);
+        let (batch, marks) = self.journal.batch(&NextBatch::default(), &self.table);
         self.kept.apply(batch);
-        marks.into_iter().for_each(Mark::confirm);
+        self.journal.release(self.kept.number(), marks);
         self.kept.snapshot(self.handle.session.id)
     }
 
@@ -121,8 +121,19 @@ fn the_standby_has_the_presences_that_are_held_back() {
     assert_eq!((snapshot.backlog.held, snapshot.header.shards), (vec![(presence, Timestamp(5))], [(0, Some(7))].into()));
 }
 
+#[test]
+#[cfg(debug_assertions)]
+fn bugs_of_the_journal_are_found() {
+    crate::planted::assert_found(&[
+        ("acknowledged-unkept", a_client_is_told_only_what_the_standby_has),
+        ("written-unkept", a_client_is_told_only_what_the_standby_has),
+        ("floor-ahead", a_shard_forgets_only_what_the_standby_knows_to_be_handled),
+        ("held-unkept", the_standby_has_the_presences_that_are_held_back),
+    ]);
+}
+
 #[tokio::test(start_paused = true)]
-async fn the_alarm_needs_a_long_wait_a_session_and_another_node() {
+async fn the_alarm_needs_a_long_wait_and_a_session() {
     let bench = Bench::new();
     let is_raised_after = async |seconds| {
         *bench.journal.waits_since.locked() = Some(Instant::now());
@@ -130,9 +141,6 @@ async fn the_alarm_needs_a_long_wait_a_session_and_another_node() {
         standby::alarm_text(&bench.journal).is_some()
     };
     assert_eq!([is_raised_after(2).await, is_raised_after(3).await], [false, true]);
-    bench.journal.set_mode(Mode::Alone, &bench.table);
-    assert_eq!(standby::alarm_text(&bench.journal), None);
-    bench.journal.set_mode(Mode::Late, &bench.table);
     bench.handle.stop_mirroring();
     assert!(!is_raised_after(3).await);
 }

@@ -2,17 +2,18 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
+use conclave_cluster::journal::counts::Counts;
+use conclave_cluster::journal::fetch::{Given, SETTLING_MAX};
+use conclave_cluster::journal::mirror::{Mark, Mirror, SessionParts};
 use conclave_cluster::journal::questions::Questions;
-use conclave_cluster::journal::{SessionSnapshot, SessionUpdate, SnapshotHeader};
+use conclave_cluster::journal::{SessionUpdate, SnapshotHeader};
 use conclave_xmpp::backlog::Backlog;
 use tokio::time::timeout;
 
 use super::ack_counter::AckCounter;
-use super::handle::SessionHandle;
+use super::handle::{EndCause, SessionHandle};
 use crate::locks::Locked;
-use crate::planted::{self, Bug};
 use crate::sessions::resumption::{JournalWriter, Mode};
 
 /// The additional state of a session that is mirrored through the journal.
@@ -22,30 +23,16 @@ pub(super) struct Kept {
     acks: Arc<AckCounter>,
     /// Whether the journal already lists the session as changed, so that its next batch includes the session.
     is_touched: AtomicBool,
-    state: Mutex<State>,
+    state: Mutex<Mirror>,
 }
 
-#[derive(Debug)]
-struct State {
-    header: SnapshotHeader,
-    is_header_sent: bool,
-    /// Whether `stop_mirroring` has removed the session from the journal.
-    is_over: bool,
-}
-
-/// How many stanzas a session had queued and handled when a journal batch was made. Once the standby confirms the batch, the node
-/// may send those queued stanzas and acknowledge those handled ones.
-#[derive(Debug)]
-pub(crate) struct Mark {
-    handle: Arc<SessionHandle>,
-    stanzas: u64,
-    handled: u64,
-}
+/// The locks of a mirrored session.
+struct Parts<'a>(&'a SessionHandle, &'a Kept);
 
 impl SessionHandle {
     pub(crate) fn start_mirroring(self: &Arc<Self>, journal: &Arc<JournalWriter>, header: SnapshotHeader, acks: Arc<AckCounter>) {
         let _moment = journal.moment();
-        let state = Mutex::new(State { header, is_header_sent: false, is_over: false });
+        let state = Mutex::new(Mirror::new(header));
         // `set` cannot fail, because a stream enables stream management only once.
         let _ = acks.kept.set(Arc::downgrade(self));
         if self.kept.set(Box::new(Kept { journal: journal.clone(), acks, is_touched: AtomicBool::new(false), state })).is_ok() {
@@ -57,35 +44,29 @@ impl SessionHandle {
 
     /// How many times the session has moved to another node. `None` if it was never mirrored: only mirrored sessions can move.
     pub fn moves(&self) -> Option<u32> {
-        Some(self.kept.get()?.state.locked().header.moves)
+        Some(self.kept.get()?.state.locked().header().moves)
     }
 
     pub(super) fn header(&self) -> Option<SnapshotHeader> {
-        Some(self.kept.get()?.state.locked().header.clone())
+        Some(self.kept.get()?.state.locked().header().clone())
     }
 
     pub fn is_mirrored(&self) -> bool {
-        self.kept.get().is_some_and(|kept| !kept.state.locked().is_over)
+        self.kept.get().is_some_and(|kept| !kept.state.locked().is_over())
     }
 
     /// Removes the session from the journal. Returns the session's `SnapshotHeader`; `None` if the session was not in the
     /// journal.
     pub(crate) fn stop_mirroring(self: &Arc<Self>) -> Option<SnapshotHeader> {
         let kept = self.kept.get()?;
-        let header = {
-            let mut state = kept.state.locked();
-            (!std::mem::replace(&mut state.is_over, true)).then(|| state.header.clone())?
-        };
+        let header = kept.state.locked().stop()?;
         self.touch();
         kept.journal.count_session(false);
         Some(header)
     }
 
     pub(super) fn change_header(self: &Arc<Self>, change: impl FnOnce(&mut SnapshotHeader)) {
-        if let Some(mut state) = self.kept.get().map(|kept| kept.state.locked()) {
-            change(&mut state.header);
-            state.is_header_sent = false;
-        }
+        self.kept.get().inspect(|kept| kept.state.locked().change_header(change));
         self.touch();
     }
 
@@ -112,62 +93,56 @@ impl SessionHandle {
 
     /// Sets whether stanzas and acknowledgements to the client are withheld until the standby has confirmed them.
     pub(crate) fn set_mode(&self, mode: Mode) {
-        let Some(kept) = self.kept.get() else { return };
-        match mode {
-            Mode::Withholding if !planted::is(Bug::WrittenUnkept) => self.outbound().with(Backlog::withhold),
-            _ => self.outbound().with(|backlog| backlog.release(u64::MAX)),
-        }
-        kept.acks.await_standby(mode != Mode::Alone);
+        self.kept.get().inspect(|kept| mode.apply_to(&Parts(self, kept)));
     }
 
     /// The session's update for a journal batch: its changes since the last call, or its full state if `is_whole`. `None` if the
     /// session was removed from the journal.
-    pub(crate) fn take_update(self: &Arc<Self>, is_whole: bool) -> Option<(SessionUpdate, Mark)> {
+    pub(crate) fn take_update(&self, is_whole: bool) -> Option<(SessionUpdate, Mark)> {
         let kept = self.kept.get()?;
         // If the session has left the journal, return without clearing `is_touched`. That keeps the session out of later batches,
         // so the standby gets its removal only once. The session may return to this node, and a second removal would delete the
         // standby's new copy.
-        let mut state = Some(kept.state.locked()).filter(|state| !state.is_over)?;
+        let mut state = Some(kept.state.locked()).filter(|state| !state.is_over())?;
         kept.is_touched.store(false, Ordering::SeqCst);
-        let is_header_sent = std::mem::replace(&mut state.is_header_sent, true);
-        let header = (is_whole || !is_header_sent).then(|| state.header.clone());
-        // Read `handled` before `backlog`. A client's stanza counts as handled only after its answer is queued. With this order,
-        // `backlog` covers the answers to all stanzas in `handled`.
-        let handled = kept.acks.snapshot();
-        let mut backlog = self.outbound().with(|backlog| backlog.excerpt(is_whole));
-        if planted::is(Bug::HeldUnkept) {
-            backlog.held.clear();
-        }
-        let mark = Mark { handle: self.clone(), stanzas: backlog.end, handled: handled.count };
-        Some((SessionUpdate { header, handled, backlog, questions: self.questions().news(is_whole) }, mark))
+        Some(state.take_update(&Parts(self, kept), is_whole))
     }
 
-    /// Makes a session snapshot for another node. First stops writing to the current connection, so that the snapshot covers all
-    /// stanzas sent. Then waits up to `settling_max` for the answers to pending requests.
-    ///
-    /// `has` is the resuming client's count of received stanzas. Returns `None` if the count is too high, or so low that needed
-    /// stanzas are already discarded. Also returns `None` if the session has ended or is not in the journal.
-    pub(crate) async fn give(&self, has: Option<u32>, settling_max: Duration) -> Option<SessionSnapshot> {
-        let kept = self.kept.get()?;
-        if has.is_some_and(|has| !self.outbound().with(|backlog| backlog.fits(has))) {
-            return None;
+    /// Lets the connection send what the standby has just confirmed.
+    pub(crate) fn confirm(&self, mark: Mark) {
+        self.kept.get().inspect(|kept| mark.confirm(&Parts(self, kept)));
+    }
+
+    /// Answers a node that wants this session for a client that has received `has` stanzas. First stops writing to the current
+    /// connection, so that the snapshot covers all stanzas sent. Then waits briefly for the answers to pending requests.
+    pub(crate) async fn give(&self, has: Option<u32>) -> Given {
+        let Some(kept) = self.kept.get() else { return Given::Nothing };
+        let has_moved = || self.why_ended() == Some(EndCause::Moved);
+        if let Some(refusal) = self.outbound().with(|backlog| Given::refusal(backlog, has, has_moved())) {
+            if matches!(refusal, Given::TooHigh(_)) {
+                self.end(EndCause::Miscounted);
+            }
+            return refusal;
         }
         self.outbound().give();
-        let _ = timeout(settling_max, kept.acks.settles()).await;
+        let _ = timeout(SETTLING_MAX, kept.acks.settles()).await;
         let _still = kept.journal.standstill();
-        let header = Some(kept.state.locked()).filter(|state| !state.is_over && !self.is_ended())?.header.clone();
-        let questions = self.questions().clone();
-        let backlog = self.outbound().with(|backlog| backlog.whole());
-        let snapshot = SessionSnapshot { header, handled: kept.acks.snapshot(), backlog, questions };
-        Some(snapshot.at(|shard| kept.journal.position(shard)))
+        let state = Some(kept.state.locked()).filter(|_| !self.is_ended());
+        let snapshot = state.and_then(|state| state.snapshot(&Parts(self, kept), |shard| kept.journal.position(shard)));
+        Given::of_holder(snapshot, has_moved())
     }
 }
 
-impl Mark {
-    /// Lets the connection send what the standby has just confirmed. Stanzas are released before the acknowledgement, so the
-    /// answer to a request reaches the client before the request's `<a/>`.
-    pub fn confirm(self) {
-        self.handle.outbound().with(|backlog| backlog.release(self.stanzas));
-        self.handle.kept.get().inspect(|kept| kept.acks.confirm(self.handled));
+impl SessionParts for Parts<'_> {
+    fn backlog<T>(&self, change: impl FnOnce(&mut Backlog) -> T) -> T {
+        self.0.outbound().with(change)
+    }
+
+    fn counts<T>(&self, change: impl FnOnce(&mut Counts) -> T) -> T {
+        self.1.acks.with(change)
+    }
+
+    fn questions<T>(&self, change: impl FnOnce(&mut Questions) -> T) -> T {
+        change(&mut self.0.questions())
     }
 }

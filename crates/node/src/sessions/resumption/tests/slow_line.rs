@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 
+use conclave_cluster::journal::fetch::Wanted;
 use conclave_cluster::wire::journal::{decode, encode};
 use futures_util::StreamExt;
 use futures_util::stream::BoxStream;
@@ -134,11 +135,11 @@ async fn a_long_session_is_mirrored_fetched_and_migrated_over_a_narrow_line() {
         }
         other.kept.lock().unwrap().snapshot(session.id)
     };
-    let share = [handle];
+    let (share, wanted) = ([handle], Wanted { session: session.clone(), holder: 2, moves: 0, has: None });
     let (mirrored, fetched, migrated) =
-        tokio::join!(timeout(LIMIT, mirrored), peers.fetch(&session, (2, 0), None), migration::offer(&peers, 2, &share));
+        tokio::join!(timeout(LIMIT, mirrored), peers.fetch(&wanted), migration::offer(&peers, 2, &share));
     let is_whole = |got: Option<SessionSnapshot>| got.is_some_and(|got| got.backlog == snapshot.backlog);
-    let arrived = (mirrored.is_ok_and(is_whole), fetched.is_ok_and(is_whole), migrated.is_some());
+    let arrived = (mirrored.is_ok_and(is_whole), fetched.is_ok_and(|got| is_whole(got.map(|got| *got))), migrated.is_some());
     assert_eq!(arrived, (true, true, true), "mirrored, fetched, migrated");
     tokio::join!(one.end(), two.end());
 }

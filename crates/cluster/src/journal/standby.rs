@@ -1,0 +1,107 @@
+//! The standby's side of the journal: which batches it accepts, which snapshots it hands out, and what bounces in the end.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use conclave_xmpp::Session;
+use conclave_xmpp::backlog::Outgoing;
+
+use super::fetch::{Given, Wanted};
+use super::{Batch, Journal};
+use crate::{Incarnation, Lives};
+
+/// After a holder disconnects, the standby keeps the journal for the grace period plus this margin. The grace period begins only
+/// when meta notices the holder's failure. The margin covers that delay.
+pub const KEPT_BEYOND_GRACE: Duration = Duration::from_secs(60);
+
+/// The journals of the nodes for which this node is the standby. The key identifies the holder's process.
+#[derive(Debug, Default)]
+pub struct Journals(BTreeMap<u64, Held>);
+
+/// The journal of one holder.
+#[derive(Debug)]
+pub struct Held {
+    journal: Journal,
+    of: Incarnation,
+    /// This node's incarnation when it began to store the journal. A different incarnation now means that this node was declared
+    /// dead meanwhile. The holder may then have chosen another standby, so the journal may be stale.
+    by: Incarnation,
+    /// The sessions that another node has fetched from this journal for resumption. Their stanzas must not bounce when the
+    /// journal expires.
+    given: BTreeSet<u64>,
+}
+
+/// Identifies a batch in the whole cluster.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct BatchId {
+    /// The holder's process.
+    pub process: u64,
+    /// The batch's sequence number.
+    pub number: u64,
+}
+
+/// Why the standby refuses a batch, and ends its stream.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Refusal {
+    /// A newer stream has taken over the journal.
+    Overtaken,
+    /// The standby has been declared dead since the stream began.
+    DeclaredDead,
+}
+
+impl Journals {
+    /// Stores a batch from the holder `of` and its `process`. `last` is the previous batch of the same stream, if there is one.
+    pub fn apply(
+        &mut self,
+        (of, process): (Incarnation, u64),
+        last: Option<BatchId>,
+        batch: Batch,
+        me: Incarnation,
+    ) -> Result<BatchId, Refusal> {
+        let (held, number) = (self.0.get(&process).map(|held| held.journal.number()), batch.number);
+        match last {
+            None if held.is_none_or(|held| held < number) => {
+                self.0.insert(process, Held { journal: Journal::default(), of, by: me, given: BTreeSet::new() });
+            }
+            Some(last) if held == Some(last.number) => {}
+            _ => return Err(Refusal::Overtaken),
+        }
+        let held = self.0.get_mut(&process).filter(|held| held.by == me).ok_or(Refusal::DeclaredDead)?;
+        for (session, _) in batch.pages.iter().filter(|(_, page)| page.is_none()) {
+            held.given.remove(session);
+        }
+        held.of = of;
+        held.journal.apply(batch);
+        Ok(BatchId { process, number })
+    }
+
+    /// Answers a node that wants a session of another holder.
+    pub fn give(&mut self, wanted: &Wanted, me: Incarnation) -> Given {
+        let mut held = self.0.values_mut().filter(|held| held.of.node == wanted.holder && held.by == me);
+        let found = held.find_map(|held| {
+            let snapshot = held.journal.snapshot(wanted.session.id).filter(|snapshot| snapshot.header.moves == wanted.moves)?;
+            if wanted.has.is_none_or(|has| snapshot.backlog.fits(has)) {
+                held.given.insert(wanted.session.id);
+            }
+            Some(Given::Snapshot(held.journal.number(), Box::new(snapshot)))
+        });
+        found.unwrap_or(Given::Nothing)
+    }
+
+    /// Removes and returns the journal of a holder's process, unless it has a later batch than `last`.
+    pub fn take(&mut self, last: BatchId) -> Option<Held> {
+        self.0.get(&last.process).filter(|held| held.journal.number() <= last.number)?;
+        self.0.remove(&last.process)
+    }
+}
+
+impl Held {
+    /// The stanzas that bounce when this journal expires. There are none if the holder lives, or if the journal may be stale.
+    pub fn into_unread(self, lives: &Lives, me: Incarnation) -> Vec<(Session, Vec<Outgoing>)> {
+        if !lives.has_ended(self.of) || self.by != me {
+            return Vec::new();
+        }
+        let left = self.journal.into_snapshots().filter(|(id, _)| !self.given.contains(id));
+        left.map(|(id, snapshot)| (Session { jid: snapshot.header.jid, id }, snapshot.backlog.stanzas.into())).collect()
+    }
+}
