@@ -2,7 +2,7 @@
 
 use conclave_cluster::meta::{FEATURE_LEVEL, ServiceSettings};
 
-use super::{Limits, ServiceTerms, Settings, WhoMay, check_in_cluster};
+use super::{Limits, RoomCreation, ServiceTerms, Settings, check_in_cluster};
 
 impl Settings {
     /// Returns one sentence for each contradiction between settings. `cluster` has the cluster-wide values, which override the
@@ -14,10 +14,11 @@ impl Settings {
         let mut found = of_limits(&self.limits, &terms.limits);
         let defaults = terms.room_defaults.words().join(" ");
         found.extend(check_in_cluster("room_defaults", &defaults, &service, FEATURE_LEVEL).err());
-        for admin in terms.admins.iter().filter(|admin| admin.domain() != self.domain.domain()) {
+        let has_gateway = self.has_gateway(terms.accounts);
+        for admin in terms.admins.iter().filter(|admin| !has_gateway && admin.domain() != self.domain.domain()) {
             found.push(format!("`admins` has {admin}, who cannot log in: the accounts are at {}", self.domain));
         }
-        if terms.room_creation == WhoMay::Admins && terms.admins.is_empty() {
+        if terms.room_creation == RoomCreation::Admins && terms.admins.is_empty() {
             found.push("`room_creation` is \"admins\", but `admins` is empty: no client can create a room".to_owned());
         }
         if self.websocket.addresses.is_empty() {
@@ -27,6 +28,7 @@ impl Settings {
         if self.peer_advertise.as_ref().is_some_and(|peer| peer.starts_with("0.0.0.0:") || peer.starts_with("[::]:")) {
             found.push("`peer_advertise` is a wildcard address, which other machines cannot connect to".to_owned());
         }
+        found.extend(self.gateway_contradictions(&terms));
         found
     }
 }

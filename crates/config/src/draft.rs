@@ -5,7 +5,7 @@ use conclave_xmpp::BareJid;
 use crate::complaint::{Complaint, ValueSource};
 use crate::key::Key;
 use crate::value::Given;
-use crate::{C2S_TLS_PORT, CertificateFiles, Entering, Limits, PlainWithoutTls, Settings, WebSocket, everywhere};
+use crate::{AccountsAt, C2S_TLS_PORT, CertificateFiles, Entering, Limits, PlainWithoutTls, Settings, WebSocket, everywhere};
 
 pub(super) struct Draft {
     settings: Settings,
@@ -42,11 +42,14 @@ impl Draft {
         self.fill_in();
         let Settings { c2s, c2s_tls, websocket, api, certificate_file, key_file, .. } = &self.settings;
         let lacks_certificate = certificate_file.is_none() && key_file.is_none();
-        if lacks_certificate {
+        let has_no_clients = c2s.is_empty() && c2s_tls.is_empty() && websocket.addresses.is_empty();
+        let serves_rooms_only = has_no_clients && self.settings.accounts == AccountsAt::Host;
+        if lacks_certificate && !serves_rooms_only {
             self.check_without_certificate(&mut complain);
         }
         self.check_limits(&mut complain);
-        if c2s.is_empty() && c2s_tls.is_empty() && websocket.addresses.is_empty() {
+        self.check_gateway(lacks_certificate, &mut complain);
+        if has_no_clients && !serves_rooms_only {
             complain("`c2s` and `c2s_tls` are both empty; clients need an address to connect to".to_owned());
         }
         let entering = self.entering(&mut complain);
@@ -77,7 +80,11 @@ impl Draft {
 
     fn fill_in(&mut self) {
         let settings = &mut self.settings;
-        if !self.valid.contains(&"c2s_tls") && settings.certificate.is_some() {
+        let is_hosted = settings.accounts == AccountsAt::Host;
+        if !self.valid.contains(&"c2s") && is_hosted {
+            settings.c2s.clear();
+        }
+        if !self.valid.contains(&"c2s_tls") && settings.certificate.is_some() && !is_hosted {
             settings.c2s_tls = vec![everywhere(C2S_TLS_PORT)];
         }
         if !self.valid.contains(&"initial_nodes") {
@@ -156,6 +163,15 @@ impl Draft {
                  `websocket_behind_proxy`"
                     .to_owned(),
             );
+        }
+    }
+
+    fn check_gateway(&self, lacks_certificate: bool, complain: &mut impl FnMut(String)) {
+        for name in self.settings.missing_for_gateway() {
+            self.complain_of_absence(name, complain);
+        }
+        if lacks_certificate && self.settings.has_s2s() {
+            complain("`s2s` and `s2s_tls` need `certificate` and `key`: other servers need TLS".to_owned());
         }
     }
 

@@ -15,6 +15,7 @@ mod encoding;
 mod environment;
 mod file;
 mod flags;
+mod gateway;
 mod in_force;
 mod key;
 mod network;
@@ -146,7 +147,27 @@ pub enum AdminsInRooms {
     Anyone,
 }
 
-/// Who may create rooms, make them persistent, or list them publicly.
+/// Which server has the accounts of `domain`.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum AccountsAt {
+    #[default]
+    Here,
+    /// Another XMPP server, to which the cluster connects as a component (XEP-0114).
+    Host,
+}
+
+/// Who may create rooms.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum RoomCreation {
+    /// Users of all domains.
+    World,
+    /// The accounts of `domain`.
+    #[default]
+    Anyone,
+    Admins,
+}
+
+/// Who may make rooms persistent, or list them publicly.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum WhoMay {
     #[default]

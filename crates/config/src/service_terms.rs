@@ -70,8 +70,13 @@ pub fn check(name: &str, text: &str) -> Result<String, String> {
 /// Checks that a new value is compatible with the cluster's other settings and feature level. `text` is the value as [`check`]
 /// returned it.
 pub fn check_in_cluster(name: &str, text: &str, service: &ServiceSettings, feature_level: u32) -> Result<(), String> {
-    let is_new = (name == "room_defaults" && !text.is_empty()) || (name, text) == ("room_lock_seconds_max", "0");
-    if is_new && feature_level < RoomDefaults::SINCE_LEVEL {
+    let since_level = match (name, text) {
+        ("room_defaults", "") => 0,
+        ("room_defaults", _) | ("room_lock_seconds_max", "0") => RoomDefaults::SINCE_LEVEL,
+        ("accounts", "host") | ("room_creation", "world") => crate::gateway::SINCE_LEVEL,
+        _ => 0,
+    };
+    if feature_level < since_level {
         return Err(format!(
             "`{name}` cannot be {text:?} at the cluster's feature level; `conclave cluster upgrade` raises it once all nodes run \
              this version"

@@ -17,6 +17,17 @@ pub(super) fn domain(text: &str) -> Parsed<BareJid> {
     if jid.local().is_some() { Err("this is an account, not a domain".to_owned()) } else { Ok(jid) }
 }
 
+/// Parses one item of a list of domains that stand for their subdomains too.
+pub(super) fn parent_domain(text: &str) -> Parsed<BareJid> {
+    if text.contains('*') || text.starts_with('.') {
+        return Err(format!("\"{text}\" is a pattern; give the domain alone, and its subdomains are included"));
+    }
+    if text.contains(',') {
+        return Err(format!("\"{text}\" has a comma; `conclave settings set` separates domains with spaces"));
+    }
+    domain(text)
+}
+
 pub(super) fn account(text: &str) -> Parsed<BareJid> {
     let jid = BareJid::parse(text).map_err(|cause| cause.to_string())?;
     if jid.local().is_none() {

@@ -24,14 +24,19 @@ use crate::complaint::ValueSource;
 use crate::key::{Key, Scope};
 use crate::parser::{accounts, choice, list, number, optional, path, switch, text, text_or_blank, whole_list};
 use crate::syntax::{
-    address, domain, host_and_port, log_filter, network, one_address, origin, room_defaults, seed, web_chat, websocket_url,
+    address, domain, host_and_port, log_filter, network, one_address, origin, parent_domain, room_defaults, seed, web_chat,
+    websocket_url,
 };
 use crate::{
-    AdminsInRooms, C2S_PORT, CertificateFiles, DIRECTORY_DEFAULT, Entering, LogFormat, Network, PlainWithoutTls, WebSocket,
-    WhoMay, everywhere,
+    AccountsAt, AdminsInRooms, C2S_PORT, CertificateFiles, DIRECTORY_DEFAULT, Entering, LogFormat, Network, PlainWithoutTls,
+    RoomCreation, WebSocket, WhoMay, everywhere,
 };
 
 const ADDRESSES: &str = "a list of IP addresses with ports, such as \"[::]:5222\" (which includes IPv4) or \"127.0.0.1:5222\"";
+
+const DOMAINS: &str = "a list of domains, such as \"example.net\"";
+
+const NETWORKS: &str = "a list of IP addresses and networks, such as \"10.0.0.5\" or \"10.0.0.0/24\"";
 
 const WHO_MAY: &[(&str, WhoMay)] = &[("anyone", WhoMay::Anyone), ("admins", WhoMay::Admins)];
 
@@ -48,7 +53,7 @@ settings! {
         text(domain, "the domain of the rooms, such as \"conference.example.org\""), Domain, Domains;
     /// The data directory, which also holds the administration socket [default: /var/lib/conclave]
     pub dir: PathBuf = DIRECTORY_DEFAULT.into(), path("a directory, which is created if it is missing"), Node, Domains;
-    /// Addresses to listen on for clients that use STARTTLS [default: [::]:5222]
+    /// Addresses to listen on for clients that use STARTTLS [default: [::]:5222; none if `accounts` is host]
     pub c2s: Vec<SocketAddr> = vec![everywhere(C2S_PORT)], list(address, ADDRESSES), Node, Listeners;
     /// Addresses to listen on for clients that use direct TLS (XEP-0368) [default: [::]:5223 if `certificate` is set]
     pub c2s_tls: Vec<SocketAddr> = vec![], list(address, ADDRESSES), Node, Listeners;
@@ -77,8 +82,47 @@ settings! {
         list(address, "a list of IP addresses with ports, such as \"127.0.0.1:9280\" or \"[::]:9280\""), Node, Monitoring + 1;
     /// Load balancers that send the client's address by the PROXY protocol, version 1 or 2. Connections from these addresses must
     /// start with a PROXY header; all others must not [default: none]
-    pub proxy_protocol_from: Vec<Network> = vec![],
-        list(network, "a list of IP addresses and networks, such as \"10.0.0.5\" or \"10.0.0.0/24\""), Node, Listeners;
+    pub proxy_protocol_from: Vec<Network> = vec![], list(network, NETWORKS), Node, Listeners;
+    /// Which server has the accounts of `domain`: here or host. With host, the cluster serves only rooms, as a component
+    /// (XEP-0114) of your XMPP server. Nobody logs in here then, and there are no components and no federation of its own
+    /// [default: here]
+    pub accounts: AccountsAt = AccountsAt::Here,
+        choice(&[("here", AccountsAt::Here), ("host", AccountsAt::Host)]), Service, Components;
+    /// The HOST:PORT at which your XMPP server accepts components; the first one that answers is used. There is no TLS: use a
+    /// private network. Applies only while `accounts` is host [default: none]
+    pub host: Vec<String> = vec![],
+        list(seed, "a list of hosts with ports, such as \"xmpp.example.org:5347\""), Node, Components;
+    /// The file with the secret that `host` expects of the component `service_domain`. The node rereads it for every connection
+    /// [default: none]
+    pub host_secret_file: Option<PathBuf> = None,
+        optional(path("a file with the component's secret in one line")), Node, Components;
+    /// Addresses to listen on for components (XEP-0114), such as bots and bridges. There is no TLS: use loopback or a private
+    /// network [default: none]
+    pub component_listen: Vec<SocketAddr> = vec![],
+        list(address, "a list of IP addresses with ports, such as \"127.0.0.1:5347\""), Node, Components;
+    /// The file that lists the components; lines that begin with # are comments. The node reloads it when it changes
+    /// [default: none]
+    pub components_file: Option<PathBuf> = None,
+        optional(path("a file with a domain, a space and a secret in each line")), Node, Components;
+    /// Addresses to listen on for other XMPP servers that use STARTTLS. Without this or `s2s_tls`, there is no federation in
+    /// either direction [default: none]
+    pub s2s: Vec<SocketAddr> = vec![],
+        list(address, "a list of IP addresses with ports, such as \"[::]:5269\""), Node, Federation;
+    /// Addresses to listen on for other XMPP servers that use direct TLS (XEP-0368) [default: none]
+    pub s2s_tls: Vec<SocketAddr> = vec![],
+        list(address, "a list of IP addresses with ports, such as \"[::]:5270\""), Node, Federation;
+    /// The only domains to federate with, including their subdomains [default: all domains]
+    pub s2s_allow: Vec<BareJid> = vec![], list(parent_domain, DOMAINS), Service, Federation;
+    /// Domains not to federate with, including their subdomains. Takes precedence over `s2s_allow` [default: none]
+    pub s2s_deny: Vec<BareJid> = vec![], list(parent_domain, DOMAINS), Service, Federation;
+    /// Private, loopback or other special networks in which the node may connect to other XMPP servers. Anyone who controls a
+    /// domain can point it at any port in these networks [default: none; public addresses only]
+    pub s2s_networks: Vec<Network> = vec![], list(network, NETWORKS), Node, Federation;
+    /// CA certificates to trust for other XMPP servers, in addition to the system's [default: none]
+    pub s2s_ca_file: Option<PathBuf> = None, optional(path("a PEM file with CA certificates")), Node, Federation;
+    /// The name servers for finding other XMPP servers [default: those in /etc/resolv.conf]
+    pub s2s_name_servers: Vec<SocketAddr> = vec![],
+        list(address, "a list of IP addresses with ports, such as \"10.0.0.2:53\""), Node, Federation;
     /// The address to listen on for other nodes of the cluster. Nodes use mutual TLS 1.3 with certificates from the cluster CA,
     /// which `cluster invite` and `cluster join` provide; `certificate` and `key` are for clients only [default: the address in
     /// the node's invitation; otherwise a free port on 127.0.0.1, which is enough for a single node]
@@ -145,8 +189,10 @@ settings! {
     /// current occupants [default: owners]
     pub admins_in_rooms: AdminsInRooms = AdminsInRooms::Owners,
         choice(&[("owners", AdminsInRooms::Owners), ("anyone", AdminsInRooms::Anyone)]), Service, Permissions;
-    /// Who may create rooms: anyone or admins [default: anyone]
-    pub room_creation: WhoMay = WhoMay::Anyone, choice(WHO_MAY), Service, Permissions;
+    /// Who may create rooms: world (users of all domains), anyone (accounts of `domain`) or admins [default: anyone]
+    pub room_creation: RoomCreation = RoomCreation::Anyone,
+        choice(&[("world", RoomCreation::World), ("anyone", RoomCreation::Anyone), ("admins", RoomCreation::Admins)]),
+        Service, Permissions;
     /// Contact addresses of the service's operators. Any client can query them [default: none]
     pub contacts: Contacts = Contacts::default(),
         whole_list(Contacts::parse, Contacts::texts,
@@ -267,4 +313,20 @@ settings! {
     password_changes_per_minute: u32 = 3, number(0..=1_000_000, "changes per minute; 0 for no limit"), Node, Rates;
     /// Rate of failed logins, from one address or for one account, above which the node delays or refuses further attempts.
     login_failures_per_minute: u32 = 10, number(0..=1_000_000, "failures per minute; 0 for no limit"), Node, Rates;
+    /// How long stanzas may wait for the host, a component or another server that confirms nothing. After it, that peer's users
+    /// lose their seats, and messages to them bounce.
+    remote_patience_seconds: u32 = 60, number(1..=3_600, "seconds"), Node, Remote;
+    /// Maximum number of sessions of remote users, those of the host included. When the gateway fails, all must move within
+    /// `detach_grace_ms`, so raise both together.
+    remote_sessions_max: usize = 5_000, number(1..=1_000_000, "sessions"), Node, Remote;
+    /// Maximum number of sessions of one remote domain. The host's domain and components are exempt.
+    remote_sessions_per_domain_max: usize = 1_000, number(1..=1_000_000, "sessions"), Node, Remote;
+    /// A remote domain may use this many times `rooms_per_account_max` and `account_bytes_per_minute`, and all remote domains
+    /// together five times that. The host's domain and components are exempt.
+    remote_domain_factor: u64 = 20, number(1..=1_000_000, "times"), Service, Remote;
+    /// Maximum number of bytes queued for one remote domain. Above half of it, the domain's joins and archive queries get a `wait`
+    /// error. Above all of it, the sessions with the longest queues end.
+    remote_queue_bytes_max: usize = 33_554_432, number(65_536..=1_073_741_824, "bytes"), Node, Remote;
+    /// Maximum number of streams to other XMPP servers, and of streams from them. Each needs a file descriptor.
+    s2s_streams_max: usize = 2_000, number(1..=1_000_000, "streams"), Node, Federation;
 }

@@ -1,4 +1,5 @@
 mod combinations;
+mod gateway;
 mod in_force;
 mod released;
 mod service;

@@ -43,7 +43,7 @@ fn settings_of_the_service_are_checked_before_they_are_kept() {
         `admins` cannot be ["a@example.org,b"] ("a@example.org,b" has a comma in its domain; `conclave settings set` separates accounts with spaces); it takes a list of accounts, such as "admin@example.org"
         `admins` cannot be ["example.org"] ("example.org" has no @); it takes a list of accounts, such as "admin@example.org"
         room_creation = "admins"
-        `room_creation` cannot be "nobody"; it takes "anyone" or "admins"
+        `room_creation` cannot be "nobody"; it takes "world" or "anyone" or "admins"
         contacts = "abuse=mailto:a@h abuse=xmpp:a@h support=https://h/?a=b"
         `contacts` cannot be ["a@h"] ("a@h" is not of the form purpose=URI); it takes a list of PURPOSE=URI entries, such as "abuse=mailto:abuse@example.org"; the purposes are abuse, admin, feedback, sales, security, status and support
         contacts = ""

@@ -41,7 +41,7 @@ fn a_wrong_value_is_shown_with_what_is_allowed() {
         conclave.toml:4:18: `elect_on_death` cannot be "no"; it takes true or false
         conclave.toml:4:21: `plain_without_tls` cannot be true; it takes "never" or "loopback"
         conclave.toml:4:21: `plain_without_tls` cannot be "always"; it takes "never" or "loopback"
-        conclave.toml:4:17: `room_creation` cannot be "nobody"; it takes "anyone" or "admins"
+        conclave.toml:4:17: `room_creation` cannot be "nobody"; it takes "world" or "anyone" or "admins"
         conclave.toml:4:12: `contacts` cannot be ["abuse=a@example.org"] ("a@example.org" is not a URI, such as one that starts with mailto:, xmpp: or https:); it takes a list of PURPOSE=URI entries, such as "abuse=mailto:abuse@example.org"; the purposes are abuse, admin, feedback, sales, security, status and support
         conclave.toml:4:12: `web_chat` cannot be "https://example.org"; it takes an http or https URL that contains {room}, such as "https://chat.example.org/#{room}"
         conclave.toml:4:7: `log` cannot be "inof" ("inof" is neither a log level nor TARGET=LEVEL); it takes off, error, warn, info, debug or trace, optionally followed by TARGET=LEVEL pairs, such as "info,conclave_server=debug"

@@ -75,7 +75,7 @@ impl HomeTerms {
         let service = Service {
             admins,
             admins_own_rooms: admins_in_rooms == AdminsInRooms::Owners,
-            creation_restricted: terms.room_creation == WhoMay::Admins,
+            creation_restricted: terms.room_creation == conclave_config::RoomCreation::Admins,
             persistence_restricted: terms.persistent_rooms == WhoMay::Admins,
             publicity_restricted: terms.public_rooms == WhoMay::Admins,
             users_delete_accounts: terms.users_delete_accounts,

@@ -1,0 +1,62 @@
+//! The checks of the settings for peers: the host, components and other servers.
+
+use crate::{AccountsAt, ServiceTerms, Settings};
+
+/// The feature level from which a node can become the gateway.
+pub(super) const SINCE_LEVEL: u32 = 11;
+
+impl Settings {
+    /// Whether this node can be the gateway. `accounts` is the cluster's value, which overrides the node's own.
+    pub fn has_gateway(&self, accounts: AccountsAt) -> bool {
+        match accounts {
+            AccountsAt::Host => !self.host.is_empty(),
+            AccountsAt::Here => !self.component_listen.is_empty() || self.has_s2s(),
+        }
+    }
+
+    /// Whether this node listens for other servers. If not, it connects to none either, because it could get no answers.
+    pub fn has_s2s(&self) -> bool {
+        !self.s2s.is_empty() || !self.s2s_tls.is_empty()
+    }
+
+    /// The keys that other gateway settings require, but that are not set.
+    pub(super) fn missing_for_gateway(&self) -> impl Iterator<Item = &'static str> {
+        let is_hosted = self.accounts == AccountsAt::Host;
+        let keys = [
+            ("host", is_hosted && self.host.is_empty()),
+            ("host_secret_file", (is_hosted || !self.host.is_empty()) && self.host_secret_file.is_none()),
+            ("components_file", !self.component_listen.is_empty() && self.components_file.is_none()),
+        ];
+        keys.into_iter().filter_map(|(key, is_missing)| is_missing.then_some(key))
+    }
+
+    pub(super) fn gateway_contradictions(&self, terms: &ServiceTerms) -> Vec<String> {
+        let is_hosted = terms.accounts == AccountsAt::Host;
+        let reason = |key: &str| match key {
+            "host" | "host_secret_file" if !is_hosted => Some("while `accounts` is \"here\""),
+            _ if is_hosted && (key.starts_with("s2s") || key.starts_with("component")) => Some("while `accounts` is \"host\""),
+            "components_file" if self.component_listen.is_empty() => Some("without `component_listen`"),
+            _ if key.starts_with("s2s") && !self.has_s2s() => Some("without `s2s` or `s2s_tls`"),
+            _ => None,
+        };
+        let set = self.sources.iter().filter(|(_, (value, _))| !value.is_empty());
+        let mut found: Vec<String> = set.filter_map(|(key, _)| Some(format!("`{key}` has no effect {}", reason(key)?))).collect();
+        if is_hosted && self.host.is_empty() {
+            found.push("`accounts` is \"host\", but `host` is empty: this node cannot connect to the host".to_owned());
+        }
+        for domain in terms.s2s_allow.iter().filter(|domain| !terms.allows_server(domain.domain())) {
+            found.push(format!("`s2s_allow` has {domain}, but `s2s_deny` denies it"));
+        }
+        found
+    }
+}
+
+impl ServiceTerms {
+    /// Whether `s2s_allow` and `s2s_deny` permit streams to and from `domain`, which must be the domain of a parsed JID.
+    pub fn allows_server(&self, domain: &str) -> bool {
+        let covers = |listed: &conclave_xmpp::BareJid| {
+            domain.strip_suffix(listed.domain()).is_some_and(|labels| labels.is_empty() || labels.ends_with('.'))
+        };
+        (self.s2s_allow.is_empty() || self.s2s_allow.iter().any(covers)) && !self.s2s_deny.iter().any(covers)
+    }
+}

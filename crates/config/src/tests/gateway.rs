@@ -1,0 +1,50 @@
+//! The settings for the host, components and other servers.
+
+use super::*;
+
+const HOSTED: &str = "domain = \"example.org\"\naccounts = \"host\"\nhost = [\"xmpp:5347\"]\nhost_secret_file = \"secret\"\n";
+
+#[test]
+fn a_node_behind_a_host_needs_no_certificate_and_listens_for_no_clients() {
+    for file in [HOSTED.to_owned(), format!("{HOSTED}certificate = \"c\"\nkey = \"k\"")] {
+        let settings = load(&file, &[], &[]).settings();
+        assert!(settings.c2s.is_empty() && settings.c2s_tls.is_empty());
+        assert!(settings.has_gateway(AccountsAt::Host) && !settings.has_gateway(AccountsAt::Here));
+    }
+}
+
+#[test]
+fn a_gateway_setting_names_what_else_it_needs() {
+    let trial = "domain = \"a\"\nplain_without_tls = \"loopback\"\nc2s = [\"127.0.0.1:1\"]\n";
+    for (file, said) in [
+        (format!("{MINIMAL}accounts = \"host\""), "`host` must be set"),
+        (format!("{MINIMAL}host = [\"xmpp:5347\"]"), "`host_secret_file` must be set"),
+        (format!("{MINIMAL}component_listen = [\"[::1]:5347\"]"), "`components_file` must be set"),
+        (format!("{MINIMAL}s2s_deny = [\"*.example.net\"]"), "subdomains are included"),
+        (format!("{trial}s2s = [\"127.0.0.1:2\"]"), "other servers need TLS"),
+        (format!("{HOSTED}c2s = [\"[::]:5222\"]"), "`certificate` and `key` must be set"),
+    ] {
+        assert!(complaints_of(&file).contains(said), "{}", complaints_of(&file));
+    }
+}
+
+#[test]
+fn gateway_settings_without_effect_are_contradictions_but_remote_admins_are_not() {
+    let found = |file: &str, flags| load(file, &[], flags).settings().contradictions(&BTreeMap::new());
+    assert_eq!(found(HOSTED, &[("admins", "ada@example.net"), ("room_creation", "world")]), [""; 0]);
+    assert_eq!(found(HOSTED, &[("s2s_ca_file", "ca")]), ["`s2s_ca_file` has no effect while `accounts` is \"host\""]);
+    assert_eq!(found(MINIMAL, &[("s2s", ""), ("s2s_deny", "a")]), ["`s2s_deny` has no effect without `s2s` or `s2s_tls`"]);
+    assert_eq!(
+        found(MINIMAL, &[("s2s", "[::]:5269"), ("s2s_allow", "b.a,ba"), ("s2s_deny", "a")]),
+        ["`s2s_allow` has b.a, but `s2s_deny` denies it"]
+    );
+}
+
+#[test]
+fn values_that_need_a_gateway_wait_for_its_feature_level() {
+    for (key, new, old) in [("accounts", "host", "here"), ("room_creation", "world", "anyone")] {
+        let check = |text, level| check_in_cluster(key, text, &BTreeMap::new(), level);
+        assert!(check(new, 10).unwrap_err().contains("conclave cluster upgrade"));
+        assert_eq!((check(old, 10), check(new, 11)), (Ok(()), Ok(())));
+    }
+}
