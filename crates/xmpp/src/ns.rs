@@ -19,6 +19,14 @@ macro_rules! namespaces {
 namespaces! {
     /// RFC 6120 §4.8.2: content of client-to-server streams.
     CLIENT = "jabber:client";
+    /// RFC 6120 §4.8.2: content of server-to-server streams.
+    SERVER = "jabber:server";
+    /// XEP-0114: content of the streams of components.
+    COMPONENT = "jabber:component:accept";
+    /// XEP-0220: server dialback.
+    DIALBACK = "jabber:server:dialback";
+    /// XEP-0220: the stream feature.
+    DIALBACK_FEATURE = "urn:xmpp:features:dialback";
     /// RFC 6120 §4.8.1: the stream itself.
     STREAM = "http://etherx.jabber.org/streams";
     /// RFC 6120 §4.9.2: stream error conditions.

@@ -15,8 +15,10 @@ mod characters;
 mod fault;
 mod header;
 mod namespaces;
+mod of_peer;
 mod open_elements;
 mod scanner;
+mod skipper;
 #[cfg(test)]
 mod tests;
 mod tree;
@@ -34,6 +36,8 @@ use fault::Fault;
 use namespaces::Namespaces;
 use open_elements::OpenElements;
 use scanner::{ScanContext, Scanner, Token, TokenKind};
+
+pub(crate) use of_peer::{PeerParser, PeerXml};
 
 /// Parses the successive XML streams of one connection.
 pub struct Parser {

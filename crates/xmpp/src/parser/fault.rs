@@ -37,6 +37,10 @@ impl Fault {
         Fault { is_too_big: true, ..Fault::limit(what) }
     }
 
+    pub fn is_limit(&self) -> bool {
+        self.at.is_none()
+    }
+
     /// Adds `start` to the fault's byte offset. Use it for a fault in a substring that begins at offset `start`.
     #[must_use]
     pub fn within(mut self, start: usize) -> Fault {

@@ -7,12 +7,15 @@ use compact_str::CompactString;
 use super::fault::Fault;
 use crate::ns;
 
+const OF_PEERS: [&str; 2] = [ns::SERVER, ns::COMPONENT];
+
 /// The namespace declarations in scope, innermost last.
 pub(super) struct Namespaces {
     bindings: Vec<Binding>,
     level: usize,
     /// The maximum number of namespace declarations in scope at once.
     max: usize,
+    is_of_peer: bool,
 }
 
 struct Binding {
@@ -24,7 +27,27 @@ struct Binding {
 
 impl Namespaces {
     pub fn new(max: usize) -> Namespaces {
-        Namespaces { bindings: Vec::new(), level: 0, max }
+        Namespaces { bindings: Vec::new(), level: 0, max, is_of_peer: false }
+    }
+
+    /// Reads the content namespaces of servers and components as `jabber:client`, in the declarations so far and from now on.
+    pub fn read_as_client(&mut self) {
+        self.is_of_peer = true;
+        for binding in self.bindings.iter_mut().filter(|binding| OF_PEERS.contains(&&*binding.namespace)) {
+            binding.namespace = ns::CLIENT.into();
+        }
+    }
+
+    /// Whether a scope within the stream header's is open.
+    pub fn is_in_stanza(&self) -> bool {
+        self.level > 1
+    }
+
+    /// Closes the scopes that a fault has left open.
+    pub fn leave_stanza(&mut self) {
+        while self.is_in_stanza() {
+            self.leave();
+        }
     }
 
     /// Opens the scope of an element. Call `declare` next for each of its namespace declarations.
@@ -50,6 +73,7 @@ impl Namespaces {
         if self.bindings.len() >= self.max {
             return Err(Fault::limit(format!("more than {} namespaces are declared at once", self.max)));
         }
+        let namespace = if self.is_of_peer && OF_PEERS.contains(&namespace) { ns::CLIENT } else { namespace };
         self.bindings.push(Binding { prefix: prefix.into(), namespace: ns::intern(namespace), level: self.level });
         Ok(())
     }

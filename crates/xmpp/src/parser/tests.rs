@@ -3,6 +3,7 @@
 mod expat;
 mod headers;
 mod limits;
+mod of_peer;
 mod properties;
 mod stanzas;
 

@@ -39,7 +39,7 @@ fn start() -> impl Strategy<Value = Element> {
     })
 }
 
-fn element() -> impl Strategy<Value = Element> {
+pub(super) fn element() -> impl Strategy<Value = Element> {
     start().prop_recursive(4, 24, 4, |inner| {
         (start(), prop::collection::vec((text(), inner), 0..4), text()).prop_map(|(mut element, children, last)| {
             for (text, child) in children {
@@ -53,7 +53,7 @@ fn element() -> impl Strategy<Value = Element> {
 }
 
 /// Bytes that are often nearly XML.
-fn bytes() -> impl Strategy<Value = Vec<u8>> {
+pub(super) fn bytes() -> impl Strategy<Value = Vec<u8>> {
     let pieces = prop::sample::select(vec![
         &b"<"[..],
         b">",
