@@ -18,8 +18,8 @@
 mod action;
 mod authentication;
 mod bind;
-mod features;
-mod header;
+pub(crate) mod features;
+pub(crate) mod header;
 mod inline;
 mod management;
 mod nonces;

@@ -30,7 +30,19 @@ pub enum StanzaFault {
     Faulty(Option<Encoded>),
 }
 
+impl StanzaFault {
+    /// Refuses `element` with `error`.
+    pub(crate) fn of(element: &Element, error: StanzaError) -> StanzaFault {
+        stanza_name(element).map_or(StanzaFault::Unsupported, |name| StanzaFault::Faulty(faulty_reply(name, element, error)))
+    }
+}
+
 impl Stanza {
+    /// Whether the element has the name and the namespace of a stanza.
+    pub(crate) fn is_named(element: &Element) -> bool {
+        stanza_name(element).is_some()
+    }
+
     /// Validates an element, and converts it to a stanza.
     pub fn from_element(element: Element) -> Result<Stanza, StanzaFault> {
         let Some(name) = stanza_name(&element) else {
@@ -52,8 +64,7 @@ impl Stanza {
             (Err(long), _) => long.to_error(Condition::JidMalformed),
             (_, Err(long)) => long.to_error(Condition::PolicyViolation),
         };
-        Err(stanza_name(&element)
-            .map_or(StanzaFault::Unsupported, |name| StanzaFault::Faulty(faulty_reply(name, &element, error))))
+        Err(StanzaFault::of(&element, error))
     }
 
     fn read(name: StanzaName, element: &Element) -> Result<Stanza, StanzaError> {

@@ -29,14 +29,14 @@ pub(super) fn after_login(
 
 /// The limits feature (XEP-0478): the maximum size of the client's next element, and the idle time after which the server pings
 /// the client.
-pub(super) fn limits(bytes_max: usize, idle_seconds: Option<u32>) -> Element {
+pub(crate) fn limits(bytes_max: usize, idle_seconds: Option<u32>) -> Element {
     let limit = |name, value: String| Element::new(name, ns::STREAM_LIMITS).with_text(&value);
     Element::new("limits", ns::STREAM_LIMITS)
         .with_child(limit("max-bytes", bytes_max.to_string()))
         .with_children(idle_seconds.map(|seconds| limit("idle-seconds", seconds.to_string())))
 }
 
-fn written(features: impl IntoIterator<Item = Element>) -> String {
+pub(crate) fn written(features: impl IntoIterator<Item = Element>) -> String {
     let mut out = String::from("<stream:features>");
     features.into_iter().for_each(|feature| feature.write(&mut out, ns::CLIENT));
     out + "</stream:features>"

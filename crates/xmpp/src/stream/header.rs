@@ -83,7 +83,7 @@ fn attribute(out: &mut String, name: &str, value: &str) {
 }
 
 /// Requires version 1.0 or later. Older streams have no features (RFC 6120 §4.7.5), so they could neither log in nor bind.
-fn check_version(version: Option<&str>) -> Result<(), StreamError> {
+pub(crate) fn check_version(version: Option<&str>) -> Result<(), StreamError> {
     let major = version.and_then(|version| version.split_once('.')).and_then(|(major, minor)| {
         minor.parse::<u32>().ok()?;
         major.parse::<u32>().ok()
