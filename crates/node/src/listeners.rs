@@ -1,6 +1,7 @@
 //! Listening sockets on machines with and without IPv6.
 
 pub mod descriptors;
+pub mod forwarding;
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
