@@ -61,7 +61,7 @@ fn everywhere(port: u16) -> SocketAddr {
 }
 
 /// The addresses on which a node listens. A configured port 0 is replaced by the port that the system chose.
-#[derive(Clone, serde::Serialize, serde::Deserialize, PartialEq, Eq, Debug)]
+#[derive(Clone, serde::Serialize, serde::Deserialize, PartialEq, Eq, Debug, Default)]
 pub struct Addresses {
     /// The listening addresses for clients that use STARTTLS.
     pub c2s: Vec<SocketAddr>,
@@ -70,6 +70,15 @@ pub struct Addresses {
     /// For clients that use WebSocket. Nodes of earlier versions omit this field.
     #[serde(default)]
     pub websocket: Vec<SocketAddr>,
+    /// For components (XEP-0114).
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub component: Vec<SocketAddr>,
+    /// For other servers that use STARTTLS.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub s2s: Vec<SocketAddr>,
+    /// For other servers that use direct TLS.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub s2s_tls: Vec<SocketAddr>,
     /// The listening addresses for metrics and health checks.
     pub http: Vec<SocketAddr>,
     /// The listening address for connections from other nodes.

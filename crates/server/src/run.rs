@@ -24,6 +24,7 @@ use conclave_node::telemetry::metrics::Metrics;
 use conclave_node::{Node, listeners, vital};
 use conclave_streams::clients;
 use conclave_streams::connection::Entrance;
+use conclave_streams::peers::{Listener, Setup, Transport};
 use conclave_streams::tls::Renewal;
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
@@ -132,13 +133,21 @@ impl Running {
         let renewal = settings.certificate.as_ref().map(|files| Renewal::begin(files, settings.domain.as_str()));
         let renewal = renewal.transpose().map_err(StartError::Tls)?;
         let tls = renewal.as_ref().map(Renewal::current);
+        let setup = Setup::load(&settings, tls.as_ref()).map_err(StartError::Peers)?;
+        setup.warnings.iter().for_each(|warning| warn!("{warning}"));
         let c2s = listen(&settings, "c2s", &settings.c2s).await?;
         let c2s_tls = listen(&settings, "c2s_tls", &settings.c2s_tls).await?;
         let websocket = listen(&settings, "websocket", &settings.websocket.addresses).await?;
         let http = listen(&settings, "http", &settings.http).await?;
         let of = |listeners: &[TcpListener]| listeners.iter().filter_map(|listener| listener.local_addr().ok()).collect();
-        let addresses =
-            Addresses { c2s: of(&c2s), c2s_tls: of(&c2s_tls), websocket: of(&websocket), http: of(&http), peer: None };
+        let mut addresses = Addresses {
+            c2s: of(&c2s),
+            c2s_tls: of(&c2s_tls),
+            websocket: of(&websocket),
+            http: of(&http),
+            ..Addresses::default()
+        };
+        let for_peers = listen_for_peers(&settings, &mut addresses).await?;
         let settings = Arc::new(settings);
         let (shutdown, ended, connections) = (CancellationToken::new(), CancellationToken::new(), TaskTracker::new());
         // If the start fails or is cancelled, dropping this guard stops the listeners that are already running.
@@ -164,7 +173,7 @@ impl Running {
             // Replacing the socket is safe now: this process holds the directory's lock, so no other node uses the directory.
             None => admin::listener::bind(&socket).map_err(|cause| StartError::Admin(socket.clone(), cause))?,
         };
-        let Parts { cluster, accounts, sessions, hub, replicas, archives, probes, metrics } = parts;
+        let Parts { cluster, accounts, sessions, hub, replicas, archives, probes, forwarding, metrics } = parts;
         let certificate = tls.clone();
         let certificate_end = Box::new(move || certificate.as_ref()?.borrow().end());
         let node = Node {
@@ -207,6 +216,7 @@ impl Running {
         let entrances = [(c2s, Entrance::StartTls), (c2s_tls, Entrance::DirectTls), (websocket, web)];
         let entrances =
             entrances.into_iter().flat_map(|(listeners, entrance)| listeners.into_iter().zip(std::iter::repeat(entrance)));
+        let _transport = Transport::start(&running.node, setup, &forwarding, for_peers);
         clients::take(&running.node, tls.as_ref(), entrances);
         health.serves(&running.node);
         given_up.disarm();
@@ -241,6 +251,9 @@ impl Running {
         self.node.addresses.c2s.iter().for_each(|address| info!("listening for clients on {address} (STARTTLS)"));
         self.node.addresses.c2s_tls.iter().for_each(|address| info!("listening for clients on {address} (TLS)"));
         self.node.addresses.websocket.iter().for_each(|address| info!("listening for clients on {address} (WebSocket)"));
+        self.node.addresses.component.iter().for_each(|address| info!("listening for components on {address}"));
+        self.node.addresses.s2s.iter().for_each(|address| info!("listening for other servers on {address} (STARTTLS)"));
+        self.node.addresses.s2s_tls.iter().for_each(|address| info!("listening for other servers on {address} (TLS)"));
     }
 }
 
@@ -250,6 +263,22 @@ async fn listen(settings: &Settings, key: &str, addresses: &[SocketAddr]) -> Res
     for address in addresses {
         let listening = listeners::listen(*address, !settings.given.contains(key));
         listeners.push(listening.await.map_err(|cause| StartError::Listen(*address, cause))?);
+    }
+    Ok(listeners)
+}
+
+/// Listens for components and other servers, and notes where in `bound`.
+async fn listen_for_peers(settings: &Settings, bound: &mut Addresses) -> Result<Vec<(TcpListener, Listener)>, StartError> {
+    let mut listeners = Vec::new();
+    for (key, wanted, bound, kind) in [
+        ("component_listen", &settings.component_listen, &mut bound.component, Listener::Component),
+        ("s2s", &settings.s2s, &mut bound.s2s, Listener::Server),
+        ("s2s_tls", &settings.s2s_tls, &mut bound.s2s_tls, Listener::ServerTls),
+    ] {
+        for listener in listen(settings, key, wanted).await? {
+            bound.extend(listener.local_addr());
+            listeners.push((listener, kind));
+        }
     }
     Ok(listeners)
 }

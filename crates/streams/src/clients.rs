@@ -130,28 +130,35 @@ fn logins(node: &Node) -> Arc<Logins> {
 }
 
 fn stream_settings(node: &Node, tls: TlsPolicy, plain_without_tls: bool) -> StreamSettings {
-    let limits = &node.settings.limits;
+    let (before_authentication, authenticated) = parser_limits(&node.settings.limits);
     let decoy = node.accounts.decoy();
     StreamSettings {
         domain: node.settings.domain.to_string(),
         tls,
         plain_without_tls,
-        before_authentication: ParserLimits {
-            stanza_bytes_max: limits.unauthenticated_bytes_max,
-            depth_max: limits.depth_max.min(DEPTH_BEFORE_LOGIN),
-            attributes_max: limits.attributes_max,
-            namespaces_max: NAMESPACES_MAX,
-            stream_bytes_max: Some(limits.unauthenticated_bytes_max),
-        },
-        authenticated: ParserLimits {
-            stanza_bytes_max: limits.stanza_bytes_max,
-            depth_max: limits.depth_max,
-            attributes_max: limits.attributes_max,
-            namespaces_max: NAMESPACES_MAX,
-            stream_bytes_max: None,
-        },
+        before_authentication,
+        authenticated,
         offers_management: node.settings.limits.resume_seconds_max > 0,
         decoy_secret: decoy.secret,
         iterations: decoy.iterations,
     }
+}
+
+/// The limits of a stream before and after its authentication.
+pub(crate) fn parser_limits(limits: &Limits) -> (ParserLimits, ParserLimits) {
+    let before = ParserLimits {
+        stanza_bytes_max: limits.unauthenticated_bytes_max,
+        depth_max: limits.depth_max.min(DEPTH_BEFORE_LOGIN),
+        attributes_max: limits.attributes_max,
+        namespaces_max: NAMESPACES_MAX,
+        stream_bytes_max: Some(limits.unauthenticated_bytes_max),
+    };
+    let after = ParserLimits {
+        stanza_bytes_max: limits.stanza_bytes_max,
+        depth_max: limits.depth_max,
+        attributes_max: limits.attributes_max,
+        namespaces_max: NAMESPACES_MAX,
+        stream_bytes_max: None,
+    };
+    (before, after)
 }

@@ -8,6 +8,7 @@ pub mod clients;
 pub mod connection;
 pub mod listener;
 pub mod logins;
+pub mod peers;
 pub mod proxy_protocol;
 pub mod router;
 pub mod slots;

@@ -1,13 +1,15 @@
-//! Accepts clients: one task per address, with bounds on the number of connections.
+//! Accepts clients and peers: one task per address, with bounds on the number of connections.
 
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use conclave_config::Network;
 use conclave_node::telemetry::metrics::TurnedAway;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::{debug, warn};
 
@@ -23,8 +25,27 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 /// Timeout for reading the PROXY header. A load balancer sends the header at once, but packets may be lost.
 const HEADER_MAX: Duration = Duration::from_secs(5);
 
-struct Door {
-    terms: Arc<Terms>,
+/// What a listener does with its connections.
+pub trait Service: Send + Sync + 'static {
+    /// Closes the listener.
+    fn shutdown(&self) -> &CancellationToken;
+
+    /// The addresses that send a PROXY header.
+    fn balancers(&self) -> &[Network];
+
+    /// Whether all connections come from a proxy that hides their addresses.
+    fn is_behind_proxy(&self) -> bool {
+        false
+    }
+
+    fn serve(self: Arc<Self>, tcp: TcpStream, client: RemoteEnd, slot: ConnectionSlot) -> impl Future<Output = ()> + Send;
+
+    /// Rejects a connection. `limit` says which limit is reached, and has its value.
+    fn turn_away(self: &Arc<Self>, tcp: TcpStream, client: RemoteEnd, limit: (TurnedAway, usize), farewells: &Farewells);
+}
+
+struct Door<S> {
+    service: Arc<S>,
     places: ConnectionSlots,
     farewells: Farewells,
 }
@@ -32,15 +53,15 @@ struct Door {
 /// Accepts connections until the node stops. `connections` tracks them, so that the node can wait for their last writes.
 pub async fn accept(
     listener: TcpListener,
-    terms: Arc<Terms>,
+    service: Arc<impl Service>,
     places: ConnectionSlots,
     farewells: Farewells,
     connections: TaskTracker,
 ) {
-    let door = Arc::new(Door { terms, places, farewells });
+    let door = Arc::new(Door { service, places, farewells });
     loop {
         let accepted = tokio::select! {
-            () = door.terms.shutdown.cancelled() => return,
+            () = door.service.shutdown().cancelled() => return,
             accepted = listener.accept() => accepted,
         };
         match accepted {
@@ -56,8 +77,8 @@ pub async fn accept(
     }
 }
 
-fn admit(tcp: TcpStream, peer: SocketAddr, door: &Arc<Door>, connections: &TaskTracker) {
-    let is_balancer = door.terms.balancers.iter().any(|network| network.contains(peer.ip()));
+fn admit(tcp: TcpStream, peer: SocketAddr, door: &Arc<Door<impl Service>>, connections: &TaskTracker) {
+    let is_balancer = door.service.balancers().iter().any(|network| network.contains(peer.ip()));
     let of_all = match door.places.take() {
         Ok(of_all) => of_all,
         Err(why) => return door.turn_away(tcp, peer.into(), why),
@@ -67,25 +88,42 @@ fn admit(tcp: TcpStream, peer: SocketAddr, door: &Arc<Door>, connections: &TaskT
         connections.spawn(async move { door.admit_from_balancer(tcp, peer, of_all).await });
         return;
     }
-    let is_proxy = matches!(&door.terms.entrance, Entrance::Web(web) if web.is_behind_proxy);
-    let client = if is_proxy { RemoteEnd::Behind(peer) } else { RemoteEnd::At(peer) };
+    let client = if door.service.is_behind_proxy() { RemoteEnd::Behind(peer) } else { RemoteEnd::At(peer) };
     match door.places.take_for(of_all, client.address()) {
-        Ok(place) => drop(connections.spawn(serve(tcp, client, door.terms.clone(), place))),
+        Ok(place) => drop(connections.spawn(door.service.clone().serve(tcp, client, place))),
         Err(why) => door.turn_away(tcp, client, why),
     }
 }
 
-async fn serve(tcp: TcpStream, client: RemoteEnd, terms: Arc<Terms>, place: ConnectionSlot) {
-    connection::serve(tcp, client, terms).await;
-    drop(place);
+impl Service for Terms {
+    fn shutdown(&self) -> &CancellationToken {
+        &self.shutdown
+    }
+
+    fn balancers(&self) -> &[Network] {
+        &self.balancers
+    }
+
+    fn is_behind_proxy(&self) -> bool {
+        matches!(&self.entrance, Entrance::Web(web) if web.is_behind_proxy)
+    }
+
+    async fn serve(self: Arc<Self>, tcp: TcpStream, client: RemoteEnd, slot: ConnectionSlot) {
+        connection::serve(tcp, client, self).await;
+        drop(slot);
+    }
+
+    fn turn_away(self: &Arc<Self>, tcp: TcpStream, client: RemoteEnd, limit: (TurnedAway, usize), farewells: &Farewells) {
+        farewells.without_place(tcp, client.peer(), limit, self);
+    }
 }
 
-impl Door {
+impl<S: Service> Door<S> {
     /// Reads the client's address from the PROXY header, then serves the client. The connection limit per IP address applies to
     /// that address. The load balancer's address is exempt, because all its clients share it.
     async fn admit_from_balancer(&self, mut tcp: TcpStream, balancer: SocketAddr, of_all: OfAll) {
         let header = timeout(HEADER_MAX, proxy_protocol::client(&mut tcp));
-        let Some(header) = self.terms.shutdown.run_until_cancelled(header).await else { return };
+        let Some(header) = self.service.shutdown().run_until_cancelled(header).await else { return };
         let client = match header.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())) {
             Ok(client) => client.map_or(RemoteEnd::Behind(balancer), RemoteEnd::At),
             // Health checks of load balancers open a connection and close it again.
@@ -93,13 +131,13 @@ impl Door {
             Err(error) => return self.farewells.without_header(balancer, &error),
         };
         match self.places.take_for(of_all, client.address()) {
-            Ok(place) => serve(tcp, client, self.terms.clone(), place).await,
+            Ok(place) => self.service.clone().serve(tcp, client, place).await,
             Err(why) => self.turn_away(tcp, client, why),
         }
     }
 
     fn turn_away(&self, tcp: TcpStream, client: RemoteEnd, why: TurnedAway) {
         let max = if why == TurnedAway::AddressMax { self.places.per_address_max } else { self.places.max };
-        self.farewells.without_place(tcp, client.peer(), (why, max), &self.terms);
+        self.service.turn_away(tcp, client, (why, max), &self.farewells);
     }
 }

@@ -16,12 +16,14 @@ use conclave_xmpp::ChannelBinding;
 use tokio::net::TcpStream;
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, pem};
+use tokio_rustls::rustls::sign::{CertifiedKey, SingleCertAndKey};
 use tokio_rustls::rustls::{self, InconsistentKeys, ProtocolVersion, ServerConfig, ServerConnection};
 use tokio_rustls::{Accept, TlsAcceptor};
 
 use pem_files::PemContents;
 
 pub use flaws::Flaws;
+pub(crate) use pem_files::read_certificates;
 pub use renewal::Renewal;
 
 /// The ALPN protocol name for direct TLS (XEP-0368 §3).
@@ -34,6 +36,8 @@ pub struct Tls {
     pub starttls: Acceptor,
     /// The acceptor for direct TLS (XEP-0368). If a client offers ALPN protocols, `xmpp-client` must be among them.
     pub direct: Acceptor,
+    /// The chain and its key, for streams with other servers.
+    pub(crate) identity: Arc<SingleCertAndKey>,
     leaf: CertificateDer<'static>,
 }
 
@@ -88,13 +92,19 @@ impl Tls {
         };
         let starttls = config(chain.clone(), key.clone_key(), files).map_err(|cause| {
             let has_the_key = |certificate| config(vec![certificate], key.clone_key(), files).is_ok();
-            chain.into_iter().position(has_the_key).map_or(cause, |at| TlsError::ChainOrder(files.certificate.clone(), at + 1))
+            chain
+                .iter()
+                .cloned()
+                .position(has_the_key)
+                .map_or(cause, |at| TlsError::ChainOrder(files.certificate.clone(), at + 1))
         })?;
+        let identity = CertifiedKey::from_der(chain, key, starttls.crypto_provider());
+        let identity = Arc::new(identity.map_err(|cause| TlsError::UnusableKey(files.key.clone(), cause))?.into());
         let mut direct = starttls.clone();
         direct.alpn_protocols = vec![ALPN.to_vec()];
         let end_point: Option<Arc<[u8]>> = end_point::of(&leaf).map(Arc::from);
         let acceptor = |config| Acceptor { config: Arc::new(config), end_point: end_point.clone() };
-        Ok(Tls { starttls: acceptor(starttls), direct: acceptor(direct), leaf })
+        Ok(Tls { starttls: acceptor(starttls), direct: acceptor(direct), identity, leaf })
     }
 
     /// Whether the certificate is for this domain, by its subject alternative names.

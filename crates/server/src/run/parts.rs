@@ -9,6 +9,7 @@ use conclave_cluster::Incarnation;
 use conclave_cluster::edge::Bounce;
 use conclave_cluster::meta::{Deletion, MetaRequest};
 use conclave_config::Settings;
+use conclave_node::listeners::forwarding::Forwarding;
 use conclave_node::membership::accounts::AccountStore;
 use conclave_node::membership::{Cluster, ClusterError, ClusterSettings};
 use conclave_node::sessions::homes::Homes;
@@ -47,6 +48,7 @@ pub(super) struct Parts {
     pub replicas: Arc<Replicas>,
     pub archives: Archives,
     pub probes: Probes,
+    pub forwarding: Forwarding,
     pub metrics: Arc<Metrics>,
 }
 
@@ -68,8 +70,10 @@ pub(super) async fn start(
         .map_err(|cause| ClusterError::Failed(format!("cannot start the archive thread: {cause}")))?;
     let standby = Standby::default();
     let probes = Probes::new(&settings.dir, metrics.alarms.clone(), replicas.clone());
+    let forwarding = Forwarding::default();
     let services = Routes::new(DeliveryService::new(replicas.clone(), metrics.clone()))
         .add_service(standby.service())
+        .add_service(forwarding.service())
         .add_service(ProbeServer::new(probes.clone()))
         .add_service(StandingServer::new(standing.clone()))
         .add_service(ArchivesServer::new(archives.clone()));
@@ -127,7 +131,7 @@ pub(super) async fn start(
     vital::spawn("the delivery from rooms to accounts", letters::deliver(Arc::downgrade(&hub), letters_sent));
     vital::spawn("the delivery between accounts", envelopes::carry(Arc::downgrade(&hub), replicas.clone(), dispatched));
     health::count(&metrics, &cluster, &replicas);
-    Ok(Parts { cluster, accounts, sessions, hub, replicas, archives, probes, metrics })
+    Ok(Parts { cluster, accounts, sessions, hub, replicas, archives, probes, forwarding, metrics })
 }
 
 /// The capacity of the queue of letters from rooms to accounts. Rate limits bound how fast the queue fills.

@@ -40,6 +40,12 @@ impl PemContents {
     }
 }
 
+/// Reads a file that must hold at least one certificate.
+pub(crate) fn read_certificates(path: &PathBuf) -> Result<Vec<CertificateDer<'static>>, TlsError> {
+    let certificates = PemContents { certificate: text(path)?, key: Vec::new() }.chain(path)?;
+    if certificates.is_empty() { Err(TlsError::NoCertificate(path.clone())) } else { Ok(certificates) }
+}
+
 fn text(path: &PathBuf) -> Result<Vec<u8>, TlsError> {
     let bytes = std::fs::read(path).map_err(|cause| TlsError::Unreadable(path.clone(), cause))?;
     let text = match decode_text(&bytes) {

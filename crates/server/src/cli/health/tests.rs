@@ -28,7 +28,7 @@ fn http(status: &'static str, text: &'static str) -> SocketAddr {
 /// A node that runs, and says that it listens there for monitoring.
 fn serves(dir: &Path, http: Vec<SocketAddr>) -> WhichNode {
     scripted_node::serve(dir, move |_| {
-        let addresses = Addresses { c2s: Vec::new(), c2s_tls: Vec::new(), websocket: Vec::new(), http: http.clone(), peer: None };
+        let addresses = Addresses { http: http.clone(), ..Addresses::default() };
         let (domain, service_domain) = ("localhost".to_owned(), "conference.localhost".to_owned());
         Box::pin(async { AdminResponse::Status(NodeStatus { pid: 1, domain, service_domain, addresses }) })
     });

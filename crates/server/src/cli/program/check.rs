@@ -9,9 +9,10 @@ use std::fmt::Display;
 use std::io::Write;
 use std::time::SystemTime;
 
-use conclave_config::{InForce, Settings};
+use conclave_config::{AccountsAt, InForce, Settings};
 use conclave_node::listeners::descriptors::{self, Purpose};
 use conclave_node::telemetry::logging::escaped;
+use conclave_streams::peers::Setup;
 use conclave_streams::tls::Tls;
 
 use running_node::RunningNode;
@@ -61,6 +62,7 @@ pub(super) fn run(settings: &Settings, out: &mut impl Write) -> Result<(), Box<d
         Some(Err(cause)) => findings.fail("secret", cause),
         None => {}
     }
+    peers(settings, &mut findings);
     ports::check(settings, member.as_ref(), running.as_ref(), &mut findings)?;
     open_files(settings, &mut findings);
     directory::free_space(settings, &cluster, &mut findings);
@@ -88,7 +90,11 @@ fn table(settings: &[InForce]) -> Vec<String> {
 fn certificate(settings: &Settings, findings: &mut Findings) {
     const TOPIC: &str = "certificate";
     let Some(files) = &settings.certificate else {
-        return findings.ok(TOPIC, "none; clients on this machine log in without TLS");
+        let is_hosted = settings.accounts == AccountsAt::Host;
+        return findings.ok(
+            TOPIC,
+            if is_hosted { "none; clients log in at the host" } else { "none; clients on this machine log in without TLS" },
+        );
     };
     let tls = match Tls::load(files) {
         Ok(tls) => tls,
@@ -102,6 +108,19 @@ fn certificate(settings: &Settings, findings: &mut Findings) {
         findings.warn(TOPIC, format!("{file} {warning}; renew it"));
     } else {
         findings.ok(TOPIC, format!("{file} matches its key and is valid for {domain}{}", tls.until()));
+    }
+}
+
+/// Checks the files for the host, components and other servers. Connecting to the host would displace the running gateway.
+fn peers(settings: &Settings, findings: &mut Findings) {
+    const TOPIC: &str = "gateway";
+    let tls = settings.certificate.as_ref().and_then(|files| Tls::load(files).ok()).map(|tls| tokio::sync::watch::channel(tls).1);
+    match Setup::load(settings, tls.as_ref()) {
+        Err(cause) => findings.fail(TOPIC, cause),
+        Ok(setup) if setup.warnings.is_empty() && settings.has_gateway(settings.accounts) => {
+            findings.ok(TOPIC, "its files are usable; no peer was contacted");
+        }
+        Ok(setup) => setup.warnings.iter().for_each(|warning| findings.warn(TOPIC, warning)),
     }
 }
 

@@ -51,10 +51,13 @@ pub(super) fn check(
 fn addresses(settings: &Settings, member: Option<&Member>) -> Vec<(&'static str, SocketAddr)> {
     let peer = settings.peer_listen.or_else(|| listener_for(known_as(settings, member)?));
     let enter = settings.entering.as_ref().map(|entering| entering.address());
-    let lists: [(_, &[SocketAddr]); 7] = [
+    let lists: [(_, &[SocketAddr]); 10] = [
         ("c2s", &settings.c2s),
         ("c2s_tls", &settings.c2s_tls),
         ("websocket", &settings.websocket.addresses),
+        ("component_listen", &settings.component_listen),
+        ("s2s", &settings.s2s),
+        ("s2s_tls", &settings.s2s_tls),
         ("http", &settings.http),
         ("enter_listen", enter.as_slice()),
         ("peer_listen", peer.as_slice()),

@@ -1,0 +1,65 @@
+//! The connections with peers: the host, components and other servers. This module authenticates them, reads them, and checks
+//! the addresses of their stanzas. The gateway decides what is written.
+//!
+//! ```text
+//!  listening ─► at another node: forwarded to the gateway
+//!      └─► components, from_server ─┐
+//!                                   ├─► link ─► Receiver
+//!  Streams::connect ─► host, to_server (names, guard) ─► PeerStream
+//! ```
+
+mod components;
+mod files;
+mod from_server;
+mod guard;
+mod host;
+mod link;
+mod listening;
+mod names;
+mod peer_stream;
+mod policy;
+mod quotas;
+mod setup;
+mod streams;
+mod to_server;
+mod transport;
+mod trust;
+
+use conclave_xmpp::{BareJid, Encoded, Jid, Stanza};
+
+pub use conclave_node::listeners::forwarding::Listener;
+pub use peer_stream::PeerStream;
+pub use setup::Setup;
+pub use streams::Streams;
+pub use transport::Transport;
+
+/// One of our domains, and a domain of a peer.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub struct Route {
+    pub local: BareJid,
+    pub remote: BareJid,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum PeerKind {
+    Host,
+    Component,
+    Server,
+}
+
+/// Takes what the peers send. No method may wait, because many users share the stream that is being read.
+pub trait Receiver: Send + Sync {
+    /// The stanza has `from` and `to`. Its peer may speak for `from`, and `to` is at one of our domains.
+    fn stanza(&self, stanza: Stanza);
+
+    /// A stanza was skipped or is invalid, and `from` must get `reply`. The addresses are checked like those of a stanza.
+    fn refused(&self, from: &Jid, to: &Jid, reply: Encoded);
+
+    /// A component has authenticated. Its stanzas follow.
+    fn component(&self, domain: BareJid, stream: PeerStream);
+}
+
+/// Why there is no stream, and what the operator can do. Not for users: it may name addresses of the node's network.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub struct ConnectError(String);

@@ -1,0 +1,150 @@
+//! Serves a stream that another server has opened.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use conclave_node::seed;
+use conclave_xmpp::peer::{End, Event};
+use conclave_xmpp::s2s::{Claim, FromServer};
+use conclave_xmpp::{BareJid, Condition, StreamCondition};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep_until, timeout, timeout_at};
+use tracing::debug;
+
+use super::link::{CLOSE_MAX, Io, Link, Permits};
+use super::quotas::Pace;
+use super::trust::Trust;
+use super::{Listener, PeerKind, Streams, to_server};
+
+/// A stream without stanzas is closed after this time, to free its slot. The peer opens another when it needs one.
+const IDLE_MAX: Duration = Duration::from_secs(60 * 60);
+
+struct Incoming<'a> {
+    streams: &'a Arc<Streams>,
+    trust: &'a Trust,
+    address: SocketAddr,
+    link: Link<FromServer>,
+    /// When the stream has been unproven or idle for too long.
+    deadline: Instant,
+    proven: Vec<(BareJid, Arc<Pace>)>,
+    dialbacks: JoinSet<(Claim, Result<(), Condition>)>,
+}
+
+pub(super) async fn serve(streams: Arc<Streams>, listener: Listener, address: SocketAddr, io: Io, _permits: Permits) {
+    let transport = &streams.transport;
+    let trust = transport.federation.as_ref().map(|federation| &federation.trust).ok_or("the gateway's node has no `s2s`");
+    let (trust, _slot) = match trust.and_then(|trust| Ok((trust, streams.quotas.incoming()?))) {
+        Ok(admitted) => admitted,
+        Err(why) => return transport.note_refusal(listener, address, why),
+    };
+    let policy = transport.policy.subscribe();
+    let is_allowed = Box::new(move |domain: &str| policy.borrow().kind_of(domain) == Some(PeerKind::Server));
+    let machine =
+        FromServer::begin(transport.domains(), is_allowed, transport.dialback_secret, seed::fresh(), transport.limits());
+    let (link, deadline) = (Link::new(io, machine), Instant::now() + transport.proof_max());
+    let mut incoming =
+        Incoming { streams: &streams, trust, address, link, deadline, proven: Vec::new(), dialbacks: JoinSet::new() };
+    let end = match streams.closing.run_until_cancelled(incoming.read(listener)).await {
+        Some(Err(end)) => end,
+        Some(Ok(())) | None => incoming.read_last().await,
+    };
+    // A stream that only asked about a key ends by the timeout, and is no refusal.
+    if end.error().is_some_and(|error| error.condition != StreamCondition::ConnectionTimeout) {
+        transport.note_refusal(listener, address, &end);
+    }
+    debug!(%address, "a stream from another server has ended: {end}");
+    incoming.link.close(&end).await;
+}
+
+impl Incoming<'_> {
+    /// Returns `Ok` when the stream is idle. Cancelling it loses no stanza.
+    async fn read(&mut self, listener: Listener) -> Result<(), End> {
+        if listener == Listener::ServerTls {
+            self.start_tls().await?;
+        }
+        loop {
+            tokio::select! {
+                biased;
+                Some(Ok((claim, outcome))) = self.dialbacks.join_next() => self.link.machine.verified(&claim, outcome),
+                event = self.link.next() => self.handle(event?).await?,
+                () = sleep_until(self.deadline) => return if self.proven.is_empty() { Err(late()) } else { Ok(()) },
+            }
+        }
+    }
+
+    /// Closes our side, and takes the stanzas that are under way, because no server repeats them.
+    async fn read_last(&mut self) -> End {
+        self.link.say_farewell(None);
+        let reading = async {
+            loop {
+                match self.link.next().await {
+                    Ok(event) => self.streams.gate.pass(event),
+                    Err(end) => return end,
+                }
+            }
+        };
+        timeout(CLOSE_MAX, reading).await.unwrap_or_else(|_| End::Broken("the peer did not answer the closing tag".to_owned()))
+    }
+
+    async fn handle(&mut self, event: Event) -> Result<(), End> {
+        let now = Instant::now();
+        let pause = self.pace_of(&event).and_then(|pace| pace.count(now));
+        match event {
+            Event::StartTls => self.start_tls().await?,
+            Event::Verify(claim) => self.verify(claim),
+            Event::Proven(domain) if self.proven.iter().all(|(known, _)| *known != domain) => {
+                debug!(address = %self.address, "{domain} has authenticated its stream");
+                self.proven.push((domain.clone(), self.streams.quotas.pace(domain)));
+            }
+            event => self.streams.gate.pass(event),
+        }
+        if !self.proven.is_empty() {
+            self.deadline = now + IDLE_MAX;
+        }
+        if let Some(until) = pause {
+            sleep_until(until).await;
+        }
+        Ok(())
+    }
+
+    /// A stanza counts for its sender's domain, and anything else for the stream's first domain.
+    fn pace_of(&self, event: &Event) -> Option<&Pace> {
+        let from = if let Event::Stanza(stanza) = event { stanza.head().from.as_ref() } else { None };
+        self.proven.iter().find(|(domain, _)| from.is_none_or(|from| from.domain() == domain.as_str())).map(|(_, pace)| &**pace)
+    }
+
+    async fn start_tls(&mut self) -> Result<(), End> {
+        let handshake = async {
+            self.link.flush().await?;
+            self.trust.accept(self.link.take_io()).await
+        };
+        let (io, is_certified) = timeout_at(self.deadline, handshake).await.map_err(|_| late())??;
+        self.link.io = io;
+        self.link.machine.secured(is_certified);
+        Ok(())
+    }
+
+    fn verify(&mut self, claim: Claim) {
+        let (transport, address) = (self.streams.transport.clone(), self.address);
+        let dialback = match self.streams.quotas.dialback(address.ip()) {
+            Ok(dialback) => dialback,
+            Err(why) => {
+                transport.note_refusal(Listener::Server, address, why);
+                return self.link.machine.verified(&claim, Err(Condition::ResourceConstraint));
+            }
+        };
+        self.dialbacks.spawn(async move {
+            let outcome = to_server::verify(&transport, &claim).await.map(|()| dialback.succeeded()).map_err(|end| {
+                transport.note_refusal(Listener::Server, address, format!("cannot verify that it is {}: {end}", claim.remote));
+                // The peer gets no details, with which it could explore the node's network.
+                if matches!(end, End::Rejected(_)) { Condition::Forbidden } else { Condition::RemoteServerNotFound }
+            });
+            (claim, outcome)
+        });
+    }
+}
+
+fn late() -> End {
+    End::ours(StreamCondition::ConnectionTimeout, "the authentication took too long")
+}

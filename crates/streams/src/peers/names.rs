@@ -1,0 +1,140 @@
+//! Finds the addresses of another server (RFC 6120 §3.2, XEP-0368), and tries those that the guard permits.
+
+use std::net::{IpAddr, SocketAddr};
+
+use conclave_config::Network;
+use conclave_node::seed;
+use conclave_xmpp::peer::End;
+use hickory_resolver::TokioResolver;
+use hickory_resolver::config::{LookupIpStrategy, NameServerConfig, ResolverConfig};
+use hickory_resolver::net::runtime::TokioRuntimeProvider;
+use hickory_resolver::proto::rr::rdata::SRV;
+use hickory_resolver::proto::rr::{Name, RData};
+
+use super::guard;
+use super::link::{ADDRESS_MAX, within};
+use super::policy::a_labels;
+
+/// The port of a domain without SRV records (RFC 6120 §3.2.2).
+const PORT_DEFAULT: u16 = 5269;
+
+/// The most addresses and failed lookups for one stream. It bounds the connections that a domain's DNS can make us open.
+const ATTEMPTS_MAX: usize = 8;
+
+pub(super) struct Names(TokioResolver);
+
+/// An SRV record, and whether it is one for direct TLS.
+pub(super) type Target = (SRV, bool);
+
+impl Names {
+    /// Without `servers`, uses those of the system.
+    pub fn new(servers: &[SocketAddr]) -> Result<Names, String> {
+        let unusable = |cause| format!("cannot use the name servers in /etc/resolv.conf: {cause}; set `s2s_name_servers`");
+        let mut builder = if servers.is_empty() {
+            TokioResolver::builder_tokio().map_err(unusable)?
+        } else {
+            let config = ResolverConfig::from_name_servers(servers.iter().map(name_server).collect());
+            TokioResolver::builder_with_config(config, TokioRuntimeProvider::default())
+        };
+        // IPv4 goes first: a broken route for IPv6 is common, and would cost a timeout for each stream.
+        builder.options_mut().ip_strategy = LookupIpStrategy::Ipv4AndIpv6;
+        builder.build().map(Names).map_err(unusable)
+    }
+
+    /// Calls `connect` with one permitted address of `domain` after the other, and with whether it is for direct TLS. `connect`
+    /// gets no name, so no second lookup can lead it elsewhere. A rejection is final.
+    pub async fn reach<T, F: Future<Output = Result<T, End>>>(
+        &self,
+        domain: &str,
+        allowed: &[Network],
+        connect: impl Fn(SocketAddr, bool) -> F,
+    ) -> Result<T, End> {
+        let guarded = |address: SocketAddr, is_direct_tls| match guard::refusal(address.ip(), allowed) {
+            Some(kind) => Err(End::Broken(format!("this address is {kind}; to allow it, add it to `s2s_networks`"))),
+            None => Ok(connect(address, is_direct_tls)),
+        };
+        if let Some(ip) = literal(domain) {
+            return guarded(SocketAddr::new(ip, PORT_DEFAULT), false)?.await;
+        }
+        let mut failures = Vec::new();
+        for (SRV { target, port, .. }, is_direct_tls) in self.targets(&a_labels(domain)).await? {
+            if failures.len() >= ATTEMPTS_MAX {
+                break;
+            }
+            let found = within(2 * ADDRESS_MAX, self.addresses(&target)).await;
+            let found = found.inspect_err(|end| failures.push(format!("looking up {target}: {end}"))).unwrap_or_default();
+            for ip in found.into_iter().take(ATTEMPTS_MAX - failures.len()) {
+                let address = SocketAddr::new(ip, port);
+                match async { guarded(address, is_direct_tls)?.await }.await {
+                    outcome @ (Ok(_) | Err(End::Rejected(_))) => return outcome,
+                    Err(end) => failures.push(format!("{address}: {end}")),
+                }
+            }
+        }
+        Err(End::Broken(if failures.is_empty() {
+            format!("DNS says that {domain} has no XMPP server")
+        } else {
+            failures.join("; ")
+        }))
+    }
+
+    /// All names are absolute, so that no search domain turns a stranger's name into an internal one.
+    async fn targets(&self, domain: &str) -> Result<Vec<Target>, End> {
+        let (direct, starttls) = tokio::join!(self.records(domain, true), self.records(domain, false));
+        let mut targets = [direct, starttls].concat();
+        if targets.is_empty() {
+            let name = Name::from_ascii(format!("{domain}.")).map_err(|_| End::Broken(format!("{domain} is no DNS name")))?;
+            return Ok(vec![(SRV::new(0, 0, PORT_DEFAULT, name), false)]);
+        }
+        // The target "." says that there is no such service (RFC 2782).
+        targets.retain(|(record, _)| !record.target.is_root());
+        Ok(ordered(targets, seed::fresh()))
+    }
+
+    /// A failed lookup counts as one without records (RFC 6120 §3.2.1, step 9).
+    async fn records(&self, domain: &str, is_direct_tls: bool) -> Vec<Target> {
+        let service = if is_direct_tls { "_xmpps-server" } else { "_xmpp-server" };
+        let Ok(name) = Name::from_ascii(format!("{service}._tcp.{domain}.")) else { return Vec::new() };
+        let found = self.0.srv_lookup(name).await;
+        let records = found.iter().flat_map(|found| found.answers());
+        records
+            .filter_map(|record| if let RData::SRV(srv) = &record.data { Some((srv.clone(), is_direct_tls)) } else { None })
+            .collect()
+    }
+
+    async fn addresses(&self, name: &Name) -> Result<Vec<IpAddr>, End> {
+        match self.0.lookup_ip(name.clone()).await {
+            Ok(found) => Ok(found.iter().collect()),
+            Err(cause) if cause.is_no_records_found() => Err(End::Broken("DNS has no address for it".to_owned())),
+            Err(cause) => Err(End::Broken(format!("{cause}; check the name servers"))),
+        }
+    }
+}
+
+fn name_server(address: &SocketAddr) -> NameServerConfig {
+    let mut server = NameServerConfig::udp_and_tcp(address.ip());
+    server.connections.iter_mut().for_each(|connection| connection.port = address.port());
+    server
+}
+
+/// The address, if a JID's domain is one (RFC 7622 §3.2).
+pub(super) fn literal(domain: &str) -> Option<IpAddr> {
+    domain.trim_matches(['[', ']']).parse().ok()
+}
+
+/// The first targets by priority. Among equals, a target's chance to be next follows its weight (RFC 2782).
+pub(super) fn ordered(mut targets: Vec<Target>, random: [u8; 4 * ATTEMPTS_MAX]) -> Vec<Target> {
+    targets.sort_by_key(|(record, _)| record.priority);
+    let draw = |random: &[u8; 4]| {
+        let best = targets.first()?.0.priority;
+        let equals = targets.iter().take_while(|(record, _)| record.priority == best);
+        let sums = equals.scan(0, |sum, (record, _)| {
+            *sum += u64::from(record.weight) + 1;
+            Some(*sum)
+        });
+        let point = u64::from(u32::from_le_bytes(*random)) % sums.clone().last()?;
+        let drawn = sums.take_while(|sum| *sum <= point).count();
+        Some(targets.remove(drawn))
+    };
+    random.as_chunks().0.iter().map_while(draw).collect()
+}

@@ -1,0 +1,141 @@
+//! An authenticated stream on which we send stanzas. The gateway writes it, while a task of its own reads it.
+
+use std::io;
+use std::pin::Pin;
+use std::sync::{Arc, Mutex};
+use std::task::{Context, Poll, Waker};
+
+use conclave_node::locks::Locked;
+use conclave_xmpp::StreamError;
+use conclave_xmpp::peer::{self, End, Role};
+use tokio::io::{AsyncWrite, AsyncWriteExt, WriteHalf};
+use tokio::sync::watch;
+use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
+
+use super::link::{CLOSE_MAX, Io, Link, Permits};
+use super::streams::Gate;
+
+/// The writing half of a stream. TLS buffers, so flush after writing. Dropping it closes the connection at once.
+pub struct PeerStream {
+    writer: Arc<Mutex<Writer>>,
+    /// Why the reader has stopped. The channel closes when nothing is left to read.
+    end: watch::Receiver<Option<End>>,
+    aborted: CancellationToken,
+    stanza_bytes_max: Option<usize>,
+}
+
+/// Shared with the reading task, so that an abort closes the connection while the `PeerStream` still exists.
+struct Writer {
+    half: Option<WriteHalf<Io>>,
+    blocked: Option<Waker>,
+}
+
+impl PeerStream {
+    /// Returns the stream, and its reader for the caller to spawn. The reader also stops when `revoked` returns.
+    pub(super) fn split<R: Role, F: Future<Output = End>>(
+        mut link: Link<R>,
+        gate: Arc<Gate>,
+        revoked: F,
+        permits: Permits,
+    ) -> (PeerStream, impl Future<Output = ()>) {
+        let (reader, half) = tokio::io::split(link.take_io());
+        link.io = Box::new(tokio::io::join(reader, tokio::io::sink()));
+        let writer = Arc::new(Mutex::new(Writer { half: Some(half), blocked: None }));
+        let ((ended, end), aborted) = (watch::channel(None), gate.aborted.child_token());
+        let stanza_bytes_max = link.machine.stanza_bytes_max();
+        let stream = PeerStream { writer: writer.clone(), end, aborted: aborted.clone(), stanza_bytes_max };
+        let reading = async move {
+            let until_closed = async {
+                let end = tokio::select! { end = read(&mut link, &gate, &aborted) => end, end = revoked => end };
+                ended.send_replace(Some(end.clone()));
+                link.drain(&end).await;
+            };
+            aborted.run_until_cancelled(until_closed).await;
+            drop(ended);
+            aborted.cancelled().await;
+            let Writer { blocked, .. } = std::mem::replace(&mut *writer.locked(), Writer { half: None, blocked: None });
+            blocked.into_iter().for_each(Waker::wake);
+            drop(permits);
+        };
+        (stream, reading)
+    }
+
+    /// The size of the longest stanza that the peer takes, if it has said so (XEP-0478).
+    pub fn stanza_bytes_max(&self) -> Option<usize> {
+        self.stanza_bytes_max
+    }
+
+    /// Returns when the reader has stopped, and says why.
+    pub fn ended(&self) -> impl Future<Output = String> + Send + use<> {
+        let mut end = self.end.clone();
+        async move {
+            let end = end.wait_for(Option::is_some).await.ok().and_then(|end| end.clone());
+            end.unwrap_or_else(aborted).to_string()
+        }
+    }
+
+    /// Writes `error` or else the reader's stream error, and the closing tag. The peer's stanzas reach the receiver until it
+    /// closes too. Takes at most 300 ms.
+    pub async fn close(mut self, error: Option<StreamError>) {
+        let error = error.or_else(|| self.end.borrow().as_ref()?.error().cloned());
+        let closing = async {
+            self.write_all(peer::closing(error.as_ref()).as_bytes()).await?;
+            self.flush().await?;
+            self.ended().await;
+            self.shutdown().await?;
+            while self.end.changed().await.is_ok() {}
+            io::Result::Ok(())
+        };
+        // The peer may be gone already.
+        let _ = timeout(CLOSE_MAX, closing).await;
+    }
+
+    fn poll<T>(
+        &self,
+        context: &mut Context<'_>,
+        call: impl FnOnce(Pin<&mut WriteHalf<Io>>, &mut Context<'_>) -> Poll<io::Result<T>>,
+    ) -> Poll<io::Result<T>> {
+        let mut writer = self.writer.locked();
+        let Some(half) = writer.half.as_mut().filter(|_| !self.aborted.is_cancelled()) else {
+            return Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into()));
+        };
+        let polled = call(Pin::new(half), context);
+        writer.blocked = polled.is_pending().then(|| context.waker().clone());
+        polled
+    }
+}
+
+async fn read<R: Role>(link: &mut Link<R>, gate: &Gate, stop: &CancellationToken) -> End {
+    loop {
+        match link.next().await {
+            Ok(_) if stop.is_cancelled() => return aborted(),
+            Ok(event) => gate.pass(event),
+            Err(end) => return end,
+        }
+    }
+}
+
+fn aborted() -> End {
+    End::Broken("this node dropped the connection".to_owned())
+}
+
+impl Drop for PeerStream {
+    fn drop(&mut self) {
+        self.aborted.cancel();
+    }
+}
+
+impl AsyncWrite for PeerStream {
+    fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+        self.poll(context, |half, context| half.poll_write(context, bytes))
+    }
+
+    fn poll_flush(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.poll(context, AsyncWrite::poll_flush)
+    }
+
+    fn poll_shutdown(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.poll(context, AsyncWrite::poll_shutdown)
+    }
+}

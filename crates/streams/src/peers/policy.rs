@@ -1,0 +1,53 @@
+//! Which kind of peer serves a domain, by the current settings.
+
+use std::borrow::Cow;
+
+use conclave_cluster::meta::ServiceSettings;
+use conclave_config::{AccountsAt, ServiceTerms, Settings};
+use conclave_xmpp::BareJid;
+use conclave_xmpp::component::Secrets;
+
+use super::PeerKind;
+
+/// Compares domains by their A-labels, so that the other spelling of an internationalised name evades no rule.
+pub(super) struct Policy {
+    terms: ServiceTerms,
+    ours: [BareJid; 2],
+    has_s2s: bool,
+    /// The content of `components_file`.
+    pub secrets: Secrets,
+}
+
+impl Policy {
+    pub fn new(settings: &Settings, service: &ServiceSettings, secrets: Secrets) -> Policy {
+        let (mut terms, _) = ServiceTerms::read(service, &settings.of_the_service());
+        let mut ours = [settings.domain.clone(), settings.service_domain.clone()];
+        for domain in terms.s2s_allow.iter_mut().chain(&mut terms.s2s_deny).chain(&mut ours) {
+            *domain = BareJid::from_stored(&a_labels(domain.as_str()));
+        }
+        Policy { terms, ours, has_s2s: settings.has_s2s(), secrets }
+    }
+
+    pub fn kind_of(&self, domain: &str) -> Option<PeerKind> {
+        if self.terms.accounts == AccountsAt::Host {
+            return Some(PeerKind::Host);
+        }
+        let name = a_labels(domain);
+        if let Some(component) = self.secrets.keys().find(|component| a_labels(component.as_str()) == name) {
+            return (component.as_str() == domain).then_some(PeerKind::Component);
+        }
+        let is_ours = self.ours.iter().any(|ours| ours.as_str() == name);
+        // Preparation turns some Unicode dots into a final one, with which DNS would still find the denied domain.
+        (self.has_s2s && !is_ours && !name.ends_with('.') && self.terms.allows_server(&name)).then_some(PeerKind::Server)
+    }
+
+    /// The components that may connect now.
+    pub fn components(&self) -> Secrets {
+        if self.terms.accounts == AccountsAt::Host { Secrets::default() } else { self.secrets.clone() }
+    }
+}
+
+/// A JID's domain as DNS and certificates spell it (RFC 5890).
+pub(super) fn a_labels(domain: &str) -> Cow<'_, str> {
+    if domain.is_ascii() { domain.into() } else { idna::domain_to_ascii(domain).map_or(domain.into(), Cow::Owned) }
+}

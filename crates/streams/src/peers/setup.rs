@@ -1,0 +1,47 @@
+//! Reads all that the settings for peers refer to. A node does so first, so that a wrong file stops its start.
+
+use conclave_config::Settings;
+use conclave_xmpp::component::Secrets;
+use tokio::sync::watch;
+
+use super::files;
+use super::names::Names;
+use super::trust::Trust;
+use crate::tls::Tls;
+
+pub struct Setup {
+    pub(super) components: Secrets,
+    pub(super) federation: Option<Federation>,
+    /// What will not work as the operator probably expects.
+    pub warnings: Vec<String>,
+}
+
+/// What streams with other servers need.
+pub(super) struct Federation {
+    pub trust: Trust,
+    pub names: Names,
+}
+
+impl Setup {
+    /// Connects nowhere. The error names the setting, and says what is wrong.
+    pub fn load(settings: &Settings, tls: Option<&watch::Receiver<Tls>>) -> Result<Setup, String> {
+        if !settings.host.is_empty() {
+            files::host_secret(settings)?;
+        }
+        let mut setup = Setup { components: files::components(settings)?, federation: None, warnings: Vec::new() };
+        let Some(tls) = tls.filter(|_| settings.has_s2s()) else { return Ok(setup) };
+        let trust = Trust::new(tls.clone(), files::authorities(settings)?);
+        if trust.is_empty() {
+            let advice = "install the system's CA certificates, or set `s2s_ca_file`";
+            setup.warnings.push(format!("found no CA certificates, so no other server can be reached; {advice}"));
+        }
+        let rooms = &settings.service_domain;
+        if !tls.borrow().is_for(rooms.as_str()) {
+            setup
+                .warnings
+                .push(format!("`certificate` is not valid for {rooms}; add that name, or other servers will reject the rooms"));
+        }
+        setup.federation = Some(Federation { trust, names: Names::new(&settings.s2s_name_servers)? });
+        Ok(setup)
+    }
+}

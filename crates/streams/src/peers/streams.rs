@@ -1,0 +1,104 @@
+//! All connections with peers, for as long as this node is the gateway.
+
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex};
+
+use conclave_node::locks::Locked;
+use conclave_xmpp::peer::{Event, Role};
+use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+use tracing::debug;
+
+use super::link::{CLOSE_MAX, Io, Link, Permits};
+use super::quotas::Quotas;
+use super::{ConnectError, Listener, PeerKind, PeerStream, Receiver, Route, Transport, components, from_server, host, to_server};
+
+pub struct Streams {
+    pub(super) transport: Arc<Transport>,
+    pub(super) gate: Arc<Gate>,
+    pub(super) quotas: Quotas,
+    /// Cancelled by `close` and by `abort`.
+    pub(super) closing: CancellationToken,
+    from_servers: TaskTracker,
+}
+
+/// The way from the readers to the receiver, until the streams are aborted.
+pub(super) struct Gate {
+    receiver: Mutex<Option<Arc<dyn Receiver>>>,
+    pub aborted: CancellationToken,
+}
+
+impl Gate {
+    pub fn receiver(&self) -> Option<Arc<dyn Receiver>> {
+        self.receiver.locked().clone()
+    }
+
+    pub fn pass(&self, event: Event) {
+        match (event, self.receiver()) {
+            (Event::Stanza(stanza), Some(receiver)) => receiver.stanza(stanza),
+            (Event::Refused { from, to, reply }, Some(receiver)) => receiver.refused(&from, &to, reply),
+            (Event::Dropped(why), _) => debug!("dropped an element of a peer: {why}"),
+            _ => {}
+        }
+    }
+}
+
+impl Streams {
+    pub(super) fn new(transport: Arc<Transport>, receiver: Arc<dyn Receiver>) -> Streams {
+        let gate = Arc::new(Gate { receiver: Mutex::new(Some(receiver)), aborted: CancellationToken::new() });
+        let quotas = Quotas::new(transport.settings.limits.s2s_streams_max);
+        Streams { transport, closing: gate.aborted.child_token(), gate, quotas, from_servers: TaskTracker::new() }
+    }
+
+    /// Makes one attempt to open and authenticate a stream to the host or to another server. Cancel-safe.
+    pub async fn connect(&self, route: &Route) -> Result<PeerStream, ConnectError> {
+        let connected = self.closing.run_until_cancelled(Box::pin(self.open(route))).await;
+        connected.unwrap_or_else(|| Err("this node is no longer the gateway".to_owned())).map_err(ConnectError)
+    }
+
+    /// Drops all connections. Nothing more reaches the receiver, except for a call that another thread is just making.
+    pub fn abort(&self) {
+        let _receiver = self.gate.receiver.locked().take();
+        self.gate.aborted.cancel();
+    }
+
+    /// Asks other servers to close their streams, reads those until they do or 300 ms have passed, and then aborts.
+    pub async fn close(&self) {
+        self.closing.cancel();
+        self.from_servers.close();
+        let _ = timeout(CLOSE_MAX, self.from_servers.wait()).await;
+        self.abort();
+    }
+
+    /// Serves a connection that this node or another has accepted.
+    pub(super) fn accept(self: Arc<Self>, listener: Listener, address: SocketAddr, io: Io, permits: Permits) {
+        if listener == Listener::Component {
+            tokio::spawn(self.closing.clone().run_until_cancelled_owned(components::admit(self, address, io, permits)));
+        } else {
+            let serving = from_server::serve(self.clone(), listener, address, io, permits);
+            self.from_servers.spawn(self.gate.aborted.clone().run_until_cancelled_owned(serving));
+        }
+    }
+
+    async fn open(&self, route: &Route) -> Result<PeerStream, String> {
+        let remote = &route.remote;
+        match self.transport.kind_of(remote.as_str()) {
+            Some(kind @ PeerKind::Host) => Ok(self.start(host::connect(&self.transport).await?, route, kind, Box::new(()))),
+            Some(kind @ PeerKind::Server) => {
+                let permits = self.quotas.outgoing()?;
+                Ok(self.start(to_server::connect(&self.transport, route).await?, route, kind, permits))
+            }
+            Some(PeerKind::Component) => Err(format!("the component {remote} is not connected; check that it runs")),
+            None => Err(format!("this cluster does not federate with {remote}; see `s2s`, `s2s_allow` and `s2s_deny`")),
+        }
+    }
+
+    fn start(&self, link: Link<impl Role + Send + 'static>, route: &Route, kind: PeerKind, permits: Permits) -> PeerStream {
+        let remote = route.remote.clone();
+        let revoked = self.transport.revoked(move |policy| policy.kind_of(remote.as_str()) == Some(kind));
+        let (stream, reading) = PeerStream::split(link, self.gate.clone(), revoked, permits);
+        tokio::spawn(reading);
+        stream
+    }
+}

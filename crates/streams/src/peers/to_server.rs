@@ -1,0 +1,64 @@
+//! Opens streams to other servers: to send stanzas, or to verify a dialback key.
+
+use std::net::SocketAddr;
+
+use conclave_xmpp::peer::{End, Event};
+use conclave_xmpp::s2s::{Claim, Errand, ToServer};
+use tokio::net::TcpStream;
+use tracing::debug;
+
+use super::link::{ADDRESS_MAX, Link, broken, tuned, within};
+use super::setup::Federation;
+use super::{Route, Transport};
+
+pub(super) async fn connect(transport: &Transport, route: &Route) -> Result<Link<ToServer>, String> {
+    open(transport, route, &Errand::Prove(transport.dialback_secret)).await.map_err(|end| match end {
+        End::Rejected(why) => {
+            format!("{why}; check that `certificate` is valid for {}, and that its DNS records lead here", route.local)
+        }
+        end => end.to_string(),
+    })
+}
+
+/// Asks the server of the claimed domain whether the key is its own, on a new stream.
+pub(super) async fn verify(transport: &Transport, claim: &Claim) -> Result<(), End> {
+    let Claim { local, remote, id, key } = claim.clone();
+    debug!("verifying a dialback key of {remote}");
+    let link = within(transport.proof_max(), open(transport, &Route { local, remote }, &Errand::Verify { id, key })).await?;
+    link.close(&End::Closed).await;
+    Ok(())
+}
+
+async fn open(transport: &Transport, route: &Route, errand: &Errand) -> Result<Link<ToServer>, End> {
+    let Federation { names, trust } = transport.federation.as_ref().ok_or_else(|| End::Broken("`s2s` is not set".to_owned()))?;
+    let secure = |address: SocketAddr, is_direct_tls| async move {
+        let machine =
+            ToServer::begin(route.local.clone(), route.remote.clone(), errand.clone(), is_direct_tls, transport.limits());
+        let mut link = Link::new(Box::new(tuned(TcpStream::connect(address).await.map_err(broken)?)), machine);
+        if let Err(end) = until_tls(&mut link).await {
+            return fail(link, end).await;
+        }
+        link.io = trust.connect(link.take_io(), route.remote.as_str(), is_direct_tls).await?;
+        link.machine.secured();
+        Ok(link)
+    };
+    let attempt = |address, is_direct_tls| async move {
+        let mut link = within(ADDRESS_MAX, secure(address, is_direct_tls)).await?;
+        // The proof gets longer, because the peer may have to find and ask us.
+        match within(transport.proof_max(), link.proven()).await {
+            Ok(_) => Ok(link),
+            Err(end) => fail(link, end).await,
+        }
+    };
+    names.reach(route.remote.as_str(), &transport.settings.s2s_networks, attempt).await
+}
+
+async fn until_tls(link: &mut Link<ToServer>) -> Result<(), End> {
+    while !matches!(link.next().await?, Event::StartTls) {}
+    link.flush().await
+}
+
+async fn fail(link: Link<ToServer>, end: End) -> Result<Link<ToServer>, End> {
+    link.close(&end).await;
+    Err(end)
+}

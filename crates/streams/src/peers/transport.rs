@@ -1,0 +1,151 @@
+//! What every node knows of its peers, whether it is the gateway or not.
+
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex, Weak};
+use std::time::Duration;
+
+use conclave_cluster::meta::{Meta, ServiceSettings};
+use conclave_config::Settings;
+use conclave_node::Node;
+use conclave_node::listeners::forwarding::{Forwarded, Forwarding};
+use conclave_node::locks::Locked;
+use conclave_node::telemetry::logging::Seldom;
+use conclave_xmpp::peer::{End, PeerLimits};
+use conclave_xmpp::{BareJid, StreamCondition};
+use tokio::net::TcpListener;
+use tokio::sync::watch;
+use tracing::warn;
+
+use super::policy::Policy;
+use super::setup::Federation;
+use super::{Listener, PeerKind, Receiver, Setup, Streams, files, listening};
+use crate::clients::parser_limits;
+
+pub struct Transport {
+    pub(super) settings: Arc<Settings>,
+    pub(super) policy: watch::Sender<Policy>,
+    pub(super) federation: Option<Federation>,
+    pub(super) dialback_secret: [u8; 32],
+    /// The node to which connections are forwarded.
+    pub(super) gateway: watch::Sender<Option<u32>>,
+    streams: Mutex<Weak<Streams>>,
+    // Two log lines, so that strangers at the public port cannot hide a component's wrong secret.
+    refused_components: Seldom<(SocketAddr, String)>,
+    refused_servers: Seldom<(SocketAddr, String)>,
+}
+
+impl Transport {
+    /// Starts accepting peers on `listeners` and from other nodes, and follows the settings and their files.
+    pub fn start(node: &Node, setup: Setup, forwarding: &Forwarding, listeners: Vec<(TcpListener, Listener)>) -> Arc<Transport> {
+        let mut meta = node.cluster.meta();
+        let service = meta.borrow_and_update().service().clone();
+        let transport = Transport::new(node.settings.clone(), setup, &service, node.accounts.secret("dialback"));
+        let taker = transport.clone();
+        forwarding.open(move |Forwarded { listener, address, io, call }| {
+            if let Some(streams) = taker.streams() {
+                streams.accept(listener, address, Box::new(io), Box::new(call));
+            }
+        });
+        listening::start(node, &transport, forwarding, listeners);
+        tokio::spawn(node.ended.clone().run_until_cancelled_owned(transport.clone().follow_settings(meta, service)));
+        tokio::spawn(node.ended.clone().run_until_cancelled_owned(transport.clone().follow_files()));
+        transport
+    }
+
+    pub(super) fn new(settings: Arc<Settings>, setup: Setup, service: &ServiceSettings, secret: [u8; 32]) -> Arc<Transport> {
+        Arc::new(Transport {
+            policy: watch::Sender::new(Policy::new(&settings, service, setup.components)),
+            settings,
+            federation: setup.federation,
+            dialback_secret: secret,
+            gateway: watch::Sender::new(None),
+            streams: Mutex::default(),
+            refused_components: Seldom::default(),
+            refused_servers: Seldom::default(),
+        })
+    }
+
+    /// Which kind of peer serves `domain`; `None` if there is no way to it, or if it is denied.
+    pub fn kind_of(&self, domain: &str) -> Option<PeerKind> {
+        self.policy.borrow().kind_of(domain)
+    }
+
+    /// The domains of the components, connected or not.
+    pub fn components(&self) -> Vec<BareJid> {
+        self.policy.borrow().components().keys().cloned().collect()
+    }
+
+    /// Names the node that is the gateway. A change closes the forwarded connections.
+    pub fn forward_to(&self, gateway: Option<u32>) {
+        self.gateway.send_if_modified(|known| std::mem::replace(known, gateway) != gateway);
+    }
+
+    /// Makes this node serve the peers itself, until the result is aborted or closed. Aborts the result of an earlier call.
+    pub fn open(self: &Arc<Self>, receiver: Arc<dyn Receiver>) -> Arc<Streams> {
+        let streams = Arc::new(Streams::new(self.clone(), receiver));
+        let former = std::mem::replace(&mut *self.streams.locked(), Arc::downgrade(&streams));
+        former.upgrade().inspect(|former| former.abort());
+        streams
+    }
+
+    /// The open streams, if this node is the gateway.
+    pub(super) fn streams(&self) -> Option<Arc<Streams>> {
+        self.streams.locked().upgrade().filter(|streams| !streams.closing.is_cancelled())
+    }
+
+    pub(super) fn domains(&self) -> [BareJid; 2] {
+        [self.settings.domain.clone(), self.settings.service_domain.clone()]
+    }
+
+    pub(super) fn limits(&self) -> PeerLimits {
+        let (unproven, proven) = parser_limits(&self.settings.limits);
+        PeerLimits { unproven, proven }
+    }
+
+    /// Timeout for authenticating a stream.
+    pub(super) fn proof_max(&self) -> Duration {
+        Duration::from_secs(self.settings.limits.unauthenticated_seconds_max.into())
+    }
+
+    /// Returns when a change of the settings has made `is_allowed` false.
+    pub(super) fn revoked<F: Fn(&Policy) -> bool>(&self, is_allowed: F) -> impl Future<Output = End> + use<F> {
+        let mut policy = self.policy.subscribe();
+        async move {
+            let _ = policy.wait_for(move |policy| !is_allowed(policy)).await;
+            End::ours(StreamCondition::PolicyViolation, "the server's settings no longer allow this stream")
+        }
+    }
+
+    /// Logs why a peer was refused, at most once a minute.
+    pub(super) fn note_refusal(&self, listener: Listener, address: SocketAddr, why: impl std::fmt::Display) {
+        let (log, peer) = match listener {
+            Listener::Component => (&self.refused_components, "a component"),
+            Listener::Server | Listener::ServerTls => (&self.refused_servers, "another server"),
+        };
+        log.note((address, format!("refused {peer}: {why}")), |(address, text), number| {
+            warn!(name: "remote_refused", address = %address.ip().to_canonical(), number, "{text}");
+        });
+    }
+
+    async fn follow_settings(self: Arc<Self>, mut meta: watch::Receiver<Arc<Meta>>, mut known: ServiceSettings) {
+        while let Ok(service) = meta.wait_for(|meta| *meta.service() != known).await.map(|meta| meta.service().clone()) {
+            known = service;
+            self.policy.send_modify(|policy| *policy = Policy::new(&self.settings, &known, policy.secrets.clone()));
+        }
+    }
+
+    pub(super) async fn follow_files(self: Arc<Self>) {
+        let components = async {
+            self.settings.components_file.as_ref()?;
+            let known = self.policy.borrow().secrets.clone();
+            let apply = |secrets| self.policy.send_modify(|policy| policy.secrets = secrets);
+            files::follow("components_file", &self.settings, files::components, known, apply).await
+        };
+        let authorities = async {
+            let (trust, _) =
+                self.federation.as_ref().map(|federation| &federation.trust).zip(self.settings.s2s_ca_file.as_ref())?;
+            files::follow("s2s_ca_file", &self.settings, files::authorities, trust.added(), |added| trust.set_added(added)).await
+        };
+        tokio::join!(components, authorities);
+    }
+}
