@@ -22,7 +22,9 @@ const OUTBOX_BYTES_HARD_MAX: usize = 2 * OUTBOX_BYTES_MAX;
 
 /// What a home knows of the accounts of all shards. It comes from meta, and may lag.
 pub trait AccountDirectory {
-    /// The shard of an account.
+    /// Whether another server or a component serves this address.
+    fn is_remote(&self, jid: &Jid) -> bool;
+    /// The shard of an account, or [`crate::remote::LANE`] if it is remote.
     fn shard_of(&self, account: &BareJid) -> u16;
     /// The generation of an account; `None` if it does not exist.
     fn generation_of(&self, account: &BareJid) -> Option<u64>;

@@ -5,7 +5,7 @@ use conclave_xmpp::{Encoded, Jid, Message, MessageKind, PresenceKind, Stanza, St
 
 use crate::features::{blocking, last_activity, messages, pep, presence, subscription, unavailable};
 use crate::planted::{self, Bug};
-use crate::{AccountIq, AccountStep, Content, Decision, Delivery, Envelope};
+use crate::{AccountStep, Content, Decision, Delivery, Envelope, remote};
 
 impl Decision {
     /// Decides an envelope. The errors for its sender go into the outbox.
@@ -89,7 +89,7 @@ impl Decision {
             _ if !exists || is_blocked => return undeliverable(stanza),
             Stanza::Message(message) => return messages::file_received(self, from, to, message, encoded),
             Stanza::Iq(iq) if to.resource().is_none() => {
-                let request = from.to_full().and_then(|sender| AccountIq::of(&sender, iq)).ok_or_else(unavailable)?;
+                let request = remote::account_iq(from, to, iq).ok_or_else(unavailable)?;
                 let result = iq.result(self.set(&request)?.as_ref());
                 self.post(to, [from.clone()], &Content::Stanza(result));
                 pep::subscribers::welcome(self, &request);
@@ -117,7 +117,7 @@ fn is_servers_reply(from: &Jid, to: &Jid, stanza: &Stanza) -> bool {
 }
 
 /// RFC 6121 §8.5: presences are dropped in silence.
-fn undeliverable(stanza: &Stanza) -> Result<(), StanzaError> {
+pub(crate) fn undeliverable(stanza: &Stanza) -> Result<(), StanzaError> {
     match stanza {
         Stanza::Presence(_) => Ok(()),
         Stanza::Message(message) => undeliverable_message(message),

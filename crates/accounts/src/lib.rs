@@ -21,6 +21,7 @@ mod planted;
 #[cfg(debug_assertions)]
 pub mod planted;
 mod query;
+pub mod remote;
 pub mod rooms;
 pub mod sessions;
 mod shared_map;
@@ -32,6 +33,7 @@ pub use decision::{AccountDirectory, Circumstances, Decision, disk_full};
 pub use features::vcard;
 pub use outbox::{Content, Envelope};
 pub use query::{AccountIq, Payloads, QueryOutcome};
+pub use remote::RemoteStanza;
 pub use sessions::{
     BindOptions, BoundSession, BoundSessions, Replaced, Resumption, SessionChange, SessionRefusal, SessionRequest, SessionState,
 };

@@ -3,7 +3,8 @@
 use conclave_xmpp::{Condition, Encoded, Jid, Limit, PresenceKind, Session, Stanza, StanzaError, ns};
 
 use crate::features::{avatar, blocking, caps, messages, presence, subscription};
-use crate::sessions::relayed;
+use crate::remote::is_of_room;
+use crate::sessions::{relayed, relayed_abroad};
 use crate::{AccountIq, AccountStep, Content, Decision, Delivery};
 
 /// The entry at the receiver's shard must have room for the stanza, and for the list of the receiving sessions.
@@ -61,7 +62,9 @@ impl Decision {
 
     /// Sends a stanza on to its receiver. If it `is_owed`, a full outbox does not stop it.
     fn forward(&mut self, session: &Session, to: &Jid, stanza: &Stanza, is_owed: bool) -> Result<(), StanzaError> {
-        let encoded = relayed(&session.jid, stanza);
+        let is_remote = self.at.directory.is_remote(to);
+        let encoded =
+            if is_remote { relayed_abroad(&session.jid, stanza, &*self.at.directory) } else { relayed(&session.jid, stanza) };
         check_size(&encoded)?;
         if to.to_bare() == session.jid.to_bare() {
             return self.inbound(&session.jid, to, stanza, &encoded);
@@ -69,7 +72,9 @@ impl Decision {
         if !is_owed {
             self.check_outbox(to)?;
         }
-        if let Stanza::Message(message) = stanza {
+        if let Stanza::Message(message) = stanza
+            && !(is_remote && is_of_room(message))
+        {
             messages::file_sent(self, &session.jid, to, message, &encoded)?;
         }
         self.post(&session.jid, [to.clone()], &Content::Stanza(encoded));

@@ -1,32 +1,36 @@
 //! Limits how many rooms one session may join. A room cannot enforce this, because a session's rooms are in many shards.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
-use conclave_xmpp::{BareJid, PresenceKind, Stanza, StanzaError};
+use conclave_xmpp::{BareJid, Nick, PresenceKind, Stanza, StanzaError};
 
 /// The rooms in which a session has a seat.
 #[derive(Debug, Default)]
-pub struct RoomsOfSession(BTreeSet<BareJid>);
+pub struct RoomsOfSession(BTreeMap<BareJid, Nick>);
 
 impl RoomsOfSession {
-    /// Records that the session has gained (`sits` is true) or lost its seat in a room.
-    pub fn note(&mut self, room: &BareJid, sits: bool) {
-        if sits {
-            self.0.insert(room.clone());
-        } else {
-            self.0.remove(room);
-        }
+    /// Records the session's nick in a room; `None` if it has lost its seat.
+    pub fn note(&mut self, room: &BareJid, nick: Option<&Nick>) {
+        match nick {
+            Some(nick) => self.0.insert(room.clone(), nick.clone()),
+            None => self.0.remove(room),
+        };
+    }
+
+    /// The session's nick in each of its rooms.
+    pub fn nicks(&self) -> &BTreeMap<BareJid, Nick> {
+        &self.0
     }
 
     /// The rooms in which the session has a seat.
     pub fn iter(&self) -> impl Iterator<Item = &BareJid> {
-        self.0.iter()
+        self.0.keys()
     }
 
     /// Refuses a join that would put the session into more than `max` rooms; 0 means no limit. `undecided` is the number of joins
     /// in flight. They are counted as if they had succeeded.
     pub fn admit(&self, room: &BareJid, undecided: usize, max: usize) -> Result<(), StanzaError> {
-        if max == 0 || self.0.len() + undecided < max || self.0.contains(room) {
+        if max == 0 || self.0.len() + undecided < max || self.0.contains_key(room) {
             return Ok(());
         }
         Err(StanzaError::wait(format!("a session may be in at most {max} rooms; leave one first")).by(room.domain()))

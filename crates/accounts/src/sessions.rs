@@ -20,8 +20,8 @@ use crate::outbox::Outbox;
 use crate::{AccountData, DataChange};
 
 pub use presences::Unannounced;
-pub(crate) use receivers::goes_to_account;
 pub use receivers::relayed;
+pub(crate) use receivers::{goes_to_account, relayed_abroad};
 pub use state::{BindOptions, SessionState};
 
 /// The sessions and the data of one shard's accounts. Clones are cheap, because they share unchanged data.
@@ -89,7 +89,7 @@ pub enum SessionRequest {
         attachment: Attachment,
         /// The priority of the session's presence; `None` if the session is unavailable.
         priority: Option<i8>,
-        /// Whether the session has a state. If so, it must still be bound, because otherwise it has missed stanzas.
+        /// Whether the session has a state or is remote. If so, it must still be bound, because otherwise it has missed stanzas.
         has_state: bool,
     },
     /// The session has ended.

@@ -80,6 +80,9 @@ impl AccountStep {
     pub fn only_sends(&self) -> bool {
         match self {
             AccountStep::Post(_, Envelope { content: Content::Stanza(stanza), .. }) => stanza.name == StanzaName::Presence,
+            AccountStep::Send(_, Delivery::Refusable(_), stanza) => {
+                stanza.name == StanzaName::Presence || stanza.kind() == Some("headline")
+            }
             _ => matches!(self, AccountStep::Send(_, Delivery::Session | Delivery::Account, _) | AccountStep::Post(..)),
         }
     }

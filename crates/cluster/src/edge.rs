@@ -71,6 +71,10 @@ pub enum Undelivered {
     Gone,
     /// The session has ended, but another session of its account got the message too. The sender gets no error.
     CopyGone,
+    /// The gateway cannot open a stream to the receiver's domain.
+    NoServer,
+    /// The receiver's server would end the stream for a stanza of this size.
+    TooLong,
 }
 
 impl Bounce {
@@ -246,7 +250,7 @@ impl<H: Clone> Edge<H> {
             }
         }
         for (room, handle) in self.astray.iter_mut().flat_map(Astray::take_vacated) {
-            sessions.seated(&handle, &room, false);
+            sessions.seated(&handle, &room, None);
         }
         let unseated = self.hears_that_it_is_unseated(frame);
         let reply = self.judge_reply(frame, sessions);
@@ -287,7 +291,8 @@ impl<H: Clone> Edge<H> {
         for place in late {
             let Some(Waiting { request, .. }) = self.waiting.remove(&place) else { continue };
             self.places.remove(&(request.session.id, request.number));
-            let owner = if matches!(request.kind, RequestKind::Accounts(_)) { "account" } else { "room" };
+            let owner =
+                if matches!(request.kind, RequestKind::Accounts(_) | RequestKind::Remote(_)) { "account" } else { "room" };
             let text =
                 format!("the {owner}'s servers are currently unreachable; it is not known whether the request was carried out");
             give_up(&request, &StanzaError::wait(text), sessions, out);
@@ -320,6 +325,10 @@ impl<H: Clone> Edge<H> {
                 continue;
             }
             match direct {
+                // A late reply to a remote address, which already has a timeout error.
+                Direct::Stanza { session, .. }
+                    if session.jid.local().is_none()
+                        && reply.is_some_and(|reply| !reply.is_wanted && reply.outside(direct).is_some()) => {}
                 // Skip a stanza for a session on another node. That node's edge gets the same stanza and delivers it.
                 Direct::Stanza { node, .. } if *node != self.node && *node != Direct::NO_NODE => {}
                 Direct::Stanza { session, node, bytes } => {
@@ -373,14 +382,16 @@ impl<H: Clone> Edge<H> {
                 // seat for the session.
                 RoomEvent::Seat(SeatChange::Taken { session, .. }) if self.is_to_hear(room, session) => {}
                 RoomEvent::Seat(change) => {
-                    let (former, is_here) = match change {
-                        SeatChange::Left(jid) => (seats.find(jid), false),
-                        SeatChange::Taken { session, attachment, .. } => (seats.get(session), attachment.node() == self.node),
-                        SeatChange::Moderator(..) | SeatChange::RealJidsForAll(_) => (None, false),
+                    let (former, nick_here) = match change {
+                        SeatChange::Left(jid) => (seats.find(jid), None),
+                        SeatChange::Taken { session, attachment, nick, .. } => {
+                            (seats.get(session), (attachment.node() == self.node).then_some(nick))
+                        }
+                        SeatChange::Moderator(..) | SeatChange::RealJidsForAll(_) => (None, None),
                     };
-                    former.into_iter().for_each(|handle| sessions.seated(handle, room, false));
-                    let find = |session: &Session| sessions.find(session).filter(|_| is_here);
-                    seats.apply(change, |session| find(session).inspect(|handle| sessions.seated(handle, room, true)));
+                    former.into_iter().for_each(|handle| sessions.seated(handle, room, None));
+                    let find = |session: &Session| nick_here.and_then(|_| sessions.find(session));
+                    seats.apply(change, |session| find(session).inspect(|handle| sessions.seated(handle, room, nick_here)));
                 }
                 // Skip a stanza for a single session that was on another node when the frame was made.
                 RoomEvent::Send { only: Some(node), .. } if *node != self.node => {}
@@ -528,7 +539,10 @@ fn send_to<H: Clone>(handle: Option<&H>, views: &Views, view: View, sessions: &i
 fn give_up<H: Clone>(request: &Request, error: &StanzaError, sessions: &impl Sessions<Handle = H>, out: &mut Vec<EdgeOutput>) {
     let reply = request.kind.stanza().and_then(|stanza| stanza.error_reply(error));
     if let Some((handle, reply)) = sessions.find(&request.session).zip(reply) {
-        sessions.send(&handle, &reply);
+        match &request.kind {
+            RequestKind::Remote(remote) => _ = sessions.send_whole(&handle, &reply.for_receiver(remote.from.as_str())),
+            _ => sessions.send(&handle, &reply),
+        }
         request.kind.stanza().inspect(|stanza| sessions.gave_up(&handle, stanza));
     }
     out.push(EdgeOutput::Answered { session: request.session.id, number: request.number, verdict: None });

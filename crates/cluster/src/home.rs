@@ -366,6 +366,12 @@ impl Home {
                 self.set_vcard(shard, (&request.session.jid.to_bare(), vcard.clone()), asking, context, out)
             }
             RequestKind::Accounts(stanza) => self.ask_accounts(shard, stanza, asking, context, out),
+            RequestKind::Remote(remote) => self.ask_remote(shard, remote, asking, context, out),
+            RequestKind::RemoteSessions(after) => self.tell(
+                asking,
+                Verdict::RemoteSessions(Box::new(shard.remote_page(&context.service.domains, after.as_ref()))),
+                out,
+            ),
             RequestKind::Envelopes(from, envelopes) => self.take_envelopes(shard, (*from, envelopes), asking, context, out),
             RequestKind::Untaken(account, untaken) => self.keep_untaken(shard, (account, *untaken), asking, out),
             RequestKind::Unconfirmed(only) => {

@@ -27,6 +27,8 @@ pub struct Ledger {
 #[derive(Default)]
 struct Sums {
     here: ByAccount,
+    /// The rooms in `here`, by the domain of their creators.
+    by_domain: ByAccount,
     /// How many rooms each account has created in shards without a replica on this node, as those shards last reported.
     elsewhere: ByAccount,
     refused: u64,
@@ -47,6 +49,11 @@ impl Ledger {
     /// An account's budget usage in the replicas of this node, including what the local homes have reserved.
     pub fn of(&self, account: &BareJid) -> Holdings {
         self.sums().here.of(account)
+    }
+
+    /// How many rooms the users of some domains have created, in the replicas of this node.
+    pub(crate) fn rooms_of_domains(&self, which: impl Fn(&BareJid) -> bool) -> u64 {
+        self.sums().by_domain.0.iter().filter(|(domain, _)| which(domain)).map(|(_, held)| held.rooms).sum()
     }
 
     /// Calls `watcher` whenever an account with a room limit asks a local home to create a room. `watcher` must not block.
@@ -90,7 +97,7 @@ impl Part {
         if before != after {
             let change = |held| held + after - before;
             self.own.change(account, change);
-            self.ledger.sums().here.change(account, change);
+            self.ledger.sums().change(account, change);
         }
     }
 
@@ -102,7 +109,7 @@ impl Part {
         }
         let mut sums = self.ledger.sums();
         budgets.admit(sums.here.of(account) + sums.elsewhere.of(account), more).inspect_err(|_| sums.refused += 1)?;
-        sums.here.change(account, |held| held + more);
+        sums.change(account, |held| held + more);
         Ok(Part { ledger: self.ledger.clone(), own: ByAccount([(account.clone(), more)].into()) })
     }
 }
@@ -110,7 +117,18 @@ impl Part {
 impl Drop for Part {
     fn drop(&mut self) {
         let mut sums = self.ledger.sums();
-        self.own.0.iter().for_each(|(account, own)| sums.here.change(account, |held| held - *own));
+        self.own.0.iter().for_each(|(account, own)| sums.change(account, |held| held - *own));
+    }
+}
+
+impl Sums {
+    fn change(&mut self, account: &BareJid, change: impl FnOnce(Holdings) -> Holdings) {
+        let (before, rooms) = (self.here.of(account), |held: Holdings| Holdings { rooms: held.rooms, ..Holdings::default() });
+        let after = change(before);
+        self.here.change(account, |_| after);
+        if after.rooms != before.rooms {
+            self.by_domain.change(&BareJid::from_stored(account.domain()), |sum| sum + rooms(after) - rooms(before));
+        }
     }
 }
 

@@ -19,6 +19,7 @@
 pub mod clocks;
 pub mod delivery;
 pub mod edge;
+pub mod gateway;
 pub mod home;
 pub mod incarnation;
 pub mod journal;

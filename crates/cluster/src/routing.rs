@@ -8,7 +8,7 @@ mod tests;
 use std::sync::Arc;
 
 use conclave_accounts::features::registration::Registration;
-use conclave_accounts::{AccountIq, own, vcard};
+use conclave_accounts::{AccountIq, RemoteStanza, features, own, vcard};
 use conclave_muc::Service;
 use conclave_muc::discovery::commands::{self, CommandCaller, CommandPlan};
 use conclave_muc::discovery::{self, ServiceReply};
@@ -22,7 +22,7 @@ pub use domain::caps;
 /// The authenticated sender of a stanza.
 #[derive(Clone, Copy, Debug)]
 pub enum StanzaOrigin<'a> {
-    /// A client of a local account, with its bound JID.
+    /// A client of a local account, or a remote user of the rooms, with the JID of its session.
     Client(&'a FullJid),
 }
 
@@ -45,6 +45,8 @@ pub struct RoutingContext<'a> {
     pub has_account_features: bool,
     /// Returns whether the sender's account blocks anybody.
     pub has_blocklist: &'a dyn Fn() -> bool,
+    /// Returns the domains of the components.
+    pub components: &'a dyn Fn() -> Vec<BareJid>,
 }
 
 /// What the caller does with a stanza.
@@ -106,7 +108,11 @@ pub fn route(origin: StanzaOrigin, stanza: Stanza, context: &RoutingContext) -> 
         return if to.local().is_some() { Destination::Room(to.to_bare(), stanza) } else { to_service(sender, stanza, context) };
     }
     if to.domain() != context.domain.domain() {
-        let text = format!("\"{}\" is not served here, and federation is not supported", to.domain());
+        let text = match ((context.service)().has_gateway(), context.has_account_features) {
+            (true, true) => return Destination::Accounts(sender.to_bare(), stanza),
+            (true, false) => "your session is older than this server's federation; log in again".to_owned(),
+            (false, _) => format!("\"{}\" is not served here, and federation is not enabled", to.domain()),
+        };
         return Destination::Reply(stanza.error_reply(&StanzaError::new(Condition::RemoteServerNotFound).text(text)));
     }
     if to.local().is_none() {
@@ -121,6 +127,18 @@ pub fn route(origin: StanzaOrigin, stanza: Stanza, context: &RoutingContext) -> 
         }
     }
     Destination::User(to.clone(), stanza)
+}
+
+/// Routes a peer's stanza to the domain of the accounts. `Ok` means that the account's home decides it. `Err` has the reply.
+pub fn route_remote(remote: &RemoteStanza, context: &RoutingContext) -> Result<(), Option<Encoded>> {
+    let stanza = &remote.stanza;
+    let checked = match stanza {
+        _ if remote.to.local().is_none() => return Err(domain::answer(stanza, context)),
+        Stanza::Iq(_) if remote.to.resource().is_none() => features::check(&remote.account_iq().ok_or(None)?),
+        Stanza::Iq(iq) if accounts::is_push(iq) => Err(accounts::forged_push()),
+        _ => Ok(()),
+    };
+    checked.map_err(|error| stanza.error_reply(&error))
 }
 
 /// The local account that an address names; `None` if it names a session, a room, or a server.

@@ -84,7 +84,8 @@ impl Holdings {
 impl Service {
     /// The budgets of an account. Admins have no limits, and neither has the service itself.
     pub fn budgets_of(&self, account: &BareJid) -> Budgets {
-        if account.local().is_none() || self.admins.contains(account) { Budgets::default() } else { self.budgets }
+        let is_service = account.local().is_none() && !self.domains.is_remote(account);
+        if is_service || self.admins.contains(account) { Budgets::default() } else { self.budgets }
     }
 }
 

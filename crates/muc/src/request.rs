@@ -96,6 +96,12 @@ impl Context {
 /// The settings of the service that concern rooms.
 #[derive(Clone, Debug)]
 pub struct Service {
+    /// The domains of the cluster.
+    pub domains: crate::OwnDomains,
+    /// How many times the budgets of an account a foreign domain has; 0 means no limit.
+    pub remote_domain_factor: u64,
+    /// Whether users of foreign domains may create rooms.
+    pub foreigners_create: bool,
     /// Bare JIDs of the admins of the service.
     pub admins: Vec<conclave_xmpp::BareJid>,
     /// Whether the service admins have owner rights in every room.
@@ -140,6 +146,9 @@ pub struct Service {
 impl Default for Service {
     fn default() -> Service {
         Service {
+            domains: Default::default(),
+            remote_domain_factor: 0,
+            foreigners_create: false,
             admins: Vec::new(),
             admins_own_rooms: true,
             creation_restricted: false,

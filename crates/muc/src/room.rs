@@ -162,7 +162,7 @@ impl Room {
         match (message.kind, nick) {
             (Error, None) => Ok(leave::bounced(self, &message.payloads, request)),
             (Error, Some(nick)) => match leave::bounced_message(self, message, &nick, request) {
-                Outcome::Nothing => Ok(private_message::relay_error(self, message, &nick, request)),
+                Outcome::Nothing => Ok(private_message::relay_error(self, message, &nick, request, context)),
                 leaves => Ok(leaves),
             },
             (Groupchat, None) => message::decide(self, message, request, context),

@@ -82,6 +82,10 @@ impl Node {
     }
 
     async fn end_all_streams(&self) {
+        // A gateway without a successor keeps its streams until the remote occupants have heard of the shutdown.
+        if !self.hub.peers.successors().is_empty() {
+            self.hub.gateway.leave().await;
+        }
         self.shutdown.cancel();
         migration::migrate(&self.hub).await;
         let others_stay = self.cluster.meta().borrow().nodes().len() > 1;
@@ -97,6 +101,7 @@ impl Node {
             );
         }
         self.hub.end_service(ended).await;
+        self.hub.gateway.leave().await;
         self.sessions.end_all(EndCause::Stopped);
         self.connections.close();
         if tokio::time::timeout(FAREWELL_MAX, self.connections.wait()).await.is_err() {

@@ -3,6 +3,7 @@
 pub(crate) mod bounce;
 pub mod edge_task;
 pub mod envelopes;
+pub mod gateway_role;
 pub mod homes;
 pub mod hub;
 pub mod letters;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use conclave_accounts::Account;
 use conclave_config::{Limits, PlainWithoutTls};
 use conclave_node::listeners::descriptors;
 use conclave_node::node::Node;
@@ -12,6 +13,7 @@ use conclave_node::sessions::resumption::parking::Parking;
 use conclave_node::sessions::session::handle::EndCause;
 use conclave_node::sessions::session::table::SessionTable;
 use conclave_node::telemetry::metrics::Metrics;
+use conclave_xmpp::BareJid;
 use conclave_xmpp::backlog::Amount;
 use conclave_xmpp::parser::{NAMESPACES_MAX, ParserLimits};
 use conclave_xmpp::stream::{StreamSettings, TlsPolicy};
@@ -36,24 +38,30 @@ pub fn session_table(limits: &Limits, node: u32, metrics: Arc<Metrics>) -> Sessi
 
 /// Ends the sessions of deleted accounts as soon as this node learns of the deletion.
 pub async fn end_deleted(node: Arc<Node>) {
-    let mut meta = node.cluster.meta();
+    let (mut meta, mut terms) = (node.cluster.meta(), node.hub.terms.clone());
     loop {
         let sessions = &node.sessions;
         for account in sessions.accounts() {
             // The account may have been deleted and re-created since the last check, so compare generations. Read the sessions
             // before the generation. In the other order, a new account's session could be checked against the old generation and
             // wrongly ended.
-            let (handles, generation) = (sessions.of(&account), node.accounts.get(&account).map(|account| account.generation));
+            let (handles, generation) = (sessions.of(&account), look_up(&node, &account).map(|account| account.generation));
             handles
                 .iter()
-                .filter(|handle| Some(handle.generation) != generation)
+                .filter(|handle| Some(handle.generation) != generation && !handle.is_of_gateway())
                 .for_each(|handle| handle.end(EndCause::AccountDeleted));
         }
         tokio::select! {
             changed = meta.changed() => if changed.is_err() { return },
+            Ok(()) = terms.changed() => {}
             () = node.shutdown.cancelled() => return,
         }
     }
+}
+
+/// While a host keeps the accounts, nobody logs in here: a local `ann` would speak as the host's.
+fn look_up(node: &Node, account: &BareJid) -> Option<Account> {
+    node.accounts.get(account).filter(|_| node.hub.service().domains.has_accounts)
 }
 
 /// Starts accepting clients on `listeners`, until the node's `shutdown` is cancelled.
@@ -101,7 +109,7 @@ pub fn terms(
         (Some(_), true) => TlsPolicy::Optional,
         (Some(_), false) => TlsPolicy::Required,
     };
-    let accounts = node.accounts.clone();
+    let of_node = node.clone();
     Terms {
         stream: Arc::new(stream_settings(node, policy, trial)),
         tls: tls.cloned(),
@@ -112,7 +120,7 @@ pub fn terms(
         pings: (limits.ping_after_seconds > 0).then(|| if is_web { pings.over_web() } else { pings }),
         rooms_max: limits.rooms_per_session_max,
         pace: Pace::of(limits),
-        look_up: Arc::new(move |account| accounts.get(account)),
+        look_up: Arc::new(move |account| look_up(&of_node, account)),
         registrar: registrar(node),
         logins: logins(node),
         parking,

@@ -2,15 +2,19 @@
 
 use std::sync::Arc;
 
+use conclave_accounts::RemoteStanza;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::routing::{self, Destination, RoutingContext, StanzaOrigin};
 use conclave_muc::discovery;
 use conclave_muc::discovery::commands::{self, CommandPlan};
+use conclave_node::locks::Locked;
 use conclave_node::seed;
 use conclave_node::sessions::hub::Hub;
+use conclave_node::sessions::registration::Registrar;
 use conclave_node::sessions::session::proxy_requests::ask_as;
 use conclave_node::sessions::session::requests::Requests;
 use conclave_node::ticks::wall_clock;
+use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{BareJid, Encoded, Stanza, StanzaError};
 
 use crate::connection::Terms;
@@ -19,14 +23,25 @@ use crate::connection::Terms;
 pub async fn route(requests: &mut Requests, stanza: Stanza, terms: &Terms) {
     requests.hub().metrics.stanzas_in.inc();
     let Some(stanza) = requests.within_budget(stanza) else { return };
+    deliver(requests, stanza, terms.rooms_max, Some(&terms.registrar)).await;
+}
+
+/// Routes a stanza that is within its sender's budget. A remote session needs no `registrar`.
+pub(crate) async fn deliver(requests: &mut Requests, stanza: Stanza, rooms_max: usize, registrar: Option<&Arc<Registrar>>) {
+    let handle = requests.handle();
+    let origin = StanzaOrigin::Client(&handle.session.jid);
     // Box the futures for rare destinations. Otherwise they would increase the memory size of every connection's task.
-    match destination(requests, stanza) {
+    match in_context(requests, handle.has_account_features(), |context| routing::route(origin, stanza, context)) {
         Destination::Reply(answer) => requests.reply(answer),
-        Destination::Room(room, stanza) => requests.ask_room(room, stanza, terms.rooms_max).await,
+        Destination::Room(room, stanza) => requests.ask_room(room, stanza, rooms_max).await,
         Destination::User(to, stanza) => requests.ask_user(to, stanza).await,
         Destination::Account(request) => Box::pin(requests.ask_account(request)).await,
         Destination::Accounts(account, stanza) => requests.ask_accounts(&account, stanza).await,
-        Destination::Registration(request, iq) => Box::pin(terms.registrar.carry_out(requests.handle(), request, iq)).await,
+        Destination::Registration(request, iq) => {
+            if let Some(registrar) = registrar {
+                Box::pin(registrar.carry_out(requests.handle(), request, iq)).await;
+            }
+        }
         Destination::Broadcast { presence, priority, leave_rooms } => {
             Box::pin(requests.broadcast(presence, priority)).await;
             if let Some(payloads) = leave_rooms {
@@ -47,7 +62,20 @@ pub async fn route(requests: &mut Requests, stanza: Stanza, terms: &Terms) {
     }
 }
 
-fn destination(requests: &Requests, stanza: Stanza) -> Destination {
+/// Routes a peer's stanza to the domain of the accounts. `requests` are those of its domain session.
+pub(crate) async fn route_remote(requests: &Requests, remote: Box<RemoteStanza>) {
+    let handle = requests.handle();
+    match in_context(requests, true, |context| routing::route_remote(&remote, context)) {
+        Ok(()) => drop(requests.ask(requests.hub().shard_of(&remote.to.to_bare()), RequestKind::Remote(remote)).await),
+        // One user's queries must not end the session of its whole domain.
+        Err(Some(reply)) if !handle.outbound().is_crowded() => {
+            handle.push(None, Outgoing::Copy(reply.for_receiver(remote.from.as_str()).into()))
+        }
+        Err(_) => {}
+    }
+}
+
+fn in_context<T>(requests: &Requests, has_account_features: bool, route: impl FnOnce(&RoutingContext) -> T) -> T {
     let hub = requests.hub();
     let context = RoutingContext {
         domain: &hub.domain,
@@ -56,10 +84,11 @@ fn destination(requests: &Requests, stanza: Stanza) -> Destination {
         now: wall_clock,
         random: seed::fresh,
         uptime: &|| hub.uptime().as_secs(),
-        has_account_features: requests.handle().has_account_features(),
+        has_account_features,
+        components: &|| hub.gateway.components.locked().clone(),
         has_blocklist: &|| requests.handle().profile().has_blocklist,
     };
-    routing::route(StanzaOrigin::Client(&requests.handle().session.jid), stanza, &context)
+    route(&context)
 }
 
 /// Runs an ad-hoc command by sending its requests to the rooms in the name of `admin`. Each room thus checks the rights of

@@ -356,11 +356,17 @@ impl Backlog {
     /// `<delay/>` from `domain`. The client becomes active (XEP-0352 §5.2).
     pub fn resume(&mut self, h: u32, domain: &str) -> Result<(), Miscount> {
         self.acknowledge(h)?;
-        self.written = self.before;
-        self.waiting_bytes += std::mem::take(&mut self.written_bytes);
+        self.rewind();
         self.set_active(true);
         self.resumed = Some(Box::new(Resumed { end: self.end(), domain: domain.to_owned() }));
         Ok(())
+    }
+
+    /// Makes all unacknowledged stanzas wait to be written again, without a `<delay/>`.
+    pub fn rewind(&mut self) {
+        self.written = self.before;
+        self.waiting_bytes += std::mem::take(&mut self.written_bytes);
+        self.resumed = None;
     }
 
     /// A full copy of the backlog.

@@ -17,9 +17,12 @@ const PRESENCE: Limit = Limit::xml_bytes("a presence", 8 * 1024);
 /// The list is logged with each change of the session's state.
 const DIRECTED: Limit = Limit::items("a session", 100, "receivers of directed presence");
 
+/// A seat in a remote room is a directed presence too. This is enough for a thousand rooms with addresses of the usual length.
+const DIRECTED_REMOTE: Limit = Limit::bytes("the addresses of a session's remote rooms together", 64 * 1024);
+
 /// A presence without payload. As in all presences of this file, `from` comes first, so that it can be held back for an inactive
 /// client.
-pub(super) fn plain(from: &Jid, kind: PresenceKind) -> Encoded {
+pub(crate) fn plain(from: &Jid, kind: PresenceKind) -> Encoded {
     StanzaWriter::new(StanzaName::Presence).attribute("from", from.as_str()).attribute_some("type", kind.as_str()).finish()
 }
 
@@ -110,7 +113,10 @@ pub(crate) fn note_directed(decision: &mut Decision, session: &Session, to: &Jid
         .ok_or_else(|| StanzaError::wait("your session has ended"))?;
     match (sent.kind, state.directed.contains(to)) {
         (PresenceKind::Available, false) => {
-            DIRECTED.check_len(state.directed.len() + 1)?;
+            let (remote, local): (Vec<&Jid>, _) =
+                state.directed.iter().chain([to]).partition(|to| decision.at.directory.is_remote(to));
+            DIRECTED.check_len(local.len())?;
+            DIRECTED_REMOTE.check_len(remote.iter().map(|to| to.as_str().len()).sum())?;
             decision.change_session(session, |state| state.directed.push(to.clone()));
             Ok(false)
         }

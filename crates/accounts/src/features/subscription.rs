@@ -100,16 +100,19 @@ pub(crate) fn outbound(
         decision.send(&to, Delivery::Account, &error_from(contact, &super::unavailable()));
         inbound(decision, account, contact, Unsubscribed, Some(&presence::plain(contact, Unsubscribed)));
     } else if is_routed {
-        // §3.1.2: subscriptions are between bare JIDs.
-        let whole = Some(Stanza::Presence(sent.clone()).relayed_from(account.as_str()));
-        let whole = whole.filter(|stanza| stanza.rest.len() <= REQUEST_BYTES_MAX && !data.blocks(account, contact));
-        let stanza = whole.unwrap_or_else(|| presence::plain(account, sent.kind));
+        let stanza = if data.blocks(account, contact) { presence::plain(account, sent.kind) } else { encoded(account, sent) };
         decision.post(account, [contact.clone().into()], &Content::Stanza(stanza));
     }
     if after.0.from && !before.0.from {
         welcome(decision, account, contact);
     }
     Ok(())
+}
+
+/// A subscription stanza as its receiver gets it. §3.1.2: subscriptions are between bare JIDs.
+pub(crate) fn encoded(sender: &BareJid, sent: &Presence) -> Encoded {
+    let whole = Stanza::Presence(sent.clone()).relayed_from(sender.as_str());
+    if whole.rest.len() <= REQUEST_BYTES_MAX { whole } else { presence::plain(sender, sent.kind) }
 }
 
 /// Decides a subscription stanza at its receiver's account. `stanza` is `None` if the contact is blocked: its answers still change

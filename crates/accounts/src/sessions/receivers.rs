@@ -5,6 +5,7 @@ use conclave_xmpp::{
 };
 
 use super::{BoundSession, BoundSessions};
+use crate::AccountDirectory;
 use crate::planted::{self, Bug};
 
 impl BoundSessions {
@@ -90,9 +91,8 @@ impl BoundSession {
 pub(crate) fn goes_to_account(message: &Message, from: &Jid, to: &Jid) -> bool {
     match message.kind {
         MessageKind::Chat => true,
-        // There is no federation, so a message from another domain must be an invitation from a room. An invitation reaches the
-        // account even if it is addressed to an unbound resource.
-        MessageKind::Normal => to.resource().is_none() || from.domain() != to.domain(),
+        // A room's invitation reaches the account even if it is addressed to an unbound resource.
+        MessageKind::Normal => to.resource().is_none() || (from.resource().is_none() && from.domain() != to.domain()),
         MessageKind::Headline => to.resource().is_none(),
         MessageKind::Groupchat | MessageKind::Error => false,
     }
@@ -103,7 +103,8 @@ pub(crate) fn goes_to_account(message: &Message, from: &Jid, to: &Jid) -> bool {
 ///
 /// A sender outside the accounts' domain is a room. In that case the `from` attribute is the room's bare JID.
 pub fn relayed(from: &FullJid, stanza: &Stanza) -> Encoded {
-    let stanza = without_servers_words(stanza, stanza.head().to.as_ref().unwrap_or(from).domain());
+    let domain = stanza.head().to.as_ref().unwrap_or(from).domain();
+    let stanza = without_servers_words(stanza, |jid| jid.domain() == domain, false);
     let sender = from.to_bare();
     match &stanza.head().to {
         Some(to) if to.domain() != sender.domain() => stanza.relayed_from(sender.as_str()),
@@ -111,20 +112,25 @@ pub fn relayed(from: &FullJid, stanza: &Stanza) -> Encoded {
     }
 }
 
+/// Encodes a stanza from or to a remote address. A remote sender may be an archive, so its results stay.
+pub(crate) fn relayed_abroad(from: &Jid, stanza: &Stanza, directory: &dyn AccountDirectory) -> Encoded {
+    without_servers_words(stanza, |jid| !directory.is_remote(jid), directory.is_remote(from)).relayed_from(from.as_str())
+}
+
 /// Strips carbon copies (XEP-0280) and archive results (XEP-0313), which only servers may send. Otherwise a client could forge
-/// messages from any sender. Also strips the stanza ids of the accounts of `domain` (XEP-0359 §3): a client would take a message
+/// messages from any sender. Also strips the stanza ids in the name of local addresses (XEP-0359 §3): a client would take a message
 /// with a known id for a duplicate. Nor may a client date a message in the name of the server (XEP-0203 §5).
-fn without_servers_words(stanza: &Stanza, domain: &str) -> Stanza {
+fn without_servers_words(stanza: &Stanza, is_local: impl Fn(&Jid) -> bool, keeps_results: bool) -> Stanza {
     let mut stanza = stanza.clone();
     if let Stanza::Message(message) = &mut stanza {
         message.payloads.retain(|payload| {
             let (name, namespace) = (payload.name(), payload.namespace());
-            let is_local = |by: &str| Jid::parse(by).is_ok_and(|by| by.domain() == domain) && !planted::is(Bug::ForgedIdKept);
-            let is_local_id = payload.is("stanza-id", ns::STANZA_ID) && payload.attribute("by").is_some_and(is_local);
+            let local = |attribute| payload.attribute(attribute).and_then(|jid| Jid::parse(jid).ok()).filter(&is_local);
+            let is_local_id = payload.is("stanza-id", ns::STANZA_ID) && local("by").is_some() && !planted::is(Bug::ForgedIdKept);
             !(is_local_id
-                || (payload.is("delay", ns::DELAY) && payload.attribute("from") == Some(domain))
+                || (payload.is("delay", ns::DELAY) && local("from").is_some_and(|from| from.local().is_none()))
                 || namespace == ns::INVITER
-                || namespace.starts_with("urn:xmpp:mam:")
+                || (namespace.starts_with("urn:xmpp:mam:") && !keeps_results)
                 || (namespace.starts_with("urn:xmpp:carbons:") && name != "private"))
         });
     }

@@ -1,9 +1,12 @@
 //! Answers to requests. The home answers every request once, in a frame, after all effects of the request.
 
+use conclave_accounts::BoundSession;
 use conclave_accounts::features::export::ExportPage;
 use conclave_muc::{Letter, Listing, RoomPage};
 use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{BareJid, Encoded, Fragment, Session, Timestamp};
+
+use crate::gateway::takeover::RemotePage;
 
 /// The answer to one request of one session.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -73,6 +76,8 @@ pub enum Verdict {
     Unconfirmed(Vec<(u16, u64)>),
     /// A page of an account's export.
     Exported(ExportPage),
+    /// A page of the shard's remote sessions.
+    RemoteSessions(Box<RemotePage>),
 }
 
 /// A room as administrators see it.
@@ -118,4 +123,13 @@ pub struct BoundAt {
     pub node: u32,
     /// How often the session has moved between nodes; `None` if it is not resumable at another node.
     pub moves: Option<u32>,
+    /// Whether that node has stopped or was declared dead.
+    pub is_detached: bool,
+}
+
+impl From<&BoundSession> for BoundAt {
+    fn from(bound: &BoundSession) -> BoundAt {
+        let moves = bound.resumption.map(|resumption| resumption.moves);
+        BoundAt { session: bound.session.clone(), node: bound.attachment.node(), moves, is_detached: bound.is_detached() }
+    }
 }

@@ -2,7 +2,7 @@
 
 use conclave_accounts::features::export::ExportCursor;
 use conclave_accounts::features::offline::Untaken;
-use conclave_accounts::{AccountIq, Envelope, SessionRequest};
+use conclave_accounts::{AccountIq, Envelope, RemoteStanza, SessionRequest};
 use conclave_muc::{RequestBody, RoomQuery};
 use conclave_xmpp::{BareJid, Element, Fragment, FullJid, Jid, Presence, PresenceKind, Session, Stanza, ns};
 
@@ -74,6 +74,11 @@ pub enum RequestKind {
     Unconfirmed(Vec<(u16, u64)>),
     /// Reads a page of an account's export, for administrators.
     Export(BareJid, ExportCursor),
+    /// A stanza from a remote address to an account, or a letter or bounce to a remote address. Since feature level 11, like the
+    /// next kind.
+    Remote(Box<RemoteStanza>),
+    /// Lists the remote sessions and their seats, after this JID.
+    RemoteSessions(Option<FullJid>),
 }
 
 /// A node's request to take over a session from another node (XEP-0198).
@@ -117,6 +122,7 @@ impl RequestKind {
     pub fn stanza(&self) -> Option<&Stanza> {
         match self {
             RequestKind::Room(_, stanza) | RequestKind::User(_, stanza) | RequestKind::Accounts(stanza) => Some(stanza),
+            RequestKind::Remote(remote) => Some(&remote.stanza),
             RequestKind::LeaveRooms(_)
             | RequestKind::Session(_)
             | RequestKind::EdgeEnds
@@ -134,6 +140,7 @@ impl RequestKind {
             | RequestKind::Untaken(..)
             | RequestKind::Unconfirmed(_)
             | RequestKind::Export(..)
+            | RequestKind::RemoteSessions(_)
             | RequestKind::EndSessions(_) => None,
         }
     }
@@ -152,6 +159,11 @@ impl RequestKind {
 }
 
 impl Request {
+    /// The address of the replies to this request.
+    pub fn sender(&self) -> &Jid {
+        if let RequestKind::Remote(remote) = &self.kind { &remote.from } else { &self.session.jid }
+    }
+
     /// Whether a later request can supersede this one, which is true only for a plain presence update.
     pub fn may_be_superseded(&self) -> bool {
         matches!(&self.kind, RequestKind::Room(_, Stanza::Presence(presence)) if is_update(presence))

@@ -2,7 +2,7 @@
 
 use conclave_accounts::Profile;
 use conclave_xmpp::backlog::{Amount, Outgoing};
-use conclave_xmpp::{BareJid, Encoded, Session, Stanza};
+use conclave_xmpp::{BareJid, Encoded, Nick, Session, Stanza};
 
 /// The sessions of this node. The node or the simulation implements this.
 pub trait Sessions {
@@ -40,8 +40,8 @@ pub trait Sessions {
         true
     }
 
-    /// Notes that a session has taken or lost a seat in a room. The edge may report the same change twice.
-    fn seated(&self, _session: &Self::Handle, _room: &BareJid, _sits: bool) {}
+    /// Notes that a session has taken a seat in a room, or has lost it (`None`). The edge may report the same change twice.
+    fn seated(&self, _session: &Self::Handle, _room: &BareJid, _nick: Option<&Nick>) {}
 
     /// Notes that the home has relayed an IQ of a session to another occupant.
     fn asked(&self, _session: &Self::Handle, _number: u64, _iq: &Stanza) {}

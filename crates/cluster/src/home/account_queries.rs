@@ -8,7 +8,7 @@ use conclave_accounts::features::archive::OwnArchiveQuery;
 use conclave_accounts::features::export::{ExportCursor, ExportPage};
 use conclave_accounts::{AccountIq, Payloads, QueryOutcome, Serial};
 use conclave_xmpp::archive::{self, AccountMessage, ArchiveRequest, InMemory, MessageSource, Retention};
-use conclave_xmpp::{Attachment, BareJid, Encoded, Fragment, Session, Stanza, StanzaError};
+use conclave_xmpp::{Attachment, BareJid, Encoded, Fragment, Jid, Session, Stanza, StanzaError};
 
 use super::barrier::Unlogged;
 use super::requests::{Asking, direct};
@@ -38,6 +38,8 @@ pub(super) enum Query {
 pub(super) struct OpenQuery {
     query: Query,
     session: Session,
+    /// The address of the reply.
+    sender: Jid,
     number: u64,
     at: Attachment,
     /// The values that have been read for the query so far.
@@ -125,7 +127,14 @@ impl Home {
     pub(super) fn query(&mut self, query: Query, Asking { request, at }: Asking<'_>) {
         let (session, number) = (request.session.clone(), request.number);
         self.reading.insert((session.id, number));
-        self.queue_reader(Reader::Query(Box::new(OpenQuery { query, session, number, at, values: BTreeMap::new() })));
+        self.queue_reader(Reader::Query(Box::new(OpenQuery {
+            query,
+            session,
+            sender: request.sender().clone(),
+            number,
+            at,
+            values: BTreeMap::new(),
+        })));
     }
 
     pub(super) fn queue_reader(&mut self, reader: Reader) {
@@ -235,7 +244,7 @@ impl Home {
         reply: Result<(Vec<Encoded>, Verdict), StanzaError>,
         out: &mut Vec<HomeOutput>,
     ) {
-        let OpenQuery { query, session, number, at, .. } = open;
+        let OpenQuery { query, session, sender, number, at, .. } = open;
         // If the session has moved to another node, its client sends the query again.
         if !self.reading.remove(&(session.id, *number)) {
             return;
@@ -250,7 +259,7 @@ impl Home {
             verdict = stanzas.drain(..).next_back().map_or(Verdict::Unreadable, Verdict::AccountReply);
         }
         let direct =
-            stanzas.iter().map(|stanza| (direct(session.clone(), *at, stanza.for_receiver(session.jid.as_str())), *at)).collect();
+            stanzas.iter().map(|stanza| (direct(session.clone(), *at, stanza.for_receiver(sender.as_str())), *at)).collect();
         let answers = vec![(Answer { session: session.id, number: *number, verdict }, *at)];
         self.send_now(shard, Unlogged { direct, answers, ..Unlogged::default() }, out);
     }

@@ -162,7 +162,7 @@ impl Home {
             out.extend(unlogged.looking_up.take().map(|asked| HomeOutput::LookUp(asked.of_committed(shard))));
             out.extend(std::mem::take(&mut unlogged.letters).into_iter().map(Box::new).map(HomeOutput::Letter));
             if let (Some((session, after)), Some((answer, _))) = (unlogged.catching_up.take(), unlogged.answers.first_mut()) {
-                answer.verdict = resumption::caught_up(shard, &session, after);
+                answer.verdict = resumption::caught_up(shard, &session, after, &self.directory.domains);
             }
             match unlogged.reader.take() {
                 Some(reader) => self.start_reader(shard, reader, out),

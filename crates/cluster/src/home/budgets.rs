@@ -3,6 +3,7 @@
 use conclave_muc::{Budgets, Holdings, Outcome, Room, Service};
 use conclave_xmpp::{BareJid, StanzaError};
 
+use crate::gateway::limits::{ALL_DOMAINS_FACTOR, registered_domain};
 use crate::ledger::Part;
 use crate::shard::Shard;
 
@@ -21,5 +22,19 @@ pub(super) fn reserve(
     if more == Holdings::default() {
         return Ok(None);
     }
+    if more.rooms > 0 && service.domains.is_foreign(asker) {
+        check_domain(shard, asker, service).map_err(|error| error.by(room.jid().domain()))?;
+    }
     shard.holdings.reserve(asker, more, budgets).map(Some).map_err(|error| error.by(room.jid().domain()))
+}
+
+/// A foreign domain makes addresses for free, so it has a limit of rooms as a whole.
+fn check_domain(shard: &Shard, creator: &BareJid, service: &Service) -> Result<(), StanzaError> {
+    let (ledger, max) = (shard.holdings.ledger(), service.budgets.rooms_max * service.remote_domain_factor);
+    let is_foreign = |domain: &BareJid| service.domains.is_foreign(domain);
+    let own = ledger.rooms_of_domains(|domain| is_foreign(domain) && registered_domain(domain) == registered_domain(creator));
+    if max > 0 && (own >= max || ledger.rooms_of_domains(is_foreign) >= ALL_DOMAINS_FACTOR * max) {
+        return Err(StanzaError::wait("users of other servers have created as many rooms as this service allows"));
+    }
+    Ok(())
 }

@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use conclave_accounts::byte_rate::{ByteRate, Excess};
 use conclave_accounts::sessions::relayed;
-use conclave_accounts::{AccountIq, AccountStep, Circumstances, Decision, Delivery, Payloads, QueryOutcome, Serial};
+use conclave_accounts::{
+    AccountIq, AccountStep, Circumstances, Decision, Delivery, Payloads, QueryOutcome, RemoteStanza, Serial,
+};
 use conclave_muc::{Context, Origin};
 use conclave_xmpp::{BareJid, Condition, Jid, Stanza, StanzaError};
 
@@ -132,6 +134,7 @@ impl Home {
         self.time = self.time.max(context.now);
         if let Stanza::Iq(iq) = stanza
             && let Some(request) = AccountIq::of(&session.jid, iq).filter(AccountIq::is_query)
+            && !self.directory.domains.is_remote(&request.account)
         {
             // The entry has no origin. Otherwise a retry of the query would count as done, and get no result.
             self.decide(shard, out, |decision| decision.note_query(session, &request));
@@ -169,6 +172,25 @@ impl Home {
         let mut decision = self.decision(shard, false);
         let decided = decision.inbound(&from, to, stanza, &relayed(sender, stanza));
         self.conclude(shard, decided.map(|()| decision), stanza, asking, out);
+    }
+
+    /// Decides a stanza from or to a remote address.
+    pub(super) fn ask_remote(
+        &mut self,
+        shard: &Shard,
+        remote: &RemoteStanza,
+        asking: Asking<'_>,
+        context: &Context,
+        out: &mut Vec<HomeOutput>,
+    ) {
+        self.time = self.time.max(context.now);
+        if let Some(request) = remote.account_iq().filter(AccountIq::is_query) {
+            self.query(Query::OfSession(request), asking);
+            return self.begin_barrier(out);
+        }
+        let mut decision = self.decision(shard, context.disk_full);
+        let decided = decision.remote(remote);
+        self.conclude(shard, decided.map(|()| decision), &remote.stanza, asking, out);
     }
 
     fn charge(&mut self, account: BareJid, stanza: &Stanza, decision: &Decision, context: &Context) -> Option<Excess> {

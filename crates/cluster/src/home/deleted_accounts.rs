@@ -163,6 +163,7 @@ impl Home {
             self.change_sessions(shard, None, SessionChange::VCard(account.clone(), None), out);
         }
         if data != AccountData::default() {
+            self.decide(shard, out, |decision| decision.cancel_remote_subscriptions(account));
             self.decide(shard, out, |decision| decision.push(AccountStep::Erase(account.clone())));
         }
         if self.settings.feature_level >= GENERATIONS_SINCE_LEVEL {

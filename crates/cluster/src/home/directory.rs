@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use conclave_accounts::{AccountDirectory, Accounts};
-use conclave_xmpp::BareJid;
+use conclave_accounts::{AccountDirectory, Accounts, remote};
+use conclave_muc::OwnDomains;
+use conclave_xmpp::{BareJid, Jid};
 
 use crate::ShardMap;
 use crate::meta::Meta;
@@ -19,26 +20,38 @@ pub struct Directory {
     pub accounts: Accounts,
     /// The deleted accounts whose traces some shard has yet to remove.
     pub being_deleted: BTreeSet<BareJid>,
+    /// Which addresses are remote.
+    pub domains: OwnDomains,
 }
 
 impl Directory {
     /// The directory for `shard`.
-    pub fn of(meta: &Meta, shard: u16) -> Directory {
+    pub fn of(meta: &Meta, shard: u16, domains: OwnDomains) -> Directory {
         let being_deleted = meta.deleted_accounts(shard).into_iter().map(|deleted| deleted.account).collect();
-        Directory { shard, map: ShardMap::new(meta.shards()), accounts: meta.accounts().clone(), being_deleted }
+        Directory { shard, map: ShardMap::new(meta.shards()), accounts: meta.accounts().clone(), being_deleted, domains }
     }
 }
 
 /// A service with one shard and no accounts.
 impl Default for Directory {
     fn default() -> Directory {
-        Directory { shard: 0, map: ShardMap::new(1), accounts: Accounts::default(), being_deleted: BTreeSet::new() }
+        Directory {
+            shard: 0,
+            map: ShardMap::new(1),
+            accounts: Accounts::default(),
+            being_deleted: BTreeSet::new(),
+            domains: OwnDomains::default(),
+        }
     }
 }
 
 impl AccountDirectory for Directory {
+    fn is_remote(&self, jid: &Jid) -> bool {
+        self.domains.is_remote(jid)
+    }
+
     fn shard_of(&self, account: &BareJid) -> u16 {
-        self.map.shard_of(account)
+        if self.is_remote(account) { remote::LANE } else { self.map.shard_of(account) }
     }
 
     fn generation_of(&self, account: &BareJid) -> Option<u64> {

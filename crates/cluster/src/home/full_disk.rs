@@ -2,7 +2,7 @@
 
 use conclave_muc::change::TokenChange;
 use conclave_muc::{Change, Outcome};
-use conclave_xmpp::{MessageKind, Session, Stanza, StanzaError};
+use conclave_xmpp::{BareJid, MessageKind, Session, Stanza, StanzaError};
 
 use super::Home;
 
@@ -15,8 +15,8 @@ impl Home {
 }
 
 /// Whether the outcome adds a user's data to a room. The operator's commands never count. They are recognised by their `sender`,
-/// which has no account.
-pub(super) fn adds_data(outcome: &Outcome, sender: &Session) -> bool {
+/// which is the domain of the `room`.
+pub(super) fn adds_data(outcome: &Outcome, sender: &Session, room: &BareJid) -> bool {
     let adds = match outcome {
         Outcome::Log(Change::Message(said)) => said.retracts.is_none(),
         Outcome::Log(Change::Join(join)) => join.creation.is_some(),
@@ -26,7 +26,7 @@ pub(super) fn adds_data(outcome: &Outcome, sender: &Session) -> bool {
         Outcome::Letters { first, .. } => first.is_some(),
         _ => false,
     };
-    adds && sender.jid.to_bare().local().is_some()
+    adds && (sender.jid.local().is_some() || sender.jid.domain() != room.domain())
 }
 
 /// Whether the home may refuse this stanza between users while a disk is full. True for all messages, except errors and those

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use conclave_accounts::{AccountStep, Envelope};
+use conclave_accounts::{AccountStep, Envelope, remote};
 
 use super::{Home, HomeOutput};
 use crate::delivery::request::RequestKind;
@@ -51,7 +51,10 @@ impl Home {
             };
             let envelopes = outbox.after(to, lane.confirmed).take_while(fits).cloned().collect();
             lane.is_under_way = true;
-            out.push(HomeOutput::Envelopes(to, Box::new(RequestKind::Envelopes(self.directory.shard, envelopes))));
+            out.push(HomeOutput::Envelopes(
+                to,
+                Box::new(RequestKind::Envelopes(self.directory.shard | (to & remote::LANE), envelopes)),
+            ));
         }
     }
 
@@ -92,7 +95,8 @@ impl Home {
         let outbox = self.ahead.sessions(shard).outbox();
         let confirmed = |to: &u16| self.sending.lanes.get(to).map_or(0, |lane| lane.confirmed).max(outbox.with(*to).delivered);
         let mut all = only.map_or_else(|| outbox.pending().collect(), <[_]>::to_vec);
-        all.retain(|(to, last)| confirmed(to) < *last);
+        // A backup or a deletion must not wait for a gateway.
+        all.retain(|(to, last)| *to != remote::LANE && confirmed(to) < *last);
         all
     }
 }

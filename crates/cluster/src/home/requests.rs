@@ -13,9 +13,9 @@ use crate::delivery::request::Request;
 use crate::home::barrier::Unlogged;
 use crate::home::questions::Settled;
 use crate::incarnation::Incarnation;
-use crate::journal;
 use crate::shard::Shard;
 use crate::shard::entry::ShardChange;
+use crate::{gateway, journal};
 
 /// A request, and the attachment of its session.
 #[derive(Clone, Copy)]
@@ -49,7 +49,7 @@ impl Home {
             Ok(Outcome::Log(change) | Outcome::Letters { first: Some(change), .. }) if self.is_overtaken(shard, request) => {
                 self.decline(room, &change, stanza, asking, out);
             }
-            Ok(outcome) if context.disk_full && full_disk::adds_data(&outcome, &request.session) => {
+            Ok(outcome) if context.disk_full && full_disk::adds_data(&outcome, &request.session, room) => {
                 let error = self.refuse_for_disk();
                 self.refuse(room, stanza, asking, &error, out);
             }
@@ -217,7 +217,7 @@ impl Home {
 
     pub(super) fn answer_user(&mut self, reply: Option<Encoded>, asking: Asking<'_>, out: &mut Vec<HomeOutput>) {
         let Asking { request, at } = asking;
-        let bytes = |reply: Encoded| reply.for_receiver(request.session.jid.as_str());
+        let bytes = |reply: Encoded| reply.for_receiver(request.sender().as_str());
         let direct = reply.map(|reply| (direct(request.session.clone(), at, bytes(reply)), at));
         self.tell_directly(direct.into_iter().collect(), asking, out);
     }
@@ -243,6 +243,12 @@ impl Home {
         self.time = self.time.max(now);
         let mut asked = asked.clone();
         match &mut asked {
+            // Several nodes may bind the gateway's session at once. A later one must not depose the first.
+            SessionRequest::Bind { session, .. }
+                if gateway::is_own(&session.jid) && self.gateway(shard).is_some_and(|holder| holder != *session) =>
+            {
+                return self.tell(asking, Verdict::Replaced, out);
+            }
             SessionRequest::Bind { attachment, .. } | SessionRequest::Rebind { attachment, .. } => *attachment = at,
             SessionRequest::Resumable { .. } if self.settings.feature_level < journal::SINCE_LEVEL => {
                 return self.tell(asking, Verdict::Unreadable, out);

@@ -2,7 +2,7 @@
 //! session's requests from the former node. So a resumption is safe even if the former node is alive, and need not wait for meta
 //! to declare that node dead.
 
-use conclave_muc::Change;
+use conclave_muc::{Change, OwnDomains};
 use conclave_xmpp::Session;
 
 use super::barrier::Unlogged;
@@ -10,11 +10,11 @@ use super::requests::Asking;
 use super::{Home, HomeOutput};
 use crate::delivery::answer::{Answer, Verdict};
 use crate::delivery::request::{RequestKind, Resume};
-use crate::journal;
 use crate::planted::{self, Bug};
 use crate::shard::entry::ShardChange;
 use crate::shard::repeats::Holder;
 use crate::shard::{Shard, resumption};
+use crate::{gateway, journal};
 
 impl Home {
     /// Whether the requesting session has moved away from the node that sent the request.
@@ -83,6 +83,8 @@ impl Home {
 
 /// Builds the answer to [`RequestKind::Resume`]. It holds the stanzas sent to the session after log index `after`. The home calls
 /// this once the request's barrier has passed.
-pub(super) fn caught_up(shard: &Shard, session: &Session, after: u64) -> Verdict {
-    shard.said_to(session, after).map_or(Verdict::Missed, |stanzas| Verdict::CaughtUp { upto: shard.applied(), stanzas })
+pub(super) fn caught_up(shard: &Shard, session: &Session, after: u64, domains: &OwnDomains) -> Verdict {
+    // Bots ignore a delayed message as history, and a takeover lasts only seconds.
+    let is_dated = !domains.is_remote(&session.jid) && !gateway::is_own(&session.jid);
+    shard.replay(session, after, is_dated).map_or(Verdict::Missed, |stanzas| Verdict::CaughtUp { upto: shard.applied(), stanzas })
 }

@@ -18,9 +18,7 @@ pub(super) fn route(sender: &FullJid, stanza: Stanza, context: &RoutingContext) 
             }
             None => Destination::Reply(None),
         },
-        (Stanza::Iq(iq), _) if is_push(iq) => Destination::Reply(
-            stanza.error_reply(&StanzaError::new(Condition::Forbidden).text("only the server may push a list to a client")),
-        ),
+        (Stanza::Iq(iq), _) if is_push(iq) => Destination::Reply(stanza.error_reply(&forged_push())),
         (Stanza::Presence(_), None) => to_own_account(sender, stanza),
         // A chat state is not logged, unless the sender's home must check its blocklist.
         (Stanza::Message(message), Some(to)) if messages::is_transient(message) && !(context.has_blocklist)() => {
@@ -31,8 +29,12 @@ pub(super) fn route(sender: &FullJid, stanza: Stanza, context: &RoutingContext) 
 }
 
 /// A client must ignore a push from another user (RFC 6121 §2.1.6), but many have failed to check the sender.
-fn is_push(iq: &Iq) -> bool {
+pub(super) fn is_push(iq: &Iq) -> bool {
     iq.kind == IqKind::Set && iq.payload().is_some_and(|payload| matches!(payload.namespace(), ns::ROSTER | ns::BLOCKING))
+}
+
+pub(super) fn forged_push() -> StanzaError {
+    StanzaError::new(Condition::Forbidden).text("only the server may push a list to a client")
 }
 
 fn request_to_account(request: &AccountIq, stanza: Stanza) -> Destination {

@@ -39,7 +39,7 @@ fn payload(iq: &Iq, context: &RoutingContext) -> Result<Option<Element>, Conditi
             Err(Condition::ItemNotFound)
         }
         (IqKind::Get, "query", ns::LAST) if context.has_account_features => Ok(Some(last_activity::result((context.uptime)()))),
-        (IqKind::Get, "query", ns::DISCO_ITEMS) => Ok(Some(items(context.service_domain))),
+        (IqKind::Get, "query", ns::DISCO_ITEMS) => Ok(Some(items(context.service_domain, &(context.components)()))),
         (IqKind::Get, "ping", ns::PING) => Ok(None),
         (IqKind::Get, "query", ns::VERSION) => Ok(Some(version())),
         (IqKind::Get, "time", ns::TIME) => Ok(Some(time((context.now)()))),
@@ -68,9 +68,11 @@ fn info(service: &Service, has_account_features: bool) -> Element {
         .with_children(service.contacts.to_element())
 }
 
-fn items(service_domain: &BareJid) -> Element {
-    let item = Element::new("item", ns::DISCO_ITEMS).with("jid", service_domain.as_str()).with("name", "Rooms");
-    Element::new("query", ns::DISCO_ITEMS).with_child(item)
+fn items(service_domain: &BareJid, components: &[BareJid]) -> Element {
+    let item = |jid: &BareJid| Element::new("item", ns::DISCO_ITEMS).with("jid", jid.as_str());
+    Element::new("query", ns::DISCO_ITEMS)
+        .with_child(item(service_domain).with("name", "Rooms"))
+        .with_children(components.iter().map(item))
 }
 
 fn version() -> Element {

@@ -148,6 +148,7 @@ fn route_from_ann(stanza: Stanza, feature_level: u32) -> Destination {
         random: || [7; 32],
         uptime: &|| 42,
         has_account_features: feature_level >= features::SINCE_LEVEL,
+        components: &Vec::new,
         has_blocklist: &|| false,
     };
     route(StanzaOrigin::Client(&FullJid::parse("ann@host/desk").unwrap()), stanza, &context)

@@ -48,6 +48,10 @@ impl Shard {
     /// Rebuilds from the ring the stanzas that `session` was sent after log index `after`, on any node. Each stanza gets a
     /// `<delay/>` with the time of its entry. Returns `None` if the ring does not reach back to `after`.
     pub fn said_to(&self, session: &Session, after: u64) -> Option<Vec<Outgoing>> {
+        self.replay(session, after, true)
+    }
+
+    pub(crate) fn replay(&self, session: &Session, after: u64, is_dated: bool) -> Option<Vec<Outgoing>> {
         let frames = self.ring.after(after)?;
         // Find each room's seats as of index `after`. When a frame changes the seats, `section.before` holds the old ones. So the
         // room's earliest such frame has the answer.
@@ -74,7 +78,7 @@ impl Shard {
                 _ => None,
             }));
             for stanza in &mut said[earlier..] {
-                if let Some(delayed) = stanza.delayed(session.jid.domain(), frame.time) {
+                if is_dated && let Some(delayed) = stanza.delayed(session.jid.domain(), frame.time) {
                     *stanza = delayed;
                 }
             }

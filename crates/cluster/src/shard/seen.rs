@@ -66,12 +66,7 @@ impl Shard {
                 && of.as_ref().is_none_or(|of| of.resource().is_none() || of.as_str() == jid.as_str())
                 && after.as_ref().is_none_or(|after| order(jid) > *after)
         };
-        let at = |bound: &BoundSession| BoundAt {
-            session: bound.session.clone(),
-            node: bound.attachment.node(),
-            moves: bound.resumption.map(|resumption| resumption.moves),
-        };
-        of_account.chain(all).filter(is_meant).take(*max as usize).map(at).collect()
+        of_account.chain(all).filter(is_meant).take(*max as usize).map(BoundAt::from).collect()
     }
 }
 

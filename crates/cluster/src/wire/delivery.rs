@@ -8,7 +8,7 @@ mod parts;
 
 use std::sync::Arc;
 
-use conclave_accounts::{BindOptions, Profile, SessionRequest};
+use conclave_accounts::{BindOptions, Profile, RemoteStanza, SessionRequest};
 use conclave_xmpp::{
     Attachment, BareJid, Fragment, FullJid, Jid, Presence, PresenceKind, Session, Stanza, StanzaName, Timestamp,
 };
@@ -295,6 +295,10 @@ fn encode_request(request: &Request) -> proto::Request {
         RequestKind::Untaken(account, untaken) => To::Untaken(accounts::encode_untaken(account, *untaken)),
         RequestKind::Unconfirmed(only) => To::Unconfirmed(accounts::encode_last(only)),
         RequestKind::Export(account, page) => To::Export(proto::Export { account: account.to_string(), page: page.to_string() }),
+        RequestKind::Remote(remote) => {
+            To::Remote(remote.stanza.relayed_from(remote.from.as_str()).for_receiver(remote.to.as_str()).into())
+        }
+        RequestKind::RemoteSessions(after) => To::RemoteSessions(after.as_ref().map(ToString::to_string).unwrap_or_default()),
         RequestKind::VCardOf(account) => To::VcardOf(account.to_string()),
         RequestKind::SetVCard(vcard) => To::SetVcard(card(vcard.as_ref())),
         RequestKind::RoomPage(query) => To::RoomPage(listings::encode_query(query)),
@@ -369,6 +373,10 @@ fn decode_kind(kind: proto::request::Ask, session: &Session) -> Decoded<RequestK
         From::Export(export) => {
             RequestKind::Export(BareJid::from_stored(&export.account), accounts::decode_cursor(&export.page)?)
         }
+        From::Remote(text) => {
+            RequestKind::Remote(Box::new(RemoteStanza::of(stanza(&text)?).ok_or_else(|| Undecodable::lacks("an address"))?))
+        }
+        From::RemoteSessions(after) => RequestKind::RemoteSessions(FullJid::from_stored(&after)),
         From::VcardOf(account) => RequestKind::VCardOf(BareJid::from_stored(&account)),
         From::SetVcard(card) => RequestKind::SetVCard(card.xml.as_deref().map(Fragment::from_stored)),
         From::RoomPage(query) => RequestKind::RoomPage(listings::decode_query(query)?),

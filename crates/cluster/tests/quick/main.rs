@@ -12,6 +12,7 @@ mod deleted_accounts;
 mod derived;
 mod endings;
 mod full_disk;
+mod gateway;
 mod gone;
 mod letters;
 mod levels;

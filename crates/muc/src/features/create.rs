@@ -23,6 +23,10 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, seat: Seat, asked: Nick, co
     if service.creation_restricted && !service.admins.contains(&creator) {
         return Err(Refusal::not_allowed("§10.1.1: only service admins may create rooms").by(By::Service));
     }
+    if service.domains.is_foreign(&creator) && !service.foreigners_create && !service.admins.contains(&creator) {
+        let text = format!("§10.1.1: only accounts of {} may create rooms", service.domains.accounts);
+        return Err(Refusal::new(Condition::NotAllowed, text).by(By::Service));
+    }
     check_not_full(context)?;
     // If the creator enters with a password, the room has this password from the start.
     let secret = password::given(stanza).filter(|secret| !secret.is_empty());

@@ -6,7 +6,7 @@ use conclave_xmpp::{
     ns,
 };
 
-use crate::features::disco;
+use crate::features::{disco, remote_replies};
 use crate::occupant::{Occupant, Seat};
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomRequest};
@@ -26,15 +26,16 @@ pub(crate) fn decide(room: &Room, iq: &Iq, nick: &Nick, request: &RoomRequest, c
     disco::check_occupant(iq, room.occupant_of(&request.session).is_some())?;
     let (existing, sender) = room.must_be_occupant(&request.session)?;
     if !iq.is_request() {
-        return Ok(route_reply(room, existing, sender, iq, nick, request));
+        let payloads =
+            iq.payloads.iter().map(|payload| remote_replies::relayed(room, payload, &request.session, context)).collect();
+        return Ok(route_reply(room, existing, sender, &Iq { head: iq.head.clone(), kind: iq.kind, payloads }, nick, request));
     }
     if sender.nick == *nick && is_ping {
         return Ok(answer(request, iq.result(None)));
     }
     let target = existing.occupants.get(nick).ok_or_else(|| Refusal::item_not_found("no occupant has that nickname"))?;
-    if iq.payload().is_some_and(|payload| matches!(payload.namespace(), ns::VCARD | ns::PUBSUB)) {
-        // vCard and PubSub requests are for the occupant's account, not its client. Accounts do not support PubSub. The home
-        // answers permitted vCard requests itself (`Room::account_asked`), so only forbidden ones get here.
+    if is_for_account(iq) && !(iq.kind == IqKind::Get && context.service.domains.is_remote(&target.jid)) {
+        // The home answers permitted vCard requests to local accounts itself (`Room::account_asked`).
         return Err(Refusal::new(Condition::ServiceUnavailable, "this account does not support the request"));
     }
     // Skip detached sessions: they cannot answer until they reconnect, which may never happen.
@@ -42,6 +43,11 @@ pub(crate) fn decide(room: &Room, iq: &Iq, nick: &Nick, request: &RoomRequest, c
         return Err(Refusal::new(Condition::RecipientUnavailable, "the recipient is disconnected; try again later"));
     };
     Ok(Outcome::Ask(Box::new(question(room, (existing, sender), iq, &request.session, &seat.session))))
+}
+
+/// Whether an IQ to an occupant is meant for the occupant's account, not for its client.
+pub fn is_for_account(iq: &Iq) -> bool {
+    iq.is_request() && iq.payload().is_some_and(|payload| matches!(payload.namespace(), ns::VCARD | ns::PUBSUB))
 }
 
 fn question(room: &Room, (existing, sender): (&Existing, &Occupant), iq: &Iq, asker: &Session, asked: &Session) -> RelayedIq {
@@ -75,12 +81,13 @@ impl Room {
     /// Returns the account of the occupant to whom `iq`, an IQ of type `get`, is addressed. The server answers vCard requests
     /// from that account's data, even while the occupant is disconnected.
     ///
-    /// Returns `None` if the request is not allowed. [`Room::decide`] then returns the refusal.
+    /// Returns `None` if the request is not allowed, or if the occupant is remote. [`Room::decide`] then handles it.
     pub fn account_asked(&self, iq: &Iq, asker: &Session, context: &Context) -> Option<BareJid> {
         let nick = addressed_nick(iq.head.to.as_ref()).ok()?.filter(|_| iq.kind == IqKind::Get)?;
         self.check_visible_to(asker, context).ok()?;
         let (existing, _) = self.must_be_occupant(asker).ok()?;
         Some(existing.occupants.get(&nick)?.seats.first()?.session.jid.to_bare())
+            .filter(|account| !context.service.domains.is_remote(account))
     }
 }
 

@@ -42,7 +42,7 @@ pub(crate) fn decide(
     let (existing, inviter) = room.must_be_occupant(&request.session)?;
     check_inviter(existing, inviter, context)?;
     INVITATIONS.check_len(invites.len())?;
-    let invitations = invites.iter().map(|invite| read(invite, request)).collect::<Result<Vec<_>, _>>()?;
+    let invitations = invites.iter().map(|invite| read(invite, request, context)).collect::<Result<Vec<_>, _>>()?;
     // §9.2: only admins and owners may know who is banned. To other inviters, a banned user appears to be offline. Since invitations
     // wait for offline users, that means no error.
     let authority = |jid: &BareJid| existing.authority(jid, &context.service);
@@ -80,11 +80,15 @@ fn check_inviter(existing: &Existing, inviter: &Occupant, context: &Context) -> 
     Ok(())
 }
 
-fn read<'a>(invite: &'a Element, request: &RoomRequest) -> Result<Invitation<'a>, Refusal> {
+fn read<'a>(invite: &'a Element, request: &RoomRequest, context: &Context) -> Result<Invitation<'a>, Refusal> {
     let to = invite.attribute("to").ok_or_else(|| Refusal::bad_request("§7.8.2: an invitation must name the invitee in `to`"))?;
     let to = Jid::parse(to).map_err(|cause| Refusal::new(Condition::JidMalformed, cause.to_string()))?;
-    // There is no federation, so every invitee must be on the inviter's domain.
-    if to.local().is_none() || to.domain() != request.session.jid.domain() {
+    let service = &context.service;
+    let is_reachable = match service.domains.is_remote(&to) {
+        true => service.has_gateway(),
+        false => [request.session.jid.domain(), service.domains.accounts.as_str()].contains(&to.domain()),
+    };
+    if to.local().is_none() || !is_reachable {
         return Err(Refusal::new(Condition::ItemNotFound, format!("\"{to}\" is not an account on this server")));
     }
     let reason = invite.child("reason", ns::MUC_USER).map(Element::text).unwrap_or_default();

@@ -93,6 +93,7 @@ pub(crate) mod private_message;
 pub(crate) mod probe;
 pub(crate) mod rank_lists;
 pub(crate) mod register;
+mod remote_replies;
 pub(crate) mod retention;
 pub(crate) mod retraction;
 pub(crate) mod role_change;

@@ -1,19 +1,20 @@
 //! Private messages to one occupant (XEP-0045 §7.5).
 
 use conclave_xmpp::{
-    BareJid, Condition, Element, Encoded, ErrorKind, Field, FieldKind, Message as MessageStanza, Nick, StanzaError, StanzaName,
-    StanzaWriter, ns,
+    BareJid, Condition, Element, Encoded, ErrorKind, Field, FieldKind, FullJid, Message as MessageStanza, Nick, Session,
+    StanzaError, StanzaName, StanzaWriter, ns,
 };
 
 use crate::affiliation::Affiliation;
 use crate::change::{Change, Private};
 use crate::config::{AllowPm, ConfigField, unknown_choice};
 use crate::effect::{Audience, Effect, What};
+use crate::features::remote_replies;
 use crate::occupant::Seat;
 use crate::planted::{self, Bug};
 use crate::refusal::Refusal;
 use crate::render::cleaned_message;
-use crate::request::RoomRequest;
+use crate::request::{Context, RoomRequest};
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
 
@@ -79,7 +80,7 @@ pub(crate) fn decide(room: &Room, stanza: &MessageStanza, to: &Nick, request: &R
 /// message.
 ///
 /// It can instead come from the MUC service, to report an undelivered invitation. Its `from` is then the room's bare JID.
-pub(crate) fn relay_error(room: &Room, stanza: &MessageStanza, to: &Nick, request: &RoomRequest) -> Outcome {
+pub(crate) fn relay_error(room: &Room, stanza: &MessageStanza, to: &Nick, request: &RoomRequest, context: &Context) -> Outcome {
     let from = match room.nick_of(&request.session) {
         Some(nick) => room.jid().with_nick(nick).to_string(),
         None if room.is_asked_by_its_service(request) => room.jid().to_string(),
@@ -87,11 +88,17 @@ pub(crate) fn relay_error(room: &Room, stanza: &MessageStanza, to: &Nick, reques
     };
     let error = stanza.payloads.iter().find(|payload| payload.is("error", ns::CLIENT));
     let Some(error) = error.filter(|_| !room.seats_of(to).is_empty()) else { return Outcome::Nothing };
-    let error = error_from(&from, stanza.head.id.as_deref(), error);
+    let error = error_from(&from, stanza.head.id.as_deref(), &remote_replies::relayed(room, error, &request.session, context));
     Outcome::Send(vec![Effect::Send { to: Audience::Occupant(to.clone()), what: What::Stanza(error) }])
 }
 
 impl Room {
+    /// The nick and the session of the seat with this JID.
+    pub fn seat_with(&self, jid: &FullJid) -> Option<(&Nick, &Session)> {
+        let nick = self.existing.as_deref()?.sessions.get(jid)?;
+        Some((nick, &self.seats_of(nick).iter().find(|seat| seat.session.jid == *jid)?.session))
+    }
+
     /// The sessions that get a private message to a nick.
     pub fn seats_of(&self, nick: &Nick) -> &[Seat] {
         self.existing.as_deref().and_then(|existing| existing.occupants.get(nick)).map_or(&[], |occupant| &occupant.seats)

@@ -2,6 +2,7 @@
 //! message instead.
 
 mod invitations;
+mod remote;
 
 use std::sync::{Arc, Weak};
 
@@ -23,8 +24,7 @@ use crate::telemetry::metrics::Refused;
 /// Returns the unread stanzas of an ended session to the users who sent them, as errors.
 pub(crate) async fn give_back(hub: &Hub, session: &Session, unread: Vec<Outgoing>) {
     for bounce in unread.iter().filter_map(|unread| Bounce::of_unread(session, unread)) {
-        // The send fails only if the bounce task has ended, which happens only when the process exits.
-        let _ = hub.bounces.send(bounce).await;
+        hub.bounce(bounce).await;
     }
 }
 
@@ -79,10 +79,18 @@ fn way_back(hub: &Hub, session: Session, text: &[u8], why: Undelivered) -> Optio
     if matches!(&stanza, Stanza::Message(message) if message.is_only_chat_state()) {
         return None;
     }
-    invitations::to_inviter(&stanza, &session.jid, &hub.service_domain, why).or_else(|| {
-        let (sender, error) = bounced(stanza, why)?;
-        Some(WayBack { from: session.jid, at: sender.to_bare(), kind: RequestKind::User(Jid::from(sender), error) })
-    })
+    let domains = &hub.service().domains;
+    let remote_receiver = stanza.head().to.as_ref().filter(|to| domains.is_remote(to));
+    let receiver = remote_receiver.unwrap_or(&session.jid);
+    if let Some(WayBack { from, at, kind }) = invitations::to_inviter(&stanza, receiver, &hub.service_domain, why) {
+        let kind = if let RequestKind::User(to, error) = kind { hub.request_to_user(&from.to_bare(), to, error) } else { kind };
+        return Some(WayBack { from, at, kind });
+    }
+    if remote_receiver.is_some() || stanza.head().from.as_ref().is_some_and(|from| domains.is_remote(from)) {
+        return remote::way_back(hub, &stanza, remote_receiver.is_some(), why);
+    }
+    let (sender, error) = bounced(stanza, why)?;
+    Some(WayBack { from: session.jid, at: sender.to_bare(), kind: RequestKind::User(Jid::from(sender), error) })
 }
 
 /// The request that delivers a bounce error to the original sender.
@@ -93,19 +101,29 @@ struct WayBack {
     kind: RequestKind,
 }
 
-fn bounced(stanza: Stanza, why: Undelivered) -> Option<(FullJid, Stanza)> {
-    let sender = stanza.head().from.clone()?.to_full()?;
-    if !stanza.may_be_answered() {
-        return None;
-    }
-    let error = match why {
+fn error(why: Undelivered) -> Option<StanzaError> {
+    Some(match why {
         Undelivered::CopyGone => return None,
         Undelivered::Crowded => StanzaError::wait("the recipient's queue is full; try again later"),
         // RFC 6121 §8.5.3.2 prescribes this error for a stanza to a full JID that has no session.
         Undelivered::Gone => StanzaError::new(Condition::ServiceUnavailable)
             .text("the recipient has just disconnected; whether the stanza was delivered is not known"),
-    };
-    let error = error.to_element();
+        // The reason stays in the log. It would tell a user which addresses and ports the gateway can reach.
+        Undelivered::NoServer => {
+            StanzaError::new(Condition::RemoteServerNotFound).text("the recipient's server cannot be reached")
+        }
+        Undelivered::TooLong => {
+            StanzaError::new(Condition::PolicyViolation).text("the stanza is too long for the recipient's server")
+        }
+    })
+}
+
+fn bounced(stanza: Stanza, why: Undelivered) -> Option<(FullJid, Stanza)> {
+    let sender = stanza.head().from.clone()?.to_full()?;
+    if !stanza.may_be_answered() {
+        return None;
+    }
+    let error = error(why)?.to_element();
     let stanza = match stanza {
         Stanza::Message(message) => {
             let payloads = message.payloads.into_iter().chain([error]).collect();

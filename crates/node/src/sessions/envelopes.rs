@@ -3,7 +3,7 @@
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use conclave_accounts::features;
+use conclave_accounts::{features, remote};
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::RequestKind;
 use futures_util::future::join_all;
@@ -20,7 +20,8 @@ const FLUSH_POLL: Duration = Duration::from_millis(50);
 pub async fn carry(hub: Weak<Hub>, replicas: Arc<Replicas>, mut batches: mpsc::UnboundedReceiver<Dispatch>) {
     while let Some(Dispatch { from, to, batch }) = batches.recv().await {
         let Some(hub) = hub.upgrade() else { return };
-        let (answer, replicas) = (hub.ask_own(to, *batch), replicas.clone());
+        let shard = if to == remote::LANE { hub.shard_of(&hub.service_domain) } else { to };
+        let (answer, replicas) = (hub.ask_own(shard, *batch), replicas.clone());
         tokio::spawn(async move {
             let heard = if let Ok(Some(Verdict::Heard(number))) = answer.await { Some(number) } else { None };
             // If the replica has stopped, the next home sends the batch again.

@@ -2,6 +2,7 @@
 //! node's client-facing side of a shard.
 
 mod creators;
+mod remote;
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -20,6 +21,7 @@ use tokio::time::timeout;
 
 use crate::sessions::bounce;
 use crate::sessions::edge_task::{self, EdgeCommand, PendingRequest};
+use crate::sessions::gateway_role::GatewayRole;
 use crate::sessions::homes::Homes;
 use crate::sessions::resumption::fetch::Peers;
 use crate::sessions::resumption::final_counts::EndedSessions;
@@ -56,7 +58,8 @@ pub struct Hub {
     /// The journal of this node's resumable sessions, which lets clients resume them at other nodes.
     pub journal: Arc<JournalWriter>,
     pub peers: Peers,
-    terms: watch::Receiver<HomeTerms>,
+    pub gateway: GatewayRole,
+    pub terms: watch::Receiver<HomeTerms>,
     map: ShardMap,
     edges: Vec<mpsc::UnboundedSender<EdgeCommand>>,
     homes: Arc<Homes>,
@@ -89,6 +92,7 @@ impl Hub {
             service_domain,
             sessions,
             ended: EndedSessions::default(),
+            gateway: GatewayRole::default(),
             metrics,
             journal,
             peers,
@@ -173,7 +177,7 @@ impl Hub {
     }
 
     /// The grace period: how long the seats of a crashed or stopped node are kept for their clients.
-    pub(crate) fn grace(&self) -> Duration {
+    pub fn grace(&self) -> Duration {
         Duration::from_millis(self.terms.borrow().home.grace_ms)
     }
 

@@ -4,7 +4,7 @@
 use std::sync::{Arc, Weak};
 
 use conclave_accounts::features;
-use conclave_cluster::delivery::request::RequestKind;
+
 use conclave_cluster::journal::numbers;
 use conclave_muc::Letter;
 use conclave_xmpp::backlog::Outgoing;
@@ -53,6 +53,7 @@ async fn carry(hub: &Arc<Hub>, Posted { letter, id, _turn }: Posted) {
     // The receiver's home checks its blocklist for the sender, whom the room may hide. It then removes the element.
     if let Some(sender) = undelivered.as_ref().and_then(|error| error.head.to.as_ref())
         && hub.service().feature_level >= features::SINCE_LEVEL
+        && message.head.to.as_ref().is_some_and(|to| !hub.service().domains.is_remote(to))
     {
         message.payloads.push(Element::new("inviter", ns::INVITER).with("jid", sender.as_str()));
     }
@@ -77,7 +78,7 @@ fn tell_here(sessions: &SessionTable, room: &BareJid, message: &Message) -> bool
 async fn is_taken(hub: &Arc<Hub>, room: &BareJid, id: u64, message: Message) -> bool {
     let Some(to) = message.head.to.clone() else { return false };
     let shard = hub.shard_of(&to.to_bare());
-    match ask_once_as(hub, room, id, shard, RequestKind::User(to, Stanza::Message(message))).await {
+    match ask_once_as(hub, room, id, shard, hub.request_to_user(room, to, Stanza::Message(message))).await {
         // The only possible reply to a message is an error, so an empty list means that the message was delivered.
         Ok(errors) => errors.is_empty(),
         Err(cause) => {

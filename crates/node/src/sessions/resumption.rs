@@ -69,7 +69,7 @@ impl JournalWriter {
     }
 
     /// Returns a guard that groups session changes. All changes made under the guard go into one journal batch.
-    pub(crate) fn moment(&self) -> RwLockReadGuard<'_, ()> {
+    pub fn moment(&self) -> RwLockReadGuard<'_, ()> {
         self.moment.read().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -12,6 +12,7 @@ mod departure;
 pub mod handle;
 pub(crate) mod mirror;
 pub mod proxy_requests;
+mod remote;
 pub mod requests;
 pub mod table;
 

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use conclave_cluster::home::HomeSettings;
 use conclave_cluster::meta::{Meta, ServiceSettings};
-use conclave_muc::{Budgets, ClockGaps, Service};
+use conclave_muc::{Budgets, ClockGaps, OwnDomains, Service};
 use tokio::sync::watch;
 use tracing::{info, warn};
 
 use crate::vital;
-use conclave_config::{AdminsInRooms, ServiceTerms, Settings, WhoMay};
+use conclave_config::{AccountsAt, AdminsInRooms, RoomCreation, ServiceTerms, Settings, WhoMay};
 
 #[derive(Clone, Debug)]
 pub struct HomeTerms {
@@ -17,6 +17,8 @@ pub struct HomeTerms {
     pub home: HomeSettings,
     /// The maximum number of rooms, summed over all shards that have a replica on this node.
     pub rooms_max: usize,
+    /// After this time without a heartbeat, meta declares a node dead.
+    pub node_silent_ms: u64,
 }
 
 /// Returns a receiver that follows the service settings in meta, and the `gaps`. `secret` is the key for occupant ids.
@@ -26,7 +28,7 @@ pub fn follow(
     mut meta: watch::Receiver<Arc<Meta>>,
     mut gaps: watch::Receiver<ClockGaps>,
 ) -> watch::Receiver<HomeTerms> {
-    let own = settings.of_the_service();
+    let own = settings.clone();
     say_what_is_overruled(settings, &meta.borrow());
     let mut last = Inputs::of(&meta.borrow_and_update(), &gaps.borrow_and_update());
     let (terms, followed) = watch::channel(HomeTerms::read(&last, &own, secret));
@@ -62,9 +64,9 @@ impl Inputs {
 }
 
 impl HomeTerms {
-    fn read(inputs: &Inputs, own: &ServiceSettings, secret: [u8; 32]) -> HomeTerms {
+    fn read(inputs: &Inputs, own: &Settings, secret: [u8; 32]) -> HomeTerms {
         let feature_level = inputs.feature_level;
-        let (terms, complaints) = ServiceTerms::read(&inputs.service, own);
+        let (terms, complaints) = ServiceTerms::read(&inputs.service, &own.of_the_service());
         for complaint in complaints {
             warn!(
                 "cannot parse a service setting; using this node's own value instead: {complaint}. Check whether this node runs \
@@ -73,9 +75,17 @@ impl HomeTerms {
         }
         let ServiceTerms { detach_grace_ms, admins, admins_in_rooms, contacts, web_chat, limits, .. } = terms;
         let service = Service {
+            domains: OwnDomains {
+                accounts: own.domain.clone(),
+                rooms: own.service_domain.clone(),
+                has_accounts: terms.accounts == AccountsAt::Here || feature_level < OwnDomains::GATEWAY_SINCE_LEVEL,
+                has_gateway: own.has_gateway(terms.accounts),
+            },
+            remote_domain_factor: limits.remote_domain_factor,
+            foreigners_create: terms.room_creation == RoomCreation::World,
             admins,
             admins_own_rooms: admins_in_rooms == AdminsInRooms::Owners,
-            creation_restricted: terms.room_creation == conclave_config::RoomCreation::Admins,
+            creation_restricted: terms.room_creation == RoomCreation::Admins,
             persistence_restricted: terms.persistent_rooms == WhoMay::Admins,
             publicity_restricted: terms.public_rooms == WhoMay::Admins,
             users_delete_accounts: terms.users_delete_accounts,
@@ -105,6 +115,7 @@ impl HomeTerms {
                 feature_level,
             },
             rooms_max: limits.rooms_max,
+            node_silent_ms: terms.node_silent_ms,
         }
     }
 }

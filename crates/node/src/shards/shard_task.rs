@@ -240,7 +240,8 @@ impl ShardTask {
             }
             Event::Meta => self.note_meta(),
             Event::Terms => {
-                let HomeTerms { home, service, rooms_max } = self.shared.terms.borrow().clone();
+                self.note_directory();
+                let HomeTerms { home, service, rooms_max, .. } = self.shared.terms.borrow().clone();
                 self.rooms_max = rooms_max;
                 self.driver.set(home, service);
             }
@@ -270,7 +271,7 @@ impl ShardTask {
     fn hear(&mut self, word: ToShard) {
         // A new account wakes no shard. The home learns of it before its next request.
         if self.shared.meta.has_changed().unwrap_or(false) {
-            self.driver.note_directory(Directory::of(&self.shared.meta.borrow_and_update(), self.shard));
+            self.note_directory();
         }
         match word {
             ToShard::AccountWasRead { read, result } => self.driver.account_was_read(*read, result, self.moment()),
@@ -287,10 +288,16 @@ impl ShardTask {
         }
     }
 
+    fn note_directory(&mut self) {
+        let domains = self.shared.terms.borrow().service.domains.clone();
+        self.driver.note_directory(Directory::of(&self.shared.meta.borrow_and_update(), self.shard, domains));
+    }
+
     fn note_meta(&mut self) {
+        self.note_directory();
         let (living, deleted) = {
             let meta = self.shared.meta.borrow();
-            self.driver.note_directory(Directory::of(&meta, self.shard));
+
             (meta.incarnations(), meta.deleted_accounts(self.shard))
         };
         self.driver.note_meta(living, deleted, self.moment());

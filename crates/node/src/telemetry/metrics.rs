@@ -54,6 +54,10 @@ pub struct Metrics {
     pub commit_seconds: Histogram,
     pub delivery_seconds: Histogram,
     pub login_failures: Counter,
+    pub peer_streams: Gauge,
+    pub remote_sessions: Gauge,
+    pub remote_removals: Counter,
+    pub unconfirmed_age_seconds: Gauge,
     pub alarms: Alarms,
     pub refused: Reasons<Refused>,
     pub turned_away: Reasons<TurnedAway>,
@@ -180,6 +184,12 @@ impl Metrics {
             ("sessions", "Bound sessions connected to this node", &self.sessions),
             ("rooms", "Rooms whose home is this node", &self.rooms),
             ("occupants", "Occupants of the rooms whose home is this node, including detached ones", &self.occupants),
+            (
+                "gateway_streams",
+                "Streams on which this node writes to the host, to components and to other servers",
+                &self.peer_streams,
+            ),
+            ("remote_sessions", "Remote addresses and domains that have a session at this node", &self.remote_sessions),
         ] {
             registry.register(name, help, gauge.clone());
         }
@@ -191,6 +201,7 @@ impl Metrics {
             ("deliveries", "Stanzas queued for the sessions of this node", &self.deliveries),
             ("commits", "Entries that this node proposed and that were committed", &self.commits),
             ("login_failures", "Logins with a wrong password or an unknown account", &self.login_failures),
+            ("remote_removals", "Seats that remote occupants lost with their session (status 333)", &self.remote_removals),
         ] {
             registry.register(name, help, counter.clone());
         }
@@ -212,6 +223,8 @@ impl Metrics {
             registry.register_with_unit(name, help, Unit::Seconds, histogram.clone());
         }
 
+        let help = "Age of the oldest stanza that this node has written to a peer, and that the peer has not confirmed";
+        registry.register_with_unit("gateway_unconfirmed_age", help, Unit::Seconds, self.unconfirmed_age_seconds.clone());
         let help = "Valid stanzas refused because of a limit, a full queue or an unavailable home";
         registry.register("refused", help, self.refused.clone());
         let help = "Connections closed before the client logged in";

@@ -9,6 +9,8 @@ use super::AdminError;
 pub struct Domains {
     pub accounts: BareJid,
     pub rooms: BareJid,
+    /// Whether the users of other domains can be reached.
+    pub has_gateway: bool,
 }
 
 impl Domains {
@@ -36,10 +38,11 @@ impl Domains {
         BareJid::parse(&full).map_err(|cause| AdminError::invalid(format!("{text:?} is not a valid account or domain: {cause}")))
     }
 
-    /// Parses the address of an account of this server.
+    /// Parses the address of an account of this server, or of one that the gateway can reach.
     pub fn account(&self, text: &str) -> Result<BareJid, AdminError> {
         let jid = self.person(text)?;
-        if jid.local().is_some() && jid.domain() == self.accounts.domain() {
+        let is_reachable = self.has_gateway && jid.domain() != self.rooms.domain();
+        if jid.local().is_some() && (jid.domain() == self.accounts.domain() || is_reachable) {
             Ok(jid)
         } else {
             Err(AdminError::invalid(format!("{jid} is not an account of this server, whose domain is {}", self.accounts)))
@@ -66,8 +69,11 @@ mod tests {
 
     #[test]
     fn addresses_are_read_as_people_mean_them() {
-        let domains =
-            Domains { accounts: BareJid::parse("localhost").unwrap(), rooms: BareJid::parse("rooms.localhost").unwrap() };
+        let domains = Domains {
+            accounts: BareJid::parse("localhost").unwrap(),
+            rooms: BareJid::parse("rooms.localhost").unwrap(),
+            has_gateway: false,
+        };
         let shown = |read: Result<BareJid, AdminError>| read.map_or_else(|error| error.text, |jid| jid.to_string());
         for (text, person, account) in [
             ("Romeo", "romeo@localhost", "romeo@localhost"),

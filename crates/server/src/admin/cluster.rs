@@ -5,6 +5,7 @@ mod health;
 mod tests;
 mod warnings;
 
+use conclave_node::sessions::gateway_role::GatewayStatus;
 use conclave_node::telemetry::about::NodeEvent;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -67,6 +68,10 @@ pub struct ClusterStatus {
     /// When the last backup was made, in Unix seconds. Null: meta has no record of a backup.
     #[serde(default)]
     pub last_backup: Option<u64>,
+    /// The node that has the streams to the host, to components and to other servers. Null: there is none.
+    #[serde(default)]
+    #[schemars(with = "Option<u64>")]
+    pub gateway: Option<u32>,
     /// The most recent failovers, oldest first.
     #[serde(default)]
     #[schemars(skip)]
@@ -156,9 +161,16 @@ pub struct NodeFigures {
     /// The node's raised alarms, as a map from alarm name to message.
     #[serde(default)]
     pub alarms: std::collections::BTreeMap<String, String>,
+    /// `None` unless the node is the gateway.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gateway: Option<GatewayStatus>,
 }
 
 impl NodeLine {
+    pub fn gateway(&self) -> Option<&GatewayStatus> {
+        self.figures.as_ref()?.gateway.as_ref()
+    }
+
     /// Whether the node is down or not responding.
     pub fn is_away(&self) -> bool {
         matches!(self.stands, NodeStands::Down | NodeStands::Silent)

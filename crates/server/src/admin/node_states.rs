@@ -8,6 +8,8 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, UNIX_EPOCH};
 
 use conclave_node::Node;
+use conclave_node::locks::Locked;
+use conclave_node::sessions::gateway_role::GatewayStatus;
 use conclave_node::storage::space;
 use conclave_node::telemetry::about::{EVENTS_MAX, NodeEvent};
 use conclave_raft::{Group, GroupId, Leader, NodeId, RaftNode};
@@ -172,25 +174,59 @@ impl NodeFigures {
             certificate_end: end.map(|end| end.duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs())),
             installed: installed::instead_of_this_program().await,
             alarms: node.metrics.alarms.raised(),
+            gateway: node.hub.gateway.status.locked().clone(),
         }
     }
 }
 
 impl From<NodeFigures> for wire::Figures {
     fn from(figures: NodeFigures) -> wire::Figures {
-        let NodeFigures { began_ms, sessions, rooms, disk_free, disk_size, disk_reserve, certificate_end, installed, alarms } =
-            figures;
+        let NodeFigures {
+            began_ms,
+            sessions,
+            rooms,
+            disk_free,
+            disk_size,
+            disk_reserve,
+            certificate_end,
+            installed,
+            alarms,
+            gateway,
+        } = figures;
         let alarms = alarms.into_iter().collect();
-        wire::Figures { began_ms, sessions, rooms, disk_free, disk_size, disk_reserve, certificate_end, installed, alarms }
+        let gateway = gateway.map(|GatewayStatus { is_taking_over, warnings }| wire::Gateway { is_taking_over, warnings });
+        wire::Figures {
+            began_ms,
+            sessions,
+            rooms,
+            disk_free,
+            disk_size,
+            disk_reserve,
+            certificate_end,
+            installed,
+            alarms,
+            gateway,
+        }
     }
 }
 
 impl From<wire::Figures> for NodeFigures {
     fn from(figures: wire::Figures) -> NodeFigures {
-        let wire::Figures { began_ms, sessions, rooms, disk_free, disk_size, disk_reserve, certificate_end, installed, alarms } =
-            figures;
+        let wire::Figures {
+            began_ms,
+            sessions,
+            rooms,
+            disk_free,
+            disk_size,
+            disk_reserve,
+            certificate_end,
+            installed,
+            alarms,
+            gateway,
+        } = figures;
         let alarms = alarms.into_iter().collect();
-        NodeFigures { began_ms, sessions, rooms, disk_free, disk_size, disk_reserve, certificate_end, installed, alarms }
+        let gateway = gateway.map(|wire::Gateway { is_taking_over, warnings }| GatewayStatus { is_taking_over, warnings });
+        NodeFigures { began_ms, sessions, rooms, disk_free, disk_size, disk_reserve, certificate_end, installed, alarms, gateway }
     }
 }
 

@@ -81,7 +81,7 @@ pub async fn invite(hub: &Arc<Hub>, room: &BareJid, to: &BareJid, invitation: El
     let stanza = Stanza::Message(Message { head, kind: MessageKind::Normal, payloads: vec![invitation] });
     let account = to.to_bare();
     // An empty response means that the invitation did not bounce, so a session received it.
-    Ok(exchange(hub, room, &account, stanza, |stanza| RequestKind::User(to, stanza)).await?.is_empty())
+    Ok(exchange(hub, room, &account, stanza, |stanza| hub.request_to_user(room, to, stanza)).await?.is_empty())
 }
 
 /// Sends a request from `sender` to the shard that owns the JID `of`, and returns the raw response.

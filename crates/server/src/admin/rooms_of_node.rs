@@ -18,7 +18,11 @@ const USE_NOTED_SINCE: u32 = 3;
 #[tonic::async_trait]
 impl Rooms for Node {
     fn domains(&self) -> Domains {
-        Domains { accounts: self.settings.domain.clone(), rooms: self.settings.service_domain.clone() }
+        Domains {
+            accounts: self.settings.domain.clone(),
+            rooms: self.settings.service_domain.clone(),
+            has_gateway: self.hub.service().has_gateway(),
+        }
     }
 
     async fn list(&self) -> Result<Vec<RoomRow>, String> {

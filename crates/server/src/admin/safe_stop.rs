@@ -124,6 +124,8 @@ impl ClusterStatus {
             Some(format!("node {} {why}", line.node))
         });
         let mut reasons: Vec<String> = away.collect();
+        let taking_over = self.nodes.iter().filter(|line| line.gateway().is_some_and(|gateway| gateway.is_taking_over));
+        reasons.extend(taking_over.map(|line| format!("node {} is taking over the gateway", line.node)));
         let mut find = |is_harmed: &dyn Fn(&GroupLine) -> bool, text: &str| {
             let groups = self.groups.iter().filter(|group| group.voters.contains(&node) && is_harmed(group));
             let groups: Vec<Option<u16>> = groups.map(|group| group.shard).collect();

@@ -1,9 +1,10 @@
 //! Encodes and decodes the home's answers to requests, as frames carry them to the edges.
 
-use conclave_xmpp::{BareJid, Encoded, Fragment, StanzaName, Timestamp};
+use conclave_xmpp::{BareJid, Encoded, Fragment, FullJid, Nick, StanzaName, Timestamp};
 
 use super::{Decoded, accounts, card, letters, listings, proto, read_session, session};
 use crate::delivery::answer::{Answer, BoundAt, FoundRoom, RoomLine, Verdict};
+use crate::gateway::takeover::{RemotePage, RemoteSeat};
 use crate::wire::journal::{decode_stanza, encode_stanza};
 
 pub(super) fn encode_answer(answer: &Answer) -> proto::Answer {
@@ -30,6 +31,7 @@ pub(super) fn encode_answer(answer: &Answer) -> proto::Answer {
         Verdict::Heard(number) => Some(To::Heard(*number)),
         Verdict::Unconfirmed(last) => Some(To::Unconfirmed(accounts::encode_last(last))),
         Verdict::Exported(page) => Some(To::Exported(accounts::encode_export(page))),
+        Verdict::RemoteSessions(page) => Some(To::RemoteSessions(encode_remote(page))),
         Verdict::Missed => Some(To::Missed(proto::Nothing {})),
         Verdict::Moved => Some(To::Moved(proto::Nothing {})),
         Verdict::RoomPage(page) => Some(To::RoomPage(listings::encode_page(page))),
@@ -53,12 +55,7 @@ pub(super) fn encode_answer(answer: &Answer) -> proto::Answer {
             Some(To::Found(proto::FoundRooms { rooms: rooms.iter().map(room).collect() }))
         }
         Verdict::Sessions(sessions) => {
-            let bound = |bound: &BoundAt| proto::BoundSession {
-                session: Some(session(&bound.session)),
-                node: bound.node,
-                moves: bound.moves,
-            };
-            Some(To::Sessions(proto::BoundSessions { sessions: sessions.iter().map(bound).collect() }))
+            Some(To::Sessions(proto::BoundSessions { sessions: sessions.iter().map(encode_bound).collect() }))
         }
     };
     proto::Answer { session: answer.session, number: answer.number, verdict }
@@ -89,6 +86,9 @@ pub(super) fn decode_answer(answer: proto::Answer) -> Answer {
         Some(From::Heard(number)) => Verdict::Heard(number),
         Some(From::Unconfirmed(last)) => accounts::decode_last(last).map_or(Verdict::Unreadable, Verdict::Unconfirmed),
         Some(From::Exported(page)) => accounts::decode_export(page).map_or(Verdict::Unreadable, Verdict::Exported),
+        Some(From::RemoteSessions(page)) => {
+            decode_remote(page).map(Box::new).map_or(Verdict::Unreadable, Verdict::RemoteSessions)
+        }
         Some(From::Missed(_)) => Verdict::Missed,
         Some(From::Moved(_)) => Verdict::Moved,
         Some(From::RoomPage(page)) => Verdict::RoomPage(listings::decode_page(page)),
@@ -111,12 +111,48 @@ pub(super) fn decode_answer(answer: proto::Answer) -> Answer {
             };
             Verdict::Found(found.rooms.into_iter().map(room).collect())
         }
-        Some(From::Sessions(sessions)) => {
-            let bound = |bound: proto::BoundSession| {
-                Some(BoundAt { session: read_session(bound.session).ok()?, node: bound.node, moves: bound.moves })
-            };
-            Verdict::Sessions(sessions.sessions.into_iter().filter_map(bound).collect())
-        }
+        Some(From::Sessions(sessions)) => Verdict::Sessions(sessions.sessions.into_iter().filter_map(decode_bound).collect()),
     };
     Answer { session: answer.session, number: answer.number, verdict }
+}
+
+fn encode_bound(bound: &BoundAt) -> proto::BoundSession {
+    proto::BoundSession {
+        session: Some(session(&bound.session)),
+        node: bound.node,
+        moves: bound.moves,
+        is_detached: bound.is_detached,
+    }
+}
+
+fn decode_bound(proto::BoundSession { session, node, moves, is_detached }: proto::BoundSession) -> Option<BoundAt> {
+    Some(BoundAt { session: read_session(session).ok()?, node, moves, is_detached })
+}
+
+fn encode_remote(RemotePage { bound, seats, next }: &RemotePage) -> proto::RemotePage {
+    let seat = |seat: &RemoteSeat| proto::RemoteSeat {
+        session: Some(session(&seat.session)),
+        room: seat.room.to_string(),
+        nick: seat.nick.to_string(),
+    };
+    proto::RemotePage {
+        bound: bound.iter().map(encode_bound).collect(),
+        seats: seats.iter().map(seat).collect(),
+        next: next.as_ref().map(ToString::to_string),
+    }
+}
+
+fn decode_remote(proto::RemotePage { bound, seats, next }: proto::RemotePage) -> Option<RemotePage> {
+    let seat = |proto::RemoteSeat { session, room, nick }| {
+        Some(RemoteSeat {
+            session: read_session(session).ok()?,
+            room: BareJid::from_stored(&room),
+            nick: Nick::from_stored(&nick),
+        })
+    };
+    Some(RemotePage {
+        bound: bound.into_iter().map(decode_bound).collect::<Option<_>>()?,
+        seats: seats.into_iter().map(seat).collect::<Option<_>>()?,
+        next: next.as_deref().and_then(FullJid::from_stored),
+    })
 }

@@ -47,8 +47,8 @@ impl Sessions for RecordedSessions {
         !self.is_full
     }
 
-    fn seated(&self, session: &Session, _: &BareJid, sits: bool) {
-        self.seats.borrow_mut().push(format!("{} {sits}", session.jid));
+    fn seated(&self, session: &Session, _: &BareJid, nick: Option<&conclave_xmpp::Nick>) {
+        self.seats.borrow_mut().push(format!("{} {}", session.jid, nick.is_some()));
     }
 
     fn replaced(&self, _: &Session) {}

@@ -11,7 +11,7 @@ use super::WayBack;
 
 /// Builds the error that tells the inviter of an undelivered invitation. Returns `None` if `stanza` is not an invitation from a
 /// room. `rooms` is the domain of the MUC service.
-pub(super) fn to_inviter(stanza: &Stanza, invitee: &FullJid, rooms: &BareJid, why: Undelivered) -> Option<WayBack> {
+pub(super) fn to_inviter(stanza: &Stanza, invitee: &Jid, rooms: &BareJid, why: Undelivered) -> Option<WayBack> {
     let Stanza::Message(Message { head, kind: MessageKind::Normal, payloads }) = stanza else { return None };
     let room = head.from.as_ref().filter(|from| from.domain() == rooms.domain() && from.resource().is_none())?.to_bare();
     let invite = payloads.iter().find(|payload| payload.is("x", ns::MUC_USER))?.child("invite", ns::MUC_USER)?;
@@ -19,7 +19,7 @@ pub(super) fn to_inviter(stanza: &Stanza, invitee: &FullJid, rooms: &BareJid, wh
     let at = inviter.to_bare();
     let who = if at == room { "the invitee".to_owned() } else { invitee.to_bare().to_string() };
     let error = match why {
-        Undelivered::CopyGone => return None,
+        Undelivered::CopyGone | Undelivered::NoServer | Undelivered::TooLong => super::error(why)?,
         Undelivered::Crowded => StanzaError::wait(format!("the queue of {who} is full; send the invitation again later")),
         Undelivered::Gone => StanzaError::new(Condition::RecipientUnavailable)
             .text(format!("{who} has disconnected; whether the invitation was delivered is not known")),

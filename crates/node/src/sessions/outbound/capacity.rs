@@ -36,7 +36,7 @@ impl Outbound {
 
     /// Whether the queue has space for a stanza of length `bytes` that cannot be returned to its sender. Such stanzas may fill
     /// three quarters of the queue.
-    pub(crate) fn has_reserve_for(&self, bytes: usize) -> bool {
+    pub fn has_reserve_for(&self, bytes: usize) -> bool {
         self.queue().unread().plus(Amount { stanzas: 1, bytes }).is_within(self.share(3, 4))
     }
 

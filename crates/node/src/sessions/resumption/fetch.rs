@@ -40,7 +40,7 @@ pub struct Peers {
 impl Peers {
     /// The other live nodes, in cyclic order of their numbers, starting after this node. Draining nodes are left out, unless all
     /// are draining.
-    pub(super) fn successors(&self) -> Vec<Incarnation> {
+    pub fn successors(&self) -> Vec<Incarnation> {
         let (meta, me) = (self.meta.borrow(), self.me.borrow().node);
         let living = meta.nodes().iter().filter(|(_, entry)| entry.lives);
         holder::successors(

@@ -44,7 +44,7 @@ async fn move_to_targets(hub: &Hub) -> bool {
 }
 
 /// Asks the node `target` to resume the sessions in `share`. Returns `None` if the node refuses or times out.
-pub(super) async fn offer(peers: &Peers, target: u32, share: &[Arc<SessionHandle>]) -> Option<()> {
+pub(crate) async fn offer(peers: &Peers, target: u32, share: &[Arc<SessionHandle>]) -> Option<()> {
     let (mut client, asked) = (peers.client(target).ok()?, Instant::now());
     // This call is only a ping, to measure the round trip. Any answer, even an error, shows that the target node is alive.
     let _ = timeout(MIGRATION_CALL_MAX, client.count(wire::Ended::default())).await.ok()?;

@@ -30,7 +30,7 @@ pub(super) async fn bind(hub: &Hub, handle: &Arc<SessionHandle>, options: BindOp
     }
     let before = hub.rebindings.0.load(Ordering::SeqCst);
     handle.standing().asked = true;
-    let options = (hub.service().feature_level >= features::SINCE_LEVEL).then_some(options);
+    let options = (hub.service().feature_level >= features::SINCE_LEVEL && !handle.is_of_gateway()).then_some(options);
     handle.set_account_features(options.is_some());
     // The attachment is a placeholder, which the home fills in.
     let ask = RequestKind::Session(SessionRequest::Bind { session, attachment: Default::default(), options });
@@ -107,7 +107,7 @@ fn rebind(hub: &Hub, handle: &Arc<SessionHandle>) {
         session,
         attachment: Default::default(),
         priority,
-        has_state: handle.has_account_features(),
+        has_state: handle.has_account_features() || handle.is_of_gateway(),
     });
     let answer = hub.ask(handle, shard, ask, Turn::default());
     drop(standing);

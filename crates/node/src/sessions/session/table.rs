@@ -7,8 +7,9 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
 use conclave_accounts::Profile;
+use conclave_cluster::gateway;
 use conclave_xmpp::backlog::{Amount, Outgoing};
-use conclave_xmpp::{BareJid, Encoded, JidError, Session, Stanza, Timestamp};
+use conclave_xmpp::{BareJid, Encoded, JidError, Nick, Session, Stanza, Timestamp};
 
 use crate::sessions::session::budget::BudgetTable;
 use crate::sessions::session::handle::{EndCause, SessionHandle, Taken};
@@ -16,6 +17,10 @@ use crate::telemetry::metrics::{Metrics, Refused};
 
 /// Session ids are unique across nodes as long as all node ids are below this value.
 const NODES_MAX: u64 = 4096;
+
+/// The gateway's own session carries the stanzas of all accounts to all remote addresses, so its queue has this many times the
+/// limits.
+const GATEWAY_QUEUE_FACTOR: usize = 16;
 
 #[derive(Debug)]
 pub struct SessionTable {
@@ -60,7 +65,9 @@ impl SessionTable {
 
     /// Creates a session outside the table. Edges find the session only after `put` has added it.
     pub(super) fn make(&self, session: Session, generation: u64) -> Arc<SessionHandle> {
-        let handle = Arc::new(SessionHandle::new(session, generation, self.limits));
+        let factor = if gateway::is_own(&session.jid) { GATEWAY_QUEUE_FACTOR } else { 1 };
+        let limits = Amount { stanzas: self.limits.stanzas * factor, bytes: self.limits.bytes.saturating_mul(factor) };
+        let handle = Arc::new(SessionHandle::new(session, generation, limits));
         self.budgets.add(&handle);
         handle
     }
@@ -193,8 +200,8 @@ impl conclave_cluster::Sessions for ShardSessions {
         session.outbound().caught_up(self.shard, stanzas, self.time);
     }
 
-    fn seated(&self, session: &Arc<SessionHandle>, room: &BareJid, sits: bool) {
-        session.rooms().note(room, sits);
+    fn seated(&self, session: &Arc<SessionHandle>, room: &BareJid, nick: Option<&Nick>) {
+        session.rooms().note(room, nick);
     }
 
     fn asked(&self, session: &Arc<SessionHandle>, number: u64, iq: &Stanza) {

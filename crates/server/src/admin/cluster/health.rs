@@ -12,6 +12,7 @@ impl ClusterStatus {
     /// Builds a status, and derives the health from the nodes and groups.
     pub fn new(cluster: String, told_by: u32, feature_level: u32, nodes: Vec<NodeLine>, groups: Vec<GroupLine>) -> ClusterStatus {
         let mut status = ClusterStatus { cluster, told_by, feature_level, nodes, groups, ..ClusterStatus::default() };
+        status.gateway = status.nodes.iter().find(|line| line.gateway().is_some() && !line.is_away()).map(|line| line.node);
         status.judge_leaders();
         status.judge_nodes();
         status.judge_replicas();

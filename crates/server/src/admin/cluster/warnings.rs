@@ -66,7 +66,12 @@ impl NodeFigures {
         let is_low = self.disk_free.zip(self.disk_size).is_some_and(|(free, size)| space::is_low(free, size, self.disk_reserve));
         let disk = self.free_hundredths().filter(|_| is_low);
         let disk = disk.map(|free| format!("only {free} % of the disk is free"));
-        installed.into_iter().chain(certificate).chain(disk).collect()
+        installed
+            .into_iter()
+            .chain(certificate)
+            .chain(disk)
+            .chain(self.gateway.iter().flat_map(|gateway| gateway.warnings.clone()))
+            .collect()
     }
 
     /// The free space of the disk, in percent.

@@ -20,6 +20,7 @@ pub fn of(status: &ClusterStatus) -> String {
     let shards = status.groups.iter().filter(|group| group.shard.is_some()).count();
     line(&format!("cluster {}, {shards} shards, feature level {}", escaped(&status.cluster), status.feature_level));
     line(&format!("reported by node {} at {}; last backup: {}", status.told_by, utc(status.time * 1000), backup(status)));
+    status.gateway.inspect(|node| line(&format!("gateway: node {node}")));
     if status.nodes.len() > 1 {
         line(&stopping(status));
     }

@@ -73,6 +73,7 @@ fn three() -> ClusterStatus {
             disk_free: Some(41_000_000_000),
             disk_size: Some(50_000_000_000),
             disk_reserve: 0,
+            gateway: None,
             certificate_end: Some(NOW + 80 * 24 * 3600),
             installed: None,
             alarms: Default::default(),

@@ -36,7 +36,11 @@ impl Target for House {
 #[tonic::async_trait]
 impl Rooms for House {
     fn domains(&self) -> Domains {
-        Domains { accounts: BareJid::parse("localhost").unwrap(), rooms: BareJid::parse("conference.localhost").unwrap() }
+        Domains {
+            accounts: BareJid::parse("localhost").unwrap(),
+            rooms: BareJid::parse("conference.localhost").unwrap(),
+            has_gateway: false,
+        }
     }
 
     async fn list(&self) -> Result<Vec<RoomRow>, String> {

@@ -134,6 +134,7 @@ impl World {
             random: Default::default,
             uptime: &|| 0,
             has_account_features: client.has_account_features,
+            components: &Vec::new,
             has_blocklist: &|| self.data(own.local().unwrap()).profile().has_blocklist,
         };
         match route(StanzaOrigin::Client(&client.session.jid), stanza, &context) {

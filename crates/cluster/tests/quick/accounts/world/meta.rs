@@ -59,7 +59,13 @@ impl World {
             deleted.clone().into_iter().map(|(account, (number, open))| DeletedAccount { account, number, here: open[shard] });
         let lives = Lives::new(self.nodes.values().map(|node| (node.me, node.is_living)), 2);
         self.at_home(shard, |replica, out| {
-            replica.note_directory(Directory { shard: shard as u16, map: ShardMap::new(2), accounts, being_deleted });
+            replica.note_directory(Directory {
+                shard: shard as u16,
+                map: ShardMap::new(2),
+                accounts,
+                being_deleted,
+                domains: Default::default(),
+            });
             replica.note_deleted_accounts(deleted.collect());
             replica.living(lives, out);
         });

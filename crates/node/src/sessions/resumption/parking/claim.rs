@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_cluster::journal;
+use conclave_cluster::{gateway, journal};
 use conclave_xmpp::{BareJid, Session, management};
 use futures_util::future::join_all;
 use tokio::sync::mpsc;
@@ -83,6 +83,13 @@ impl Parking {
 
     /// Takes over a session from the node `from`, unless the client has already resumed the session.
     async fn adopt(self: &Arc<Self>, from: u32, session: &Session) {
+        // The gateway task moves its sessions itself.
+        if gateway::is_own(&session.jid) {
+            return self.hub.gateway.offered_by.send_modify(|node| *node = from);
+        }
+        if self.hub.service().domains.is_remote(&session.jid) {
+            return;
+        }
         // The semaphore is never closed.
         let (at, _permit) = (locate(&self.hub, &session.jid.to_bare(), session.id).await, self.moves.acquire().await);
         let Some(at) = at.ok().flatten().filter(|at| at.node == from) else { return };

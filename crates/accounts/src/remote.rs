@@ -1,0 +1,168 @@
+//! Stanzas between local accounts and the addresses of other servers or components.
+
+use std::slice::from_ref;
+
+use conclave_xmpp::{BareJid, Encoded, Iq, Jid, Message, MessageKind, Presence, PresenceKind, Session, Stanza, StanzaError, ns};
+
+use crate::features::{presence, subscription};
+use crate::inbound::undeliverable;
+use crate::outbound::check_size;
+use crate::sessions::relayed_abroad;
+use crate::{AccountIq, Content, Decision, Delivery, Envelope};
+
+/// The outbox uses this number in place of a shard for all remote addresses, so their envelopes delay no others. The gateway's
+/// shard adds it to the number of the sending shard.
+pub const LANE: u16 = 1 << 15;
+
+/// A stanza whose sender or receiver is remote. The rules judge it by `from`, never by the session that carries it.
+#[derive(Clone, PartialEq, Debug)]
+pub struct RemoteStanza {
+    /// The sender, whom the gateway or a node has verified.
+    pub from: Jid,
+    /// The receiver.
+    pub to: Jid,
+    /// The stanza, with both addresses in its head.
+    pub stanza: Stanza,
+}
+
+impl RemoteStanza {
+    /// Sets the addresses of `stanza`.
+    pub fn new(from: Jid, to: Jid, mut stanza: Stanza) -> RemoteStanza {
+        let (Stanza::Message(Message { head, .. }) | Stanza::Presence(Presence { head, .. }) | Stanza::Iq(Iq { head, .. })) =
+            &mut stanza;
+        (head.from, head.to) = (Some(from.clone()), Some(to.clone()));
+        RemoteStanza { from, to, stanza }
+    }
+
+    /// `None` if `stanza` lacks an address.
+    pub fn of(stanza: Stanza) -> Option<RemoteStanza> {
+        Some(RemoteStanza { from: stanza.head().from.clone()?, to: stanza.head().to.clone()?, stanza })
+    }
+
+    /// Parses a stanza that a node has written.
+    pub fn from_text(text: &[u8]) -> Option<RemoteStanza> {
+        RemoteStanza::of(Stanza::from_text(text).ok()?)
+    }
+
+    /// The request, if this is an IQ that the server answers for an account.
+    pub fn account_iq(&self) -> Option<AccountIq> {
+        if let Stanza::Iq(iq) = &self.stanza { account_iq(&self.from, &self.to, iq) } else { None }
+    }
+}
+
+/// Servers and rooms ask from bare JIDs. They get a made-up resource, to which the rules give no rights.
+pub(crate) fn account_iq(from: &Jid, to: &Jid, iq: &Iq) -> Option<AccountIq> {
+    AccountIq::of(&from.to_full().or_else(|| from.to_bare().with_resource(to.domain()).ok())?, iq)
+}
+
+/// Whether the sender gets an error if the stanza is not delivered. A client waits for the answer to a join or a subscription
+/// request, but not to its other presences.
+pub fn can_bounce(stanza: &Stanza) -> bool {
+    match stanza {
+        Stanza::Presence(presence) if presence.kind == PresenceKind::Available => {
+            presence.payloads.iter().any(|payload| payload.is("x", ns::MUC))
+        }
+        Stanza::Presence(presence) => presence.kind == PresenceKind::Subscribe,
+        Stanza::Message(message) => !matches!(message.kind, MessageKind::Headline | MessageKind::Error),
+        Stanza::Iq(iq) => iq.is_request(),
+    }
+}
+
+/// Whether a message belongs to the session's stay in a room. Other devices and the account's archive do not get it.
+pub fn is_of_room(message: &Message) -> bool {
+    let of_room = message.payloads.iter().find(|payload| payload.is("x", ns::MUC_USER));
+    is_history(message) || of_room.is_some_and(|x| x.child("invite", ns::MUC_USER).or(x.child("decline", ns::MUC_USER)).is_none())
+}
+
+/// Whether a message is one of a series in which a client would not notice a gap.
+fn is_history(message: &Message) -> bool {
+    message.kind == MessageKind::Groupchat
+        || message.payloads.iter().any(|payload| payload.namespace().starts_with("urn:xmpp:mam:"))
+}
+
+/// Whether a room's stanza has this status code (XEP-0045 §15.6).
+pub fn has_status(stanza: &Stanza, code: &str) -> bool {
+    let mut statuses = stanza.payloads().iter().filter(|payload| payload.is("x", ns::MUC_USER)).flat_map(|x| x.children());
+    statuses.any(|status| status.attribute("code") == Some(code))
+}
+
+impl Decision {
+    /// Decides a stanza from a remote address to an account of this shard, or a letter or bounce to a remote address. After an
+    /// error, the caller must drop the decision.
+    pub fn remote(&mut self, RemoteStanza { from, to, stanza }: &RemoteStanza) -> Result<(), StanzaError> {
+        let (account, encoded) = (to.to_bare(), relayed_abroad(from, stanza, &*self.at.directory));
+        check_size(&encoded)?;
+        if self.at.directory.is_remote(to) {
+            self.check_outbox(to)?;
+            self.post(from, [to.clone()], &Content::Stanza(encoded));
+            return Ok(());
+        }
+        match stanza {
+            Stanza::Presence(sent) if sent.kind == PresenceKind::Probe => {
+                if !self.state.blocks(&account, from) && self.check_outbox(from).is_ok() {
+                    presence::answer_probe(self, &account, from);
+                }
+                Ok(())
+            }
+            Stanza::Presence(sent) if subscription::is_one(sent) => {
+                if sent.kind == PresenceKind::Subscribe {
+                    self.check_outbox(from)?;
+                }
+                self.inbound(from, &account, stanza, &subscription::encoded(&from.to_bare(), sent))
+            }
+            Stanza::Presence(_) if to.resource().is_some() => self.deliver_to_session(from, to, stanza, &encoded),
+            Stanza::Message(message) if is_of_room(message) => self.deliver_to_session(from, to, stanza, &encoded),
+            _ => self.inbound(from, to, stanza, &encoded),
+        }
+    }
+
+    /// A session gets all that a room sends, or ends. That holds only if it has joined the room: a stranger could otherwise end
+    /// the session by flooding it.
+    fn deliver_to_session(&mut self, from: &Jid, to: &Jid, stanza: &Stanza, encoded: &Encoded) -> Result<(), StanzaError> {
+        let Some(bound) = to.to_full().and_then(|to| self.state.holder(&to)).cloned() else { return undeliverable(stanza) };
+        let is_seat = |seat: &Jid| seat.resource().is_some() && (seat.local(), seat.domain()) == (from.local(), from.domain());
+        let has_joined = bound.is(|state| state.directed.iter().any(is_seat));
+        if self.state.blocks(&to.to_bare(), from) {
+            // An error would make the room remove the user, who blocks only one occupant.
+            return if has_joined { Ok(()) } else { undeliverable(stanza) };
+        }
+        // The session has changed its nick (XEP-0045 §7.6).
+        if has_status(stanza, "303") && has_status(stanza, "110") {
+            self.change_session(&bound.session, |state| state.directed.retain(|seat| seat != from));
+        }
+        let is_private = matches!(stanza, Stanza::Message(message) if !is_history(message));
+        let delivery = if has_joined && !is_private { Delivery::Session } else { Delivery::Refusable(to.clone()) };
+        self.send(&[bound.session], delivery, encoded);
+        Ok(())
+    }
+
+    /// Passes an envelope for remote addresses to the gateway's session, as one stanza for each address.
+    pub fn pass_to_gateway(&mut self, envelope: &Envelope, gateway: &Session) {
+        let stanza = match &envelope.content {
+            Content::Stanza(stanza)
+            | Content::Presence(stanza)
+            | Content::Unavailable(stanza)
+            | Content::Event { stanza, .. } => stanza.clone(),
+            Content::Probe => presence::plain(&envelope.from.to_bare(), PresenceKind::Probe),
+            // The other server asks the client for its caps, and sends the items by itself.
+            Content::ItemProbe(_) => return,
+        };
+        envelope.to.iter().for_each(|to| self.send(from_ref(gateway), Delivery::Refusable(to.clone()), &stanza));
+    }
+
+    /// Cancels the subscriptions between a deleted account and its remote contacts. The next account of that name would otherwise
+    /// get their presence.
+    pub fn cancel_remote_subscriptions(&mut self, account: &BareJid) {
+        let data = self.data(account);
+        let contacts = || data.contacts.entries().iter().map(|(jid, contact)| (jid, contact.subscription));
+        let followed = contacts().filter(|(_, now)| now.to || now.is_asked).map(|(jid, _)| jid);
+        let followers = contacts().filter(|(_, now)| now.from).map(|(jid, _)| jid);
+        let followers = followers.chain(data.requests.entries().iter().map(|(jid, _)| jid));
+        for (kind, mut to) in
+            [(PresenceKind::Unsubscribe, Vec::from_iter(followed)), (PresenceKind::Unsubscribed, followers.collect())]
+        {
+            to.retain(|jid| self.at.directory.is_remote(jid));
+            self.post(account, to.into_iter().map(|jid| Jid::clone(jid)), &Content::Stanza(presence::plain(account, kind)));
+        }
+    }
+}

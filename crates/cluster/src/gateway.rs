@@ -1,0 +1,65 @@
+//! The rules of the gateway: the one node that has all streams to the host, to components and to other servers.
+//!
+//! Each remote address has a resumable session there, for which the gateway acknowledges. The gateway itself is the node that
+//! holds one more such session, [`own_jid`]. That session gets the stanzas from accounts to remote addresses.
+
+pub mod confirmations;
+pub mod limits;
+pub mod takeover;
+pub mod writing;
+
+use conclave_accounts::{RemoteStanza, rooms};
+use conclave_muc::OwnDomains;
+use conclave_xmpp::{BareJid, Condition, FullJid, Jid, Nick, StanzaError};
+
+/// The generation of all sessions of the gateway. No account has it, and no deletion of an account ends it.
+pub const GENERATION: u64 = u64::MAX;
+
+const RESOURCE: &str = "gateway";
+
+/// The JID of the gateway's own session. `rooms` is the service domain.
+pub fn own_jid(rooms: &BareJid) -> FullJid {
+    joined(rooms, RESOURCE)
+}
+
+/// Whether a session with this JID is the gateway's own. No remote session has such a JID.
+pub fn is_own(jid: &Jid) -> bool {
+    jid.local().is_none() && jid.resource() == Some(RESOURCE)
+}
+
+/// The JID of the *domain session* for the stanzas between the domains of two addresses.
+pub fn domain_session(remote: &Jid, local: &Jid) -> FullJid {
+    joined(&BareJid::from_stored(remote.domain()), local.domain())
+}
+
+/// The JID of the session that carries a peer's stanza. All stanzas of a domain to accounts share one, because a remote room
+/// sends from many addresses, and they must keep their order.
+pub fn session_for(RemoteStanza { from, to, stanza }: &RemoteStanza, domains: &OwnDomains) -> Result<FullJid, StanzaError> {
+    let refusal = |text: &str| Err(StanzaError::new(Condition::NotAcceptable).text(text));
+    match from.to_full() {
+        _ if to.domain() != domains.rooms.as_str() => Ok(domain_session(from, to)),
+        Some(full) if is_own(&full) || full != address_of(&full, domains) => {
+            refusal("your resource is reserved here; bind another one")
+        }
+        Some(full) => Ok(full),
+        None if rooms::may_enter(stanza) && to.resource().is_some() => refusal("only an address with a resource can join a room"),
+        None => Ok(joined(&from.to_bare(), to.domain())),
+    }
+}
+
+/// The remote address for which a session stands. An address without a resource has one of our domains in its place.
+pub fn address_of(session: &FullJid, domains: &OwnDomains) -> Jid {
+    let is_bare = session.resource() == Some(local_domain_of(session, domains).as_str());
+    if is_bare { session.to_bare().into() } else { session.clone().into() }
+}
+
+/// The domain of ours with which a remote session exchanges stanzas.
+pub fn local_domain_of<'a>(session: &FullJid, domains: &'a OwnDomains) -> &'a BareJid {
+    let is_for_accounts = session.local().is_none() && session.resource() == Some(domains.accounts.as_str());
+    if is_for_accounts { &domains.accounts } else { &domains.rooms }
+}
+
+/// A prepared domain is a prepared resource too.
+fn joined(bare: &BareJid, resource: &str) -> FullJid {
+    bare.with_nick(&Nick::from_stored(resource))
+}

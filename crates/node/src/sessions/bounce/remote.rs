@@ -1,0 +1,24 @@
+//! Bounces a stanza whose sender or receiver is remote.
+
+use conclave_accounts::RemoteStanza;
+use conclave_accounts::remote::can_bounce;
+use conclave_cluster::edge::Undelivered;
+use conclave_xmpp::{Condition, Stanza, StanzaError};
+
+use super::WayBack;
+use crate::sessions::hub::Hub;
+
+pub(super) fn way_back(hub: &Hub, stanza: &Stanza, is_outbound: bool, why: Undelivered) -> Option<WayBack> {
+    let is_awaited = can_bounce(stanza) && (is_outbound || !matches!(stanza, Stanza::Presence(_)));
+    let error = match why {
+        Undelivered::Gone if is_outbound => StanzaError::new(Condition::RemoteServerTimeout)
+            .text("the recipient's server does not answer; whether the stanza was delivered is not known"),
+        Undelivered::Crowded if is_outbound => {
+            StanzaError::wait("the recipient's server is busy or not connected; try again later")
+        }
+        why => super::error(why)?,
+    };
+    let sender = stanza.head().from.as_ref().filter(|from| is_awaited && from.domain() != hub.service_domain.as_str())?;
+    let RemoteStanza { from, to, stanza } = RemoteStanza::from_text(&stanza.error_reply(&error)?.for_receiver(sender.as_str()))?;
+    Some(WayBack { from: hub.own.jid.clone(), at: to.to_bare(), kind: hub.request_to_user(&from, to, stanza) })
+}

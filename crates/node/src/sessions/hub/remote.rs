@@ -1,0 +1,58 @@
+//! The requests of the node itself that concern the gateway and remote addresses.
+
+use std::sync::Arc;
+
+use conclave_accounts::RemoteStanza;
+use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::request::RequestKind;
+use conclave_cluster::edge::Bounce;
+use conclave_cluster::gateway::takeover::RemotePage;
+use conclave_xmpp::{Jid, Stanza};
+use futures_util::future::join_all;
+
+use super::Hub;
+use crate::sessions::resumption::migration;
+use crate::sessions::session::handle::SessionHandle;
+
+impl Hub {
+    /// The request that carries a letter or a bounce. It goes to the shard of `to`.
+    pub fn request_to_user(&self, from: &Jid, to: Jid, stanza: Stanza) -> RequestKind {
+        let service = self.service();
+        match service.has_gateway() && [from, &to].iter().any(|jid| service.domains.is_remote(jid)) {
+            true => RequestKind::Remote(Box::new(RemoteStanza::new(from.clone(), to, stanza))),
+            false => RequestKind::User(to, stanza),
+        }
+    }
+
+    /// The remote sessions of all shards; `None` if a shard does not answer.
+    pub async fn remote_sessions(&self) -> Option<Vec<RemotePage>> {
+        let of_shard = |shard| async move {
+            let (mut pages, mut after) = (Vec::new(), None);
+            while let Ok(Some(Verdict::RemoteSessions(page))) = self.ask_own(shard, RequestKind::RemoteSessions(after)).await {
+                after = page.next.clone();
+                pages.push(*page);
+                if after.is_none() {
+                    return Some(pages);
+                }
+            }
+            None
+        };
+        Some(join_all(self.shards().map(of_shard)).await.into_iter().collect::<Option<Vec<_>>>()?.concat())
+    }
+
+    /// Asks another node to take the gateway's session. Returns false if none answers.
+    pub async fn offer_gateway(&self, own: &Arc<SessionHandle>) -> bool {
+        for target in self.peers.successors() {
+            if migration::offer(&self.peers, target.node, std::slice::from_ref(own)).await.is_some() {
+                return true;
+            }
+        }
+        false
+    }
+
+    /// Returns a stanza to its sender. Waits while many bounces are under way.
+    pub async fn bounce(&self, bounce: Bounce) {
+        // The send fails only if the bounce task has ended, which happens only when the process exits.
+        let _ = self.bounces.send(bounce).await;
+    }
+}
