@@ -22,10 +22,10 @@ use conclave_node::node::HAND_OVER_MAX;
 use conclave_node::telemetry::about::About;
 use conclave_node::telemetry::metrics::Metrics;
 use conclave_node::{Node, listeners, vital};
-use conclave_streams::clients;
 use conclave_streams::connection::Entrance;
 use conclave_streams::peers::{Listener, Setup, Transport};
 use conclave_streams::tls::Renewal;
+use conclave_streams::{clients, gateway};
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::OnceCell;
@@ -216,7 +216,7 @@ impl Running {
         let entrances = [(c2s, Entrance::StartTls), (c2s_tls, Entrance::DirectTls), (websocket, web)];
         let entrances =
             entrances.into_iter().flat_map(|(listeners, entrance)| listeners.into_iter().zip(std::iter::repeat(entrance)));
-        let _transport = Transport::start(&running.node, setup, &forwarding, for_peers);
+        gateway::start(&running.node, Transport::start(&running.node, setup, &forwarding, for_peers));
         clients::take(&running.node, tls.as_ref(), entrances);
         health.serves(&running.node);
         given_up.disarm();

@@ -6,6 +6,7 @@
 pub mod client;
 pub mod clients;
 pub mod connection;
+pub mod gateway;
 pub mod listener;
 pub mod logins;
 pub mod peers;

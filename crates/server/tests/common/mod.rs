@@ -3,6 +3,7 @@
 #![allow(dead_code)] // each test binary uses a part
 
 pub mod account;
+pub mod peer;
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -130,7 +131,10 @@ pub struct RawClient {
 
 impl RawClient {
     fn connect(c2s: SocketAddr) -> RawClient {
-        let tcp = TcpStream::connect(c2s).unwrap();
+        RawClient::over(TcpStream::connect(c2s).unwrap())
+    }
+
+    fn over(tcp: TcpStream) -> RawClient {
         tcp.set_read_timeout(Some(Duration::from_millis(50))).unwrap();
         RawClient { tcp, received: String::new() }
     }

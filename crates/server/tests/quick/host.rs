@@ -1,0 +1,199 @@
+//! Conclave as the room service of a host that withholds answers, breaks its stream, and passes on bad stanzas.
+
+use conclave_testkit::{Dev, STEP_LIMIT, send_signal, within};
+use rustix::process::Signal;
+
+use crate::common::RawClient;
+use crate::common::peer::{Host, MUC, ROOM, join, last, talk};
+
+const ANN: &str = "ann@localhost/desk";
+const BOB: &str = "bob@far.example/phone";
+const UNLOCKED: (&str, &str) = ("CONCLAVE_ROOM_LOCK_SECONDS_MAX", "0");
+const STANZAS: &str = "xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'";
+
+/// Ann is in the room, and the host has confirmed everything.
+fn hall(nodes: &str, settings: &[(&str, &str)]) -> (Host, Dev, RawClient) {
+    let host = Host::listen();
+    let dev = host.start(nodes, &[&[UNLOCKED], settings].concat());
+    let mut stream = host.accept();
+    stream.seat(ANN, "Ann");
+    stream.confirm();
+    (host, dev, stream)
+}
+
+fn await_warning(dev: &Dev, words: &str) {
+    within(STEP_LIMIT, words, || dev.status(1)?["warnings"].to_string().contains(words).then_some(()));
+}
+
+#[test]
+fn only_an_answered_ping_confirms_and_the_rest_is_written_again() {
+    let (host, _dev, mut stream) =
+        hall("1", &[("CONCLAVE_OUTBOUND_QUEUE_STANZAS_MAX", "100"), ("CONCLAVE_SESSION_STANZAS_PER_SECOND", "0")]);
+    stream.ask(&talk(ANN, "confirmed"), "confirmed</body>");
+    stream.confirm();
+    // These are more than a client's session would keep.
+    stream.ask(&(0..150).map(|number| talk(ANN, number)).collect::<String>(), ">149</body>");
+    drop(stream);
+    let again = host.accept().until(">149</body>");
+    let bodies: Vec<&str> = again.split("<body>").skip(1).map(|rest| rest.split_once('<').unwrap().0).collect();
+    assert_eq!(bodies, (0..150).map(|number| number.to_string()).collect::<Vec<_>>());
+    assert!(!again.contains("<delay"), "{again}");
+}
+
+#[test]
+fn remote_occupants_keep_their_seats_when_the_gateway_is_drained_or_killed() {
+    let (host, dev, mut stream) = hall("3", &[]);
+    let gateway = || within(STEP_LIMIT, "a gateway", || dev.status(1)?["gateway"].as_u64()) as usize;
+    let drained = gateway();
+    let drain = || drop(dev.on(drained, &["cluster", "drain", &drained.to_string()]));
+    let kill = || {
+        dev.on(drained, &["cluster", "undrain", &drained.to_string()]);
+        within(STEP_LIMIT, "a healthy cluster", || (dev.status(drained)?["health"] == "healthy").then_some(()));
+        send_signal(dev.process_of(gateway() - 1), Signal::KILL);
+    };
+    for (name, fault) in [("drain", &drain as &(dyn Fn() + Sync)), ("kill", &kill)] {
+        stream.ask(&talk(ANN, name), &format!("{name}</body>"));
+        stream = std::thread::scope(|scope| {
+            scope.spawn(fault);
+            host.accept()
+        });
+        let heard = stream.ask(&talk(ANN, "still here"), "still here</body>");
+        assert!(heard.contains(&format!("{name}</body>")) && !heard.contains("unavailable"), "{name}: {heard}");
+        stream.confirm();
+    }
+}
+
+#[test]
+fn a_seat_is_never_lost_in_silence() {
+    let (host, dev, mut stream) = hall("1", &[("CONCLAVE_REMOTE_PATIENCE_SECONDS", "3")]);
+    let hears = |stream: &mut RawClient, code: &str| {
+        let removal = stream.until(&format!("code='{code}'"));
+        assert_eq!((last(&removal, "to"), last(&removal, "from")), (ANN, &*format!("{ROOM}/Ann")));
+    };
+    dev.on(1, &["session", "end", ANN]);
+    hears(&mut stream, "333");
+
+    stream.seat(ANN, "Ann");
+    assert!(stream.rest().contains("connection-timeout"), "the host confirms nothing");
+    let mut stream = host.accept();
+    hears(&mut stream, "333");
+    // The notice outlives the session that holds it.
+    stream.rest();
+    let mut stream = host.accept();
+    hears(&mut stream, "333");
+
+    stream.seat(ANN, "Ann");
+    let dir = dev.end(Signal::TERM).dir;
+    hears(&mut stream, "332");
+
+    let _dev = host.start_in(dir, "1", &[]);
+    let mut stream = host.accept();
+    // No standby had the session. The notice must not follow a new join.
+    assert!(stream.ask(&join(ANN, "Ann"), "<subject").contains("code='333'"));
+}
+
+#[test]
+fn a_stanza_that_breaks_the_stream_is_not_repeated_for_ever() {
+    let (host, _dev, mut stream) = hall("1", &[]);
+    stream.send(&talk(ANN, "poison"));
+    for _ in 0..3 {
+        stream.until("poison</body>");
+        drop(stream);
+        stream = host.accept();
+    }
+    assert!(!stream.until("code='333'").contains("poison"));
+}
+
+#[test]
+fn a_bad_stanza_costs_only_its_sender() {
+    let (_host, _dev, mut stream) = hall("1", &[("CONCLAVE_REMOTE_SESSIONS_PER_DOMAIN_MAX", "2")]);
+    stream.seat("one@a.many.example/r", "One");
+    stream.seat("two@b.many.example/r", "Two");
+    for (stanza, sender, error) in [
+        (talk(ANN, "<a>".repeat(300) + &"</a>".repeat(300)), ANN, "<policy-violation"),
+        (talk(ANN, "&apos;".repeat(60_000)), ANN, "<policy-violation"),
+        (join("three@c.many.example/r", "Three"), "three@c.many.example/r", "your domain has too many sessions"),
+        (join("bare@localhost", "Bare"), "bare@localhost", "only an address with a resource"),
+        (join("ann@localhost/conference.localhost", "Odd"), "ann@localhost/conference.localhost", "your resource is reserved"),
+        (
+            format!("<presence from='{BOB}' to='new@conference.localhost/Bob'>{MUC}</presence>"),
+            BOB,
+            "only accounts of localhost may create",
+        ),
+    ] {
+        assert_eq!(last(&stream.ask(&stanza, error), "to"), sender);
+    }
+    stream.seat(BOB, "Bob");
+    stream.ask(&talk(ANN, "unharmed"), "unharmed</body>");
+}
+
+#[test]
+fn a_domain_has_limits_as_a_whole() {
+    let limits = [
+        ("CONCLAVE_REMOTE_DOMAIN_FACTOR", "2"),
+        ("CONCLAVE_ROOMS_PER_ACCOUNT_MAX", "1"),
+        ("CONCLAVE_ACCOUNT_BYTES_PER_MINUTE", "20000"),
+    ];
+    let (_host, _dev, mut stream) = hall("1", &[&limits[..], &[("CONCLAVE_ROOM_CREATION", "world")]].concat());
+    for (domain, created, said) in [
+        ("a.many.example", "code='201'", "</body>"),
+        ("b.many.example", "code='201'", "</body>"),
+        ("c.many.example", "as many rooms as this service allows", "40000 bytes a minute"),
+        ("other.example", "code='201'", "</body>"),
+    ] {
+        let route = format!("from='user@{domain}/r' to='{domain}@conference.localhost");
+        stream.ask(&format!("<presence {route}/Nick'>{MUC}</presence>"), created);
+        stream.ask(&format!("<message {route}' type='groupchat'><body>{}</body></message>", "x".repeat(35_000)), said);
+    }
+}
+
+#[test]
+fn the_replies_of_an_occupants_server_do_not_name_the_occupant() {
+    let (_host, _dev, mut stream) = hall("1", &[]);
+    stream.seat(BOB, "Bob");
+    for (kind, payload, kept) in [
+        (
+            "result",
+            "<vCard xmlns='vcard-temp'><JABBERID>ann@localhost</JABBERID><FN>Anna</FN></vCard>".to_owned(),
+            "<FN>Anna</FN></vCard></iq>",
+        ),
+        (
+            "error",
+            format!("<error type='cancel' by='ann@localhost'><gone {STANZAS}>xmpp:ann@localhost</gone></error>"),
+            "</error></iq>",
+        ),
+    ] {
+        let asked =
+            stream.ask(&format!("<iq type='get' id='v' from='{BOB}' to='{ROOM}/Ann'><vCard xmlns='vcard-temp'/></iq>"), "<vCard");
+        assert_eq!(last(&asked, "to"), "ann@localhost");
+        let reply = stream.ask(
+            &format!("<iq type='{kind}' id='{}' from='ann@localhost' to='{ROOM}/Bob'>{payload}</iq>", last(&asked, "id")),
+            kept,
+        );
+        assert!(last(&reply, "to") == BOB && !reply.contains("ann@"), "{reply}");
+    }
+}
+
+#[test]
+fn an_invitation_reaches_a_remote_user_and_hides_the_inviter() {
+    let (_host, _dev, mut stream) = hall("1", &[]);
+    let invite = "<x xmlns='http://jabber.org/protocol/muc#user'><invite to='bob@far.example'/></x>";
+    let letter = stream.ask(&format!("<message from='{ANN}' to='{ROOM}'>{invite}</message>"), "</message>");
+    assert!(letter.contains(&format!("to='bob@far.example' from='{ROOM}'")) && !letter.contains("ann@"), "{letter}");
+}
+
+#[test]
+fn the_status_warns_of_a_wrong_secret_and_of_a_second_stream_and_nobody_logs_in() {
+    let host = Host::listen();
+    let dev = host.start("1", &[UNLOCKED]);
+    let mut refused = host.hear_handshake();
+    refused.send("<stream:error><not-authorized xmlns='urn:ietf:params:xml:ns:xmpp-streams'/></stream:error></stream:stream>");
+    await_warning(&dev, "secret");
+    let mut stream = host.accept();
+    stream.seat(ANN, "Ann");
+    stream.until("urn:xmpp:ping");
+    stream.confirm();
+    await_warning(&dev, "a second stream");
+    let login = "<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='PLAIN'>AHVzZXIAcGFzc3dvcmQ=</auth>";
+    RawClient::after(dev.address(0, "c2s"), 1, "user", "desk").ask(login, "<not-authorized");
+}

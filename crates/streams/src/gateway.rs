@@ -1,0 +1,213 @@
+//! The gateway: the one node that has all streams to peers. [`conclave_cluster::gateway`] has its rules, and [`crate::peers`] its
+//! connections.
+//!
+//! ```text
+//! peer ─► reader ─► inbox of an address ─► remote session ─► homes
+//! peer ◄─ link ◄─── queue of a remote session ◄─ rooms, or the relay ◄─ the gateway's own session ◄─ outboxes
+//! ```
+
+mod addresses;
+mod election;
+mod link;
+mod reader;
+mod relay;
+mod remote_session;
+mod takeover;
+mod upkeep;
+
+use std::collections::HashMap;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use conclave_muc::OwnDomains;
+use conclave_node::locks::Locked;
+use conclave_node::sessions::hub::Hub;
+use conclave_node::sessions::outbound::Outflow;
+use conclave_node::sessions::session::OpenSession;
+use conclave_node::sessions::session::handle::SessionHandle;
+use conclave_node::{Node, ticks, vital};
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+use tracing::{info, warn};
+
+use crate::peers::{Route, Streams, Transport};
+use addresses::Addresses;
+use link::Link;
+use takeover::{Leftovers, Moves};
+
+/// A stopping gateway waits this long for each of: its last stanzas, their confirmation, and the answers of the homes.
+const LAST_WORDS_MAX: Duration = Duration::from_secs(1);
+
+/// How often a stopping gateway checks whether what it waits for has happened.
+const LOOK_AGAIN: Duration = Duration::from_millis(10);
+
+/// How long another node may take to move a session after it has fetched the snapshot.
+const MOVING_MAX: Duration = Duration::from_secs(2);
+
+/// Makes the node a candidate for the gateway, whenever its settings and the feature level allow one.
+pub fn start(node: &Arc<Node>, transport: Arc<Transport>) {
+    let running = node.hub.gateway.task.token();
+    let (node, leftovers) = (node.clone(), Arc::<Leftovers>::default());
+    vital::spawn("the gateway task", async move {
+        while let Some(own) = election::win(&node, &transport, &leftovers).await {
+            Gateway::new(&node, &transport, &leftovers, own.handle()).serve(own).await;
+        }
+        drop(running);
+        // A dropped session leaves the journal, so the sessions stay until the node has migrated them.
+        node.ended.cancelled().await;
+    });
+}
+
+/// The state of one period in which this node is the gateway.
+struct Gateway {
+    node: Arc<Node>,
+    hub: Arc<Hub>,
+    transport: Arc<Transport>,
+    domains: OwnDomains,
+    own: Arc<SessionHandle>,
+    /// Until this monotonic time, meta cannot have declared this node dead for its silence. Only until then may the node write to
+    /// peers, or bind and move sessions.
+    lease_until: AtomicU64,
+    /// `None` until the remote sessions are listed, and while the lease has expired.
+    streams: watch::Sender<Option<Arc<Streams>>>,
+    addresses: Mutex<Addresses>,
+    /// By route, and by whether the peer is a component.
+    links: Mutex<HashMap<(Route, bool), Arc<Link>>>,
+    moves: Moves,
+    leftovers: Arc<Leftovers>,
+    /// Cancelled when the links must close their streams.
+    closing: CancellationToken,
+    link_tasks: TaskTracker,
+    /// Cancelled when the tasks must give up their sessions.
+    resigned: CancellationToken,
+    session_tasks: TaskTracker,
+}
+
+impl Gateway {
+    fn new(node: &Arc<Node>, transport: &Arc<Transport>, leftovers: &Arc<Leftovers>, own: &Arc<SessionHandle>) -> Arc<Gateway> {
+        Arc::new(Gateway {
+            node: node.clone(),
+            hub: node.hub.clone(),
+            transport: transport.clone(),
+            domains: node.hub.service().domains.clone(),
+            own: own.clone(),
+            lease_until: AtomicU64::new(0),
+            streams: watch::Sender::new(None),
+            addresses: Mutex::default(),
+            links: Mutex::default(),
+            moves: Moves::default(),
+            leftovers: leftovers.clone(),
+            closing: CancellationToken::new(),
+            link_tasks: TaskTracker::new(),
+            resigned: CancellationToken::new(),
+            session_tasks: TaskTracker::new(),
+        })
+    }
+
+    async fn serve(self: Arc<Self>, own: OpenSession) {
+        info!(name: "gateway_taken", "this node is now the gateway");
+        self.report(true);
+        let is_leaving = tokio::select! {
+            () = self.keep_lease() => false,
+            () = self.work() => false,
+            _ = self.own.ended() => false,
+            () = self.hub.gateway.leaving.cancelled() => true,
+        };
+        if is_leaving {
+            self.close_streams().await;
+        } else {
+            self.lease_until.store(0, Ordering::SeqCst);
+        }
+        self.streams.send_replace(None).inspect(|streams| streams.abort());
+        self.closing.cancel();
+        self.resigned.cancel();
+        self.session_tasks.close();
+        info!(name: "gateway_left", "this node is no longer the gateway");
+        self.clear_report();
+        if is_leaving {
+            self.leftovers.put(&self.hub, own);
+            self.hand_over().await;
+        } else {
+            drop(own);
+            self.session_tasks.wait().await;
+        }
+    }
+
+    /// Returns when the setting `accounts` changes.
+    async fn work(self: &Arc<Self>) {
+        // The streams open after the listing, so that status 333 cannot follow a client's new join.
+        tokio::join!(self.renew_lease(), self.inherit_sessions(true));
+        tokio::select! {
+            _ = async { tokio::join!(self.follow_lease(), self.finish_takeover(), self.relay()) } => {}
+            () = self.upkeep() => {}
+        }
+    }
+
+    fn has_lease(&self) -> bool {
+        ticks::now() < self.lease_until.load(Ordering::SeqCst)
+    }
+
+    /// Keeps the streams open exactly while the lease holds. Never returns.
+    async fn follow_lease(self: &Arc<Self>) {
+        loop {
+            let is_open = self.streams.borrow().is_some();
+            match (self.has_lease(), is_open) {
+                (true, false) => _ = self.streams.send_replace(Some(self.transport.open(Arc::new(reader::Reader(self.clone()))))),
+                (false, true) => {
+                    warn!("the cluster has not confirmed that this node is still the gateway; closing the streams to peers");
+                    self.streams.send_replace(None).inspect(|streams| streams.abort());
+                }
+                _ => {}
+            }
+            if !self.domains.has_accounts {
+                // The host cannot connect to us.
+                self.link(&self.domains.rooms, &self.domains.accounts);
+            }
+            sleep(self.renewal_interval()).await;
+        }
+    }
+
+    async fn close_streams(&self) {
+        if self.node.shutdown.is_cancelled() {
+            // There is no successor, and the queues hold the notices of the shutdown.
+            let is_empty = || self.addresses.locked().all().iter().all(|address| address.queued_bytes() == 0);
+            let _ = timeout(LAST_WORDS_MAX, until(is_empty)).await;
+        }
+        self.closing.cancel();
+        self.link_tasks.close();
+        let _ = timeout(LAST_WORDS_MAX, self.link_tasks.wait()).await;
+        let streams = self.streams.borrow().clone();
+        if let Some(streams) = streams {
+            streams.close().await;
+        }
+    }
+
+    async fn hand_over(&self) {
+        let _ = timeout(LAST_WORDS_MAX, self.session_tasks.wait()).await;
+        self.lease_until.store(0, Ordering::SeqCst);
+        // The successor may be stopping too. The standby then keeps the sessions for the next gateway.
+        if self.hub.offer_gateway(&self.own).await && timeout(MOVING_MAX, self.own.ended()).await.is_ok() {
+            until(|| self.session_tasks.is_empty() && self.leftovers.sweep()).await;
+        }
+    }
+
+    /// Waits until a session has stanzas to write. Cancel-safe.
+    async fn is_ready(&self, handle: &Arc<SessionHandle>) {
+        while !Outflow::default().ready(handle.outbound()).await {
+            // Another node has fetched the snapshot. If it does not take the session, this node goes on.
+            sleep(MOVING_MAX).await;
+            if self.renew_lease().await == Some(true) {
+                handle.resume_unconfirmed();
+            }
+        }
+    }
+}
+
+async fn until(holds: impl Fn() -> bool) {
+    while !holds() {
+        sleep(LOOK_AGAIN).await;
+    }
+}

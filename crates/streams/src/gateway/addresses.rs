@@ -1,0 +1,261 @@
+//! The remote addresses that have a task at the gateway, and their inboxes.
+
+use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
+use std::ops::Bound;
+use std::sync::{Arc, Mutex};
+
+use bytes::Bytes;
+use conclave_accounts::RemoteStanza;
+use conclave_cluster::gateway::limits::{ByteRates, Payer, registered_domain};
+use conclave_cluster::gateway::takeover::Inherited;
+use conclave_cluster::gateway::{address_of, local_domain_of};
+use conclave_node::locks::Locked;
+use conclave_node::sessions::outbound::Outbound;
+use conclave_node::sessions::session::handle::{EndCause, SessionHandle};
+use conclave_node::ticks;
+use conclave_xmpp::backlog::{Amount, Outgoing};
+use conclave_xmpp::{BareJid, FullJid, Jid, PresenceKind, Stanza, StanzaError};
+use tokio::sync::{Notify, oneshot};
+
+use super::link::Link;
+use super::{Gateway, remote_session};
+use crate::peers::PeerKind;
+
+/// The inbox of a user. A shared stream cannot make one sender wait, and after a join a client asks for all vCards at once.
+const INBOX: Amount = Amount { stanzas: 1024, bytes: 1024 * 1024 };
+
+/// The inbox of a domain session, which takes the occupants and the history of remote rooms.
+const DOMAIN_INBOX: Amount = Amount { stanzas: 32 * 1024, bytes: 8 * 1024 * 1024 };
+
+/// A domain at its limit of sessions may still have this many domain sessions, which carry its direct messages.
+const DOMAIN_SESSIONS_RESERVED: usize = 16;
+
+/// While the table is full, the gateway searches it for idle sessions at most this often.
+const EVICT_EVERY_MS: u64 = 100;
+
+#[derive(Default)]
+pub(super) struct Addresses {
+    by_jid: BTreeMap<FullJid, Arc<Address>>,
+    domain_sessions: usize,
+    /// The number of addresses by `Address::payer`.
+    by_payer: HashMap<String, usize>,
+    next_eviction: u64,
+    /// The payers whose queues are half full.
+    pub crowded: HashSet<Payer>,
+    pub rates: ByteRates,
+}
+
+/// A remote address. It outlives its sessions: if one ends, the same task begins the next.
+pub(super) struct Address {
+    /// The JID of its sessions.
+    pub jid: FullJid,
+    /// The registered domain against whose limits it counts; `None` at the host's domain and at components.
+    pub payer: Option<String>,
+    pub link: Arc<Link>,
+    is_domain: bool,
+    state: Mutex<State>,
+    changed: Notify,
+}
+
+#[derive(Default)]
+struct State {
+    inbox: VecDeque<(Box<RemoteStanza>, usize)>,
+    inbox_bytes: usize,
+    /// Set while the relay waits for the session to be bound.
+    binding: Option<oneshot::Sender<()>>,
+    handle: Option<Arc<SessionHandle>>,
+    /// Whether the task waits for work.
+    is_waiting: bool,
+    is_removed: bool,
+    used_at: u64,
+}
+
+pub(super) enum Work {
+    Route(Box<RemoteStanza>),
+    /// Bind the session, and then drop this.
+    Bind(oneshot::Sender<()>),
+    End,
+}
+
+impl Addresses {
+    pub fn get(&self, jid: &FullJid) -> Option<&Arc<Address>> {
+        self.by_jid.get(jid)
+    }
+
+    pub fn all(&self) -> Vec<Arc<Address>> {
+        self.by_jid.values().cloned().collect()
+    }
+
+    pub fn of_account(&self, account: &BareJid) -> impl Iterator<Item = &Arc<Address>> {
+        let prefix = Jid::from_stored(&format!("{account}/"));
+        let following = self.by_jid.range::<Jid, _>((Bound::Included(&prefix), Bound::Unbounded));
+        following.take_while(move |(jid, _)| jid.as_str().starts_with(prefix.as_str())).map(|(_, address)| address)
+    }
+
+    /// Finds an address, or adds it if the limits allow that.
+    pub fn admit(&mut self, gateway: &Arc<Gateway>, jid: FullJid) -> Result<Arc<Address>, StanzaError> {
+        if let Some(address) = self.get(&jid) {
+            address.state.locked().used_at = ticks::now();
+            return Ok(address.clone());
+        }
+        if self.check_space(gateway, &jid).is_err() && ticks::now() >= self.next_eviction {
+            self.next_eviction = ticks::now() + EVICT_EVERY_MS;
+            self.remove_idle(EVICT_EVERY_MS);
+        }
+        self.check_space(gateway, &jid).map(|()| self.add(gateway, jid, None))
+    }
+
+    fn check_space(&self, gateway: &Gateway, jid: &FullJid) -> Result<(), StanzaError> {
+        let limits = &gateway.node.settings.limits;
+        let of_payer = gateway.payer(jid).and_then(|payer| self.by_payer.get(payer)).copied().unwrap_or(0);
+        let (all, max, own_max) = match gateway.is_domain_session(jid) {
+            true => (
+                self.domain_sessions,
+                2 * limits.s2s_streams_max,
+                limits.remote_sessions_per_domain_max + DOMAIN_SESSIONS_RESERVED,
+            ),
+            false => {
+                (self.by_jid.len() - self.domain_sessions, limits.remote_sessions_max, limits.remote_sessions_per_domain_max)
+            }
+        };
+        if of_payer >= own_max {
+            return Err(StanzaError::wait("your domain has too many sessions here; try again later"));
+        }
+        if all >= max { Err(StanzaError::wait("this service has too many remote sessions; try again later")) } else { Ok(()) }
+    }
+
+    pub fn add(&mut self, gateway: &Arc<Gateway>, jid: FullJid, inherited: Option<Inherited>) -> Arc<Address> {
+        let address = Arc::new(Address {
+            payer: gateway.payer(&jid).map(str::to_owned),
+            link: gateway.link(local_domain_of(&jid, &gateway.domains), &jid),
+            is_domain: gateway.is_domain_session(&jid),
+            state: Mutex::new(State { used_at: ticks::now(), ..State::default() }),
+            changed: Notify::new(),
+            jid: jid.clone(),
+        });
+        self.domain_sessions += usize::from(address.is_domain);
+        address.payer.iter().for_each(|payer| *self.by_payer.entry(payer.clone()).or_default() += 1);
+        self.by_jid.insert(jid, address.clone());
+        let inherited = inherited.map(|inherited| (inherited, gateway.moves.open.token()));
+        gateway.session_tasks.spawn(remote_session::run(gateway.clone(), address.clone(), inherited));
+        address
+    }
+
+    /// Ends the addresses that have nothing to keep, and were not used for `ms`.
+    pub fn remove_idle(&mut self, ms: u64) {
+        let now = ticks::now();
+        self.by_jid.retain(|_, address| {
+            let mut state = address.state.locked();
+            let is_idle = state.is_waiting && !state.has_work() && state.used_at + ms <= now;
+            if state.handle.take_if(|handle| is_idle && handle.is_idle()).is_none() {
+                return true;
+            }
+            state.is_removed = true;
+            address.changed.notify_one();
+            self.domain_sessions -= usize::from(address.is_domain);
+            address.payer.as_ref().and_then(|payer| self.by_payer.get_mut(payer)).into_iter().for_each(|count| *count -= 1);
+            false
+        });
+        self.by_payer.retain(|_, count| *count > 0);
+    }
+}
+
+impl Gateway {
+    /// See [`Address::payer`].
+    pub(super) fn payer<'a>(&self, jid: &'a Jid) -> Option<&'a str> {
+        let is_limited = self.domains.is_foreign(jid) && self.transport.kind_of(jid.domain()) != Some(PeerKind::Component);
+        is_limited.then(|| registered_domain(jid))
+    }
+
+    fn is_domain_session(&self, jid: &FullJid) -> bool {
+        address_of(jid, &self.domains).as_str() == jid.domain()
+    }
+}
+
+impl State {
+    fn has_work(&self) -> bool {
+        !self.inbox.is_empty() || self.binding.is_some() || self.is_removed
+    }
+}
+
+impl Address {
+    /// Puts a stanza of `size` bytes into the inbox. Gives it back if the inbox is full.
+    pub fn post(&self, remote: Box<RemoteStanza>, size: usize) -> Result<(), Box<RemoteStanza>> {
+        let (mut state, max) = (self.state.locked(), if self.is_domain { DOMAIN_INBOX } else { INBOX });
+        let is_leave = matches!(&remote.stanza, Stanza::Presence(presence) if presence.kind == PresenceKind::Unavailable);
+        // Nobody repeats a leave or an error, and without it a ghost would keep its seat.
+        let is_owed = is_leave || !remote.stanza.may_be_answered();
+        if !(Amount { stanzas: state.inbox.len() + 1, bytes: state.inbox_bytes }).is_within(if is_owed {
+            max.plus(max)
+        } else {
+            max
+        }) {
+            state
+                .handle
+                .as_ref()
+                .filter(|_| is_owed && !self.is_domain && !matches!(remote.stanza, Stanza::Iq(_)))
+                .inspect(|handle| handle.end(EndCause::MissedStanzas));
+            return Err(remote);
+        }
+        state.inbox.push_back((remote, size));
+        (state.inbox_bytes, state.used_at) = (state.inbox_bytes + size, ticks::now());
+        self.changed.notify_one();
+        Ok(())
+    }
+
+    /// Waits until `take_work` has something. Only the address's task may call this. Cancel-safe.
+    pub async fn has_work(&self) {
+        while !self.state.locked().has_work() {
+            self.changed.notified().await;
+        }
+    }
+
+    pub fn take_work(&self) -> Option<Work> {
+        let mut state = self.state.locked();
+        state.is_waiting = !state.has_work();
+        if state.is_removed {
+            return Some(Work::End);
+        }
+        if let Some(done) = state.binding.take() {
+            return Some(Work::Bind(done));
+        }
+        let (remote, size) = state.inbox.pop_front()?;
+        state.inbox_bytes -= size;
+        Some(Work::Route(remote))
+    }
+
+    pub fn set_handle(&self, handle: Option<&Arc<SessionHandle>>) {
+        self.state.locked().handle = handle.cloned();
+    }
+
+    pub fn handle(&self) -> Option<Arc<SessionHandle>> {
+        self.state.locked().handle.clone()
+    }
+
+    /// The bytes that wait in either direction.
+    pub fn queued_bytes(&self) -> usize {
+        let state = self.state.locked();
+        state.inbox_bytes + state.handle.as_ref().map_or(0, |handle| handle.unconfirmed().bytes)
+    }
+
+    /// Asks the task to bind the session, unless it is bound. The channel closes when the task has tried.
+    pub fn ask_to_bind(&self) -> Option<oneshot::Receiver<()>> {
+        let mut state = self.state.locked();
+        if state.is_removed || state.handle.as_ref().is_some_and(|handle| handle.is_mirrored() && !handle.is_ended()) {
+            return None;
+        }
+        let (done, tried) = oneshot::channel();
+        state.binding = Some(done);
+        self.changed.notify_one();
+        Some(tried)
+    }
+
+    /// Queues a stanza for the peer. Returns false if the session is not bound, or has no space.
+    pub fn send(&self, stanza: &Bytes, can_bounce: bool) -> bool {
+        // The task takes this lock before it closes the queue, so the stanza is written or goes back.
+        let state = self.state.locked();
+        let has_space = |queue: &Outbound| if can_bounce { !queue.is_crowded() } else { queue.has_reserve_for(stanza.len()) };
+        let handle = state.handle.as_ref().filter(|handle| handle.is_mirrored() && has_space(handle.outbound()));
+        handle.inspect(|handle| handle.push(None, Outgoing::Whole(stanza.clone()))).is_some()
+    }
+}

@@ -1,0 +1,177 @@
+//! A link is the way to one peer. It outlives its streams. Sessions and readers leave their work here, and the link's task writes.
+
+mod task;
+mod writer;
+
+use std::collections::VecDeque;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, OnceLock};
+
+use conclave_cluster::edge::Undelivered;
+use conclave_node::locks::Locked;
+use conclave_node::sessions::session::handle::{EndCause, SessionHandle};
+use conclave_node::{seed, ticks};
+use conclave_xmpp::{BareJid, Jid};
+use tokio::sync::Notify;
+
+use super::Gateway;
+use crate::peers::{PeerKind, PeerStream, Route};
+
+/// The reader's own replies that may wait for the writer. More are dropped, because the reader must not wait.
+const REPLY_BYTES_MAX: usize = 256 * 1024;
+
+/// The answers to pings that may wait for the writer. An honest peer sends fewer, and the gateway pings again.
+const ANSWERS_MAX: usize = 256;
+
+/// How long the status warns after the host has answered a ping on another stream.
+const SECOND_STREAM_WARNING_MS: u64 = 60_000;
+
+/// After a takeover, stanzas wait this long for a component to reconnect, and do not go back.
+const RECONNECT_MS: u64 = 10_000;
+
+pub(super) struct Link {
+    route: Route,
+    kind: PeerKind,
+    /// The unpredictable start of the ids of the pings.
+    ping_prefix: String,
+    state: Mutex<State>,
+    changed: Notify,
+}
+
+#[derive(Default)]
+struct State {
+    /// The sessions that have stanzas to write, each at most once.
+    ready: VecDeque<Arc<Outlet>>,
+    replies: Vec<u8>,
+    answers: Vec<u64>,
+    /// A component's new connection.
+    offered: Option<PeerStream>,
+    is_connected: bool,
+    /// Whether this gateway or a former one has had a stream to the peer.
+    was_reached: bool,
+    expected_until: u64,
+    /// Why the last attempt to connect failed.
+    failure: Option<String>,
+    oldest_unconfirmed: Option<u64>,
+    answered_elsewhere_at: Option<u64>,
+}
+
+/// A link's end of a session's queue.
+pub(super) struct Outlet {
+    address: Jid,
+    pub handle: Arc<SessionHandle>,
+    is_ready: AtomicBool,
+    taken: Notify,
+    why_ended: OnceLock<Undelivered>,
+}
+
+impl Outlet {
+    pub fn new(address: Jid, handle: Arc<SessionHandle>) -> Arc<Outlet> {
+        Arc::new(Outlet { address, handle, is_ready: AtomicBool::new(false), taken: Notify::new(), why_ended: OnceLock::new() })
+    }
+
+    /// The reason for the senders, if it is not the timeout that an ended session gives by itself.
+    pub fn why_ended(&self) -> Option<Undelivered> {
+        self.why_ended.get().copied()
+    }
+
+    fn end(&self) {
+        self.handle.end(EndCause::MissedStanzas);
+    }
+}
+
+impl Gateway {
+    /// The link for the stanzas between the domains of two addresses.
+    pub(super) fn link(self: &Arc<Self>, local: &Jid, remote: &Jid) -> Arc<Link> {
+        let domain = |jid: &Jid| BareJid::from_stored(jid.domain());
+        let kind = self.transport.kind_of(remote.domain()).unwrap_or(PeerKind::Server);
+        let route = match kind {
+            PeerKind::Host => Route { local: self.domains.rooms.clone(), remote: self.domains.accounts.clone() },
+            PeerKind::Component => Route { local: self.domains.accounts.clone(), remote: domain(remote) },
+            PeerKind::Server => Route { local: domain(local), remote: domain(remote) },
+        };
+        let mut links = self.links.locked();
+        let link = links.entry((route.clone(), kind == PeerKind::Component)).or_insert_with(|| {
+            let ping_prefix = seed::fresh()[..8].iter().map(|byte| format!("{byte:02x}")).collect();
+            let link = Arc::new(Link { route, kind, ping_prefix, state: Mutex::default(), changed: Notify::new() });
+            self.link_tasks.spawn(task::run(self.clone(), link.clone()));
+            link
+        });
+        link.clone()
+    }
+}
+
+impl Link {
+    /// Waits until the writer has taken a batch from the session. Sessions take turns.
+    pub async fn write(&self, outlet: &Arc<Outlet>) {
+        if !outlet.is_ready.swap(true, Ordering::SeqCst) {
+            self.change(|state| state.ready.push_back(outlet.clone()));
+        }
+        outlet.taken.notified().await;
+    }
+
+    /// Writes a stanza that belongs to no session, and so is never confirmed or repeated.
+    pub fn reply(&self, stanza: &[u8]) {
+        self.change(|state| {
+            if state.replies.len() + stanza.len() <= REPLY_BYTES_MAX {
+                state.replies.extend_from_slice(stanza);
+            }
+        });
+    }
+
+    /// Takes an IQ reply from a domain, which may answer a ping.
+    pub fn answered(&self, from: &Jid, id: &str) {
+        let number = id
+            .strip_prefix(&self.ping_prefix)
+            .and_then(|number| number.parse::<u64>().ok())
+            .filter(|_| self.route.remote == *from);
+        self.change(|state| state.answers.extend(number.filter(|_| state.answers.len() < ANSWERS_MAX)));
+    }
+
+    pub fn offer(&self, stream: PeerStream) {
+        self.change(|state| state.offered = Some(stream));
+    }
+
+    pub fn assume_reachable(&self) {
+        let mut state = self.state.locked();
+        (state.was_reached, state.expected_until) = (true, ticks::now() + RECONNECT_MS);
+    }
+
+    /// Whether the peer has no connection, and is not expected back from a former gateway.
+    pub fn is_absent(&self) -> bool {
+        !self.is_connected() && ticks::now() >= self.state.locked().expected_until
+    }
+
+    pub fn is_connected(&self) -> bool {
+        let state = self.state.locked();
+        state.is_connected || state.offered.is_some()
+    }
+
+    pub fn is_untried(&self) -> bool {
+        let state = self.state.locked();
+        !state.was_reached && state.failure.is_none()
+    }
+
+    pub fn oldest_unconfirmed(&self) -> Option<u64> {
+        self.state.locked().oldest_unconfirmed
+    }
+
+    /// What `cluster status` says about the host.
+    pub fn warning(&self) -> Option<String> {
+        let state = Some(self.state.locked()).filter(|_| self.kind == PeerKind::Host)?;
+        if let Some(failure) = &state.failure {
+            return Some(format!("the gateway has no stream to the host: {failure}"));
+        }
+        state.answered_elsewhere_at.filter(|at| ticks::now() < at + SECOND_STREAM_WARNING_MS).map(|_| {
+            format!(
+                "the host has a second stream for {}, and the stanzas that it sends there are lost; end that connection",
+                self.route.local
+            )
+        })
+    }
+
+    fn change(&self, change: impl FnOnce(&mut State)) {
+        change(&mut self.state.locked());
+        self.changed.notify_one();
+    }
+}

@@ -1,0 +1,163 @@
+//! The task of a link: it connects, retries, and gives up on a peer that stays away.
+
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use conclave_cluster::edge::Undelivered;
+use conclave_cluster::gateway::confirmations::{AfterBreak, Confirmations};
+use conclave_node::locks::Locked;
+use conclave_node::ticks;
+use conclave_xmpp::backlog::Backlog;
+use tokio::time::sleep;
+use tracing::{info, warn};
+
+use super::writer::{StreamEnd, Writer};
+use super::{Link, Outlet};
+use crate::gateway::Gateway;
+use crate::peers::{PeerKind, PeerStream};
+
+/// The pauses before successive attempts to connect. The last one repeats.
+const RETRY_SECONDS: [u64; 5] = [0, 1, 2, 4, 8];
+
+/// After a stream that has lasted this long, the next attempt counts as the first.
+const STABLE_MS: u64 = 1000;
+
+/// The time from a batch to its ping, and so the talk that a crash repeats. Other servers are far away, and limit our bytes.
+const PING_DELAY_MS: u64 = 50;
+const SERVER_PING_DELAY_MS: u64 = 1000;
+
+/// How often a link checks its timeout while stanzas wait.
+pub(super) const CHECK_EVERY: Duration = Duration::from_secs(1);
+
+pub(super) struct LinkTask {
+    pub gateway: Arc<Gateway>,
+    pub link: Arc<Link>,
+    pub confirmations: Confirmations<Arc<Outlet>>,
+    /// Since when stanzas have waited without any confirmation.
+    pub waits_since: Option<u64>,
+}
+
+pub(super) async fn run(gateway: Arc<Gateway>, link: Arc<Link>) {
+    let confirmations = Confirmations::new(if link.kind == PeerKind::Server { SERVER_PING_DELAY_MS } else { PING_DELAY_MS });
+    let (mut task, mut failures) = (LinkTask { gateway, link, confirmations, waits_since: None }, 0);
+    while let Some(connected) = task.connect(Duration::from_secs(RETRY_SECONDS[failures.min(RETRY_SECONDS.len() - 1)])).await {
+        let began = ticks::now();
+        match connected {
+            Ok(stream) => task.serve(stream).await,
+            Err(cause) => task.note_failure(cause),
+        }
+        failures = if ticks::now() >= began + STABLE_MS { 0 } else { failures + 1 };
+    }
+}
+
+impl LinkTask {
+    /// Makes one attempt, once a stream is needed. `None` if the link ends.
+    async fn connect(&mut self, pause: Duration) -> Option<Result<PeerStream, String>> {
+        let (gateway, link) = (self.gateway.clone(), self.link.clone());
+        let (mut attempt, mut checks) = (pin!(attempt(&gateway, &link, pause)), ticks::every(CHECK_EVERY));
+        loop {
+            tokio::select! {
+                biased;
+                () = gateway.closing.cancelled() => return None,
+                connected = &mut attempt => return Some(connected),
+                _ = checks.tick() => {}
+            }
+            if self.is_overdue() {
+                self.give_up();
+            }
+            let mut links = gateway.links.locked();
+            // The table and this task have three references. Addresses have the others.
+            if Arc::strong_count(&link) == 3 && !link.is_needed() && !link.is_connected() {
+                links.remove(&(link.route.clone(), link.kind == PeerKind::Component));
+                return None;
+            }
+        }
+    }
+
+    async fn serve(&mut self, stream: PeerStream) {
+        let (kind, peer) = (self.link.kind, self.link.route.remote.clone());
+        info!(name: "stream_opened", ?kind, %peer, "a stream to a peer is open");
+        self.link.change(|state| (state.is_connected, state.was_reached, state.failure) = (true, true, None));
+        let end = Writer::new(self, stream).run().await;
+        info!(name: "stream_closed", ?kind, %peer, "a stream to a peer has ended: {end}");
+        self.link.change(|state| (state.is_connected, state.oldest_unconfirmed) = (false, None));
+        match self.confirmations.broke(!matches!(end, StreamEnd::Broken(_))) {
+            AfterBreak::End(outlets) => outlets.iter().for_each(|outlet| outlet.end()),
+            AfterBreak::Rewind(outlets) => outlets.into_iter().rev().for_each(|outlet| {
+                if !outlet.is_ready.swap(true, Ordering::SeqCst) {
+                    self.link.state.locked().ready.push_front(outlet.clone());
+                }
+                outlet.handle.outbound().with(Backlog::rewind);
+            }),
+        }
+        if let StreamEnd::Overdue = end {
+            self.give_up();
+        }
+    }
+
+    fn note_failure(&self, cause: String) {
+        let mut state = self.link.state.locked();
+        if state.failure.replace(cause.clone()).as_ref() != Some(&cause) {
+            warn!(name: "stream_failed", kind = ?self.link.kind, peer = %self.link.route.remote, %cause, "cannot open a stream to a peer");
+        }
+        state.replies = Vec::new();
+        if self.link.kind == PeerKind::Server && !state.was_reached {
+            for outlet in state.ready.drain(..) {
+                outlet.why_ended.get_or_init(|| Undelivered::NoServer);
+                outlet.end();
+            }
+        }
+    }
+
+    /// Whether stanzas have waited for `remote_patience_seconds` without any confirmation. Without a lease, that is not the
+    /// peer's fault.
+    pub fn is_overdue(&mut self) -> bool {
+        let waits = self.confirmations.oldest().is_some() || !self.link.state.locked().ready.is_empty();
+        let (now, patience) = (ticks::now(), u64::from(self.gateway.node.settings.limits.remote_patience_seconds) * 1000);
+        self.waits_since = self.waits_since.or(Some(now)).filter(|_| waits && self.gateway.has_lease());
+        self.waits_since.is_some_and(|since| now >= since + patience)
+    }
+
+    fn give_up(&mut self) {
+        let waiting = std::mem::take(&mut self.link.state.locked().ready);
+        warn!(peer = %self.link.route.remote, sessions = waiting.len(), "a peer has confirmed nothing for `remote_patience_seconds`; ending the sessions that wait for it");
+        waiting.iter().for_each(|outlet| outlet.end());
+        self.waits_since = None;
+    }
+}
+
+impl Link {
+    fn is_needed(&self) -> bool {
+        let mut state = self.state.locked();
+        state.ready.retain(|outlet| !outlet.handle.is_ended());
+        self.kind == PeerKind::Host || !state.ready.is_empty() || !state.replies.is_empty()
+    }
+}
+
+async fn attempt(gateway: &Gateway, link: &Link, pause: Duration) -> Result<PeerStream, String> {
+    if link.kind == PeerKind::Component {
+        loop {
+            if let Some(stream) = link.state.locked().offered.take() {
+                return Ok(stream);
+            }
+            link.changed.notified().await;
+        }
+    }
+    sleep(pause).await;
+    while !link.is_needed() {
+        link.changed.notified().await;
+    }
+    let mut streams = gateway.streams.subscribe();
+    loop {
+        let open = streams.wait_for(Option::is_some).await.ok().and_then(|open| open.clone());
+        // A former gateway would make the host drop the stream of its successor.
+        let may_connect =
+            if link.kind == PeerKind::Host { gateway.renew_lease().await == Some(true) } else { gateway.has_lease() };
+        match open.filter(|_| may_connect) {
+            Some(open) => return open.connect(&link.route).await.map_err(|cause| cause.to_string()),
+            None => sleep(gateway.renewal_interval()).await,
+        }
+    }
+}

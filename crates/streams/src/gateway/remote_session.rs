@@ -1,0 +1,186 @@
+//! The task of a remote address. It routes the stanzas of the inbox through the address's session, and offers the session's queue
+//! to the link.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+
+use conclave_accounts::{RemoteStanza, rooms};
+use conclave_cluster::edge::Undelivered;
+use conclave_cluster::gateway::address_of;
+use conclave_cluster::gateway::takeover::{Inherited, unconfirmed_removals};
+use conclave_node::sessions::pace::{Meter, Pace};
+use conclave_node::sessions::session::handle::EndCause;
+use conclave_node::sessions::session::{NotBound, OpenSession};
+use conclave_xmpp::backlog::Outgoing;
+use conclave_xmpp::{Encoded, Stanza, StanzaError};
+use tokio::time::{sleep, sleep_until};
+use tokio_util::task::task_tracker::TaskTrackerToken;
+
+use super::Gateway;
+use super::addresses::{Address, Work};
+use super::link::Outlet;
+use crate::router;
+
+/// How many sessions in a row try to tell an address that it has left a room. Each lasts `remote_patience_seconds` if the peer is
+/// away.
+const NOTICE_TRIES: u32 = 10;
+
+struct RemoteSession {
+    gateway: Arc<Gateway>,
+    address: Arc<Address>,
+}
+
+pub(super) async fn run(gateway: Arc<Gateway>, address: Arc<Address>, inherited: Option<(Inherited, TaskTrackerToken)>) {
+    let (mut meter, task) = (Meter::new(Pace::of(&gateway.node.settings.limits)), RemoteSession { gateway, address });
+    let RemoteSession { gateway, address } = &task;
+    let mut seatless_ends = 0;
+    let mut next = match inherited {
+        Some((inherited, _open)) => Box::pin(task.inherit(inherited)).await,
+        None => Some(task.begin()),
+    };
+    while let Some(mut session) = next {
+        let outlet = Outlet::new(address_of(&address.jid, &gateway.domains), session.handle().clone());
+        address.set_handle(Some(session.handle()));
+        let is_removed = tokio::select! {
+            is_removed = task.read(&mut session, &mut meter) => is_removed,
+            never = task.write(&outlet) => match never {},
+        };
+        address.set_handle(None);
+        if is_removed {
+            return;
+        }
+        if session.handle().why_ended() != Some(EndCause::Moved) {
+            // A join may be under way.
+            session.requests.all_answered().await;
+        }
+        if session.handle().is_ended() {
+            // The successor of this node may have ended the session. This node must then not take the address back.
+            while !gateway.resigned.is_cancelled() && gateway.renew_lease().await != Some(true) {
+                gateway.resigned.run_until_cancelled(sleep(gateway.renewal_interval())).await;
+            }
+        }
+        if gateway.resigned.is_cancelled() {
+            return gateway.leftovers.put(&gateway.hub, session);
+        }
+        seatless_ends = if session.handle().has_seats() { 0 } else { seatless_ends + 1 };
+        next = Box::pin(task.replace(session, outlet.why_ended(), seatless_ends < NOTICE_TRIES)).await;
+    }
+}
+
+impl RemoteSession {
+    fn begin(&self) -> OpenSession {
+        OpenSession::begin_remote(&self.gateway.hub, &self.address.jid, &self.gateway.node.shutdown)
+    }
+
+    async fn inherit(&self, inherited: Inherited) -> Option<OpenSession> {
+        let arrived = match &inherited.bound {
+            Some(at) => self.gateway.fetch(&self.address, &at.session, Some(at.clone())).await,
+            None => None,
+        };
+        let removals = inherited.removals(arrived.as_ref().map(|session| &session.handle().session));
+        self.gateway.hub.metrics.remote_removals.inc_by(removals.len() as u64);
+        self.tell_removals(arrived, removals).await
+    }
+
+    /// Follows an ended session with a new one. The old one leaves its rooms only when the new one has the notices.
+    async fn replace(&self, old: OpenSession, why: Option<Undelivered>, keeps_notices: bool) -> Option<OpenSession> {
+        let (handle, metrics, mut removals) = (old.handle().clone(), &self.gateway.hub.metrics, old.handle().removals());
+        if handle.why_ended() == Some(EndCause::Moved) {
+            // A former gateway has finished a move late.
+            drop(old);
+            return match self.gateway.fetch(&self.address, &handle.session, None).await {
+                None => self.tell_removals(None, removals).await,
+                session => session,
+            };
+        }
+        handle.end_label().inspect(|why| metrics.sessions_ended.count(*why));
+        metrics.remote_removals.inc_by(removals.len() as u64);
+        if keeps_notices && why.is_none() {
+            removals.splice(..0, unconfirmed_removals(handle.outbound().with(|backlog| backlog.whole())));
+        }
+        let new = self.tell_removals(None, removals).await;
+        if let Some(why) = why {
+            old.give_back(why).await;
+        }
+        new
+    }
+
+    /// Queues the notices in the session that has arrived, or in a new one. A gateway that has resigned begins none: it would
+    /// replace the session that the next gateway takes.
+    async fn tell_removals(&self, arrived: Option<OpenSession>, removals: Vec<Encoded>) -> Option<OpenSession> {
+        let session = arrived.or_else(|| (!self.gateway.resigned.is_cancelled()).then(|| self.begin()))?;
+        if !removals.is_empty() {
+            removals.into_iter().for_each(|removal| session.handle().push(None, Outgoing::Stanza(removal)));
+            // An unbound session writes the notices too, but they do not survive a crash of this node.
+            let _ = self.bind(&session).await;
+        }
+        Some(session)
+    }
+
+    async fn bind(&self, session: &OpenSession) -> Result<(), NotBound> {
+        match session.handle().is_mirrored() {
+            true => Ok(()),
+            false if self.gateway.has_lease() => Box::pin(session.make_movable()).await,
+            false => Err(NotBound::Unreachable),
+        }
+    }
+
+    async fn write(&self, outlet: &Arc<Outlet>) -> Infallible {
+        loop {
+            self.gateway.is_ready(&outlet.handle).await;
+            self.address.link.write(outlet).await;
+        }
+    }
+
+    /// Works off the inbox until the session ends or the gateway resigns. Returns true if the address was removed as idle.
+    async fn read(&self, session: &mut OpenSession, meter: &mut Meter) -> bool {
+        let (handle, resigned) = (session.handle().clone(), &self.gateway.resigned);
+        // A gateway that stops in order still has its lease, and empties the inbox.
+        while !handle.is_ended() && (!resigned.is_cancelled() || self.gateway.has_lease()) {
+            match self.address.take_work() {
+                Some(Work::End) => return true,
+                Some(Work::Bind(_tried)) => _ = self.bind(session).await,
+                Some(Work::Route(remote)) => Box::pin(self.route(session, meter, remote)).await,
+                None if resigned.is_cancelled() => break,
+                None => tokio::select! {
+                    () = self.address.has_work() => {}
+                    _ = handle.ended() => {}
+                    () = resigned.cancelled() => {}
+                },
+            }
+        }
+        false
+    }
+
+    async fn route(&self, session: &mut OpenSession, meter: &mut Meter, remote: Box<RemoteStanza>) {
+        if remote.to.domain() != self.gateway.domains.rooms.as_str() {
+            return router::route_remote(&session.requests, remote).await;
+        }
+        let RemoteStanza { from, stanza, .. } = *remote;
+        if !stanza.may_be_answered() && !session.handle().has_seats() {
+            // The peer bounces every stanza to a client that has gone. Those errors must not delay the client's next join.
+            return;
+        }
+        if rooms::may_enter(&stanza)
+            && from.resource().is_some()
+            && let Err(cause) = self.bind(session).await
+        {
+            let text = match cause {
+                NotBound::TooMany => "your account has too many sessions here; leave the rooms on another device",
+                _ => "the other nodes cannot be reached at the moment; try again",
+            };
+            stanza
+                .error_reply(&StanzaError::wait(text))
+                .inspect(|error| self.address.link.reply(&error.for_receiver(from.as_str())));
+            return;
+        }
+        // Other occupants decide how many IQs an address must answer, and a room drops the replies that nobody awaits.
+        if !matches!(&stanza, Stanza::Iq(iq) if !iq.is_request()) {
+            meter.count(&stanza);
+        }
+        router::deliver(&mut session.requests, stanza, self.gateway.node.settings.limits.rooms_per_session_max, None).await;
+        if let Some(until) = meter.pause() {
+            self.gateway.resigned.run_until_cancelled(sleep_until(until)).await;
+        }
+    }
+}

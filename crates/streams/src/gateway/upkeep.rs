@@ -1,0 +1,90 @@
+//! Once a second, the gateway ends the sessions that are idle or above a limit, and updates its status.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use conclave_cluster::gateway::limits::{Payer, take_longest};
+use conclave_node::locks::Locked;
+use conclave_node::sessions::gateway_role::GatewayStatus;
+use conclave_node::sessions::session::handle::EndCause;
+use conclave_node::ticks;
+
+use super::Gateway;
+use super::addresses::Address;
+
+const EVERY: Duration = Duration::from_secs(1);
+
+/// An address without a seat, an open request or an unconfirmed stanza ends after this time.
+const IDLE_MS: u64 = 60_000;
+
+/// The queues of all remote sessions together: half of what a journal batch can carry to a new standby.
+const QUEUE_BYTES_MAX: usize = 512 * 1024 * 1024;
+
+impl Gateway {
+    /// Returns when the setting `accounts` changes.
+    pub(super) async fn upkeep(&self) {
+        let (mut ticks, mut excess) = (ticks::every(EVERY), HashMap::new());
+        while self.hub.service().domains == self.domains {
+            ticks.tick().await;
+            self.leftovers.sweep();
+            let all = {
+                let mut addresses = self.addresses.locked();
+                addresses.remove_idle(IDLE_MS);
+                addresses.rates.forget_rested(ticks::now());
+                addresses.all()
+            };
+            self.hub.metrics.remote_sessions.set(all.len() as i64);
+            let denied = all.iter().filter(|address| self.transport.kind_of(address.jid.domain()).is_none());
+            denied
+                .filter_map(|address| address.handle())
+                .filter(|handle| handle.has_seats())
+                .for_each(|handle| handle.end(EndCause::ByAdministrator));
+            excess = self.limit_queues(&all, &excess);
+            self.report(!self.moves.open.is_empty());
+        }
+    }
+
+    /// Returns the sums that are above their limits. `before` has those of the last call.
+    fn limit_queues(&self, all: &[Arc<Address>], before: &HashMap<Payer, usize>) -> HashMap<Payer, usize> {
+        let mut by_payer = HashMap::<_, Vec<_>>::new();
+        for (bytes, address) in all.iter().map(|address| (address.queued_bytes(), address)).filter(|(bytes, _)| *bytes > 0) {
+            let payers = address.payer.iter().cloned().map(Payer::Domain).chain([Payer::All]);
+            payers.for_each(|payer| by_payer.entry(payer).or_default().push((bytes, address)));
+        }
+        let (mut crowded, mut excess) = (HashSet::new(), HashMap::new());
+        for (payer, mut queues) in by_payer {
+            let max = if payer == Payer::All { QUEUE_BYTES_MAX } else { self.node.settings.limits.remote_queue_bytes_max };
+            let sum: usize = queues.iter().map(|(bytes, _)| bytes).sum();
+            // One long message to a large room can exceed the limit. That ends nobody while the peer catches up.
+            if before.get(&payer).is_some_and(|before| sum >= *before) {
+                take_longest(&mut queues, max)
+                    .iter()
+                    .filter_map(|address| address.handle())
+                    .for_each(|handle| handle.end(EndCause::SlowReader));
+            }
+            crowded.extend((sum > max / 2).then(|| payer.clone()));
+            excess.extend((sum > max).then_some((payer, sum)));
+        }
+        self.addresses.locked().crowded = crowded;
+        excess
+    }
+
+    pub(super) fn report(&self, is_taking_over: bool) {
+        let (links, metrics, role) = (self.links.locked(), &self.hub.metrics, &self.hub.gateway);
+        metrics.peer_streams.set(links.values().filter(|link| link.is_connected()).count() as i64);
+        let oldest = links.values().filter_map(|link| link.oldest_unconfirmed()).min();
+        metrics.unconfirmed_age_seconds.set(oldest.map_or(0, |oldest| ticks::now().saturating_sub(oldest) / 1000) as i64);
+        let warnings = links.values().filter_map(|link| link.warning()).collect();
+        *role.status.locked() = Some(GatewayStatus { is_taking_over, warnings });
+        *role.components.locked() = self.transport.components();
+    }
+
+    pub(super) fn clear_report(&self) {
+        let metrics = &self.hub.metrics;
+        [&metrics.peer_streams, &metrics.remote_sessions, &metrics.unconfirmed_age_seconds]
+            .iter()
+            .for_each(|gauge| _ = gauge.set(0));
+        *self.hub.gateway.status.locked() = None;
+    }
+}
