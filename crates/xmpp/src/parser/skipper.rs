@@ -85,13 +85,11 @@ impl Skipper {
     }
 
     fn keep(&mut self, byte: u8) {
+        let is_separator = byte.is_ascii_whitespace() || b"/>".contains(&byte);
         match self.state {
             State::Text => {}
-            State::StartTag if byte.is_ascii_whitespace() || b"/>".contains(&byte) => {
-                if self.tag.is_empty() {
-                    self.tag.append(&mut self.word);
-                }
-            }
+            State::StartTag if is_separator && self.tag.is_empty() => self.tag.append(&mut self.word),
+            State::StartTag if is_separator => {}
             State::Value(quote) if quote == byte => {
                 let name = self.word.split(|byte| *byte == b'=').next().unwrap_or_default();
                 let fits = self.word.len() < ATTRIBUTE_BYTES_MAX && self.tag.len() < KEPT.len() * ATTRIBUTE_BYTES_MAX;
