@@ -21,6 +21,8 @@ mod policy;
 mod quotas;
 mod setup;
 mod streams;
+#[cfg(test)]
+mod tests;
 mod to_server;
 mod transport;
 mod trust;

@@ -4,9 +4,11 @@
 
 #![allow(clippy::unwrap_used)]
 
+pub mod authority;
 mod dev;
 pub mod fixtures;
 mod isolation;
+pub mod name_server;
 pub mod net;
 mod process;
 mod program;

@@ -62,7 +62,7 @@ fn what_kubernetes_says_of_services_is_no_setting() {
     ];
     let settings = load(MINIMAL, &links, &[]).settings();
     assert!(settings.given.iter().all(|key| ["domain", "certificate", "key"].contains(key)), "{:?}", settings.given);
-    for unknown in ["CONCLAVE_CLIENTS_SERVICE", "CONCLAVE_PORTS", "CONCLAVE_HOST"] {
+    for unknown in ["CONCLAVE_CLIENTS_SERVICE", "CONCLAVE_PORTS", "CONCLAVE_NODE_HOST"] {
         let complaints = load(MINIMAL, &[(unknown, "1")], &[]).complaints();
         assert!(complaints.contains(&format!("{unknown}: unknown setting")), "{complaints}");
     }

@@ -10,7 +10,7 @@ const TIGHT: ParserLimits = ParserLimits { stanza_bytes_max: 200, depth_max: 3, 
 
 /// One line for each event after the header, and one for an error.
 fn read(namespace: &str, limits: ParserLimits, stanzas: &[u8], chunk: usize) -> Vec<String> {
-    let mut parser = PeerParser::new(LIMITS);
+    let mut parser = PeerParser::new(ParserLimits { namespaces_max: limits.namespaces_max, ..LIMITS });
     parser.push(HEADER.replace(ns::CLIENT, namespace).as_bytes());
     assert!(matches!(parser.next(), Ok(Some(PeerXml::Read(XmlEvent::StreamOpen(open)))) if open.default_namespace == namespace));
     parser.skip_above(limits);

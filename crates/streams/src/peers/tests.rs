@@ -1,0 +1,111 @@
+//! Transports without nodes, which talk to each other on loopback.
+
+mod addresses;
+mod components;
+mod limits;
+mod servers;
+mod settings;
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use conclave_config::{SettingFlags, Settings};
+use tempfile::TempDir;
+use tokio::io::AsyncWriteExt;
+use tokio::net::TcpListener;
+use tokio::sync::{mpsc, watch};
+
+use super::*;
+use crate::tls::Tls;
+
+const LISTS_COMPONENTS: &str = "domain = 'a.example'\nc2s = ['127.0.0.1:0']\nplain_without_tls = 'loopback'\n\
+                                component_listen = ['127.0.0.1:0']\ncomponents_file = 'secret'\n";
+
+struct Recorder {
+    lines: mpsc::UnboundedSender<String>,
+    components: mpsc::UnboundedSender<PeerStream>,
+}
+
+impl Receiver for Recorder {
+    fn stanza(&self, stanza: Stanza) {
+        let _ = self.lines.send(stanza.head().id.as_deref().unwrap().to_owned());
+    }
+
+    fn refused(&self, from: &Jid, _: &Jid, _: Encoded) {
+        let _ = self.lines.send(format!("refused {from}"));
+    }
+
+    fn component(&self, _: BareJid, stream: PeerStream) {
+        let _ = self.components.send(stream);
+    }
+}
+
+struct Site {
+    dir: TempDir,
+    tls: Option<watch::Sender<Tls>>,
+    streams: Arc<Streams>,
+    /// The id of each stanza that has come.
+    lines: mpsc::UnboundedReceiver<String>,
+    components: mpsc::UnboundedReceiver<PeerStream>,
+}
+
+impl Site {
+    fn start(dir: TempDir, toml: &str) -> Site {
+        let settings = load(&dir, toml);
+        let (tls, current) = settings.certificate.as_ref().map(|files| watch::channel(Tls::load(files).unwrap())).unzip();
+        let setup = Setup::load(&settings, current.as_ref()).unwrap();
+        let transport = Transport::new(Arc::new(settings), setup, &Default::default(), conclave_node::seed::fresh());
+        tokio::spawn(transport.clone().follow_files());
+        let (lines, components) = (mpsc::unbounded_channel(), mpsc::unbounded_channel());
+        let streams = transport.open(Arc::new(Recorder { lines: lines.0, components: components.0 }));
+        Site { dir, tls, streams, lines: lines.1, components: components.1 }
+    }
+
+    async fn listen(&self, kind: Listener) -> SocketAddr {
+        let (listener, streams) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), self.streams.clone());
+        let address = listener.local_addr().unwrap();
+        tokio::spawn(async move {
+            while let Ok((tcp, peer)) = listener.accept().await {
+                streams.clone().accept(kind, peer, Box::new(link::tuned(tcp)), Box::new(()));
+            }
+        });
+        address
+    }
+
+    async fn connect(&self, remote: &str) -> Result<PeerStream, ConnectError> {
+        let route = Route { local: self.streams.transport.settings.domain.clone(), remote: BareJid::parse(remote).unwrap() };
+        soon(self.streams.connect(&route)).await
+    }
+
+    async fn fails(&self, remote: &str, words: &str) {
+        let error = self.connect(remote).await.map(drop).expect_err(words).to_string();
+        assert!(error.contains(words), "{error}");
+    }
+
+    async fn hears(&mut self, line: &str) {
+        assert_eq!(soon(self.lines.recv()).await.as_deref(), Some(line));
+    }
+}
+
+fn load(dir: &TempDir, toml: &str) -> Settings {
+    let file = dir.path().join("conclave.toml");
+    std::fs::write(&file, toml).unwrap();
+    Settings::load(Some(&file), [], &SettingFlags::default()).unwrap()
+}
+
+/// A directory with the file `secret`.
+fn with_secret(content: impl AsRef<[u8]>) -> TempDir {
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::write(dir.path().join("secret"), content).unwrap();
+    dir
+}
+
+async fn soon<T>(work: impl Future<Output = T>) -> T {
+    tokio::time::timeout(Duration::from_secs(20), work).await.unwrap()
+}
+
+async fn send(stream: &mut PeerStream, from: &str, to: &str, id: &str) {
+    stream.write_all(format!("<message from='{from}' to='{to}' id='{id}'/>").as_bytes()).await.unwrap();
+    stream.flush().await.unwrap();
+}
