@@ -130,7 +130,7 @@ pub struct RawClient {
 }
 
 impl RawClient {
-    fn connect(c2s: SocketAddr) -> RawClient {
+    pub fn connect(c2s: SocketAddr) -> RawClient {
         RawClient::over(TcpStream::connect(c2s).unwrap())
     }
 
@@ -142,8 +142,13 @@ impl RawClient {
     /// A client that has taken the first `steps` of a login. After 4 it is bound, as `user@localhost/resource`.
     pub fn after(c2s: SocketAddr, steps: usize, user: &str, resource: &str) -> RawClient {
         let jid = FullJid::parse(&format!("{user}@localhost/{resource}")).unwrap();
+        RawClient::logging_in(c2s, steps, &jid, "password")
+    }
+
+    /// The same for any account.
+    pub fn logging_in(c2s: SocketAddr, steps: usize, jid: &FullJid, password: &str) -> RawClient {
         let mut client = RawClient::connect(c2s);
-        for step in &login::steps(&jid, "password")[..steps] {
+        for step in &login::steps(jid, password)[..steps] {
             client.ask(&step.say, step.mark);
         }
         client

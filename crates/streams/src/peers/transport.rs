@@ -14,7 +14,7 @@ use conclave_xmpp::peer::{End, PeerLimits};
 use conclave_xmpp::{BareJid, StreamCondition};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
-use tracing::warn;
+use tracing::{debug, warn};
 
 use super::policy::Policy;
 use super::setup::Federation;
@@ -85,6 +85,7 @@ impl Transport {
         let streams = Arc::new(Streams::new(self.clone(), receiver));
         let former = std::mem::replace(&mut *self.streams.locked(), Arc::downgrade(&streams));
         former.upgrade().inspect(|former| former.abort());
+        debug!("accepting the streams of peers");
         streams
     }
 

@@ -1,0 +1,76 @@
+//! The listeners for components and other servers, at every node of a cluster.
+
+use std::io::{Read, Write};
+use std::net::{SocketAddr, TcpStream};
+
+use conclave_server::admin::client::AdminClient;
+use conclave_server::admin::{AdminRequest, AdminResponse};
+use conclave_testkit::name_server::NameServer;
+use conclave_testkit::{WITHOUT_TLS, within};
+use conclave_xmpp::component::handshake;
+use conclave_xmpp::ns;
+
+use crate::common::{CONCLAVE, DevServer, LIMIT, RawClient, Reach};
+
+fn header(namespace: &str, to: &str) -> String {
+    format!("<stream:stream xmlns='{namespace}' xmlns:stream='{}' to='{to}' version='1.0'>", ns::STREAM)
+}
+
+/// Sends a handshake for `bot.localhost`, as soon as the node knows a gateway.
+fn component(address: SocketAddr, prefix: &str, secret: &str) -> RawClient {
+    let opening = prefix.to_owned() + &header(ns::COMPONENT, "bot.localhost");
+    within(LIMIT, "a gateway", || {
+        let mut tcp = TcpStream::connect(address).unwrap();
+        tcp.set_read_timeout(Some(LIMIT)).unwrap();
+        tcp.write_all(opening.as_bytes()).and_then(|()| tcp.read_exact(&mut [0])).ok()
+    });
+    let mut bot = RawClient::connect(address);
+    bot.ask(&opening, " id='");
+    let id = bot.until("'");
+    bot.send(&format!("<handshake>{}</handshake>", handshake(id.trim_end_matches('\''), secret)));
+    bot
+}
+
+#[test]
+fn peers_are_served_at_the_gateway_and_at_another_node() {
+    let (file, names) = (tempfile::NamedTempFile::new().unwrap(), NameServer::start());
+    std::fs::write(&file, "bot.localhost sesame").unwrap();
+    let settings = [
+        ("CONCLAVE_COMPONENT_LISTEN", "127.0.0.1:0"),
+        ("CONCLAVE_COMPONENTS_FILE", file.path().to_str().unwrap()),
+        ("CONCLAVE_S2S", "127.0.0.1:0"),
+        ("CONCLAVE_S2S_NAME_SERVERS", &names.address.to_string()),
+    ];
+    let server = DevServer::start_in(tempfile::tempdir().unwrap(), 3, &settings);
+    let (mut user, mut former) = (server.bind("user", "desk"), None);
+    for node in 1..=3 {
+        let status = AdminClient::connect(&server.dev.node_dir(node)).unwrap().ask(&AdminRequest::Status).unwrap();
+        let AdminResponse::Status(status) = status else { panic!("{status:?}") };
+        assert!(component(status.addresses.component[0], "", "wrong").rest().contains("<not-authorized"));
+        let mut bot = component(status.addresses.component[0], "", "sesame");
+        // Longer than the window of a forwarded connection.
+        let body = format!("<body>{}</body>", node.to_string().repeat(100_000));
+        bot.ask(&format!("<message to='user@localhost/desk'>{body}</message>"), "<handshake/>");
+        user.until(&body);
+        user.send(&format!("<message to='bot.localhost'>{body}</message>"));
+        bot.until(&body);
+        assert!(former.replace(bot).is_none_or(|mut former| former.rest().contains("<conflict")));
+        RawClient::connect(status.addresses.s2s[0]).ask(&header(ns::SERVER, "localhost"), "<starttls");
+    }
+}
+
+#[test]
+fn a_missing_file_stops_the_start_and_a_wrong_secret_is_logged_with_the_address_behind_the_balancer() {
+    let dir = tempfile::tempdir().unwrap();
+    let settings =
+        format!("{WITHOUT_TLS}component_listen = ['127.0.0.1:0']\ncomponents_file = 'bots'\nproxy_protocol_from = ['127.0.0.1']");
+    let mut node = CONCLAVE.spawn_serve(dir.path(), &settings, &[]);
+    assert!(!node.wait().success() && node.said().contains("bots cannot be read"), "{}", node.said());
+    let check = CONCLAVE.run(&node.dir, &["serve", "--check", "--config", dir.path().join("conclave.toml").to_str().unwrap()]);
+    assert!(matches!(check.outcome(), (false, said) if said.contains("gateway: `components_file`")));
+
+    std::fs::write(dir.path().join("bots"), "bot.localhost sesame").unwrap();
+    let node = CONCLAVE.serve(dir.path(), &settings);
+    component(node.status().addresses.component[0], "PROXY TCP4 192.0.2.7 127.0.0.1 1 2\r\n", "wrong").rest();
+    assert!(node.await_said("wrong secret for bot.localhost").contains("192.0.2.7"));
+}
