@@ -4,7 +4,7 @@
 //! ```text
 //!  listening ─► at another node: forwarded to the gateway
 //!      └─► components, from_server ─┐
-//!                                   ├─► link ─► Receiver
+//!                                   ├─► connection ─► Receiver
 //!  Streams::connect ─► host, to_server (names, guard) ─► PeerStream
 //! ```
 
@@ -13,7 +13,7 @@ mod files;
 mod from_server;
 mod guard;
 mod host;
-mod link;
+mod connection;
 mod listening;
 mod names;
 mod peer_stream;

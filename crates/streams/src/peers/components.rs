@@ -9,27 +9,27 @@ use conclave_xmpp::component::FromComponent;
 use conclave_xmpp::peer::End;
 use tokio::time::timeout;
 
-use super::link::{Io, Link, Permits};
+use super::connection::{Io, PeerConnection, Permits};
 use super::{Listener, PeerStream, Streams};
 
 pub(super) async fn admit(streams: Arc<Streams>, address: SocketAddr, io: Io, permits: Permits) {
     let transport = &streams.transport;
     let secrets = transport.policy.borrow().components();
-    let mut link = Link::new(io, FromComponent::begin(transport.domains(), secrets.clone(), seed::fresh(), transport.limits()));
+    let mut connection = PeerConnection::new(io, FromComponent::begin(transport.domains(), secrets.clone(), seed::fresh(), transport.limits()));
     let late = |_| Err(End::ours(StreamCondition::ConnectionTimeout, "the handshake took too long"));
-    let domain = match timeout(transport.proof_max(), link.proven()).await.unwrap_or_else(late) {
+    let domain = match timeout(transport.proof_max(), connection.proven()).await.unwrap_or_else(late) {
         Ok(domain) => domain,
         Err(end) => {
             // Health checks of load balancers just connect and close.
             if end.error().is_some() {
                 transport.note_refusal(Listener::Component, address, &end);
             }
-            return link.close(&end).await;
+            return connection.close(&end).await;
         }
     };
     let listed = domain.clone();
     let revoked = transport.revoked(move |policy| policy.components().get(&listed) == secrets.get(&listed));
-    let (stream, reading) = PeerStream::split(link, streams.gate.clone(), revoked, permits);
+    let (stream, reading) = PeerStream::split(connection, streams.gate.clone(), revoked, permits);
     if let Some(receiver) = streams.gate.receiver() {
         receiver.component(domain, stream);
         tokio::spawn(reading);

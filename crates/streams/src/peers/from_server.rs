@@ -12,7 +12,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 use tracing::debug;
 
-use super::link::{CLOSE_MAX, Io, Link, Permits};
+use super::connection::{CLOSE_MAX, Io, PeerConnection, Permits};
 use super::quotas::Pace;
 use super::trust::Trust;
 use super::{Listener, PeerKind, Streams, to_server};
@@ -24,7 +24,7 @@ struct Incoming<'a> {
     streams: &'a Arc<Streams>,
     trust: &'a Trust,
     address: SocketAddr,
-    link: Link<FromServer>,
+    connection: PeerConnection<FromServer>,
     /// When the stream has been unproven or idle for too long.
     deadline: Instant,
     proven: Vec<(BareJid, Arc<Pace>)>,
@@ -42,9 +42,9 @@ pub(super) async fn serve(streams: Arc<Streams>, listener: Listener, address: So
     let is_allowed = Box::new(move |domain: &str| policy.borrow().kind_of(domain) == Some(PeerKind::Server));
     let machine =
         FromServer::begin(transport.domains(), is_allowed, transport.dialback_secret, seed::fresh(), transport.limits());
-    let (link, deadline) = (Link::new(io, machine), Instant::now() + transport.proof_max());
+    let (connection, deadline) = (PeerConnection::new(io, machine), Instant::now() + transport.proof_max());
     let mut incoming =
-        Incoming { streams: &streams, trust, address, link, deadline, proven: Vec::new(), dialbacks: JoinSet::new() };
+        Incoming { streams: &streams, trust, address, connection, deadline, proven: Vec::new(), dialbacks: JoinSet::new() };
     let end = match streams.closing.run_until_cancelled(incoming.read(listener)).await {
         Some(Err(end)) => end,
         Some(Ok(())) | None => incoming.read_last().await,
@@ -54,7 +54,7 @@ pub(super) async fn serve(streams: Arc<Streams>, listener: Listener, address: So
         transport.note_refusal(listener, address, &end);
     }
     debug!(%address, "a stream from another server has ended: {end}");
-    incoming.link.close(&end).await;
+    incoming.connection.close(&end).await;
 }
 
 impl Incoming<'_> {
@@ -66,8 +66,8 @@ impl Incoming<'_> {
         loop {
             tokio::select! {
                 biased;
-                Some(Ok((claim, outcome))) = self.dialbacks.join_next() => self.link.machine.verified(&claim, outcome),
-                event = self.link.next() => self.handle(event?).await?,
+                Some(Ok((claim, outcome))) = self.dialbacks.join_next() => self.connection.machine.verified(&claim, outcome),
+                event = self.connection.next() => self.handle(event?).await?,
                 () = sleep_until(self.deadline) => return if self.proven.is_empty() { Err(late()) } else { Ok(()) },
             }
         }
@@ -75,10 +75,10 @@ impl Incoming<'_> {
 
     /// Closes our side, and takes the stanzas that are under way, because no server repeats them.
     async fn read_last(&mut self) -> End {
-        self.link.say_farewell(None);
+        self.connection.say_farewell(None);
         let reading = async {
             loop {
-                match self.link.next().await {
+                match self.connection.next().await {
                     Ok(event) => self.streams.gate.pass(event),
                     Err(end) => return end,
                 }
@@ -116,12 +116,12 @@ impl Incoming<'_> {
 
     async fn start_tls(&mut self) -> Result<(), End> {
         let handshake = async {
-            self.link.flush().await?;
-            self.trust.accept(self.link.take_io()).await
+            self.connection.flush().await?;
+            self.trust.accept(self.connection.take_io()).await
         };
         let (io, is_certified) = timeout_at(self.deadline, handshake).await.map_err(|_| late())??;
-        self.link.io = io;
-        self.link.machine.secured(is_certified);
+        self.connection.io = io;
+        self.connection.machine.secured(is_certified);
         Ok(())
     }
 
@@ -131,7 +131,7 @@ impl Incoming<'_> {
             Ok(dialback) => dialback,
             Err(why) => {
                 transport.note_refusal(Listener::Server, address, why);
-                return self.link.machine.verified(&claim, Err(Condition::ResourceConstraint));
+                return self.connection.machine.verified(&claim, Err(Condition::ResourceConstraint));
             }
         };
         self.dialbacks.spawn(async move {

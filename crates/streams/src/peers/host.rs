@@ -7,18 +7,18 @@ use conclave_xmpp::component::ToHost;
 use conclave_xmpp::peer::End;
 use tokio::net::{TcpStream, lookup_host};
 
-use super::link::{ADDRESS_MAX, Link, broken, tuned, within};
+use super::connection::{ADDRESS_MAX, PeerConnection, broken, tuned, within};
 use super::{Transport, files};
 
 /// Uses the first address that answers. The operator has chosen the addresses, so the guard does not judge them.
-pub(super) async fn connect(transport: &Transport) -> Result<Link<ToHost>, String> {
+pub(super) async fn connect(transport: &Transport) -> Result<PeerConnection<ToHost>, String> {
     let secret = files::in_background(&transport.settings, files::host_secret).await.ok_or("the node is stopping")??;
     let mut failures = Vec::new();
     for host in &transport.settings.host {
         let found = within(ADDRESS_MAX, async { lookup_host(host).await.map(Vec::from_iter).map_err(broken) }).await;
         for address in found.inspect_err(|end| failures.push(format!("{host}: {end}"))).unwrap_or_default() {
             let end = match within(ADDRESS_MAX, open(transport, address, &secret)).await {
-                Ok(link) => return Ok(link),
+                Ok(connection) => return Ok(connection),
                 Err(end) => end,
             };
             match advice(&end) {
@@ -31,11 +31,11 @@ pub(super) async fn connect(transport: &Transport) -> Result<Link<ToHost>, Strin
     Err(failures.join("; "))
 }
 
-async fn open(transport: &Transport, address: SocketAddr, secret: &str) -> Result<Link<ToHost>, End> {
+async fn open(transport: &Transport, address: SocketAddr, secret: &str) -> Result<PeerConnection<ToHost>, End> {
     let tcp = tuned(TcpStream::connect(address).await.map_err(broken)?);
     let machine = ToHost::begin(transport.settings.service_domain.clone(), secret.to_owned(), transport.limits());
-    let mut link = Link::new(Box::new(tcp), machine);
-    link.proven().await.map(|_| link)
+    let mut connection = PeerConnection::new(Box::new(tcp), machine);
+    connection.proven().await.map(|_| connection)
 }
 
 /// What to do about a refusal; `None` if another address may do better.

@@ -12,7 +12,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::debug;
 
-use super::link::tuned;
+use super::connection::tuned;
 use super::{Listener, Transport};
 use crate::client::RemoteEnd;
 use crate::listener::{self, Service};

@@ -13,7 +13,7 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-use super::link::{CLOSE_MAX, Io, Link, Permits};
+use super::connection::{CLOSE_MAX, Io, PeerConnection, Permits};
 use super::streams::Gate;
 
 /// The writing half of a stream. TLS buffers, so flush after writing. Dropping it closes the connection at once.
@@ -34,22 +34,22 @@ struct Writer {
 impl PeerStream {
     /// Returns the stream, and its reader for the caller to spawn. The reader also stops when `revoked` returns.
     pub(super) fn split<R: Role, F: Future<Output = End>>(
-        mut link: Link<R>,
+        mut connection: PeerConnection<R>,
         gate: Arc<Gate>,
         revoked: F,
         permits: Permits,
     ) -> (PeerStream, impl Future<Output = ()>) {
-        let (reader, half) = tokio::io::split(link.take_io());
-        link.io = Box::new(tokio::io::join(reader, tokio::io::sink()));
+        let (reader, half) = tokio::io::split(connection.take_io());
+        connection.io = Box::new(tokio::io::join(reader, tokio::io::sink()));
         let writer = Arc::new(Mutex::new(Writer { half: Some(half), blocked: None }));
         let ((ended, end), aborted) = (watch::channel(None), gate.aborted.child_token());
-        let stanza_bytes_max = link.machine.stanza_bytes_max();
+        let stanza_bytes_max = connection.machine.stanza_bytes_max();
         let stream = PeerStream { writer: writer.clone(), end, aborted: aborted.clone(), stanza_bytes_max };
         let reading = async move {
             let until_closed = async {
-                let end = tokio::select! { end = read(&mut link, &gate, &aborted) => end, end = revoked => end };
+                let end = tokio::select! { end = read(&mut connection, &gate, &aborted) => end, end = revoked => end };
                 ended.send_replace(Some(end.clone()));
-                link.drain(&end).await;
+                connection.drain(&end).await;
             };
             aborted.run_until_cancelled(until_closed).await;
             drop(ended);
@@ -106,9 +106,9 @@ impl PeerStream {
     }
 }
 
-async fn read<R: Role>(link: &mut Link<R>, gate: &Gate, stop: &CancellationToken) -> End {
+async fn read<R: Role>(connection: &mut PeerConnection<R>, gate: &Gate, stop: &CancellationToken) -> End {
     loop {
-        match link.next().await {
+        match connection.next().await {
             Ok(_) if stop.is_cancelled() => return aborted(),
             Ok(event) => gate.pass(event),
             Err(end) => return end,

@@ -13,7 +13,7 @@ use conclave_xmpp::sasl::LoginSource;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep};
 
-use super::link::Permits;
+use super::connection::Permits;
 
 /// How many dialbacks of one IP address may be open, or have failed within `FAILURE_COUNTS_FOR`. Each makes us connect to a
 /// server of a stranger's choice.

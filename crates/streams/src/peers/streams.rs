@@ -10,7 +10,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::debug;
 
-use super::link::{CLOSE_MAX, Io, Link, Permits};
+use super::connection::{CLOSE_MAX, Io, PeerConnection, Permits};
 use super::quotas::Quotas;
 use super::{ConnectError, Listener, PeerKind, PeerStream, Receiver, Route, Transport, components, from_server, host, to_server};
 
@@ -94,10 +94,10 @@ impl Streams {
         }
     }
 
-    fn start(&self, link: Link<impl Role + Send + 'static>, route: &Route, kind: PeerKind, permits: Permits) -> PeerStream {
+    fn start(&self, connection: PeerConnection<impl Role + Send + 'static>, route: &Route, kind: PeerKind, permits: Permits) -> PeerStream {
         let remote = route.remote.clone();
         let revoked = self.transport.revoked(move |policy| policy.kind_of(remote.as_str()) == Some(kind));
-        let (stream, reading) = PeerStream::split(link, self.gate.clone(), revoked, permits);
+        let (stream, reading) = PeerStream::split(connection, self.gate.clone(), revoked, permits);
         tokio::spawn(reading);
         stream
     }

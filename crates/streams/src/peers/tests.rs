@@ -67,7 +67,7 @@ impl Site {
         let address = listener.local_addr().unwrap();
         tokio::spawn(async move {
             while let Ok((tcp, peer)) = listener.accept().await {
-                streams.clone().accept(kind, peer, Box::new(link::tuned(tcp)), Box::new(()));
+                streams.clone().accept(kind, peer, Box::new(connection::tuned(tcp)), Box::new(()));
             }
         });
         address

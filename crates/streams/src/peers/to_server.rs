@@ -7,11 +7,11 @@ use conclave_xmpp::s2s::{Claim, Errand, ToServer};
 use tokio::net::TcpStream;
 use tracing::debug;
 
-use super::link::{ADDRESS_MAX, Link, broken, tuned, within};
+use super::connection::{ADDRESS_MAX, PeerConnection, broken, tuned, within};
 use super::setup::Federation;
 use super::{Route, Transport};
 
-pub(super) async fn connect(transport: &Transport, route: &Route) -> Result<Link<ToServer>, String> {
+pub(super) async fn connect(transport: &Transport, route: &Route) -> Result<PeerConnection<ToServer>, String> {
     open(transport, route, &Errand::Prove(transport.dialback_secret)).await.map_err(|end| match end {
         End::Rejected(why) => {
             format!("{why}; check that `certificate` is valid for {}, and that its DNS records lead here", route.local)
@@ -24,41 +24,41 @@ pub(super) async fn connect(transport: &Transport, route: &Route) -> Result<Link
 pub(super) async fn verify(transport: &Transport, claim: &Claim) -> Result<(), End> {
     let Claim { local, remote, id, key } = claim.clone();
     debug!("verifying a dialback key of {remote}");
-    let link = within(transport.proof_max(), open(transport, &Route { local, remote }, &Errand::Verify { id, key })).await?;
-    link.close(&End::Closed).await;
+    let connection = within(transport.proof_max(), open(transport, &Route { local, remote }, &Errand::Verify { id, key })).await?;
+    connection.close(&End::Closed).await;
     Ok(())
 }
 
-async fn open(transport: &Transport, route: &Route, errand: &Errand) -> Result<Link<ToServer>, End> {
+async fn open(transport: &Transport, route: &Route, errand: &Errand) -> Result<PeerConnection<ToServer>, End> {
     let Federation { names, trust } = transport.federation.as_ref().ok_or_else(|| End::Broken("`s2s` is not set".to_owned()))?;
     let secure = |address: SocketAddr, is_direct_tls| async move {
         let machine =
             ToServer::begin(route.local.clone(), route.remote.clone(), errand.clone(), is_direct_tls, transport.limits());
-        let mut link = Link::new(Box::new(tuned(TcpStream::connect(address).await.map_err(broken)?)), machine);
-        if let Err(end) = until_tls(&mut link).await {
-            return fail(link, end).await;
+        let mut connection = PeerConnection::new(Box::new(tuned(TcpStream::connect(address).await.map_err(broken)?)), machine);
+        if let Err(end) = until_tls(&mut connection).await {
+            return fail(connection, end).await;
         }
-        link.io = trust.connect(link.take_io(), route.remote.as_str(), is_direct_tls).await?;
-        link.machine.secured();
-        Ok(link)
+        connection.io = trust.connect(connection.take_io(), route.remote.as_str(), is_direct_tls).await?;
+        connection.machine.secured();
+        Ok(connection)
     };
     let attempt = |address, is_direct_tls| async move {
-        let mut link = within(ADDRESS_MAX, secure(address, is_direct_tls)).await?;
+        let mut connection = within(ADDRESS_MAX, secure(address, is_direct_tls)).await?;
         // The proof gets longer, because the peer may have to find and ask us.
-        match within(transport.proof_max(), link.proven()).await {
-            Ok(_) => Ok(link),
-            Err(end) => fail(link, end).await,
+        match within(transport.proof_max(), connection.proven()).await {
+            Ok(_) => Ok(connection),
+            Err(end) => fail(connection, end).await,
         }
     };
     names.reach(route.remote.as_str(), &transport.settings.s2s_networks, attempt).await
 }
 
-async fn until_tls(link: &mut Link<ToServer>) -> Result<(), End> {
-    while !matches!(link.next().await?, Event::StartTls) {}
-    link.flush().await
+async fn until_tls(connection: &mut PeerConnection<ToServer>) -> Result<(), End> {
+    while !matches!(connection.next().await?, Event::StartTls) {}
+    connection.flush().await
 }
 
-async fn fail(link: Link<ToServer>, end: End) -> Result<Link<ToServer>, End> {
-    link.close(&end).await;
+async fn fail(connection: PeerConnection<ToServer>, end: End) -> Result<PeerConnection<ToServer>, End> {
+    connection.close(&end).await;
     Err(end)
 }

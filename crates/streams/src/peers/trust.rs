@@ -21,7 +21,7 @@ use tokio_rustls::rustls::{
 };
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
-use super::link::Io;
+use super::connection::Io;
 use super::names::literal;
 use super::policy::a_labels;
 use crate::tls::Tls;

@@ -39,16 +39,16 @@ pub(super) type Io = Box<dyn Duplex>;
 /// Whatever must live as long as a connection, such as its slot.
 pub(super) type Permits = Box<dyn Send>;
 
-pub(super) struct Link<R> {
+pub(super) struct PeerConnection<R> {
     pub io: Io,
     pub machine: Machine<R>,
     unsent: Vec<u8>,
     has_said_farewell: bool,
 }
 
-impl<R: Role> Link<R> {
-    pub fn new(io: Io, machine: Machine<R>) -> Link<R> {
-        Link { io, machine, unsent: Vec::new(), has_said_farewell: false }
+impl<R: Role> PeerConnection<R> {
+    pub fn new(io: Io, machine: Machine<R>) -> PeerConnection<R> {
+        PeerConnection { io, machine, unsent: Vec::new(), has_said_farewell: false }
     }
 
     /// The next event other than `Send`. Reads on while a write is blocked. Cancel-safe.
@@ -81,7 +81,7 @@ impl<R: Role> Link<R> {
         poll_fn(|context| self.poll_send(context)).await.map_err(broken)
     }
 
-    /// Takes the connection out, to be wrapped and put back. Meanwhile the link behaves as closed.
+    /// Takes `io` out, to be wrapped and put back. Meanwhile the connection behaves as closed.
     pub fn take_io(&mut self) -> Io {
         std::mem::replace(&mut self.io, Box::new(tokio::io::empty()))
     }
