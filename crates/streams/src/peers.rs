@@ -9,11 +9,11 @@
 //! ```
 
 mod components;
+mod connection;
 mod files;
 mod from_server;
 mod guard;
 mod host;
-mod connection;
 mod listening;
 mod names;
 mod peer_stream;

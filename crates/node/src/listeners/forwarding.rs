@@ -9,8 +9,8 @@ use futures_util::stream::BoxStream;
 use futures_util::{Stream, StreamExt};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, DuplexStream};
 use tokio::net::TcpStream;
-use tokio::sync::{Semaphore, mpsc};
-use tokio::time::{sleep, timeout};
+use tokio::sync::{Semaphore, SemaphorePermit, mpsc};
+use tokio::time::sleep;
 use tokio_stream::wrappers::UnboundedReceiverStream;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use tonic::{Request, Response, Status, Streaming};
@@ -35,9 +35,6 @@ const CHUNK_BYTES_MAX: usize = 8 * 1024;
 /// The most connections that one node forwards: half of the calls that it may have open to another node. Raft needs the rest.
 const CALLS_MAX: usize = 2_500;
 
-/// Timeout for the gateway to accept a call.
-const ANSWER_MAX: Duration = Duration::from_secs(5);
-
 /// How long the last bytes may take after either side has closed.
 const LINGER_MAX: Duration = Duration::from_secs(5);
 
@@ -50,7 +47,7 @@ pub struct Forwarded {
     pub call: DropGuard,
 }
 
-type Take = Box<dyn Fn(Forwarded) + Send + Sync>;
+type Take = Box<dyn Fn(Forwarded) -> bool + Send + Sync>;
 
 /// The gRPC service, and its client. Cheap to clone.
 #[derive(Clone)]
@@ -70,29 +67,34 @@ impl Forwarding {
         GatewayServer::new(self.clone())
     }
 
-    /// Hands the connections that other nodes forward to `take`. Only the first call has an effect.
-    pub fn open(&self, take: impl Fn(Forwarded) + Send + Sync + 'static) {
+    /// Hands the connections that other nodes forward to `take`, which says whether it serves them. Call this once.
+    pub fn open(&self, take: impl Fn(Forwarded) -> bool + Send + Sync + 'static) {
         self.take.get_or_init(|| Box::new(take));
     }
 
-    /// Forwards a connection to the node `gateway`, until either side closes it.
-    pub async fn forward_to(
-        &self,
-        raft: &RaftNode,
-        gateway: u32,
-        tcp: TcpStream,
-        listener: Listener,
-        address: SocketAddr,
-    ) -> Result<(), String> {
-        let _call = self.calls.try_acquire().map_err(|_| format!("this node already forwards {CALLS_MAX} connections"))?;
-        let mut client = GatewayClient::new(raft.channel(NodeId(gateway.into())).ok_or("the gateway is not ready")?);
+    /// Asks the node `gateway` to take a connection. Nothing is read from it yet, so the caller can retry at another node.
+    pub async fn call(&self, raft: &RaftNode, gateway: u32, listener: Listener, address: SocketAddr) -> Result<Call<'_>, String> {
+        let _permit = self.calls.try_acquire().map_err(|_| format!("this node already forwards {CALLS_MAX} connections"))?;
+        let mut client = GatewayClient::new(raft.channel(NodeId(gateway.into())).ok_or("the gateway is taking over")?);
         let arrival = Some(wire::Arrival { listener: Some(listener.into()), address: address.to_string() });
         let (sender, sent) = mpsc::unbounded_channel();
         let chunks = tokio_stream::once(Chunk { arrival, ..Chunk::default() }).chain(UnboundedReceiverStream::new(sent));
-        let answer = timeout(ANSWER_MAX, client.forward(chunks)).await.map_err(|_| "the gateway does not answer")?;
-        let received = answer.map_err(|status| status.message().to_owned())?.into_inner();
-        copy(tcp, sender, received, CancellationToken::new()).await;
-        Ok(())
+        let received = client.forward(chunks).await.map_err(|status| status.message().to_owned())?.into_inner();
+        Ok(Call { sender, received, _permit })
+    }
+}
+
+/// A call that the gateway has accepted.
+pub struct Call<'a> {
+    sender: mpsc::UnboundedSender<Chunk>,
+    received: Streaming<Chunk>,
+    _permit: SemaphorePermit<'a>,
+}
+
+impl Call<'_> {
+    /// Forwards the connection until either side closes it.
+    pub async fn forward(self, tcp: TcpStream) {
+        copy(tcp, self.sender, self.received, CancellationToken::new()).await;
     }
 }
 
@@ -108,7 +110,9 @@ impl Gateway for Forwarding {
         let (listener, address) = arrival.ok_or_else(|| Status::invalid_argument("the first message has no valid arrival"))?;
         let ((io, ours), (sender, sent)) = (tokio::io::duplex(WINDOW_BYTES), mpsc::unbounded_channel());
         let closing = CancellationToken::new();
-        take(Forwarded { listener, address, io, call: closing.clone().drop_guard() });
+        if !take(Forwarded { listener, address, io, call: closing.clone().drop_guard() }) {
+            return Err(Status::unavailable("the node is not serving as the gateway"));
+        }
         tokio::spawn(copy(ours, sender, received, closing));
         Ok(Response::new(UnboundedReceiverStream::new(sent).map(Ok).boxed()))
     }
@@ -173,6 +177,8 @@ async fn write(
 
 #[cfg(test)]
 mod tests {
+    use tokio::time::timeout;
+
     use super::*;
 
     /// The peer's end and the gateway's end of a forwarded connection.

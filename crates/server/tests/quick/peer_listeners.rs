@@ -1,14 +1,14 @@
 //! The listeners for components and other servers, at every node of a cluster.
 
-use std::io::{Read, Write};
-use std::net::{SocketAddr, TcpStream};
+use std::net::SocketAddr;
 
 use conclave_server::admin::client::AdminClient;
 use conclave_server::admin::{AdminRequest, AdminResponse};
 use conclave_testkit::name_server::NameServer;
-use conclave_testkit::{WITHOUT_TLS, within};
+use conclave_testkit::{WITHOUT_TLS, send_signal, within};
 use conclave_xmpp::component::handshake;
 use conclave_xmpp::ns;
+use rustix::process::Signal;
 
 use crate::common::{CONCLAVE, DevServer, LIMIT, RawClient, Reach};
 
@@ -16,14 +16,9 @@ fn header(namespace: &str, to: &str) -> String {
     format!("<stream:stream xmlns='{namespace}' xmlns:stream='{}' to='{to}' version='1.0'>", ns::STREAM)
 }
 
-/// Sends a handshake for `bot.localhost`, as soon as the node knows a gateway.
+/// Sends a handshake for `bot.localhost`.
 fn component(address: SocketAddr, prefix: &str, secret: &str) -> RawClient {
     let opening = prefix.to_owned() + &header(ns::COMPONENT, "bot.localhost");
-    within(LIMIT, "a gateway", || {
-        let mut tcp = TcpStream::connect(address).unwrap();
-        tcp.set_read_timeout(Some(LIMIT)).unwrap();
-        tcp.write_all(opening.as_bytes()).and_then(|()| tcp.read_exact(&mut [0])).ok()
-    });
     let mut bot = RawClient::connect(address);
     bot.ask(&opening, " id='");
     let id = bot.until("'");
@@ -32,7 +27,7 @@ fn component(address: SocketAddr, prefix: &str, secret: &str) -> RawClient {
 }
 
 #[test]
-fn peers_are_served_at_the_gateway_and_at_another_node() {
+fn peers_are_served_at_every_node_and_wait_out_a_takeover() {
     let (file, names) = (tempfile::NamedTempFile::new().unwrap(), NameServer::start());
     std::fs::write(&file, "bot.localhost sesame").unwrap();
     let settings = [
@@ -43,9 +38,12 @@ fn peers_are_served_at_the_gateway_and_at_another_node() {
     ];
     let server = DevServer::start_in(tempfile::tempdir().unwrap(), 3, &settings);
     let (mut user, mut former) = (server.bind("user", "desk"), None);
-    for node in 1..=3 {
-        let status = AdminClient::connect(&server.dev.node_dir(node)).unwrap().ask(&AdminRequest::Status).unwrap();
-        let AdminResponse::Status(status) = status else { panic!("{status:?}") };
+    let nodes =
+        [1, 2, 3].map(|node| match AdminClient::connect(&server.dev.node_dir(node)).unwrap().ask(&AdminRequest::Status) {
+            Ok(AdminResponse::Status(status)) => status,
+            other => panic!("{other:?}"),
+        });
+    for (node, status) in nodes.iter().enumerate() {
         assert!(component(status.addresses.component[0], "", "wrong").rest().contains("<not-authorized"));
         let mut bot = component(status.addresses.component[0], "", "sesame");
         // Longer than the window of a forwarded connection.
@@ -56,6 +54,12 @@ fn peers_are_served_at_the_gateway_and_at_another_node() {
         bot.until(&body);
         assert!(former.replace(bot).is_none_or(|mut former| former.rest().contains("<conflict")));
         RawClient::connect(status.addresses.s2s[0]).ask(&header(ns::SERVER, "localhost"), "<starttls");
+    }
+    let gateway = within(LIMIT, "a gateway", || server.dev.status(1)?["gateway"].as_u64()) as usize;
+    send_signal(server.dev.process_of(gateway - 1), Signal::KILL);
+    let survivors = (1..).zip(&nodes).filter(|(node, _)| *node != gateway);
+    for mut early in survivors.map(|(_, status)| RawClient::connect(status.addresses.s2s[0])).collect::<Vec<_>>() {
+        early.ask(&header(ns::SERVER, "localhost"), "<starttls");
     }
 }
 

@@ -15,7 +15,8 @@ use super::{Listener, PeerStream, Streams};
 pub(super) async fn admit(streams: Arc<Streams>, address: SocketAddr, io: Io, permits: Permits) {
     let transport = &streams.transport;
     let secrets = transport.policy.borrow().components();
-    let mut connection = PeerConnection::new(io, FromComponent::begin(transport.domains(), secrets.clone(), seed::fresh(), transport.limits()));
+    let mut connection =
+        PeerConnection::new(io, FromComponent::begin(transport.domains(), secrets.clone(), seed::fresh(), transport.limits()));
     let late = |_| Err(End::ours(StreamCondition::ConnectionTimeout, "the handshake took too long"));
     let domain = match timeout(transport.proof_max(), connection.proven()).await.unwrap_or_else(late) {
         Ok(domain) => domain,

@@ -1,19 +1,21 @@
 //! The listeners for components and other servers. The gateway serves their connections; every other node forwards them.
 
+use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use conclave_config::Network;
 use conclave_node::Node;
-use conclave_node::listeners::forwarding::Forwarding;
+use conclave_node::listeners::forwarding::{Call, Forwarding};
 use conclave_node::membership::Cluster;
 use conclave_node::telemetry::metrics::TurnedAway;
 use tokio::net::{TcpListener, TcpStream};
+use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
-use tracing::debug;
 
 use super::connection::tuned;
-use super::{Listener, Transport};
+use super::{Listener, Streams, Transport};
 use crate::client::RemoteEnd;
 use crate::listener::{self, Service};
 use crate::slots::{ConnectionSlot, ConnectionSlots};
@@ -22,11 +24,24 @@ use crate::turned_away::Farewells;
 /// The most connections of components at one node. They have slots of their own, which other servers cannot use up.
 const COMPONENTS_MAX: usize = 500;
 
+/// How long a new connection waits for a gateway. It outlasts a takeover, because some servers back off for minutes after a
+/// failed attempt.
+const GATEWAY_WAIT_MAX: Duration = Duration::from_secs(10);
+const GATEWAY_RETRY_AFTER: Duration = Duration::from_millis(50);
+
+enum Gateway<'a> {
+    Here(Arc<Streams>),
+    At(u32, Box<Call<'a>>),
+}
+
 struct Port {
     listener: Listener,
     transport: Arc<Transport>,
     forwarding: Forwarding,
     cluster: Cluster,
+    /// Closes the listener before a handover, so that peers try their next address.
+    leaving: CancellationToken,
+    /// Closes the forwarded connections.
     shutdown: CancellationToken,
 }
 
@@ -38,14 +53,15 @@ pub(super) fn start(node: &Node, transport: &Arc<Transport>, forwarding: &Forwar
     for (socket, listener) in listeners {
         let slots = if listener == Listener::Component { &components } else { &servers };
         let (transport, forwarding) = (transport.clone(), forwarding.clone());
-        let port = Port { listener, transport, forwarding, cluster: node.cluster.clone(), shutdown: node.shutdown.clone() };
+        let (leaving, shutdown) = (node.hub.gateway.leaving.clone(), node.shutdown.clone());
+        let port = Port { listener, transport, forwarding, cluster: node.cluster.clone(), leaving, shutdown };
         tokio::spawn(listener::accept(socket, Arc::new(port), slots.clone(), farewells.clone(), TaskTracker::new()));
     }
 }
 
 impl Service for Port {
     fn shutdown(&self) -> &CancellationToken {
-        &self.shutdown
+        &self.leaving
     }
 
     fn balancers(&self) -> &[Network] {
@@ -54,21 +70,15 @@ impl Service for Port {
 
     async fn serve(self: Arc<Self>, tcp: TcpStream, peer: RemoteEnd, slot: ConnectionSlot) {
         let (tcp, address) = (tuned(tcp), peer.socket());
-        if let Some(streams) = self.transport.streams() {
-            return streams.accept(self.listener, address, Box::new(tcp), Box::new(slot));
-        }
-        let mut gateway = self.transport.gateway.subscribe();
-        let Some(node) = *gateway.borrow_and_update() else {
-            return debug!(%address, "closed a peer's connection: there is no gateway");
-        };
-        tokio::select! {
-            forwarded = self.forwarding.forward_to(self.cluster.raft(), node, tcp, self.listener, address) => {
-                if let Err(cause) = forwarded {
-                    self.transport.note_refusal(self.listener, address, format!("cannot forward it to node {node}: {cause}"));
-                }
-            }
-            _ = gateway.changed() => {}
-            () = self.shutdown.cancelled() => {}
+        match self.shutdown.run_until_cancelled(self.await_gateway(address)).await {
+            Some(Ok(Gateway::Here(streams))) => streams.accept(self.listener, address, Box::new(tcp), Box::new(slot)),
+            Some(Ok(Gateway::At(node, call))) => tokio::select! {
+                () = call.forward(tcp) => {}
+                () = self.replaced(node) => {}
+                () = self.shutdown.cancelled() => {}
+            },
+            Some(Err(cause)) => self.transport.note_refusal(self.listener, address, cause),
+            None => {}
         }
     }
 
@@ -80,5 +90,38 @@ impl Service for Port {
             _ => format!("the node has reached `s2s_streams_max` ({max})"),
         };
         self.transport.note_refusal(self.listener, peer.socket(), text);
+    }
+}
+
+impl Port {
+    async fn await_gateway(&self, address: SocketAddr) -> Result<Gateway<'_>, String> {
+        let mut cause = "the gateway does not answer".to_owned();
+        let retrying = async {
+            loop {
+                match self.reach_gateway(address).await {
+                    Ok(gateway) => return gateway,
+                    Err(last) => cause = last,
+                }
+                sleep(GATEWAY_RETRY_AFTER).await;
+            }
+        };
+        timeout(GATEWAY_WAIT_MAX, retrying).await.map_err(|_| format!("{cause}; see `conclave cluster status`"))
+    }
+
+    async fn reach_gateway(&self, address: SocketAddr) -> Result<Gateway<'_>, String> {
+        if let Some(streams) = self.transport.streams() {
+            return Ok(Gateway::Here(streams));
+        }
+        let node = self.transport.gateway.borrow().ok_or("there is no gateway")?;
+        let call = tokio::select! {
+            call = self.forwarding.call(self.cluster.raft(), node, self.listener, address) => call,
+            () = self.replaced(node) => Err("it is no longer the gateway".to_owned()),
+        };
+        call.map(|call| Gateway::At(node, Box::new(call))).map_err(|cause| format!("cannot forward it to node {node}: {cause}"))
+    }
+
+    /// Returns when `node` is no longer the gateway.
+    async fn replaced(&self, node: u32) {
+        let _ = self.transport.gateway.subscribe().wait_for(|gateway| *gateway != Some(node)).await;
     }
 }

@@ -11,8 +11,8 @@ use hickory_resolver::net::runtime::TokioRuntimeProvider;
 use hickory_resolver::proto::rr::rdata::SRV;
 use hickory_resolver::proto::rr::{Name, RData};
 
-use super::guard;
 use super::connection::{ADDRESS_MAX, within};
+use super::guard;
 use super::policy::a_labels;
 
 /// The port of a domain without SRV records (RFC 6120 §3.2.2).

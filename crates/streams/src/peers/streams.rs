@@ -94,7 +94,13 @@ impl Streams {
         }
     }
 
-    fn start(&self, connection: PeerConnection<impl Role + Send + 'static>, route: &Route, kind: PeerKind, permits: Permits) -> PeerStream {
+    fn start(
+        &self,
+        connection: PeerConnection<impl Role + Send + 'static>,
+        route: &Route,
+        kind: PeerKind,
+        permits: Permits,
+    ) -> PeerStream {
         let remote = route.remote.clone();
         let revoked = self.transport.revoked(move |policy| policy.kind_of(remote.as_str()) == Some(kind));
         let (stream, reading) = PeerStream::split(connection, self.gate.clone(), revoked, permits);

@@ -24,7 +24,8 @@ pub(super) async fn connect(transport: &Transport, route: &Route) -> Result<Peer
 pub(super) async fn verify(transport: &Transport, claim: &Claim) -> Result<(), End> {
     let Claim { local, remote, id, key } = claim.clone();
     debug!("verifying a dialback key of {remote}");
-    let connection = within(transport.proof_max(), open(transport, &Route { local, remote }, &Errand::Verify { id, key })).await?;
+    let connection =
+        within(transport.proof_max(), open(transport, &Route { local, remote }, &Errand::Verify { id, key })).await?;
     connection.close(&End::Closed).await;
     Ok(())
 }

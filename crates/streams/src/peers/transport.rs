@@ -42,9 +42,7 @@ impl Transport {
         let transport = Transport::new(node.settings.clone(), setup, &service, node.accounts.secret("dialback"));
         let taker = transport.clone();
         forwarding.open(move |Forwarded { listener, address, io, call }| {
-            if let Some(streams) = taker.streams() {
-                streams.accept(listener, address, Box::new(io), Box::new(call));
-            }
+            taker.streams().map(|streams| streams.accept(listener, address, Box::new(io), Box::new(call))).is_some()
         });
         listening::start(node, &transport, forwarding, listeners);
         tokio::spawn(node.ended.clone().run_until_cancelled_owned(transport.clone().follow_settings(meta, service)));
