@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use conclave_xmpp::element::Attribute;
 use conclave_xmpp::{Child, Element};
 
-use crate::expect::satisfies;
+use crate::expect::Matching;
 
 /// The last value of each capture.
 #[derive(Default)]
@@ -18,14 +18,14 @@ pub fn is_capture(value: &str) -> bool {
 
 impl Captures {
     /// Takes the values of a stanza that satisfies `expected`.
-    pub fn note(&mut self, received: &Element, expected: &Element) {
+    pub fn note(&mut self, received: &Element, expected: &Element, matching: Matching) {
         for wanted in expected.attributes().iter().filter(|wanted| is_capture(&wanted.value)) {
             self.0.extend(received.attribute(&wanted.name).map(|value| (wanted.value.to_string(), value.to_owned())));
         }
         let mut left: Vec<&Element> = received.children().collect();
         for wanted in expected.children() {
-            if let Some(at) = left.iter().position(|child| satisfies(child, wanted)) {
-                self.note(left.remove(at), wanted);
+            if let Some(at) = left.iter().position(|child| matching.satisfies(child, wanted)) {
+                self.note(left.remove(at), wanted, matching);
             }
         }
     }

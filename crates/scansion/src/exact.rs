@@ -7,13 +7,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use conclave_client::ConnectionError;
 use conclave_xmpp::{Element, Jid, ns};
 
-use crate::expect::satisfies;
 use crate::extra::Extra;
 use crate::ledger::{Arrivals, Fate};
 use crate::outcome::FailureReason;
 use crate::pairing::pair;
-use crate::play::{Player, Seat};
+use crate::play::{Options, Player, Seat};
 use crate::script::{Script, StepAction};
+
+/// How the ids of the pings begin.
+const PING_ID: &str = "scansion-drain";
 
 /// Reads, for every client, all stanzas that follow from what was sent so far.
 ///
@@ -21,7 +23,9 @@ use crate::script::{Script, StepAction};
 /// comes after everything that the entity had sent before. This happens twice. After the first round the server has dealt with
 /// everything that the clients have sent. The second round then reads what the others received because of that.
 pub(crate) async fn drain(player: &mut Player<'_>) -> Result<(), FailureReason> {
-    for round in 1..=2 {
+    for _ in 0..2 {
+        player.ping_rounds += 1;
+        let round = player.ping_rounds;
         let mut asked = Vec::new();
         for client in 0..player.seats.len() {
             asked.push(ask(player, client, round).await);
@@ -39,7 +43,7 @@ async fn ask(player: &mut Player<'_>, client: usize, round: usize) -> BTreeMap<S
     let mut open = BTreeMap::new();
     let Seat::Online(connection) = &mut player.seats[client] else { return open };
     for (number, to) in entities(player.script, connection.jid().domain()).into_iter().enumerate() {
-        let id = format!("scansion-drain-{round}-{number}");
+        let id = format!("{PING_ID}-{round}-{number}");
         let ping = Element::new("iq", ns::CLIENT).with("type", "get").with("id", &id).with("to", &to);
         let ping = ping.with_child(Element::new("ping", ns::PING));
         if connection.send(&ping, deadline).await.is_err() {
@@ -51,14 +55,15 @@ async fn ask(player: &mut Player<'_>, client: usize, round: usize) -> BTreeMap<S
     open
 }
 
-/// The server itself, and the bare addresses on this server to which the script sends.
+/// The server itself, and the bare addresses on this server or at renamed domains to which the script sends.
 fn entities(script: &Script, domain: &str) -> BTreeSet<String> {
     let sent = script.steps.iter().filter_map(|step| match &step.act {
         StepAction::Send(stanzas) => Some(stanzas),
         _ => None,
     });
     let addresses = sent.flatten().filter_map(|stanza| Jid::parse(stanza.attribute("to")?).ok());
-    let ours = |jid: &Jid| jid.domain() == domain || jid.domain().ends_with(&format!(".{domain}"));
+    let is_renamed = |jid: &Jid| script.renames.iter().any(|rename| rename.new == jid.domain());
+    let ours = |jid: &Jid| is_renamed(jid) || jid.domain() == domain || jid.domain().ends_with(&format!(".{domain}"));
     let mut entities: BTreeSet<String> = addresses.filter(ours).map(|jid| jid.to_bare().as_str().to_owned()).collect();
     entities.insert(domain.to_owned());
     entities
@@ -84,8 +89,15 @@ fn is_answer(stanza: &Element) -> bool {
     stanza.is("iq", ns::CLIENT) && matches!(stanza.attribute("type"), Some("result" | "error"))
 }
 
+/// The first answer to a ping is not in the ledger, so any that is there is a repeat.
+pub(crate) fn is_allowed_repeat(ledger: &Arrivals, number: usize, options: &Options) -> bool {
+    let stanza = ledger.stanza(number);
+    let answers_ping = is_answer(stanza) && stanza.attribute("id").is_some_and(|id| id.starts_with(PING_ID));
+    options.allow_repeats && (answers_ping || ledger.is_repeat(number))
+}
+
 /// Pairs the stanzas that no line of the script expects with entries of the `.extra` file, as many as possible.
-pub(crate) fn judge(ledger: &mut Arrivals, extra: Extra, clients: usize) -> Option<FailureReason> {
+pub(crate) fn judge(ledger: &mut Arrivals, extra: Extra, clients: usize, options: &Options) -> Option<FailureReason> {
     let mut stale = Vec::new();
     let mut unexpected = 0;
     let mut by_client: Vec<Vec<_>> = (0..clients).map(|_| Vec::new()).collect();
@@ -94,8 +106,14 @@ pub(crate) fn judge(ledger: &mut Arrivals, extra: Extra, clients: usize) -> Opti
     }
     for (client, entries) in by_client.into_iter().enumerate() {
         let came = ledger.unexpected(client);
-        let partners = pair(entries.len(), came.len(), |e, c| satisfies(ledger.stanza(came[c]), &entries[e].stanza));
-        unexpected += came.len() - partners.iter().flatten().count();
+        let partners =
+            pair(entries.len(), came.len(), |e, c| options.matching.satisfies(ledger.stanza(came[c]), &entries[e].stanza));
+        for number in (0..came.len()).filter(|at| !partners.contains(&Some(*at))).map(|at| came[at]) {
+            match is_allowed_repeat(ledger, number, options) {
+                true => ledger.settle(number, Fate::Repeated),
+                false => unexpected += 1,
+            }
+        }
         for (entry, partner) in entries.into_iter().zip(partners) {
             match partner {
                 Some(partner) => ledger.settle(came[partner], Fate::Allowed(entry.line)),

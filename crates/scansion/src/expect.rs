@@ -31,14 +31,35 @@ impl fmt::Display for Difference {
     }
 }
 
-/// Whether `received` has everything that `expected` asks for.
-pub fn satisfies(received: &Element, expected: &Element) -> bool {
-    differences(received, expected).is_empty()
+/// What a strict comparison tolerates.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Matching {
+    #[default]
+    AsWritten,
+    /// Another order of children, and an added `xml:lang`. ejabberd changes both in the stanzas that it relays.
+    Relayed,
 }
 
-/// All differences that keep `received` from satisfying `expected`. There are none if it does.
-pub fn differences(received: &Element, expected: &Element) -> Vec<Difference> {
-    Comparison { received, expected, path: expected.name().to_owned(), foreign: expected.namespace() != ns::CLIENT }.run()
+/// Whether `received` has everything that `expected` asks for, as it is written.
+pub fn satisfies(received: &Element, expected: &Element) -> bool {
+    Matching::AsWritten.satisfies(received, expected)
+}
+
+impl Matching {
+    /// Whether `received` has everything that `expected` asks for.
+    pub fn satisfies(self, received: &Element, expected: &Element) -> bool {
+        self.differences(received, expected).is_empty()
+    }
+
+    /// All differences that keep `received` from satisfying `expected`. There are none if it does.
+    pub fn differences(self, received: &Element, expected: &Element) -> Vec<Difference> {
+        let foreign = expected.namespace() != ns::CLIENT;
+        Comparison { received, expected, path: expected.name().to_owned(), foreign, matching: self }.run()
+    }
+
+    fn tolerates(self, added: &Attribute) -> bool {
+        self == Matching::Relayed && added.name == "lang" && added.namespace.as_deref() == Some(ns::XML)
+    }
 }
 
 /// A received element, and the element of the script that it should satisfy.
@@ -48,6 +69,7 @@ struct Comparison<'a> {
     path: String,
     /// Whether the expected element, or one of its ancestors, is not of `jabber:client`.
     foreign: bool,
+    matching: Matching,
 }
 
 impl Comparison<'_> {
@@ -62,7 +84,8 @@ impl Comparison<'_> {
         if !wanted.trim().is_empty() && wanted.trim() != got.trim() {
             found.push(self.differs(format!("has the text \"{}\", expected \"{}\"", got.trim(), wanted.trim())));
         }
-        found.extend(if strict { self.children_in_order() } else { self.children_anywhere() });
+        let may_reorder = self.matching == Matching::Relayed && received.children().count() == expected.children().count();
+        found.extend(if strict && !may_reorder { self.children_in_order() } else { self.children_anywhere() });
         found
     }
 
@@ -77,6 +100,7 @@ impl Comparison<'_> {
         }
         if strict {
             let extra = received.iter().filter(|got| !expected.iter().any(|wanted| same_name(got, wanted)));
+            let extra = extra.filter(|got| !self.matching.tolerates(got));
             found.extend(extra.map(|got| self.differs(format!("has {}='{}', which is not expected", got.name, got.value))));
         }
         found
@@ -108,7 +132,8 @@ impl Comparison<'_> {
 
     fn child(&self, received: &Element, expected: &Element) -> Vec<Difference> {
         let foreign = self.foreign || expected.namespace() != ns::CLIENT;
-        Comparison { received, expected, path: format!("{}/{}", self.path, expected.name()), foreign }.run()
+        Comparison { received, expected, path: format!("{}/{}", self.path, expected.name()), foreign, matching: self.matching }
+            .run()
     }
 
     fn differs(&self, what: String) -> Difference {

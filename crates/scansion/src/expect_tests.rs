@@ -67,7 +67,7 @@ const TABLE: &[(&str, &str, bool)] = &[
 #[test]
 fn what_satisfies_what() {
     for (expected, received, satisfied) in TABLE {
-        let found = differences(&element(received), &element(expected));
+        let found = Matching::AsWritten.differences(&element(received), &element(expected));
         assert_eq!(found.is_empty(), *satisfied, "expected {expected}, received {received}: {found:?}");
     }
 }
@@ -84,7 +84,27 @@ fn differences_say_where_and_what() {
         ("<a/>", "<b/>", "a is <b/>, expected <a/>"),
     ];
     for (expected, received, what) in table {
-        let found: Vec<String> = differences(&element(received), &element(expected)).iter().map(ToString::to_string).collect();
+        let found: Vec<String> =
+            Matching::AsWritten.differences(&element(received), &element(expected)).iter().map(ToString::to_string).collect();
         assert_eq!(found, [what]);
+    }
+}
+
+#[test]
+fn a_relay_may_reorder_children_and_add_a_language_but_no_more() {
+    let expected = element("<x xmlns='urn:x'><b xml:lang='de'/><c/></x>");
+    let table = [
+        ("<c/><b xml:lang='de'/>", true),
+        ("<b xml:lang='de'/><c xml:lang='en'/>", true),
+        ("<b xml:lang='en'/><c/>", false),
+        ("<b xml:lang='de'/><c lang='en'/>", false),
+        ("<b xml:lang='de'/><c/><c/>", false),
+        ("<c/><c/>", false),
+        ("<c/>", false),
+    ];
+    for (children, fits) in table {
+        let received = element(&format!("<x xmlns='urn:x'>{children}</x>"));
+        assert_eq!(Matching::Relayed.satisfies(&received, &expected), fits, "{children}");
+        assert!(!satisfies(&received, &expected), "{children}");
     }
 }

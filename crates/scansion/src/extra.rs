@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use conclave_xmpp::Element;
 
 use crate::block::{Block, blocks};
+use crate::domains::renamed;
 use crate::script::{Script, ScriptError, no_client, whose};
 use crate::stanza_text::{LineError, stanzas};
 
@@ -38,7 +39,7 @@ impl Extra {
             return Ok(Extra::default());
         };
         match std::fs::read_to_string(&path) {
-            Ok(text) => Extra::parse(path, &text, script),
+            Ok(text) => Extra::parse(path, &renamed(&text, &script.renames), script),
             Err(source) => Err(ScriptError::Unreadable { path, source }),
         }
     }

@@ -2,6 +2,8 @@
 
 use conclave_xmpp::Element;
 
+use crate::expect::satisfies;
+
 /// How many stanzas one play keeps. A script expects a few dozen, and a server that sends without end must not fill the memory.
 const ARRIVALS_MAX: usize = 100_000;
 
@@ -16,6 +18,8 @@ pub enum Fate {
     Expected(usize),
     /// The `.extra` file lets it pass on this line.
     Allowed(usize),
+    /// It is a copy of an earlier stanza, and the play allows that.
+    Repeated,
 }
 
 /// A stanza that a client received.
@@ -61,6 +65,13 @@ impl Arrivals {
     /// The numbers of the client's stanzas that no line of the script expects.
     pub(crate) fn unexpected(&self, client: usize) -> Vec<usize> {
         self.numbers(client, |fate| !matches!(fate, Fate::Expected(_)))
+    }
+
+    /// Whether the client had received the same stanza before. Prosody writes attributes in any order, so `==` would not do.
+    pub(crate) fn is_repeat(&self, number: usize) -> bool {
+        let Arrival { client, stanza, .. } = &self.0[number];
+        let mut earlier = self.0[..number].iter().filter(|earlier| earlier.client == *client);
+        earlier.any(|earlier| satisfies(&earlier.stanza, stanza) && satisfies(stanza, &earlier.stanza))
     }
 
     pub(crate) fn stanza(&self, number: usize) -> &Element {

@@ -42,6 +42,7 @@
 pub mod block;
 mod captures;
 pub mod cast;
+mod domains;
 mod exact;
 pub mod expect;
 pub mod extra;
@@ -57,6 +58,8 @@ pub mod stanza_text;
 pub mod stream;
 pub mod target;
 
+pub use domains::Rename;
+pub use expect::Matching;
 pub use hook::Hook;
 pub use outcome::{FailureReason, PlayOutcome, ScriptFailure};
 pub use play::{Options, play, play_file};

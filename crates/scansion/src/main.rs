@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use std::time::{Duration, Instant};
 
 use clap::Parser;
-use conclave_scansion::{Hook, Options, Script, Targets, files, play_file};
+use conclave_scansion::{Hook, Matching, Options, Rename, Script, Targets, files, play_file};
 
 /// Plays conversations written in the scansion language against a running XMPP server.
 ///
@@ -48,6 +48,18 @@ struct Arguments {
     /// Fail on unexpected stanzas, unless they are listed in NAME.extra next to NAME.scs.
     #[arg(long)]
     exact: bool,
+
+    /// Replace the domain OLD in the scripts, but not its subdomains; can be repeated.
+    #[arg(long = "domain", value_name = "OLD=NEW")]
+    domains: Vec<Rename>,
+
+    /// Ignore the order of children and added xml:lang, which a relaying server may change.
+    #[arg(long)]
+    relayed: bool,
+
+    /// Pass over a copy of a stanza that the client has received before.
+    #[arg(long)]
+    allow_repeats: bool,
 
     /// Print what each client received, in order, also for scripts that pass.
     #[arg(long)]
@@ -154,6 +166,9 @@ fn options(arguments: &Arguments) -> Result<Options, String> {
         silence: Duration::from_millis(arguments.silence),
         unordered: arguments.unordered,
         exact: arguments.exact,
+        domains: arguments.domains.clone(),
+        matching: if arguments.relayed { Matching::Relayed } else { Matching::AsWritten },
+        allow_repeats: arguments.allow_repeats,
         extra_dir: arguments.extra_dir.clone(),
         after_step: command.map(|(step, command)| (step as usize, Hook::command(command))),
     })

@@ -5,6 +5,7 @@ use std::time::Duration;
 use conclave_client::ConnectionError;
 use conclave_xmpp::Element;
 
+use crate::expect::Matching;
 use crate::extra::ExtraStanza;
 use crate::ledger::Arrivals;
 use crate::script::{Script, ScriptStep};
@@ -15,6 +16,7 @@ pub struct PlayOutcome {
     pub script: Script,
     /// Whether stanzas beyond the script counted as failures.
     pub exact: bool,
+    pub matching: Matching,
     /// Everything that the clients received.
     pub ledger: Arrivals,
     /// The first thing that went wrong, if anything did.

@@ -8,8 +8,9 @@ use conclave_xmpp::Element;
 use tokio::time::Instant;
 
 use crate::captures::Captures;
+use crate::domains::Rename;
 use crate::exact;
-use crate::expect::satisfies;
+use crate::expect::Matching;
 use crate::extra::Extra;
 use crate::hook::Hook;
 use crate::ledger::{Arrivals, Fate};
@@ -36,6 +37,11 @@ pub struct Options {
     pub extra_dir: Option<PathBuf>,
     /// An action to run once after this step (from 1), in each play of a script.
     pub after_step: Option<(usize, Hook)>,
+    /// The domains that [`play_file`] replaces.
+    pub domains: Vec<Rename>,
+    pub matching: Matching,
+    /// Whether exact mode and `receives: nothing` pass over a copy of a stanza that the client has received before.
+    pub allow_repeats: bool,
 }
 
 impl Default for Options {
@@ -48,6 +54,9 @@ impl Default for Options {
             exact: false,
             extra_dir: None,
             after_step: None,
+            domains: Vec::new(),
+            matching: Matching::AsWritten,
+            allow_repeats: false,
         }
     }
 }
@@ -55,7 +64,7 @@ impl Default for Options {
 /// Reads a script and plays it once. An error means that the script cannot be played. If the server does something wrong, the
 /// outcome says so.
 pub async fn play_file(path: &Path, options: &Options) -> Result<PlayOutcome, ScriptError> {
-    play(&Script::read(path)?, options).await
+    play(&Script::read_renamed(path, &options.domains)?, options).await
 }
 
 /// Plays a script once. At the end every client has closed its stream, even after a failure.
@@ -71,9 +80,9 @@ pub async fn play(script: &Script, options: &Options) -> Result<PlayOutcome, Scr
     }
     let mut ledger = player.ledger;
     if failure.is_none() && options.exact {
-        failure = exact::judge(&mut ledger, extra, script.clients.len()).map(ScriptFailure::at_the_end);
+        failure = exact::judge(&mut ledger, extra, script.clients.len(), options).map(ScriptFailure::at_the_end);
     }
-    Ok(PlayOutcome { script: script.clone(), exact: options.exact, ledger, failure })
+    Ok(PlayOutcome { script: script.clone(), exact: options.exact, matching: options.matching, ledger, failure })
 }
 
 /// The state of a client's connection.
@@ -88,13 +97,15 @@ pub(crate) struct Player<'a> {
     pub options: &'a Options,
     pub seats: Vec<Seat>,
     pub ledger: Arrivals,
+    /// Numbers the pings of exact mode, so that a repeated answer is not taken for a new one.
+    pub ping_rounds: usize,
     captures: Captures,
 }
 
 impl<'a> Player<'a> {
     fn new(script: &'a Script, options: &'a Options) -> Player<'a> {
         let seats = script.clients.iter().map(|_| Seat::Absent).collect();
-        Player { script, options, seats, ledger: Arrivals::default(), captures: Captures::default() }
+        Player { script, options, seats, ledger: Arrivals::default(), ping_rounds: 0, captures: Captures::default() }
     }
 
     async fn play(&mut self) -> Option<ScriptFailure> {
@@ -183,10 +194,11 @@ impl<'a> Player<'a> {
 
     async fn receive(&mut self, client: usize, line: usize, expected: &Element) -> Result<(), FailureReason> {
         let deadline = self.deadline();
+        let matching = self.options.matching;
         let passed_over = if self.options.unordered { Fate::Waiting } else { Fate::PassedOver };
         for index in self.ledger.waiting(client) {
-            if satisfies(self.ledger.stanza(index), expected) {
-                self.captures.note(self.ledger.stanza(index), expected);
+            if matching.satisfies(self.ledger.stanza(index), expected) {
+                self.captures.note(self.ledger.stanza(index), expected, matching);
                 self.ledger.settle(index, Fate::Expected(line));
                 return Ok(());
             }
@@ -195,8 +207,8 @@ impl<'a> Player<'a> {
         let Seat::Online(connection) = &mut self.seats[client] else { return Err(FailureReason::NotOnline) };
         let closed = loop {
             match connection.next(deadline).await {
-                Ok(Some(stanza)) if satisfies(&stanza, expected) => {
-                    self.captures.note(&stanza, expected);
+                Ok(Some(stanza)) if matching.satisfies(&stanza, expected) => {
+                    self.captures.note(&stanza, expected, matching);
                     return self.ledger.enter(client, stanza, Fate::Expected(line)).map_err(FailureReason::Flood);
                 }
                 Ok(Some(stanza)) => self.ledger.enter(client, stanza, passed_over).map_err(FailureReason::Flood)?,
@@ -209,19 +221,20 @@ impl<'a> Player<'a> {
 
     async fn receive_nothing(&mut self, client: usize) -> Result<(), FailureReason> {
         let deadline = Instant::now() + self.options.silence;
-        if !self.options.unordered && self.ledger.waiting(client).next().is_some() {
+        let is_new = |ledger: &Arrivals, number| !exact::is_allowed_repeat(ledger, number, self.options);
+        if !self.options.unordered && self.ledger.waiting(client).any(|number| is_new(&self.ledger, number)) {
             return Err(FailureReason::NotSilent);
         }
-        match &mut self.seats[client] {
-            Seat::Absent | Seat::Left => Ok(()),
-            Seat::Online(connection) => match connection.next(deadline).await {
-                Ok(Some(stanza)) => {
-                    self.ledger.enter(client, stanza, Fate::Waiting).map_err(FailureReason::Flood)?;
-                    Err(FailureReason::NotSilent)
-                }
-                Ok(None) | Err(ConnectionError::Closed) => Ok(()),
-                Err(error) => Err(error.into()),
-            },
+        let Seat::Online(connection) = &mut self.seats[client] else { return Ok(()) };
+        loop {
+            match connection.next(deadline).await {
+                Ok(Some(stanza)) => self.ledger.enter(client, stanza, Fate::Waiting).map_err(FailureReason::Flood)?,
+                Ok(None) | Err(ConnectionError::Closed) => return Ok(()),
+                Err(error) => return Err(error.into()),
+            }
+            if self.ledger.waiting(client).last().is_some_and(|number| is_new(&self.ledger, number)) {
+                return Err(FailureReason::NotSilent);
+            }
         }
     }
 

@@ -4,7 +4,7 @@ use std::fmt;
 
 use conclave_xmpp::{Child, Element, ns};
 
-use crate::expect::{Difference, SCANSION, differences};
+use crate::expect::{Difference, Matching, SCANSION};
 use crate::extra::ExtraStanza;
 use crate::ledger::Fate;
 use crate::outcome::{FailureReason, PlayOutcome, ScriptFailure};
@@ -71,7 +71,7 @@ impl PlayOutcome {
             return writeln!(f, "  {name} received nothing since the last match");
         }
         writeln!(f, "  {name} received since the last match:")?;
-        let nearest = expected.and_then(|expected| nearest(&received, expected));
+        let nearest = expected.and_then(|expected| nearest(&received, expected, self.matching));
         for (number, stanza) in received.iter().enumerate() {
             writeln!(f, "{}", numbered(number + 1, &pretty(stanza)))?;
             if let Some((_, differences)) = nearest.as_ref().filter(|(at, _)| *at == number) {
@@ -102,13 +102,14 @@ fn fate(fate: Fate) -> String {
     match fate {
         Fate::Expected(line) => format!("line {line}"),
         Fate::Allowed(line) => format!(".extra line {line}"),
+        Fate::Repeated => "repeated".to_owned(),
         Fate::Waiting | Fate::PassedOver => "not expected".to_owned(),
     }
 }
 
 /// The stanza with the fewest differences. Stanzas of another kind count only if there are no others.
-fn nearest(received: &[&Element], expected: &Element) -> Option<(usize, Vec<Difference>)> {
-    let candidates = received.iter().enumerate().map(|(at, stanza)| (at, differences(stanza, expected)));
+fn nearest(received: &[&Element], expected: &Element, matching: Matching) -> Option<(usize, Vec<Difference>)> {
+    let candidates = received.iter().enumerate().map(|(at, stanza)| (at, matching.differences(stanza, expected)));
     candidates.min_by_key(|(at, differences)| {
         let same_kind = received[*at].is(expected.name(), expected.namespace());
         (!same_kind, differences.len())

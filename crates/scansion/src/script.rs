@@ -6,6 +6,7 @@ use conclave_xmpp::{Element, FullJid};
 
 use crate::block::{Block, blocks, is_comment};
 use crate::cast::{Cast, ScriptClient};
+use crate::domains::{Rename, renamed};
 use crate::stanza_text::{LineError, stanzas};
 
 /// A `.scs` file.
@@ -20,6 +21,8 @@ pub struct Script {
     /// The clients, in order of appearance.
     pub clients: Vec<ScriptClient>,
     pub steps: Vec<ScriptStep>,
+    /// The domains that were replaced when it was read.
+    pub renames: Vec<Rename>,
 }
 
 /// One thing that a client does or sees.
@@ -66,8 +69,14 @@ pub enum ScriptError {
 
 impl Script {
     pub fn read(path: &Path) -> Result<Script, ScriptError> {
+        Script::read_renamed(path, &[])
+    }
+
+    /// Reads a script, and replaces domains in it.
+    pub fn read_renamed(path: &Path, renames: &[Rename]) -> Result<Script, ScriptError> {
         let unreadable = |source| ScriptError::Unreadable { path: path.to_owned(), source };
-        Script::parse(path, &std::fs::read_to_string(path).map_err(unreadable)?)
+        let text = renamed(&std::fs::read_to_string(path).map_err(unreadable)?, renames);
+        Ok(Script { renames: renames.to_vec(), ..Script::parse(path, &text)? })
     }
 
     /// Reads the text of a script. `path` is for error messages.
@@ -93,7 +102,7 @@ fn parse(path: &Path, text: &str) -> Result<Script, LineError> {
     let cast = Cast::parse(&mut lines)?;
     let blocks = blocks(lines).map_err(|line| LineError { line, what: "this line must follow a step".to_owned() })?;
     let steps = blocks.iter().map(|block| step(block, &cast.clients)).collect::<Result<_, _>>()?;
-    Ok(Script { path: path.to_owned(), title: cast.title, tags: cast.tags, clients: cast.clients, steps })
+    Ok(Script { path: path.to_owned(), title: cast.title, tags: cast.tags, clients: cast.clients, steps, renames: Vec::new() })
 }
 
 fn names(clients: &[ScriptClient]) -> Vec<(&str, &FullJid)> {

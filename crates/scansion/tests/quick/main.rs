@@ -6,3 +6,4 @@ mod command;
 mod fake;
 mod mutations;
 mod playing;
+mod relaying;
