@@ -10,6 +10,7 @@ mod nodes_json;
 mod page;
 mod ports;
 mod probe;
+mod prosody;
 mod setup;
 mod supervisor;
 
@@ -20,7 +21,7 @@ use std::path::{Path, PathBuf};
 use std::pin::pin;
 
 use conclave_config::variable_of;
-use futures_util::future::{join_all, select_all, try_join_all};
+use futures_util::future::{OptionFuture, join_all, select_all, try_join_all};
 use rustix::fs::{FlockOperation, flock};
 
 use crate::cli::args::DevArgs;
@@ -28,7 +29,8 @@ use crate::run::Signals;
 use members::NodeLayout;
 use node::{Launcher, Node};
 use page::Page;
-use supervisor::Supervisor;
+use prosody::Prosody;
+use supervisor::{Control, Supervisor};
 
 pub use error::DevError;
 pub use nodes_json::DevNodeLine;
@@ -60,6 +62,8 @@ struct Nodes {
     running: Vec<Node>,
     /// The content of `nodes.json`: the process id and addresses of each node, even of a node that has exited.
     lines: Vec<DevNodeLine>,
+    /// The server of `--behind`.
+    host: Option<Prosody>,
     _lock: File,
 }
 
@@ -75,16 +79,29 @@ pub async fn run(dev: DevArgs, log: Option<String>) -> Result<(), DevError> {
         started = Nodes::start(&dev, log.as_deref()) => started?,
     };
     let (supervisor, control) = Supervisor::new(&nodes);
-    let page = Page::start(dev.port, control).await.map_err(DevError::Page)?;
+    let (page, banner) = welcome(&nodes, dev.port, control).await?;
+    let mut host = nodes.host.take();
     // Ignore a write error, so that the cluster keeps running if standard output is closed.
-    let _ = io::Write::write_all(&mut io::stdout(), banner::of(&nodes.lines, &page.url).as_bytes());
+    let _ = io::Write::write_all(&mut io::stdout(), banner.as_bytes());
     let last_exit = tokio::select! {
         _ = &mut signalled => None,
         last_exit = supervisor.run(&mut nodes) => Some(last_exit),
+        Some(exit) = OptionFuture::from(host.as_mut().map(Prosody::exited)) => Some(exit),
     };
     drop(page);
     nodes.end().await?;
+    OptionFuture::from(host.map(Prosody::stop)).await;
     last_exit.map_or(Ok(()), Err)
+}
+
+/// Starts the web page, and makes the banner. Behind a host there is no page, because its clients log in at the nodes.
+async fn welcome(nodes: &Nodes, port: u16, control: Control) -> Result<(Option<Page>, String), DevError> {
+    if let Some(host) = &nodes.host {
+        return Ok((None, banner::behind(&nodes.lines, host, &nodes.launcher.program, &nodes.dir)));
+    }
+    let page = Page::start(port, control).await.map_err(DevError::Page)?;
+    let banner = banner::of(&nodes.lines, &page.url);
+    Ok((Some(page), banner))
 }
 
 impl Nodes {
@@ -95,22 +112,27 @@ impl Nodes {
         let lock = lock(&dir)?;
         // Programs that use the cluster wait for `nodes.json` to appear, so remove the file of an earlier run.
         nodes_json::remove(&dir)?;
+        let prosody = prosody::prepare(&dir, dev)?;
         let certificates = certificates::prepare(&dir)?;
         let places = members::places(&dir, dev, ports::check)?;
         members::prepare(&places)?;
+        let mut host = prosody.map(|program| Prosody::spawn(&program, &dir, &places[0], dev)).transpose()?;
         let usual = if dev.quiet { LOG_QUIET } else { LOG };
         // Use the default log filter only if `CONCLAVE_LOG` is unset, because the nodes inherit that variable.
         let launcher = Launcher::new(log.or_else(|| std::env::var_os(variable_of("log")).is_none().then_some(usual)))?;
-        places.iter().try_for_each(|place| node::write_settings(place, dev, &certificates))?;
+        places.iter().try_for_each(|place| node::write_settings(place, dev, &certificates, host.as_ref()))?;
         let mut running = places.iter().map(|place| launcher.spawn(place)).collect::<Result<Vec<Node>, DevError>>()?;
         // Wait for all nodes together, because none is ready before a majority runs.
         let statuses = try_join_all(running.iter_mut().map(Node::ready)).await?;
-        setup::prepare_accounts(&places, dev).await?;
+        match &mut host {
+            Some(host) => host.ready().await?,
+            None => setup::prepare_accounts(&places, dev).await?,
+        }
         setup::complete(&places, &statuses).await?;
         let lines: Vec<DevNodeLine> =
             places.iter().zip(&statuses).map(|(place, status)| DevNodeLine::of(place, status)).collect();
         nodes_json::write(&dir, &lines)?;
-        Ok(Nodes { dir, launcher, places, running, lines, _lock: lock })
+        Ok(Nodes { dir, launcher, places, running, lines, host, _lock: lock })
     }
 
     /// Waits until a node's process exits, and reaps it. Returns the node's id, and how the process exited. Cancel-safe.

@@ -144,7 +144,12 @@ pub struct DevArgs {
     #[arg(long, value_name = "NUMBER", default_value_t = 3, value_parser = clap::value_parser!(u16).range(1..=9))]
     pub nodes: u16,
     /// The directory for the data of all nodes; kept across restarts
-    #[arg(long, value_name = "DIR", default_value = "conclave-dev")]
+    #[arg(
+        long,
+        value_name = "DIR",
+        default_value = "conclave-dev",
+        default_value_if("behind", "prosody", "conclave-dev-prosody")
+    )]
     pub dir: PathBuf,
     /// The client port of the first node, on 127.0.0.1; node N listens on PORT + N - 1. Add 100 for direct TLS, 200 for metrics
     /// and health, and 400 for WebSocket. With 0, the system chooses all ports
@@ -156,9 +161,19 @@ pub struct DevArgs {
     /// Enable the rate limits, which are off by default. The limit for rooms takes effect only if DIR is new
     #[arg(long)]
     pub limits: bool,
+    /// Also start this installed XMPP server, with the nodes as its room service. It has the accounts, and listens on PORT. DIR
+    /// is then conclave-dev-SERVER by default
+    #[arg(long, value_name = "SERVER")]
+    pub behind: Option<DevHost>,
     /// Makes the nodes log only errors.
     #[arg(skip)]
     pub quiet: bool,
+}
+
+/// The servers that `conclave dev` can start as the host of its nodes.
+#[derive(clap::ValueEnum, Clone, Copy, Debug)]
+pub enum DevHost {
+    Prosody,
 }
 
 /// A node of this machine.

@@ -4,6 +4,7 @@ use std::fmt::{Display, Write as _};
 use std::net::SocketAddr;
 use std::path::Path;
 
+use super::prosody::Prosody;
 use super::{ACCOUNTS, ADMIN, DOMAIN, DevNodeLine, PASSWORD, ROOM, SERVICE_DOMAIN};
 
 /// The default port of clients (RFC 6120 §14.7).
@@ -21,17 +22,30 @@ pub(super) fn of(nodes: &[DevNodeLine], page: &str) -> String {
         text += &format!("\nWebSocket: {url}\n");
     }
     let address = nodes.iter().find_map(|node| node.c2s);
-    // Writing to a string does not fail.
-    let _ = write!(
-        text,
+    text + &invitation(address, &format!("Or chat and kill nodes in your browser:\n\n  {page}"))
+}
+
+/// The banner of `--behind prosody`. `dir` is the directory of the cluster.
+pub(super) fn behind(nodes: &[DevNodeLine], host: &Prosody, program: &Path, dir: &Path) -> String {
+    let mut text = format!("Prosody serves {DOMAIN} on {}; its settings and log are in {}\n", host.c2s, host.dir.display());
+    text += &format!("These nodes serve its rooms at {SERVICE_DOMAIN}:\n\n  node  pid       metrics and health\n");
+    for node in nodes {
+        let _ = writeln!(text, "  {:<6}{:<10}http://{}", node.node, node.pid, or_dash(node.http));
+    }
+    let status = format!("{} cluster status --dir {}", program.display(), dir.join("node1").display());
+    let next = format!("Then kill a node by its pid. This names the gateway, which is connected to Prosody:\n\n  {status}");
+    text + &invitation(Some(host.c2s), &next)
+}
+
+/// Says how to log in, and what to try `next`.
+fn invitation(address: Option<SocketAddr>, next: &str) -> String {
+    format!(
         "\naccounts: {}; the password of each is \"{PASSWORD}\", and {ADMIN} is a service admin\n\n\
-         Log in with any XMPP client and join {ROOM}@{SERVICE_DOMAIN}:\n\n  {}\n\n\
-         Or chat and kill nodes in your browser:\n\n  {page}\n\n\
+         Log in with any XMPP client and join {ROOM}@{SERVICE_DOMAIN}:\n\n  {}\n\n{next}\n\n\
          Ctrl-C stops the cluster. See `conclave dev --help` for more.\n",
         ACCOUNTS.join(", "),
         address.map_or_else(String::new, to_log_in),
-    );
-    text
+    )
 }
 
 /// Tells the user what still works when only `running` of `all` nodes are up.
@@ -46,8 +60,9 @@ pub(super) fn what_is_left(running: usize, all: usize) -> String {
 }
 
 /// Says how to restart a node. It prints the path `program`, because an executable run by cargo may not be on `PATH`.
-pub(super) fn to_restart(node: usize, program: &Path, settings: &Path) -> String {
-    format!("to restart node {node}, use the page or run: {} serve --config {}", program.display(), settings.display())
+pub(super) fn to_restart(node: usize, program: &Path, settings: &Path, has_page: bool) -> String {
+    let page = if has_page { "use the page or " } else { "" };
+    format!("to restart node {node}, {page}run: {} serve --config {}", program.display(), settings.display())
 }
 
 fn row(text: &mut String, node: &dyn Display, process: &dyn Display, clients: &str, tls: &str, http: &str) {

@@ -78,7 +78,7 @@ pub async fn run() -> Result<(), DemoError> {
 
 async fn show(dir: &Path) -> Result<(), DemoError> {
     say("starting three nodes on this machine; this takes a few seconds");
-    let dev = DevArgs { nodes: 3, dir: dir.to_owned(), port: 0, users: Vec::new(), limits: false, quiet: true };
+    let dev = DevArgs { nodes: 3, dir: dir.to_owned(), port: 0, users: Vec::new(), limits: false, behind: None, quiet: true };
     let mut nodes = Nodes::start(&dev, None).await.map_err(DemoError::Nodes)?;
     let doors =
         nodes.lines.iter().map(|line| line.c2s.ok_or_else(|| DemoError::Unexpected("a node has no client address".to_owned())));

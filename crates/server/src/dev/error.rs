@@ -16,6 +16,12 @@ pub enum DevError {
     Held(PathBuf),
     #[error("{} holds a {has}-node cluster, but --nodes is {asked}; pass --nodes {has}, or {OTHER_DIR}", .dir.display())]
     OtherSize { dir: PathBuf, has: usize, asked: usize },
+    #[error("{} holds a cluster that runs {} --behind; {OTHER_DIR}", .dir.display(), if *.has_host { "with" } else { "without" })]
+    OtherKind { dir: PathBuf, has_host: bool },
+    #[error("`prosody` is not on the PATH; install Prosody, on Debian with `apt-get install prosody`")]
+    NoProsody,
+    #[error("Prosody has exited ({0}); see {log}", log = .1.display())]
+    ProsodyEnded(ExitStatus, PathBuf),
     #[error("{}", ports::explain(.refused, *.has_run))]
     Ports {
         refused: Vec<ports::BindError>,

@@ -18,7 +18,7 @@ const WEBSOCKET_OFFSET: u16 = 400;
 pub(super) const PAGE_OFFSET: u16 = 500;
 
 /// The file that stores the peer addresses of the nodes.
-const PEERS: &str = "peers.json";
+pub(super) const PEERS: &str = "peers.json";
 
 /// The directory and the ports of one node. If a port is 0, the system chooses it.
 #[derive(Clone, Debug)]

@@ -10,6 +10,7 @@ use tokio::process::{Child, ChildStdin, Command};
 use tokio::time::{sleep, timeout};
 
 use super::members::NodeLayout;
+use super::prosody::Prosody;
 use super::{ADMIN, DOMAIN, DevError, LOG_QUIET, SERVICE_DOMAIN, create_directory, probe, write_file};
 use crate::admin::NodeStatus;
 use crate::cli::args::DevArgs;
@@ -155,15 +156,20 @@ impl Node {
 }
 
 /// Creates the directory of a node and writes its configuration file.
-pub(super) fn write_settings(place: &NodeLayout, dev: &DevArgs, certificates: &CertificateFiles) -> Result<(), DevError> {
+pub(super) fn write_settings(
+    place: &NodeLayout,
+    dev: &DevArgs,
+    certificates: &CertificateFiles,
+    host: Option<&Prosody>,
+) -> Result<(), DevError> {
     create_directory(&place.dir)?;
     // A node distrusts a system clock that is far ahead of its stored time. A development cluster may be off for months, so
     // delete the stored time.
     let _ = std::fs::remove_file(place.dir.join(conclave_node::shards::probes::TIME_FILE));
-    write_file(&place.settings(), &settings_text(place, dev, certificates), 0o600)
+    write_file(&place.settings(), &settings_text(place, dev, certificates, host), 0o600)
 }
 
-fn settings_text(place: &NodeLayout, dev: &DevArgs, certificates: &CertificateFiles) -> String {
+fn settings_text(place: &NodeLayout, dev: &DevArgs, certificates: &CertificateFiles, host: Option<&Prosody>) -> String {
     // Quote paths for TOML with the JSON encoder. The two string syntaxes differ only in a few control characters.
     let text = |path: &Path| serde_json::Value::from(path.to_string_lossy().into_owned()).to_string();
     let mut settings = String::new();
@@ -174,9 +180,17 @@ fn settings_text(place: &NodeLayout, dev: &DevArgs, certificates: &CertificateFi
     set("domain", format!("\"{DOMAIN}\""));
     set("service_domain", format!("\"{SERVICE_DOMAIN}\""));
     set("dir", text(&place.dir));
-    for (key, port) in [("c2s", place.c2s), ("c2s_tls", place.c2s_tls), ("websocket", place.websocket), ("http", place.http)] {
-        set(key, format!("[\"127.0.0.1:{port}\"]"));
+    let loopback = |port: u16| format!("[\"127.0.0.1:{port}\"]");
+    if let Some(host) = host {
+        set("accounts", "\"host\"".to_owned());
+        set("host", loopback(host.component.port()));
+        set("host_secret_file", text(&host.dir.join("secret")));
+    } else {
+        set("c2s", loopback(place.c2s));
+        set("c2s_tls", loopback(place.c2s_tls));
+        set("websocket", loopback(place.websocket));
     }
+    set("http", loopback(place.http));
     set("certificate", text(&certificates.certificate));
     set("key", text(&certificates.key));
     set("plain_without_tls", "\"loopback\"".to_owned());

@@ -33,11 +33,16 @@ async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) 
     }
 }
 
+/// The name and password of each account.
+pub(super) fn wanted_accounts(dev: &DevArgs) -> Vec<(String, String)> {
+    let usual = ACCOUNTS.iter().map(|name| ((*name).to_owned(), PASSWORD.to_owned()));
+    usual.chain(dev.users.iter().cloned()).collect()
+}
+
 /// Creates the accounts that do not exist yet, through the first node.
 pub(super) async fn prepare_accounts(places: &[NodeLayout], dev: &DevArgs) -> Result<(), DevError> {
     let Some(dir) = places.first().map(|place| place.dir.clone()) else { return Ok(()) };
-    let usual = ACCOUNTS.iter().map(|name| ((*name).to_owned(), PASSWORD.to_owned()));
-    let accounts: Vec<(String, String)> = usual.chain(dev.users.iter().cloned()).collect();
+    let accounts = wanted_accounts(dev);
     let until = Instant::now() + COMPLETE_MAX;
     blocking(move || accounts.into_iter().try_for_each(|(name, password)| add(&dir, &name, &password, until))).await
 }

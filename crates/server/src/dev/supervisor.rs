@@ -126,7 +126,8 @@ impl Supervisor {
                     return exit;
                 }
                 complain(&format_args!("{exit}; {}", self.what_is_left()));
-                complain(&banner::to_restart(node, &nodes.launcher.program, &nodes.places[node - 1].settings()));
+                let has_page = !self.commands.is_closed();
+                complain(&banner::to_restart(node, &nodes.launcher.program, &nodes.places[node - 1].settings(), has_page));
             }
         }
     }

@@ -138,3 +138,10 @@ fn a_newcomer_is_told_where_to_log_in_and_no_more() {
     let dev = CONCLAVE.dev(&["--log", "info"]);
     assert!(dev.said().contains("listening for clients on "), "{}", dev.said());
 }
+
+#[test]
+fn a_cluster_with_accounts_cannot_move_behind_a_host() {
+    let ended = CONCLAVE.dev(&[]).end(Signal::TERM);
+    let said = CONCLAVE.run(ended.dir.path(), &["dev", "--port", "0", "--behind", "prosody"]).failure();
+    assert!(said.contains("holds a cluster that runs without --behind; choose another directory"), "{said}");
+}
