@@ -1,0 +1,28 @@
+"""All cases, by name."""
+
+from collections.abc import Callable, Coroutine
+from functools import partial
+
+from . import judge_test
+from .faults import FAULTS
+from .lab import Lab
+from .parts import components, dev, federation, interrupted, scenarios, size, traffic
+from .servers import SERVERS
+from .sites import WAYS, Setup
+
+SETUPS = [Setup(server, way) for server in SERVERS for way in WAYS]
+
+CASES: dict[str, Callable[[Lab], Coroutine[None, None, None]]] = {
+    "judge": judge_test.run,
+    "dev": dev.run,
+    "components": components.run,
+    **{f"sample/{setup}": partial(interrupted.sample, setup) for setup in SETUPS},
+    **{f"spec/{setup}": partial(scenarios.run, setup) for setup in SETUPS},
+    **{f"killed/{role}/{setup}": partial(interrupted.run, setup, role) for role in ("gateway", "home") for setup in SETUPS},
+    **{f"s2s/{name}/{server}": partial(case, server) for name, case in federation.CASES.items() for server in SERVERS},
+    **{f"traffic/{fault}/{setup}": partial(traffic.run, setup, fault) for fault in FAULTS for setup in SETUPS},
+    **{f"size/{server}": partial(size.run, server) for server in SERVERS},
+}
+
+# What `.ci/run` has time for.
+SELECTION = ["sample", "components", "dev", "judge"]

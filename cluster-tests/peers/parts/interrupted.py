@@ -1,0 +1,89 @@
+"""The scenarios with a node killed in their middle. Many pause there side by side, and share the kill."""
+
+import asyncio
+import re
+from asyncio.subprocess import Process
+from collections import Counter
+from pathlib import Path
+
+from ..lab import Lab, call
+from ..scripts import SPEC, Player, chosen
+from ..sites import Setup, Site
+from . import traffic
+
+# More would make the steps time out on two cores.
+ABREAST_MAX = 30
+
+# A scenario sees the others if it lists the rooms, or if its client is available for messages to the shared accounts.
+SEES_OTHERS = re.compile(r"""to=['"]conference\.localhost|sends:\s*<presence(?![^>]*\bto=)""")
+
+
+def rooms(script: Path) -> list[str]:
+    return re.findall(r"([\w.-]+)@conference\.localhost", script.read_text())
+
+
+def batches(scripts: list[Path]) -> list[list[Path]]:
+    alone = [script for script in scripts if SPEC not in script.parents or SEES_OTHERS.search(script.read_text())]
+    rest = [script for script in scripts if script not in alone]
+    return [[script] for script in alone] + [rest[at : at + ABREAST_MAX] for at in range(0, len(rest), ABREAST_MAX)]
+
+
+def middle(lab: Lab, script: Path) -> int:
+    """A step that receives. Right after one that sends, the kill may lose the stanza, as the manual says."""
+    steps = re.findall(r"(?m)^ *(\d+) +line .* receives", call(lab.scansion, "--list-steps", script))
+    return int(steps[(len(steps) - 1) // 2])
+
+
+class Killer:
+    def __init__(self, lab: Lab, site: Site, role: str) -> None:
+        self.lab, self.site, self.role = lab, site, role
+        self.player = Player(lab, site)
+        self.kills: Counter[str] = Counter()
+
+    async def play(self, scripts: list[Path]) -> None:
+        for batch in batches(scripts):
+            paused = dict(zip(batch, await asyncio.gather(*map(self.play_half, batch)), strict=True))
+            while paused:
+                await self.kill_and_finish(paused)
+        print("kills:", ", ".join(f"{count} of {victim}" for victim, count in self.kills.items()))
+        self.player.conclude()
+
+    async def play_half(self, script: Path) -> Process:
+        pause = [f"--after-step={middle(self.lab, script)}", "--run=echo paused; read -r _"]
+        play = await self.player.start(script, "--allow-repeats", *pause)
+        assert play.stdout
+        if (line := await play.stdout.readline()) != b"paused\n":
+            print("before the kill:", line.decode(), end="")
+        return play
+
+    async def home(self, script: Path) -> int | None:
+        """A scenario without a room asks the service, and so every home."""
+        room = (rooms(script) or ["any"])[0]
+        return (await self.site.cluster.ask("room_show", room=room)).get("home")
+
+    async def kill_and_finish(self, paused: dict[Path, Process]) -> None:
+        """Kills one node, and finishes the plays for which it had the role."""
+        cluster = self.site.cluster
+        gateway = await cluster.gateway()
+        nodes = {script: gateway if self.role == "gateway" else await self.home(script) for script in paused}
+        victim = next((node for node in nodes.values() if node and node != gateway), gateway)
+        self.kills["the gateway" if victim == gateway else "another node"] += 1
+        await cluster.stop(victim)
+        if victim == gateway:
+            await cluster.gateway(other_than=victim)
+        # A peer without a stream returns its users' stanzas. Its stream may also have led through the victim to the gateway.
+        await self.site.connected()
+        await asyncio.gather(*(self.player.finish(paused.pop(script)) for script, node in nodes.items() if node == victim))
+        cluster.start(victim)
+        await cluster.healthy()
+
+
+async def run(setup: Setup, role: str, lab: Lab) -> None:
+    await Killer(lab, await setup.start(lab), role).play(chosen(lab, setup))
+
+
+async def sample(setup: Setup, lab: Lab) -> None:
+    """Kills the gateway once in scenarios from all over the list, and once under traffic."""
+    site = await setup.start(lab)
+    await Killer(lab, site, "gateway").play(max(batches(chosen(lab, setup)[::7]), key=len))
+    await traffic.play(site, "kill", rounds=1)

@@ -1,0 +1,69 @@
+"""Finds the scenarios, and plays one with `scansion`."""
+
+import asyncio
+import re
+import tomllib
+from asyncio.subprocess import PIPE, STDOUT, Process
+from fnmatch import fnmatch
+from pathlib import Path
+
+from .lab import HERE, ROOT, Lab
+from .network import PEER
+from .servers import DOMAIN
+from .sites import Setup, Site
+
+SPEC = ROOT / "spec"
+
+# A step may have to wait for a failover on a busy machine.
+STEP_MS_MAX = 10_000
+
+
+def exceptions(setup: Setup, scripts: list[Path]) -> set[Path]:
+    found: set[Path] = set()
+    for kind, entries in tomllib.loads((HERE / "exceptions.toml").read_text()).items():
+        assert kind in ("own_server", "refused"), f"{kind} is no kind of exception"
+        for entry in entries:
+            assert entry["reason"]
+            for pattern in entry["scenarios"] if fnmatch(str(setup), entry.get("setups", "*")) else []:
+                named = {script for script in scripts if script.match(f"{pattern}.scs")}
+                assert named, f"the exception {pattern} names no scenario"
+                found |= named
+    return found
+
+
+def chosen(lab: Lab, setup: Setup) -> list[Path]:
+    scripts = [script for directory in (SPEC, *lab.given_scenarios) for script in sorted(directory.rglob("*.scs"))]
+    if lab.scenario_pattern:
+        return [script for script in scripts if re.search(lab.scenario_pattern, str(script))]
+    excepted = exceptions(setup, scripts)
+    print(f"{len(excepted)} of {len(scripts)} scenarios are exceptions")
+    return [script for script in scripts if script not in excepted]
+
+
+class Player:
+    def __init__(self, lab: Lab, site: Site) -> None:
+        self.verdicts: list[bool] = []
+        self.command = [
+            str(lab.scansion),
+            f"--at={PEER}:5222",
+            "--exact",
+            f"--extra-dir={SPEC}/extra",
+            f"--timeout={STEP_MS_MAX}",
+        ]
+        self.command += [f"--domain=localhost={DOMAIN}", f"--domain=conference.localhost={site.cluster.service}"]
+        if site.server.name == "ejabberd":
+            self.command.append("--relayed")
+
+    async def start(self, script: Path, *flags: str) -> Process:
+        return await asyncio.create_subprocess_exec(*self.command, *flags, script, stdin=PIPE, stdout=PIPE, stderr=STDOUT)
+
+    async def finish(self, play: Process) -> None:
+        """Ends the pause of a play, if it has one, and notes the verdict."""
+        report, _ = await play.communicate(b"\n")
+        self.verdicts.append(play.returncode == 0)
+        if play.returncode != 0:
+            print(report.decode())
+
+    def conclude(self) -> None:
+        print(f"{sum(self.verdicts)} of {len(self.verdicts)} scenarios passed")
+        assert self.verdicts and all(self.verdicts)

@@ -1,0 +1,58 @@
+"""Prosody and ejabberd, with the accounts of the scenarios."""
+
+import asyncio
+import platform
+import subprocess
+from dataclasses import dataclass, field
+from functools import partial
+from pathlib import Path
+
+from .lab import listening, spawn, until, write_settings
+from .network import PEER
+from .xmpp import Client
+
+SERVERS = ("prosody", "ejabberd")
+ACCOUNTS = ("user", "user2", "user3", "admin")
+
+# As in `settings/`.
+DOMAIN = "site.example"
+OWN_ROOMS = "rooms.site.example"
+CROWD = "crowd.example"
+
+
+@dataclass
+class Server:
+    name: str
+    # Without dialback, only SASL EXTERNAL can prove a stream.
+    has_dialback: bool = False
+    s2s_bytes_per_second: int = 100_000_000
+    process: subprocess.Popen[bytes] = field(init=False)
+
+    async def start(self) -> None:
+        Path("data").mkdir(exist_ok=True)
+        self.process = spawn(self.name, *self.prepare())
+        for port in 5222, 5269, 5347:
+            await until(f"{self.name} to listen", partial(listening, PEER, port))
+        for account in ACCOUNTS:
+            await Client.register(PEER, account, DOMAIN)
+
+    async def kill(self) -> None:
+        self.process.kill()
+        await asyncio.to_thread(self.process.wait)
+
+    async def log_in(self, account: str, resource: str) -> Client:
+        return await Client.log_in(PEER, f"{account}@{DOMAIN}/{resource}")
+
+    def prepare(self) -> list[str]:
+        """Writes the settings, and returns the command."""
+        settings = partial(write_settings, address=PEER, s2s_bytes_per_second=self.s2s_bytes_per_second)
+        if self.name == "prosody":
+            return ["prosody", "-F", "--config", settings("prosody.cfg.lua", dialback=str(self.has_dialback).lower())]
+        # The manual's advice for ejabberd's machine. It holds only in this network namespace.
+        Path("/proc/sys/net/ipv4/tcp_retries2").write_text("5")
+        path = settings("ejabberd.yml", dialback="mod_s2s_dialback: {}" if self.has_dialback else "")
+        variables = [f"EJABBERD_CONFIG_PATH={path}", "EJABBERD_LOG_PATH=data/ejabberd.log", f"HOME={Path.cwd()}"]
+        variables.append(f"ERL_LIBS=/usr/lib/{platform.machine()}-linux-gnu")
+        # `ejabberdctl` would change the user. Schedulers that spin would take the CPU from the nodes.
+        flags = ["+sbwt", "none", "+sbwtdcpu", "none", "+sbwtdio", "none", "-noinput", "-mnesia", "dir", '"data/spool"']
+        return ["env", *variables, "erl", *flags, "-s", "ejabberd"]

@@ -1,0 +1,35 @@
+data_path = "$dir/data"
+certificates = "$dir/data"
+ssl = { certificate = "$dir/peer.pem", key = "$dir/peer.key", cafile = "$dir/ca.pem" }
+log = { { levels = { min = "info" }, to = "console", timestamps = true } }
+run_as_root = true
+interfaces = { "$address" }
+component_interfaces = { "$address" }
+s2s_direct_tls_ports = { 5270 }
+-- No trust anchor, because the names of the test have no DNSSEC.
+unbound = { resolvconf = true, trustfile = "/dev/null" }
+network_settings = { nagle = false }
+c2s_require_encryption = false
+allow_unencrypted_plain_auth = true
+allow_registration = true
+authentication = "internal_plain"
+s2s_secure_auth = not $dialback
+limits = { s2sin = { rate = "${s2s_bytes_per_second}b/s" } }
+modules_enabled = {
+  "saslauth", "tls", "disco", "register", "roster", "ping", "vcard", "blocklist", "limits",
+  $dialback and "dialback" or nil,
+}
+-- An invitation that one scenario leaves would reach the next.
+modules_disabled = { "offline" }
+
+VirtualHost "site.example"
+
+Component "rooms.site.example" "muc"
+muc_room_locking = false
+
+Component "conference.site.example"
+component_secret = "$secret"
+component_conflict_resolve = "kick_old"
+
+Component "crowd.example"
+component_secret = "$secret"
