@@ -28,7 +28,7 @@ const HEADER_MAX: Duration = Duration::from_secs(5);
 /// What a listener does with its connections.
 pub trait Service: Send + Sync + 'static {
     /// Closes the listener.
-    fn shutdown(&self) -> &CancellationToken;
+    fn stopped(&self) -> &CancellationToken;
 
     /// The addresses that send a PROXY header.
     fn balancers(&self) -> &[Network];
@@ -61,7 +61,7 @@ pub async fn accept(
     let door = Arc::new(Door { service, places, farewells });
     loop {
         let accepted = tokio::select! {
-            () = door.service.shutdown().cancelled() => return,
+            () = door.service.stopped().cancelled() => return,
             accepted = listener.accept() => accepted,
         };
         match accepted {
@@ -96,7 +96,7 @@ fn admit(tcp: TcpStream, peer: SocketAddr, door: &Arc<Door<impl Service>>, conne
 }
 
 impl Service for Terms {
-    fn shutdown(&self) -> &CancellationToken {
+    fn stopped(&self) -> &CancellationToken {
         &self.shutdown
     }
 
@@ -123,7 +123,7 @@ impl<S: Service> Door<S> {
     /// that address. The load balancer's address is exempt, because all its clients share it.
     async fn admit_from_balancer(&self, mut tcp: TcpStream, balancer: SocketAddr, of_all: OfAll) {
         let header = timeout(HEADER_MAX, proxy_protocol::client(&mut tcp));
-        let Some(header) = self.service.shutdown().run_until_cancelled(header).await else { return };
+        let Some(header) = self.service.stopped().run_until_cancelled(header).await else { return };
         let client = match header.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())) {
             Ok(client) => client.map_or(RemoteEnd::Behind(balancer), RemoteEnd::At),
             // Health checks of load balancers open a connection and close it again.

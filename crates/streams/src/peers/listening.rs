@@ -60,7 +60,7 @@ pub(super) fn start(node: &Node, transport: &Arc<Transport>, forwarding: &Forwar
 }
 
 impl Service for Port {
-    fn shutdown(&self) -> &CancellationToken {
+    fn stopped(&self) -> &CancellationToken {
         &self.leaving
     }
 
