@@ -69,9 +69,9 @@ struct Gateway {
     domains: OwnDomains,
     own: Arc<SessionHandle>,
     /// Until this monotonic time, meta cannot have declared this node dead for its silence. Only until then may the node write to
-    /// peers, or bind and move sessions.
+    /// peers, route their stanzas, or bind and move sessions.
     lease_until: AtomicU64,
-    /// `None` until the remote sessions are listed, and while the lease has expired.
+    /// `None` until the remote sessions are listed, and while another node may have taken over.
     streams: watch::Sender<Option<Arc<Streams>>>,
     addresses: Mutex<Addresses>,
     /// By route, and by whether the peer is a component.
@@ -150,13 +150,14 @@ impl Gateway {
         ticks::now() < self.lease_until.load(Ordering::SeqCst)
     }
 
-    /// Keeps the streams open exactly while the lease holds. Never returns.
+    /// Opens the streams once the lease holds. When it expires, they only rest at first: closing them loses what the peers have
+    /// sent. They close by the time that another node may take over. Never returns.
     async fn follow_lease(self: &Arc<Self>) {
         loop {
             let is_open = self.streams.borrow().is_some();
             match (self.has_lease(), is_open) {
                 (true, false) => _ = self.streams.send_replace(Some(self.transport.open(Arc::new(reader::Reader(self.clone()))))),
-                (false, true) => {
+                (false, true) if self.may_be_replaced() => {
                     warn!("the cluster has not confirmed that this node is still the gateway; closing the streams to peers");
                     self.streams.send_replace(None).inspect(|streams| streams.abort());
                 }

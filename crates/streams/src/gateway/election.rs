@@ -81,6 +81,11 @@ impl Gateway {
         self.hub.terms.borrow().node_silent_ms * 3 / 5
     }
 
+    /// Whether the cluster has not confirmed this node for all of `node_silent_ms`.
+    pub(super) fn may_be_replaced(&self) -> bool {
+        ticks::now() >= self.lease_until.load(Ordering::SeqCst) + self.lease_ms() * 2 / 3
+    }
+
     pub(super) fn renewal_interval(&self) -> Duration {
         Duration::from_millis(self.lease_ms() / 6).min(ASK_EVERY)
     }
@@ -105,8 +110,12 @@ impl Gateway {
 
     /// Returns when this node has lost the gateway's session.
     pub(super) async fn keep_lease(self: &Arc<Self>) {
-        while self.renew_lease().await != Some(false) {
-            sleep(self.renewal_interval()).await;
+        loop {
+            let next = sleep(self.renewal_interval());
+            if self.renew_lease().await == Some(false) {
+                return;
+            }
+            next.await;
         }
     }
 }

@@ -23,8 +23,7 @@ pub(super) struct Reader(pub Arc<Gateway>);
 
 impl Receiver for Reader {
     fn stanza(&self, stanza: Stanza) {
-        // What a frozen gateway finds in its sockets would follow newer stanzas, which its successor has handled.
-        let Some(remote) = RemoteStanza::of(stanza).filter(|remote| self.0.has_lease() && !self.0.handles_ping(remote)) else {
+        let Some(remote) = RemoteStanza::of(stanza).filter(|remote| !self.0.handles_ping(remote)) else {
             return;
         };
         let (from, to) = (remote.from.clone(), remote.to.clone());

@@ -137,6 +137,11 @@ impl RemoteSession {
         let (handle, resigned) = (session.handle().clone(), &self.gateway.resigned);
         // A gateway that stops in order still has its lease, and empties the inbox.
         while !handle.is_ended() && (!resigned.is_cancelled() || self.gateway.has_lease()) {
+            // What a frozen gateway finds in its sockets must not follow the newer stanzas that its successor has handled.
+            if !self.gateway.has_lease() {
+                resigned.run_until_cancelled(sleep(self.gateway.renewal_interval())).await;
+                continue;
+            }
             match self.address.take_work() {
                 Some(Work::End) => return true,
                 Some(Work::Bind(_tried)) => _ = self.bind(session).await,

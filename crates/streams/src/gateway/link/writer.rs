@@ -10,7 +10,7 @@ use conclave_node::locks::Locked;
 use conclave_node::ticks;
 use conclave_xmpp::{Element, StanzaName, StanzaWriter, StreamCondition, StreamError, ns};
 use tokio::io::AsyncWriteExt;
-use tokio::time::sleep_until;
+use tokio::time::{sleep_until, timeout};
 
 use super::task::{CHECK_EVERY, LinkTask};
 use crate::peers::{PeerKind, PeerStream};
@@ -88,6 +88,12 @@ impl Writer<'_> {
             if let Some(end) = self.must_end() {
                 return end;
             }
+            if !gateway.has_lease() {
+                match timeout(gateway.renewal_interval(), &mut ended).await {
+                    Ok(_) => return StreamEnd::NoLease,
+                    Err(_) => continue,
+                }
+            }
             self.fill().await;
             link.state.locked().oldest_unconfirmed = self.task.confirmations.oldest();
             let ping_at = self.task.confirmations.ping_at().filter(|_| self.answers_pings);
@@ -120,7 +126,6 @@ impl Writer<'_> {
         let is_replaced = self.task.link.state.locked().offered.is_some();
         let is_idle = self.task.link.kind == PeerKind::Server && ticks::now() >= self.written_at + IDLE_MS;
         let ends = [
-            (!self.task.gateway.has_lease(), StreamEnd::NoLease),
             (is_replaced, StreamEnd::Replaced),
             (self.task.is_overdue(), StreamEnd::Overdue),
             (is_settled && self.is_closing, StreamEnd::Resigned),
