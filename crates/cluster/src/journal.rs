@@ -208,6 +208,11 @@ mod tests {
         }
     }
 
+    pub(super) fn snapshot(handled: u64) -> SessionSnapshot {
+        let handled = Handled { count: handled, early: Vec::new() };
+        SessionSnapshot { header: header(), handled, backlog: Excerpt::default(), questions: Questions::default() }
+    }
+
     fn page(header: Option<SnapshotHeader>, before: u64, end: u64, stanzas: &[&Outgoing]) -> Option<SessionUpdate> {
         let times = (end - stanzas.len() as u64..end).map(|number| Timestamp(1000 + number)).collect();
         let backlog = Excerpt { before, end, stanzas: stanzas.iter().copied().cloned().collect(), times, ..Excerpt::default() };

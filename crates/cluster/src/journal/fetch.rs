@@ -182,3 +182,34 @@ impl FetchDriver {
         })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::Given::{Nothing, Refused, TooHigh};
+    use super::*;
+    use crate::journal::tests::snapshot;
+
+    #[test]
+    fn a_prompt_holder_decides_and_otherwise_the_newest_snapshot_if_all_nodes_answer() {
+        let of = |batch| Some(Given::Snapshot(batch, snapshot(batch).into()));
+        // Node 1 is the holder. It is late if another node answers first.
+        for (does_holder_live, answers, expected) in [
+            (true, vec![(1, of(0))], Ok(Some(0))),
+            (true, vec![(1, Some(Refused))], Ok(None)),
+            (true, vec![(1, Some(TooHigh(4)))], Err(NotResumed::TooHigh(4))),
+            (true, vec![(1, Some(Nothing)), (2, of(5)), (3, of(7))], Ok(Some(7))),
+            (true, vec![(2, of(7)), (3, of(5))], Ok(Some(7))),
+            (true, vec![(2, of(7)), (3, None), (1, of(0))], Ok(Some(0))),
+            (true, vec![(1, None), (2, Some(Nothing)), (3, Some(Nothing))], Err(NotResumed::NotNow)),
+            (false, vec![(1, None), (2, Some(Nothing)), (3, Some(Nothing))], Ok(None)),
+            (false, vec![(1, None), (2, of(7)), (3, None)], Err(NotResumed::NotNow)),
+        ] {
+            let mut driver = FetchDriver::new(1, if does_holder_live { vec![1, 2, 3] } else { vec![2, 3] }, Duration::ZERO);
+            driver.wake(if answers[0].0 == 1 { SETTLING_MAX } else { 2 * SETTLING_MAX });
+            answers.iter().cloned().for_each(|(node, given)| driver.answered(node, given));
+            let done = std::iter::from_fn(|| driver.next_output()).find(|output| matches!(output, FetchOutput::Done(_)));
+            let expected = expected.map(|batch| batch.map(|batch| snapshot(batch).into()));
+            assert_eq!(done, Some(FetchOutput::Done(expected)), "{answers:?}");
+        }
+    }
+}

@@ -105,3 +105,39 @@ impl Held {
         left.map(|(id, snapshot)| (Session { jid: snapshot.header.jid, id }, snapshot.backlog.stanzas.into())).collect()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::journal::tests::snapshot;
+
+    const HOLDER: Incarnation = Incarnation { node: 1, number: 1 };
+    const ME: Incarnation = Incarnation { node: 2, number: 1 };
+    const MY_NEXT_LIFE: Incarnation = Incarnation { node: 2, number: 2 };
+
+    /// Applies a batch with the sessions 5 and 6.
+    fn apply(journals: &mut Journals, last: Option<BatchId>, number: u64, me: Incarnation) -> Result<BatchId, Refusal> {
+        let pages = [5, 6].map(|id| (id, Some(snapshot(0).into()))).into();
+        journals.apply((HOLDER, 9), last, Batch { number, pages, ..Batch::default() }, me)
+    }
+
+    #[test]
+    fn only_the_newest_stream_of_a_holder_changes_its_journal() {
+        let mut journals = Journals::default();
+        let [old, new] = [1, 3].map(|number| apply(&mut journals, None, number, ME).unwrap());
+        assert_eq!([Some(old), None].map(|last| apply(&mut journals, last, 2, ME)), [Err(Refusal::Overtaken); 2]);
+        assert_eq!(apply(&mut journals, Some(new), 4, MY_NEXT_LIFE), Err(Refusal::DeclaredDead));
+        assert_eq!([old, new].map(|last| journals.take(last).is_some()), [false, true]);
+    }
+
+    #[test]
+    fn only_the_unfetched_sessions_of_a_dead_holder_bounce() {
+        for (does_holder_live, me, expected) in [(false, ME, &[6][..]), (true, ME, &[]), (false, MY_NEXT_LIFE, &[])] {
+            let (mut journals, header) = (Journals::default(), snapshot(0).header);
+            let last = apply(&mut journals, None, 1, ME).unwrap();
+            journals.give(&Wanted { session: Session { jid: header.jid, id: 5 }, holder: 1, moves: header.moves, has: None }, ME);
+            let unread = journals.take(last).unwrap().into_unread(&Lives::new([(HOLDER, does_holder_live)], 2), me);
+            assert_eq!(unread.iter().map(|(session, _)| session.id).collect::<Vec<_>>(), expected);
+        }
+    }
+}
