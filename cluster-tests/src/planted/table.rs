@@ -14,7 +14,10 @@ pub const PLANTED: &[Planted] = &[
     Planted {
         name: "acknowledged-unkept",
         what: "A client is told that its stanza is handled before the standby has it.",
-        proofs: &[Proof::Test { promise: "I17", command: "--lib bugs_of_the_journal" }],
+        proofs: &[
+            simulated("sessions_survive_the_crash_of_their_node", 6, "I17"),
+            Proof::Test { promise: "I17", command: "--lib bugs_of_the_journal" },
+        ],
     },
     Planted {
         name: "ban-unseen",
@@ -62,7 +65,10 @@ pub const PLANTED: &[Planted] = &[
     Planted {
         name: "deaf-after-move",
         what: "The edges learn of a resumed session only after its seats have moved.",
-        proofs: &[Proof::Test { promise: "I17", command: "--test slow moves_while" }],
+        proofs: &[
+            simulated("clients_resume_at_any_node_while_homes_change", 0, "I17"),
+            Proof::Test { promise: "I17", command: "--test slow moves_while" },
+        ],
     },
     Planted {
         name: "detach-endless",
@@ -91,7 +97,10 @@ pub const PLANTED: &[Planted] = &[
     Planted {
         name: "floor-ahead",
         what: "A shard is told to forget requests that a client may send again at another node.",
-        proofs: &[Proof::Test { promise: "I17", command: "--lib bugs_of_the_journal" }],
+        proofs: &[
+            simulated("a_resumed_stream_has_no_gap_whatever_goes_wrong", 8, "I17"),
+            Proof::Test { promise: "I17", command: "--lib bugs_of_the_journal" },
+        ],
     },
     Planted {
         name: "forged-id-kept",
@@ -131,12 +140,18 @@ pub const PLANTED: &[Planted] = &[
     Planted {
         name: "heir-unkept",
         what: "After a drain, the journal of the target node lacks the migrated sessions.",
-        proofs: &[Proof::Test { promise: "I17", command: "--test slow survives_a_drain" }],
+        proofs: &[
+            simulated("sessions_survive_a_stop_and_the_crash_of_the_target", 0, "I17"),
+            Proof::Test { promise: "I17", command: "--test slow survives_a_drain" },
+        ],
     },
     Planted {
         name: "held-unkept",
         what: "The journal lacks the presences that are held back for a client that sleeps.",
-        proofs: &[Proof::Test { promise: "I17", command: "--test slow survives_a_kill" }],
+        proofs: &[
+            simulated("sessions_survive_the_crash_of_their_node", 2, "I17"),
+            Proof::Test { promise: "I17", command: "--test slow survives_a_kill" },
+        ],
     },
     Planted {
         name: "home-clung-to",
@@ -169,7 +184,10 @@ pub const PLANTED: &[Planted] = &[
     Planted {
         name: "new-before-old",
         what: "A resumed session gets new stanzas out of their order.",
-        proofs: &[Proof::Test { promise: "I17", command: "--lib bugs_of_the_journal" }],
+        proofs: &[
+            simulated("clients_resume_at_any_node_while_homes_change", 0, "I17"),
+            Proof::Test { promise: "I17", command: "--lib bugs_of_the_journal" },
+        ],
     },
     Planted {
         name: "numbers-reused",
@@ -273,7 +291,10 @@ pub const PLANTED: &[Planted] = &[
     Planted {
         name: "written-unkept",
         what: "A stanza is written to a client before the standby has it.",
-        proofs: &[Proof::Test { promise: "I17", command: "--lib bugs_of_the_journal" }],
+        proofs: &[
+            simulated("sessions_survive_the_crash_of_their_node", 0, "I17"),
+            Proof::Test { promise: "I17", command: "--lib bugs_of_the_journal" },
+        ],
     },
 ];
 

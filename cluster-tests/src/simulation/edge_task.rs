@@ -10,6 +10,7 @@ use conclave_cluster::edge::Bounce;
 use conclave_cluster::edge::driver::{EdgeDriver, EdgeDriverOutput};
 use conclave_cluster::wire::delivery::{ToEdge, ToHome};
 use conclave_cluster::{Incarnation, Sessions};
+use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{Encoded, Session};
 
 use super::net::{AgendaEvent, SimulatedNet};
@@ -17,11 +18,23 @@ use super::net::{AgendaEvent, SimulatedNet};
 /// The sessions of a node, with the stanzas that each has not read yet.
 #[derive(Default)]
 pub struct SimulatedSessions {
-    pub bound: BTreeMap<u64, Bound>,
+    pub bound: BTreeMap<u64, Rc<dyn Receiver>>,
 }
 
-/// The way to a session.
-#[derive(Clone)]
+/// The way to a session. The methods are those of `Sessions`.
+pub trait Receiver {
+    fn session(&self) -> &Session;
+
+    fn push(&self, stanza: Outgoing);
+
+    fn replaced(&self);
+
+    fn moved(&self, _moves: u32) {}
+
+    fn caught_up(&self, _stanzas: Vec<Outgoing>) {}
+}
+
+/// The way to a session that cannot be resumed.
 pub struct Bound {
     pub session: Session,
     pub inbox: Rc<RefCell<Vec<Vec<u8>>>>,
@@ -29,24 +42,54 @@ pub struct Bound {
     pub replaced: Rc<RefCell<bool>>,
 }
 
+/// A stanza as the client of `session` reads it.
+pub fn bytes_for(session: &Session, stanza: &Outgoing) -> Vec<u8> {
+    match stanza {
+        Outgoing::Stanza(stanza) => stanza.for_receiver(session.jid.as_str()),
+        Outgoing::Whole(bytes) | Outgoing::Copy(bytes) => bytes.to_vec(),
+    }
+}
+
+impl Receiver for Bound {
+    fn session(&self) -> &Session {
+        &self.session
+    }
+
+    fn push(&self, stanza: Outgoing) {
+        self.inbox.borrow_mut().push(bytes_for(&self.session, &stanza));
+    }
+
+    fn replaced(&self) {
+        *self.replaced.borrow_mut() = true;
+    }
+}
+
 impl Sessions for SimulatedSessions {
-    type Handle = Bound;
+    type Handle = Rc<dyn Receiver>;
 
-    fn find(&self, session: &Session) -> Option<Bound> {
-        self.bound.get(&session.id).filter(|bound| bound.session == *session).cloned()
+    fn find(&self, session: &Session) -> Option<Self::Handle> {
+        self.bound.get(&session.id).filter(|bound| bound.session() == session).cloned()
     }
 
-    fn send(&self, to: &Bound, stanza: &Encoded) {
-        to.inbox.borrow_mut().push(stanza.for_receiver(to.session.jid.as_str()));
+    fn send(&self, to: &Self::Handle, stanza: &Encoded) {
+        to.push(Outgoing::Stanza(stanza.clone()));
     }
 
-    fn send_whole(&self, to: &Bound, bytes: &[u8]) -> bool {
-        to.inbox.borrow_mut().push(bytes.to_vec());
+    fn send_whole(&self, to: &Self::Handle, bytes: &[u8]) -> bool {
+        to.push(Outgoing::Whole(bytes.to_vec().into()));
         true
     }
 
-    fn replaced(&self, session: &Bound) {
-        *session.replaced.borrow_mut() = true;
+    fn replaced(&self, session: &Self::Handle) {
+        session.replaced();
+    }
+
+    fn moved(&self, session: &Self::Handle, moves: u32) {
+        session.moved(moves);
+    }
+
+    fn caught_up(&self, session: &Self::Handle, stanzas: Vec<Outgoing>) {
+        session.caught_up(stanzas);
     }
 }
 
@@ -96,6 +139,16 @@ impl EdgeTask {
 
     pub fn is_subscribed(&self) -> bool {
         self.driver.is_subscribed()
+    }
+
+    pub fn position(&self) -> Option<u64> {
+        self.driver.position()
+    }
+
+    /// Drops the requests of a session that has moved to another node.
+    pub fn let_go(&mut self, session: u64, net: &mut SimulatedNet) {
+        self.driver.let_go(session);
+        self.carry_out(net);
     }
 
     /// Takes the request of a session.

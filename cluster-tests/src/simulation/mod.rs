@@ -20,6 +20,7 @@ mod net;
 pub mod oracle;
 pub mod regressions;
 mod replica_task;
+mod resumption;
 pub mod stanzas;
 mod store;
 mod trials;

@@ -249,6 +249,11 @@ impl SimulatedNet {
         }
     }
 
+    /// Whether the way from one node to another is open.
+    pub fn passes(&self, from: u32, to: u32) -> bool {
+        !self.cuts.contains(&(from, to))
+    }
+
     /// Whether a stream is cut in one of its directions.
     pub fn is_cut(&self, id: u64) -> bool {
         self.links.get(&id).is_some_and(|link| {

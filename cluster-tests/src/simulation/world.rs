@@ -3,6 +3,7 @@
 mod connections;
 mod members;
 mod replicas;
+mod shard;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -87,6 +88,8 @@ pub struct World {
     arrivals: Vec<(usize, Element)>,
     pub(crate) fault_notes: Vec<FaultNote>,
     pub(crate) faults: u32,
+    /// Whether this is one shard of a larger cluster, which takes the answers of the edges and registers nodes anew.
+    is_shard: bool,
 }
 
 impl World {
@@ -122,6 +125,7 @@ impl World {
             arrivals: Vec::new(),
             fault_notes: Vec::new(),
             faults: 0,
+            is_shard: false,
         };
         for node in 1..=world.settings.nodes {
             world.start(node, Store::default());
@@ -211,7 +215,7 @@ impl World {
                     && let Some(node) = nodes.get_mut(&edge.node).filter(|node| node.alive)
                 {
                     node.edge.hear(link, said, net);
-                    if std::mem::take(&mut node.edge.missed) {
+                    if !self.is_shard && std::mem::take(&mut node.edge.missed) {
                         self.rebind_all(edge.node);
                     }
                     self.read(edge.node);
@@ -252,7 +256,7 @@ impl World {
             AgendaEvent::RegisterAnew(node, former) => {
                 let taken_for_dead =
                     self.register.last().is_some_and(|living| living.get(&former.node) == Some(&(former.number, false)));
-                if taken_for_dead && self.nodes[&node].alive && self.nodes[&node].edge.me() == former {
+                if taken_for_dead && !self.is_shard && self.nodes[&node].alive && self.nodes[&node].edge.me() == former {
                     self.enrol(node);
                 }
             }

@@ -45,6 +45,10 @@ trials! {
     a_private_message_reaches_its_occupant_alone
     answers_come_in_the_order_of_what_was_asked
     a_deposed_home_answers_nothing
+    clients_resume_at_any_node_while_homes_change
+    sessions_survive_the_crash_of_their_node
+    sessions_survive_a_stop_and_the_crash_of_the_target
+    a_resumed_stream_has_no_gap_whatever_goes_wrong
     people_chat
     people_churn
     people_moderation

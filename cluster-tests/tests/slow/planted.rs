@@ -64,6 +64,13 @@ bugs! {
     retraction_unwiped: "retraction-unwiped"
     whisper_astray: "whisper-astray"
     snapshot_without_repeats: "snapshot-without-repeats"
+    acknowledged_unkept: "acknowledged-unkept"
+    written_unkept: "written-unkept"
+    floor_ahead: "floor-ahead"
+    deaf_after_move: "deaf-after-move"
+    new_before_old: "new-before-old"
+    held_unkept: "held-unkept"
+    heir_unkept: "heir-unkept"
 }
 
 /// This takes a minute or two, because the run waits in vain for entries that the broken node has lost. Each run is made and

@@ -3,6 +3,7 @@
 mod absence;
 mod answers;
 mod reach;
+mod resuming;
 mod rivals;
 mod talk;
 mod users;
@@ -63,6 +64,10 @@ pub const TRIALS: &[Trial] = &[
     trial!(answers::a_private_message_reaches_its_occupant_alone, 100),
     trial!(answers::answers_come_in_the_order_of_what_was_asked, 100),
     trial!(answers::a_deposed_home_answers_nothing, 100),
+    trial!(resuming::clients_resume_at_any_node_while_homes_change, 15),
+    trial!(resuming::sessions_survive_the_crash_of_their_node, 15),
+    trial!(resuming::sessions_survive_a_stop_and_the_crash_of_the_target, 15),
+    trial!(resuming::a_resumed_stream_has_no_gap_whatever_goes_wrong, 15),
     Trial { name: "people_chat", seeds: 5, play: |seed| people(Profile::Chat, seed) },
     Trial { name: "people_churn", seeds: 5, play: |seed| people(Profile::Churn, seed) },
     Trial { name: "people_moderation", seeds: 5, play: |seed| people(Profile::Moderation, seed) },

@@ -1,5 +1,7 @@
 //! Clients that connect, ask, and read.
 
+use std::rc::Rc;
+
 use conclave_accounts::SessionRequest;
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::{Request, RequestKind};
@@ -44,7 +46,7 @@ impl World {
         if let Some(node) = self.nodes.get_mut(&node) {
             assert!(node.alive, "a client connects to a node that is dead");
             node.next_session = id + ID_STEP;
-            node.edge.sessions().bound.insert(session.id, bound);
+            node.edge.sessions().bound.insert(session.id, Rc::new(bound));
         }
         self.clients.push(client);
         self.clients.len() - 1
@@ -149,7 +151,7 @@ impl World {
 
     /// The clients of a node read what they were sent.
     pub(super) fn read(&mut self, id: u32) {
-        let Some(node) = self.nodes.get_mut(&id) else { return };
+        let Some(node) = self.nodes.get_mut(&id).filter(|_| !self.is_shard) else { return };
         let answered = std::mem::take(&mut node.edge.answered);
         for at in 0..self.clients.len() {
             if self.clients[at].node != id || !self.clients[at].connected {

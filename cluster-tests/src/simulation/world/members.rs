@@ -67,7 +67,7 @@ impl World {
         self.publish(living);
     }
 
-    pub(super) fn enrol(&mut self, id: u32) {
+    pub(crate) fn enrol(&mut self, id: u32) {
         self.numbers += 1;
         let mut living = self.register.last().cloned().unwrap_or_default();
         living.insert(id, (self.numbers, true));

@@ -1,0 +1,195 @@
+//! A client's connection, and the task that serves it at a process.
+
+use std::cell::{Cell, RefCell};
+use std::collections::{BTreeMap, VecDeque};
+use std::rc::Rc;
+use std::time::Duration;
+
+use conclave_accounts::SessionRequest;
+use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::request::RequestKind;
+use conclave_cluster::journal::SnapshotHeader;
+use conclave_cluster::journal::fetch::NotResumed;
+use conclave_cluster::journal::mirror::SessionParts;
+use conclave_xmpp::backlog::{Backlog, Outgoing};
+use conclave_xmpp::{BareJid, Session, Stanza, Timestamp};
+
+use super::ROOMS;
+use super::process::Process;
+use super::session::{End, HeldSession, LIMITS, shard_of_account};
+use super::tasks::{filled, unless, until};
+
+/// How long a session waits for the node that has fetched it before it is resumed here after all, as on a real node.
+const MOVING_MAX: Duration = Duration::from_secs(1);
+
+/// A connection. Whatever a side has not read when it leaves is lost.
+#[derive(Default)]
+pub struct Line {
+    pub up: RefCell<VecDeque<Up>>,
+    pub down: RefCell<VecDeque<Down>>,
+    pub is_closed: Cell<bool>,
+    /// Whether the attempt to resume is over at the node.
+    pub is_decided: Cell<bool>,
+}
+
+pub enum Up {
+    /// A stanza to the room of this shard.
+    Stanza(u16, Box<Stanza>),
+    Acknowledged(u32),
+    Active(bool),
+}
+
+pub enum Down {
+    /// The stream begins. The server has handled so many stanzas.
+    Resumed(u64),
+    Refused,
+    Stanza(Outgoing),
+    Acknowledged(u64),
+}
+
+/// The queue of the connections that want a session: how many have entered it, and how many have left it.
+#[derive(Default)]
+pub struct Claims(RefCell<BTreeMap<u64, (u64, u64)>>);
+
+/// Owns a session, or the right to fetch it, until it is dropped.
+pub struct Turn<'a>(&'a Claims, u64);
+
+impl Claims {
+    pub fn count(&self, session: u64) -> u64 {
+        self.0.borrow().get(&session).map_or(0, |(entered, left)| entered - left)
+    }
+
+    pub async fn take_turn(&self, session: u64) -> Turn<'_> {
+        self.0.borrow_mut().entry(session).or_default().0 += 1;
+        let (place, _) = self.0.borrow()[&session];
+        until(|| self.0.borrow()[&session].1 + 1 == place).await;
+        Turn(self, session)
+    }
+}
+
+impl Drop for Turn<'_> {
+    fn drop(&mut self) {
+        self.0.0.borrow_mut().entry(self.1).or_default().1 += 1;
+    }
+}
+
+impl Process {
+    /// Accepts a client that has received `has` stanzas; `None` for a new session.
+    pub fn accept(self: &Rc<Self>, session: Session, has: Option<u32>) -> Rc<Line> {
+        let of_client = Rc::new(Line::default());
+        let line = of_client.clone();
+        self.spawn(async move |process| {
+            let _turn = process.claims.take_turn(session.id).await;
+            let held = match has {
+                None => Ok(process.bind(session).await),
+                Some(has) => process.resume(&session, has, &line).await,
+            };
+            line.is_decided.set(true);
+            match held {
+                Ok(held) => process.serve(&held, &line).await,
+                Err(NotResumed::NotNow) => {}
+                Err(_) => line.down.borrow_mut().push_back(Down::Refused),
+            }
+            line.is_closed.set(true);
+        });
+        of_client
+    }
+
+    async fn bind(self: &Rc<Self>, session: Session) -> Rc<HeldSession> {
+        let header = SnapshotHeader {
+            generation: 0,
+            has_account_features: false,
+            jid: session.jid.clone(),
+            moves: 0,
+            seconds: u32::MAX,
+            priority: None,
+            shards: [(shard_of_account(&session), None)].into(),
+            moves_level: Timestamp::default(),
+        };
+        let held = HeldSession::new(session.id, header, self.journal.is_urgent.clone());
+        self.list(&held);
+        filled(self.ask_account(&held, SessionRequest::Bind { session, attachment: Default::default(), options: None })).await;
+        held.is_bound.set(true);
+        held.backlog(Backlog::begin_counting);
+        self.journal.add(&held);
+        assert!(self.register_shards(&held).await, "a session is not bound without a fault");
+        held
+    }
+
+    /// Tells the standby, and then the account's shard, which shards the session uses.
+    async fn register_shards(&self, held: &Rc<HeldSession>) -> bool {
+        self.journal.flush().await;
+        let shards = held.mirror.borrow().header().shards.len() as u32;
+        let request = SessionRequest::Resumable { session: held.session.clone(), moves: held.moves(), shards };
+        filled(self.ask_account(held, request)).await == Some(Verdict::Done)
+    }
+
+    async fn resume(self: &Rc<Self>, session: &Session, has: u32, line: &Line) -> Result<Rc<HeldSession>, NotResumed> {
+        let at = self.locate(session).await?.ok_or(NotResumed::Lost)?;
+        let held = match self.find(session.id) {
+            Some(held) if at.node == self.node && at.moves == Some(held.moves()) => held,
+            outdated => {
+                outdated.inspect(|held| held.end(End::Moved));
+                self.arrive(at, Some((line, has))).await?
+            }
+        };
+        let is_acknowledged = || held.counts(|counts| counts.acknowledged() >= counts.begun());
+        let may_move = || held.queue.borrow().given().is_some_and(|at| self.cluster.tasks.elapsed() < at + MOVING_MAX);
+        let is_over = || held.is_ended() || line.is_closed.get() || self.is_stopping.get();
+        unless(is_over, until(|| is_acknowledged() && !may_move())).await.ok_or(NotResumed::NotNow)?;
+        held.queue.borrow_mut().resume(has, session.jid.domain()).map_err(|_| NotResumed::Lost)?;
+        held.touch();
+        Ok(held)
+    }
+
+    async fn serve(&self, held: &Rc<HeldSession>, line: &Line) {
+        let mut acknowledged = held.counts.borrow().begun();
+        line.down.borrow_mut().push_back(Down::Resumed(acknowledged));
+        let is_wanted = || held.queue.borrow().given().is_some() || self.claims.count(held.session.id) > 1;
+        while !line.is_closed.get() && !held.is_ended() && !self.is_stopping.get() && !is_wanted() {
+            while let Some(stanza) = held.queue.borrow_mut().backlog.write_next(LIMITS) {
+                line.down.borrow_mut().push_back(Down::Stanza(stanza.into_owned()));
+            }
+            if acknowledged < held.counts.borrow().acknowledged() {
+                acknowledged = held.counts.borrow().acknowledged();
+                line.down.borrow_mut().push_back(Down::Acknowledged(acknowledged));
+            }
+            let next = held.counts.borrow().has_capacity().then(|| line.up.borrow_mut().pop_front());
+            match next.flatten() {
+                Some(said) => self.read(held, said).await,
+                None => self.cluster.tasks.sleep(1).await,
+            }
+        }
+    }
+
+    async fn read(&self, held: &Rc<HeldSession>, said: Up) {
+        held.backlog(Backlog::prove);
+        match said {
+            Up::Stanza(shard, stanza) => _ = unless(|| held.is_ended(), self.route(held, shard, *stanza)).await,
+            Up::Acknowledged(has) => {
+                held.backlog(|backlog| backlog.acknowledge(has)).expect("I17: the server accepts a true count");
+                held.is_touched.set(true);
+            }
+            Up::Active(is_active) => {
+                held.backlog(|backlog| backlog.set_active(is_active));
+                held.touch();
+            }
+        }
+    }
+
+    async fn route(&self, held: &Rc<HeldSession>, shard: u16, stanza: Stanza) {
+        let begun = held.counts.borrow_mut().begin(Some(&stanza), true);
+        if begun.is_duplicate {
+            return held.finish(begun);
+        }
+        if !held.shards.borrow().contains(&shard) {
+            held.change_header(|header| header.shards.extend([(shard, None)]));
+            if !self.register_shards(held).await {
+                return held.finish(begun);
+            }
+            held.shards.borrow_mut().insert(shard);
+        }
+        let room = BareJid::parse(ROOMS[usize::from(shard)]).expect("it is a bare JID");
+        self.ask(held, shard, RequestKind::Room(room, stanza), Some(begun));
+    }
+}

@@ -1,0 +1,46 @@
+//! Clients that resume their sessions (I17).
+
+use crate::simulation::resumption::{Play, Talk};
+
+pub fn clients_resume_at_any_node_while_homes_change(seed: u64) {
+    let mut play = Play::start(seed);
+    (play.talk, play.are_restless) = (Talk::Messages, true);
+    for _ in 0..4 {
+        play.run(500);
+        play.disturb_shard();
+    }
+    play.check_nobody_is_lost();
+}
+
+pub fn sessions_survive_the_crash_of_their_node(seed: u64) {
+    let mut play = Play::start(seed);
+    play.talk = if seed % 3 == 2 { Talk::Presences } else { Talk::Messages };
+    play.are_restless = seed % 3 == 1;
+    play.run(800);
+    play.crash();
+    play.run(600);
+    play.check_nobody_is_lost();
+}
+
+/// With an even seed, the clients come back only after both faults. Otherwise they race with the migration.
+pub fn sessions_survive_a_stop_and_the_crash_of_the_target(seed: u64) {
+    let mut play = Play::start(seed);
+    (play.talk, play.stay_away) = (Talk::Messages, seed.is_multiple_of(2));
+    play.run(500);
+    play.stop();
+    play.run(600);
+    play.recover();
+    play.crash();
+    play.check_nobody_is_lost();
+}
+
+/// Faults overlap here, so the server may refuse to resume.
+pub fn a_resumed_stream_has_no_gap_whatever_goes_wrong(seed: u64) {
+    let mut play = Play::start(seed);
+    (play.talk, play.are_restless) = (Talk::Messages, true);
+    for _ in 0..5 {
+        play.run(600);
+        play.strike_any();
+    }
+    play.check_streams();
+}
