@@ -4,7 +4,7 @@ use std::slice::from_ref;
 
 use conclave_xmpp::{BareJid, Encoded, Iq, Jid, Message, MessageKind, Presence, PresenceKind, Session, Stanza, StanzaError, ns};
 
-use crate::features::{presence, subscription};
+use crate::features::{pep, presence, subscription};
 use crate::inbound::undeliverable;
 use crate::outbound::check_size;
 use crate::sessions::relayed_abroad;
@@ -101,6 +101,10 @@ impl Decision {
             Stanza::Presence(sent) if sent.kind == PresenceKind::Probe => {
                 if !self.state.blocks(&account, from) && self.check_outbox(from).is_ok() {
                     presence::answer_probe(self, &account, from);
+                    // A probe stands for a login (XEP-0163 §4.3.4). We do not ask which nodes the client wants.
+                    if self.data(&account).subscription(&from.to_bare()).from {
+                        pep::events::send_last_items(self, &account, from, None);
+                    }
                 }
                 Ok(())
             }

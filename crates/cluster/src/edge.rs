@@ -325,10 +325,13 @@ impl<H: Clone> Edge<H> {
                 continue;
             }
             match direct {
-                // A late reply to a remote address, which already has a timeout error.
-                Direct::Stanza { session, .. }
-                    if session.jid.local().is_none()
-                        && reply.is_some_and(|reply| !reply.is_wanted && reply.outside(direct).is_some()) => {}
+                // A domain session carries the replies to all addresses of its domain.
+                Direct::Stanza { session, bytes, .. }
+                    if session.jid.local().is_none() && reply.is_some_and(|reply| reply.outside(direct).is_some()) =>
+                {
+                    let handle = sessions.find(session).filter(|_| reply.is_some_and(|reply| reply.is_wanted));
+                    handle.inspect(|handle| sessions.queue(handle, Outgoing::Copy(bytes.clone().into())));
+                }
                 // Skip a stanza for a session on another node. That node's edge gets the same stanza and delivers it.
                 Direct::Stanza { node, .. } if *node != self.node && *node != Direct::NO_NODE => {}
                 Direct::Stanza { session, node, bytes } => {
@@ -537,13 +540,11 @@ fn send_to<H: Clone>(handle: Option<&H>, views: &Views, view: View, sessions: &i
 }
 
 fn give_up<H: Clone>(request: &Request, error: &StanzaError, sessions: &impl Sessions<Handle = H>, out: &mut Vec<EdgeOutput>) {
-    let reply = request.kind.stanza().and_then(|stanza| stanza.error_reply(error));
-    if let Some((handle, reply)) = sessions.find(&request.session).zip(reply) {
-        match &request.kind {
-            RequestKind::Remote(remote) => _ = sessions.send_whole(&handle, &reply.for_receiver(remote.from.as_str())),
-            _ => sessions.send(&handle, &reply),
-        }
-        request.kind.stanza().inspect(|stanza| sessions.gave_up(&handle, stanza));
+    if let Some((handle, stanza)) =
+        sessions.find(&request.session).zip(request.kind.stanza().filter(|stanza| stanza.may_be_answered()))
+    {
+        replies::refuse(request, error, &handle, sessions);
+        sessions.gave_up(&handle, stanza);
     }
     out.push(EdgeOutput::Answered { session: request.session.id, number: request.number, verdict: None });
 }

@@ -41,6 +41,7 @@ pub async fn end_deleted(node: Arc<Node>) {
     let (mut meta, mut terms) = (node.cluster.meta(), node.hub.terms.clone());
     loop {
         let sessions = &node.sessions;
+        let cause = if node.hub.service().domains.has_accounts { EndCause::AccountDeleted } else { EndCause::ByAdministrator };
         for account in sessions.accounts() {
             // The account may have been deleted and re-created since the last check, so compare generations. Read the sessions
             // before the generation. In the other order, a new account's session could be checked against the old generation and
@@ -49,7 +50,7 @@ pub async fn end_deleted(node: Arc<Node>) {
             handles
                 .iter()
                 .filter(|handle| Some(handle.generation) != generation && !handle.is_of_gateway())
-                .for_each(|handle| handle.end(EndCause::AccountDeleted));
+                .for_each(|handle| handle.end(cause));
         }
         tokio::select! {
             changed = meta.changed() => if changed.is_err() { return },

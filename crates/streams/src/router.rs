@@ -67,11 +67,8 @@ pub(crate) async fn route_remote(requests: &Requests, remote: Box<RemoteStanza>)
     let handle = requests.handle();
     match in_context(requests, true, |context| routing::route_remote(&remote, context)) {
         Ok(()) => drop(requests.ask(requests.hub().shard_of(&remote.to.to_bare()), RequestKind::Remote(remote)).await),
-        // One user's queries must not end the session of its whole domain.
-        Err(Some(reply)) if !handle.outbound().is_crowded() => {
-            handle.push(None, Outgoing::Copy(reply.for_receiver(remote.from.as_str()).into()))
-        }
-        Err(_) => {}
+        Err(Some(reply)) => handle.push(None, Outgoing::Copy(reply.for_receiver(remote.from.as_str()).into())),
+        Err(None) => {}
     }
 }
 

@@ -2,7 +2,7 @@
 //! that ends the request. So the edge can accept or reject the whole reply before it sends any stanza of the frame.
 
 use conclave_muc::Audience;
-use conclave_xmpp::backlog::Amount;
+use conclave_xmpp::backlog::{Amount, Outgoing};
 use conclave_xmpp::{Encoded, Session, Stanza, StanzaError, StanzaName};
 
 use super::{Edge, Sessions, Waiting};
@@ -63,7 +63,8 @@ impl<H: Clone> Edge<H> {
         // Only the reply to a read-only query may be replaced with an error. A logged change has succeeded, so an error would be
         // false. The reply to a change is short, and is always delivered.
         let is_query = !reply.is_logged
-            && matches!(&request.kind, RequestKind::Room(_, Stanza::Iq(iq)) | RequestKind::Accounts(Stanza::Iq(iq)) if iq.is_request());
+            && !matches!(request.kind, RequestKind::User(..))
+            && matches!(request.kind.stanza(), Some(Stanza::Iq(iq)) if iq.is_request());
         let Some(handle) = is_query.then(|| sessions.find(&request.session)).flatten() else { return Some(reply) };
         let error = match reply.amount(frame) {
             // The edge missed the frame with the reply, and retried the request. The home recognised the duplicate, and so sent
@@ -88,8 +89,13 @@ pub(super) fn relay<S: Sessions>(request: &Request, reply: &Encoded, sessions: &
     }
 }
 
-fn refuse<S: Sessions>(request: &Request, error: &StanzaError, handle: &S::Handle, sessions: &S) {
+pub(super) fn refuse<S: Sessions>(request: &Request, error: &StanzaError, handle: &S::Handle, sessions: &S) {
     if let Some(reply) = request.kind.stanza().and_then(|stanza| stanza.error_reply(error)) {
-        sessions.send(handle, &reply);
+        match &request.kind {
+            RequestKind::Remote(remote) => {
+                sessions.queue(handle, Outgoing::Copy(reply.for_receiver(remote.from.as_str()).into()))
+            }
+            _ => sessions.send(handle, &reply),
+        }
     }
 }

@@ -190,6 +190,13 @@ impl Home {
         }
         let mut decision = self.decision(shard, context.disk_full);
         let decided = decision.remote(remote);
+        // A short probe or subscription can bring many presences and items.
+        let posts = self.directory.domains.is_remote(&remote.from)
+            && decision.steps.iter().any(|step| matches!(step, AccountStep::Post(..)));
+        if posts && let Some(Excess::Refused(error)) = self.charge(remote.from.to_bare(), &remote.stanza, &decision, context) {
+            self.refused.budget += 1;
+            return self.answer_user(error, asking, out);
+        }
         self.conclude(shard, decided.map(|()| decision), &remote.stanza, asking, out);
     }
 

@@ -49,6 +49,7 @@ impl Rooms for Node {
     async fn act(&self, room: BareJid, request: ServiceRequest) -> Result<Result<Option<Element>, NotDone>, String> {
         if let ServiceRequest::Invite { jid, .. } = &request
             && self.accounts.credentials(jid).is_none()
+            && !self.hub.service().domains.is_remote(jid)
         {
             let text = format!("there is no account {jid}");
             return Ok(Err(NotDone::Refused { condition: Condition::ItemNotFound, text }));

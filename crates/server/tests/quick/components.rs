@@ -121,7 +121,10 @@ fn a_remote_contact_sees_an_account_only_while_it_is_subscribed() {
     desk.until("from='bot@bridge.localhost' type='subscribe'");
     desk.send("<presence type='subscribed' to='bot@bridge.localhost'/>");
     bridge.until("here</status>");
-    bridge.ask(&presence("probe"), "here</status>");
+    let publish = "<publish node='urn:example:mood'><item><calm xmlns='urn:example:mood'/></item></publish>";
+    desk.send(&format!("<iq type='set' id='p'><pubsub xmlns='http://jabber.org/protocol/pubsub'>{publish}</pubsub></iq>"));
+    bridge.until("<calm");
+    assert!(bridge.ask(&presence("probe"), "<calm").contains("here</status>"));
     desk.ask("<iq type='set' id='v'><vCard xmlns='vcard-temp'><FN>Una</FN></vCard></iq>", "id='v'");
     for from in ["bridge.localhost", "bot@bridge.localhost", "bot@bridge.localhost/r"] {
         let card = bridge
@@ -143,4 +146,16 @@ fn a_component_that_stops_reading_is_still_read_and_delays_nobody() {
     (0..40).for_each(|_| desk.say("hall", &"x".repeat(55_000)));
     bridge.send(&talk("bot@bridge.localhost/r", "heard"));
     desk.until("heard</body>");
+}
+
+#[test]
+fn each_query_of_a_remote_address_gets_an_answer_although_the_results_do_not_fit() {
+    let (server, address) = start(&[("CONCLAVE_OUTBOUND_QUEUE_BYTES_MAX", "524288")]);
+    let card = format!("<iq type='set' id='v'><vCard xmlns='vcard-temp'><DESC>{}</DESC></vCard></iq>", "x".repeat(50_000));
+    server.bind("user", "desk").ask(&card, "id='v' type='result'");
+    let mut bridge = bridge_at(address);
+    bridge.send(
+        &"<iq type='get' id='v' from='bot@bridge.localhost/r' to='user@localhost'><vCard xmlns='vcard-temp'/></iq>".repeat(60),
+    );
+    (0..60).for_each(|_| assert_eq!(last(&bridge.until(" id='v'"), "to"), "bot@bridge.localhost/r"));
 }

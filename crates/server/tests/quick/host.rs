@@ -176,10 +176,13 @@ fn the_replies_of_an_occupants_server_do_not_name_the_occupant() {
 
 #[test]
 fn an_invitation_reaches_a_remote_user_and_hides_the_inviter() {
-    let (_host, _dev, mut stream) = hall("1", &[]);
+    let (_host, dev, mut stream) = hall("1", &[]);
     let invite = "<x xmlns='http://jabber.org/protocol/muc#user'><invite to='bob@far.example'/></x>";
     let letter = stream.ask(&format!("<message from='{ANN}' to='{ROOM}'>{invite}</message>"), "</message>");
     assert!(letter.contains(&format!("to='bob@far.example' from='{ROOM}'")) && !letter.contains("ann@"), "{letter}");
+    dev.on(1, &["room", "invite", ROOM, "carl"]);
+    stream.until("to='carl@localhost'");
+    assert!(dev.user(&["rooms", "ann"]).contains(ROOM));
 }
 
 #[test]

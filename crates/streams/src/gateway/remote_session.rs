@@ -12,7 +12,7 @@ use conclave_node::sessions::pace::{Meter, Pace};
 use conclave_node::sessions::session::handle::EndCause;
 use conclave_node::sessions::session::{NotBound, OpenSession};
 use conclave_xmpp::backlog::Outgoing;
-use conclave_xmpp::{Encoded, Stanza, StanzaError};
+use conclave_xmpp::{Encoded, PresenceKind, Stanza, StanzaError};
 use tokio::time::{sleep, sleep_until};
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
@@ -179,8 +179,14 @@ impl RemoteSession {
                 .inspect(|error| self.address.link.reply(&error.for_receiver(from.as_str())));
             return;
         }
-        // Other occupants decide how many IQs an address must answer, and a room drops the replies that nobody awaits.
-        if !matches!(&stanza, Stanza::Iq(iq) if !iq.is_request()) {
+        let is_metered = match &stanza {
+            // Other occupants decide how many IQs an address must answer, and a room drops the replies that nobody awaits.
+            Stanza::Iq(iq) => iq.is_request(),
+            // A server leaves all rooms of a client at once. That must not delay the client's next joins.
+            Stanza::Presence(presence) => presence.kind != PresenceKind::Unavailable || !session.handle().has_seats(),
+            Stanza::Message(_) => true,
+        };
+        if is_metered {
             meter.count(&stanza);
         }
         router::deliver(&mut session.requests, stanza, self.gateway.node.settings.limits.rooms_per_session_max, None).await;

@@ -47,6 +47,12 @@ impl Outbound {
         reply.bytes <= SHORT_BYTES_MAX || unread.plus(reply).is_within(self.share(3, 4)) || unread.is_within(self.share(1, 2))
     }
 
+    /// Like `takes_reply`, for the queue of a whole domain. The avatars that one user fetches must leave space for the messages to
+    /// all others.
+    pub(crate) fn takes_shared_reply(&self, reply: Amount) -> bool {
+        reply.bytes <= SHORT_BYTES_MAX || self.queue().unread().is_within(self.share(1, 4))
+    }
+
     /// Whether the queue has enough space for the connection to route the client's next IQ.
     pub fn has_room_for_iq(&self) -> bool {
         !self.is_crowded() || planted::is(Bug::PageTorn)

@@ -183,7 +183,8 @@ impl conclave_cluster::Sessions for ShardSessions {
     }
 
     fn takes_reply(&self, to: &Arc<SessionHandle>, reply: Amount) -> bool {
-        let takes = to.outbound().takes_reply(reply);
+        let is_shared = to.is_of_gateway() && to.session.jid.local().is_none();
+        let takes = if is_shared { to.outbound().takes_shared_reply(reply) } else { to.outbound().takes_reply(reply) };
         if !takes {
             self.table.metrics.refused.count(Refused::Crowded);
         }

@@ -91,7 +91,8 @@ pub struct UserRooms {
 
 impl UserRooms {
     pub(crate) async fn run(self, node: &Node) -> AdminResult {
-        let account = node.accounts.find(&self.name)?;
+        let remote = node.domains().account(&self.name).ok().filter(|jid| node.hub.service().domains.is_remote(jid));
+        let account = remote.map_or_else(|| node.accounts.find(&self.name), Ok)?;
         let found = in_time(node.search(Search::Of(account))).await?.into_iter();
         let rows = found.map(|found| UserRoomLine { room: found.jid, affiliation: found.affiliation, nicks: found.nicks });
         let (rooms, more) = page(rows, self.after.as_deref());
