@@ -85,6 +85,9 @@ pub struct Excerpt {
     pub before: u64,
     /// The XEP-0198 sequence number of the newest stanza.
     pub end: u64,
+    /// After a move, until the client sends data: the number of the last stanza that it can have got from this backlog. A higher
+    /// count refers to other stanzas, which the former node wrote.
+    pub proven: Option<u64>,
     /// The newest stanzas, in order. The last one has the sequence number `end`.
     pub stanzas: VecDeque<Outgoing>,
     /// When each of `stanzas` was sent; zero if unknown.
@@ -101,7 +104,7 @@ impl Excerpt {
     pub fn apply(&mut self, next: Excerpt) {
         self.stanzas.extend(next.stanzas);
         self.times.extend(next.times);
-        (self.before, self.end) = (next.before, next.end);
+        (self.before, self.end, self.proven) = (next.before, next.end, next.proven);
         let kept = usize::try_from(self.end.saturating_sub(self.before)).unwrap_or(usize::MAX);
         self.stanzas.drain(..self.stanzas.len().saturating_sub(kept));
         self.times.drain(..self.times.len().saturating_sub(kept));
@@ -121,7 +124,12 @@ impl Excerpt {
 
     /// Whether a client that has received `h` stanzas can resume from this excerpt.
     pub fn fits(&self, h: u32) -> bool {
-        counted(h, self.before, self.end).is_ok()
+        counted(h, self.before, self.writable()).is_ok()
+    }
+
+    /// The number of the last stanza that the client may get once the standby has this excerpt.
+    pub fn writable(&self) -> u64 {
+        self.proven.map_or(self.end, |proven| proven.max(self.before).min(self.end))
     }
 }
 
@@ -192,20 +200,22 @@ impl Backlog {
         }
     }
 
-    /// Rebuilds a backlog from another node's excerpt. The client may already have received any stanza in `excerpt.stanzas`.
+    /// Rebuilds a backlog from another node's excerpt. The client may already have received all up to [`Excerpt::writable`].
     ///
     /// Newer stanzas wait until the client sends data to this node ([`Backlog::prove`]). Until then, the client may have gone
     /// back to the other node. If both nodes wrote, different stanzas would get the same numbers. An acknowledgement of the other
     /// node's stanzas could then be mistaken for one of ours.
     pub fn of(excerpt: Excerpt, to_len: usize) -> Backlog {
-        let written_bytes = excerpt.stanzas.iter().map(|stanza| stanza.len_with(to_len)).sum();
-        let (before, written) = (excerpt.before, excerpt.before + excerpt.stanzas.len() as u64);
+        let (before, count) =
+            (excerpt.before, (excerpt.writable().saturating_sub(excerpt.before) as usize).min(excerpt.stanzas.len()));
+        let (written, bytes) = (before + count as u64, || excerpt.stanzas.iter().map(|stanza| stanza.len_with(to_len)));
         let mut backlog = Backlog {
             stanzas: excerpt.dated().map(|(stanza, time)| (stanza.clone(), time)).collect(),
             before,
             written,
             proven: written,
-            written_bytes,
+            written_bytes: bytes().take(count).sum(),
+            waiting_bytes: bytes().skip(count).sum(),
             is_counted: true,
             ..Backlog::new(to_len)
         };
@@ -264,7 +274,7 @@ impl Backlog {
 
     /// Withholds all stanzas that are queued from now on: they are not written to the client until `release` allows it.
     pub fn withhold(&mut self) {
-        self.released = self.released.min(self.end());
+        self.released = self.released.min(self.proven).min(self.end());
     }
 
     /// Allows the stanzas with sequence numbers up to `end` to be written to the client.
@@ -373,7 +383,15 @@ impl Backlog {
     pub fn whole(&self) -> Excerpt {
         let held = self.held_back.iter().flat_map(|held_back| held_back.presences().to_vec()).collect();
         let (stanzas, times) = self.stanzas.iter().cloned().unzip();
-        Excerpt { before: self.before, end: self.end(), stanzas, times, is_held_over: true, held }
+        Excerpt {
+            before: self.before,
+            end: self.end(),
+            proven: (!self.is_proven()).then_some(self.proven),
+            stanzas,
+            times,
+            is_held_over: true,
+            held,
+        }
     }
 
     /// The changes since the last call. Returns the entire backlog on the first call, or if `is_whole` is true.
@@ -385,7 +403,15 @@ impl Backlog {
             return self.whole();
         };
         let (stanzas, times) = self.stanzas.range(from.saturating_sub(self.before) as usize..).cloned().unzip();
-        Excerpt { before: self.before, end, stanzas, times, is_held_over, held }
+        Excerpt {
+            before: self.before,
+            end,
+            proven: (!self.is_proven()).then_some(self.proven),
+            stanzas,
+            times,
+            is_held_over,
+            held,
+        }
     }
 
     /// Resets the backlog and returns its stanzas, except the held-back presences.

@@ -163,7 +163,10 @@ impl Process {
     }
 
     async fn read(&self, held: &Rc<HeldSession>, said: Up) {
-        held.backlog(Backlog::prove);
+        if !held.backlog(|backlog| backlog.is_proven()) {
+            held.backlog(Backlog::prove);
+            held.touch();
+        }
         match said {
             Up::Stanza(shard, stanza) => _ = unless(|| held.is_ended(), self.route(held, shard, *stanza)).await,
             Up::Acknowledged(has) => {

@@ -96,7 +96,7 @@ impl Mirror {
         if planted::is(Bug::HeldUnkept) {
             backlog.held.clear();
         }
-        let mark = Mark { stanzas: backlog.end, handled: handled.count };
+        let mark = Mark { stanzas: backlog.writable(), handled: handled.count };
         (SessionUpdate { header, handled, backlog, questions: session.questions(|questions| questions.news(is_whole)) }, mark)
     }
 

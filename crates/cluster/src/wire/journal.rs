@@ -91,6 +91,7 @@ fn encode_page(
         handled_early: handled.early.clone(),
         before: backlog.before,
         end: backlog.end,
+        proven: backlog.proven,
         stanzas: numbered,
         is_held_over: backlog.is_held_over,
         held: held.collect(),
@@ -111,6 +112,7 @@ fn decode_page(page: proto::Page, stanzas: &[(Outgoing, Timestamp)]) -> Decoded<
     let backlog = Excerpt {
         before: page.before,
         end: page.end,
+        proven: page.proven,
         stanzas: numbered,
         times,
         is_held_over: page.is_held_over,

@@ -229,6 +229,7 @@ impl Connection {
         if let (Some(session), Some(managed)) = (&self.session, self.managed.as_mut().filter(|managed| managed.is_unproven)) {
             managed.is_unproven = false;
             session.handle().outbound().with(|backlog| backlog.prove());
+            session.handle().touch();
         }
     }
 
