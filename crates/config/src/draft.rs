@@ -149,7 +149,13 @@ impl Draft {
         if self.wrong.iter().any(|name| ["certificate", "key", "plain_without_tls", "c2s"].contains(name)) {
             return;
         }
-        if !trial {
+        if !trial && !self.settings.host.is_empty() && self.settings.accounts == AccountsAt::Here {
+            complain(
+                "`host` is set, but `accounts` is \"here\". To serve rooms for the host's users, set `accounts` to \"host\"; to let \
+                 clients log in here, set `certificate` and `key`"
+                    .to_owned(),
+            );
+        } else if !trial {
             complain(
                 "`certificate` and `key` must be set: clients on other machines need TLS. To test without TLS, set `c2s` to \
                  loopback addresses only and `plain_without_tls` to \"loopback\""

@@ -22,6 +22,7 @@ fn a_gateway_setting_names_what_else_it_needs() {
         (format!("{MINIMAL}component_listen = [\"[::1]:5347\"]"), "`components_file` must be set"),
         (format!("{MINIMAL}s2s_deny = [\"*.example.net\"]"), "subdomains are included"),
         (format!("{trial}s2s = [\"127.0.0.1:2\"]"), "other servers need TLS"),
+        (HOSTED.replace("accounts = \"host\"", ""), "set `accounts` to \"host\""),
         (format!("{HOSTED}c2s = [\"[::]:5222\"]"), "`certificate` and `key` must be set"),
     ] {
         assert!(complaints_of(&file).contains(said), "{}", complaints_of(&file));
