@@ -10,7 +10,7 @@ pub mod writing;
 
 use conclave_accounts::{RemoteStanza, rooms};
 use conclave_muc::OwnDomains;
-use conclave_xmpp::{BareJid, Condition, FullJid, Jid, Nick, StanzaError};
+use conclave_xmpp::{BareJid, Condition, FullJid, Jid, Nick, Stanza, StanzaError};
 
 /// The generation of all sessions of the gateway. No account has it, and no deletion of an account ends it.
 pub const GENERATION: u64 = u64::MAX;
@@ -45,6 +45,12 @@ pub fn session_for(RemoteStanza { from, to, stanza }: &RemoteStanza, domains: &O
         None if rooms::may_enter(stanza) && to.resource().is_some() => refusal("only an address with a resource can join a room"),
         None => Ok(joined(&from.to_bare(), to.domain())),
     }
+}
+
+/// Whether a room drops this reply unless its sender has a seat. The exception is a returned invitation.
+pub fn needs_seat(stanza: &Stanza) -> bool {
+    let is_for_room = stanza.head().to.as_ref().is_some_and(|to| to.resource().is_none());
+    !(stanza.may_be_answered() || (is_for_room && matches!(stanza, Stanza::Message(_))))
 }
 
 /// The remote address for which a session stands. An address without a resource has one of our domains in its place.

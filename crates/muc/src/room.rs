@@ -16,9 +16,9 @@ use crate::effect::{Effect, What};
 use crate::features::iq_relay::RelayedIq;
 use crate::features::room_tombstone::RoomTombstone;
 use crate::features::{
-    admin, announcement, archive, audit, avatar, by_service, commands, configure, create, destroy, detached_sessions, disco,
-    hats, history, invite_token, inviters, iq_relay, join, leave, message, nickname, non_groupchat, presence, private_message,
-    probe, register, retraction, subject, timed, versions,
+    admin, announcement, archive, audit, avatar, by_service, commands, configure, create, decline, destroy, detached_sessions,
+    disco, hats, history, invite_token, inviters, iq_relay, join, leave, message, nickname, non_groupchat, presence,
+    private_message, probe, register, retraction, subject, timed, versions,
 };
 use crate::letter::Letter;
 use crate::occupant::{Detached, Occupant, Seat};
@@ -160,6 +160,9 @@ impl Room {
         let nick = addressed_nick(message.head.to.as_ref())?;
         self.check_visible_to(&request.session, context)?;
         match (message.kind, nick) {
+            (Error, None) if self.nick_of(&request.session).is_none() => {
+                Ok(decline::undelivered(self, message, request, context))
+            }
             (Error, None) => Ok(leave::bounced(self, &message.payloads, request)),
             (Error, Some(nick)) => match leave::bounced_message(self, message, &nick, request) {
                 Outcome::Nothing => Ok(private_message::relay_error(self, message, &nick, request, context)),

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use conclave_xmpp::{BareJid, Condition, Element, Jid, Message as MessageStanza, Nick, StanzaName, StanzaWriter, ns};
+use conclave_xmpp::{
+    BareJid, Condition, Element, Jid, Message as MessageStanza, Nick, Session, StanzaError, StanzaName, StanzaWriter, ns,
+};
 
 use crate::affiliation::Affiliation;
 use crate::effect::{Audience, Effect, What};
@@ -34,8 +36,7 @@ pub(crate) fn decide(
     admin::REASON.check(reason.as_deref().unwrap_or_default())?;
     let inviters = inviters(room, existing, &decliner, &to, context);
     // Address sessions, not a nick: the nick may pass to another user before the decline is sent.
-    let present = existing.occupants.values().filter(|occupant| inviters.contains(&occupant.jid));
-    let sessions: Vec<_> = present.flat_map(|occupant| &occupant.seats).map(|seat| seat.session.clone()).collect();
+    let sessions = sessions_of(existing, &inviters);
     if sessions.is_empty() {
         // Send no error if the inviter is absent, because outsiders must not learn who is in the room.
         return Ok(Outcome::Nothing);
@@ -51,6 +52,30 @@ pub(crate) fn decide(
         .element(&Element::new("x", ns::MUC_USER).with_child(declined))
         .finish();
     Ok(Outcome::Send(vec![Effect::Send { to: Audience::Sessions(sessions.into()), what: What::Stanza(told) }]))
+}
+
+/// §7.8.2: tells the inviters that the invitee's server has returned an invitation. Only the error's condition passes, because
+/// its text could be abused as a private message.
+pub(crate) fn undelivered(room: &Room, stanza: &MessageStanza, request: &RoomRequest, context: &Context) -> Outcome {
+    let invitee = request.session.jid.to_bare();
+    let error =
+        stanza.payloads.iter().find(|payload| payload.is("error", ns::CLIENT) && context.service.domains.is_remote(&invitee));
+    let Some((existing, error)) = room.existing.as_deref().zip(error) else { return Outcome::Nothing };
+    let invitations = inviters::valid(existing, context.now).filter(|invited| invited.invitee == invitee);
+    let sessions = sessions_of(existing, &invitations.map(|invited| invited.inviter.clone()).collect());
+    if sessions.is_empty() {
+        return Outcome::Nothing;
+    }
+    let text =
+        format!("the invitation did not reach {invitee}: its server answered {}", StanzaError::condition_of(error).as_str());
+    let error = StanzaError::new(Condition::RecipientUnavailable).text(text).to_element();
+    let told = private_message::error_from(room.jid().as_str(), stanza.head.id.as_deref(), &error);
+    Outcome::Send(vec![Effect::Send { to: Audience::Sessions(sessions.into()), what: What::Stanza(told) }])
+}
+
+fn sessions_of(existing: &Existing, accounts: &BTreeSet<BareJid>) -> Vec<Session> {
+    let present = existing.occupants.values().filter(|occupant| accounts.contains(&occupant.jid));
+    present.flat_map(|occupant| &occupant.seats).map(|seat| seat.session.clone()).collect()
 }
 
 /// Whether the room forwards the `<reason/>` of a decline. That text could be abused as a private message, so the decliner must

@@ -111,7 +111,7 @@ pub fn private_undelivered(room: &BareJid, private: &Private) -> Encoded {
     error_from(room.with_nick(&private.to).as_str(), private.id.as_deref(), &error.to_element())
 }
 
-fn error_from(from: &str, id: Option<&str>, error: &Element) -> Encoded {
+pub(crate) fn error_from(from: &str, id: Option<&str>, error: &Element) -> Encoded {
     StanzaWriter::new(StanzaName::Message)
         .attribute("from", from)
         .attribute_some("id", id)

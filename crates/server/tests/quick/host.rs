@@ -180,6 +180,10 @@ fn an_invitation_reaches_a_remote_user_and_hides_the_inviter() {
     let invite = "<x xmlns='http://jabber.org/protocol/muc#user'><invite to='bob@far.example'/></x>";
     let letter = stream.ask(&format!("<message from='{ANN}' to='{ROOM}'>{invite}</message>"), "</message>");
     assert!(letter.contains(&format!("to='bob@far.example' from='{ROOM}'")) && !letter.contains("ann@"), "{letter}");
+    let error = format!("<error type='cancel'><service-unavailable {STANZAS}/></error>");
+    let told =
+        stream.ask(&format!("<message type='error' from='bob@far.example' to='{ROOM}'>{error}</message>"), "did not reach bob@");
+    assert_eq!(last(&told, "to"), ANN);
     dev.on(1, &["room", "invite", ROOM, "carl"]);
     stream.until("to='carl@localhost'");
     assert!(dev.user(&["rooms", "ann"]).contains(ROOM));

@@ -6,7 +6,7 @@ use conclave_accounts::RemoteStanza;
 use conclave_accounts::byte_rate::{self, Excess};
 use conclave_accounts::remote::is_of_room;
 use conclave_cluster::gateway::limits::{ALL_DOMAINS_FACTOR, Payer};
-use conclave_cluster::gateway::session_for;
+use conclave_cluster::gateway::{needs_seat, session_for};
 use conclave_node::locks::Locked;
 use conclave_node::telemetry::metrics::Refused;
 use conclave_node::ticks;
@@ -94,7 +94,7 @@ impl Gateway {
         };
         let jid = session_for(&remote, &self.domains).map_err(|error| remote.stanza.error_reply(&error))?;
         let mut addresses = self.addresses.locked();
-        if self.is_for_rooms(&remote) && !remote.stanza.may_be_answered() {
+        if self.is_for_rooms(&remote) && needs_seat(&remote.stanza) {
             // A reply needs no new session. One from a bare JID answers a relayed vCard or PubSub query, and only the room knows
             // which session was asked.
             let is_for_all = remote.from.resource().is_none() && matches!(remote.stanza, Stanza::Iq(_));

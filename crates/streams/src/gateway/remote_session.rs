@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use conclave_accounts::{RemoteStanza, rooms};
 use conclave_cluster::edge::Undelivered;
-use conclave_cluster::gateway::address_of;
 use conclave_cluster::gateway::takeover::{Inherited, unconfirmed_removals};
+use conclave_cluster::gateway::{address_of, needs_seat};
 use conclave_node::sessions::pace::{Meter, Pace};
 use conclave_node::sessions::session::handle::EndCause;
 use conclave_node::sessions::session::{NotBound, OpenSession};
@@ -162,7 +162,7 @@ impl RemoteSession {
             return router::route_remote(&session.requests, remote).await;
         }
         let RemoteStanza { from, stanza, .. } = *remote;
-        if !stanza.may_be_answered() && !session.handle().has_seats() {
+        if needs_seat(&stanza) && !session.handle().has_seats() {
             // The peer bounces every stanza to a client that has gone. Those errors must not delay the client's next join.
             return;
         }
