@@ -5,12 +5,13 @@
 
 pub mod confirmations;
 pub mod limits;
+mod portable;
 pub mod takeover;
 pub mod writing;
 
 use conclave_accounts::{RemoteStanza, rooms};
 use conclave_muc::OwnDomains;
-use conclave_xmpp::{BareJid, Condition, FullJid, Jid, Nick, Stanza, StanzaError};
+use conclave_xmpp::{BareJid, Condition, FullJid, Jid, Nick, Stanza, StanzaError, ns};
 
 /// The generation of all sessions of the gateway. No account has it, and no deletion of an account ends it.
 pub const GENERATION: u64 = u64::MAX;
@@ -51,6 +52,15 @@ pub fn session_for(RemoteStanza { from, to, stanza }: &RemoteStanza, domains: &O
 pub fn needs_seat(stanza: &Stanza) -> bool {
     let is_for_room = stanza.head().to.as_ref().is_some_and(|to| to.resource().is_none());
     !(stanza.may_be_answered() || (is_for_room && matches!(stanza, Stanza::Message(_))))
+}
+
+/// Whether a server returns a presence for its content or its amount. A room would take that for a client that has gone, so one
+/// odd presence would remove all users of that server.
+pub fn objects_to_presence(stanza: &Stanza) -> bool {
+    let error = stanza.payloads().iter().find(|payload| payload.is("error", ns::CLIENT)).map(StanzaError::condition_of);
+    matches!(stanza, Stanza::Presence(_))
+        && !stanza.may_be_answered()
+        && matches!(error, Some(Condition::BadRequest | Condition::PolicyViolation | Condition::ResourceConstraint))
 }
 
 /// The remote address for which a session stands. An address without a resource has one of our domains in its place.

@@ -31,6 +31,7 @@ pub fn write_batch(backlog: &mut Backlog, address: &Jid, max: usize, out: &mut V
         && let Some(outgoing) = backlog.write_next(KEEP_ALL)
     {
         let whole = addressed(&outgoing, address);
+        let whole = super::portable::cleaned(&whole).map_or(whole, Bytes::from);
         if whole.len() <= max {
             out.extend_from_slice(&whole);
             continue;

@@ -191,3 +191,22 @@ fn the_longest_queues_end_until_the_rest_fits() {
         assert_eq!(String::from_iter(take_longest(&mut vec![(30, 'c'), (10, 'a'), (20, 'b')], max)), ended);
     }
 }
+
+#[test]
+fn what_would_end_a_peers_stream_or_pass_for_a_subject_is_left_out() {
+    let many = |count| format!("<x xmlns='u'>{}</x>", "<a/>".repeat(count));
+    for (payload, kept) in [
+        ("<x xmlns='u' v='é&#10;'>😀</x>", "<x xmlns='u' v='é&#10;'>😀</x>"),
+        ("<x xmlns='u'>a<😀/>b</x>", "<x xmlns='u'>ab</x>"),
+        ("<x xmlns='u' a='>' 😀='1'/>", ""),
+        ("<x xmlns='a&#10;b'/>", ""),
+        ("<subject xmlns='jabber:server'>mine</subject>", ""),
+        ("<subject xmlns='jabber:component:accept'>mine</subject>", ""),
+        (&many(30_000), &many(19_998)),
+    ] {
+        let (message, mut out) =
+            (|payload| format!("<message to='ann@far/r' from='hall@rooms'><body>hi</body>{payload}</message>"), Vec::new());
+        write_batch(&mut backlog([shared(&message(payload))]), &Jid::from_stored("ann@far/r"), usize::MAX, &mut out);
+        assert!(Stanza::from_text(&out) == Stanza::from_text(message(kept).as_bytes()), "{:.200}", String::from_utf8_lossy(&out));
+    }
+}

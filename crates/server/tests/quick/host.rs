@@ -123,6 +123,9 @@ fn a_bad_stanza_costs_only_its_sender() {
     ] {
         assert_eq!(last(&stream.ask(&stanza, error), "to"), sender);
     }
+    stream.send(&format!(
+        "<presence type='error' from='{ANN}' to='{ROOM}/One'><error type='modify'><bad-request {STANZAS}/></error></presence>"
+    ));
     stream.seat(BOB, "Bob");
     stream.ask(&talk(ANN, "unharmed"), "unharmed</body>");
 }

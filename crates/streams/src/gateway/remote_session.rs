@@ -7,12 +7,12 @@ use std::sync::Arc;
 use conclave_accounts::{RemoteStanza, rooms};
 use conclave_cluster::edge::Undelivered;
 use conclave_cluster::gateway::takeover::{Inherited, unconfirmed_removals};
-use conclave_cluster::gateway::{address_of, needs_seat};
+use conclave_cluster::gateway::{address_of, needs_seat, objects_to_presence};
 use conclave_node::sessions::pace::{Meter, Pace};
 use conclave_node::sessions::session::handle::EndCause;
 use conclave_node::sessions::session::{NotBound, OpenSession};
 use conclave_xmpp::backlog::Outgoing;
-use conclave_xmpp::{Encoded, PresenceKind, Stanza, StanzaError};
+use conclave_xmpp::{Encoded, Jid, PresenceKind, Stanza, StanzaError};
 use tokio::time::{sleep, sleep_until};
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
@@ -157,12 +157,22 @@ impl RemoteSession {
         false
     }
 
+    fn refuse(&self, sender: &Jid, stanza: &Stanza, text: &str) {
+        stanza
+            .error_reply(&StanzaError::wait(text))
+            .inspect(|error| self.address.link.reply(&error.for_receiver(sender.as_str())));
+    }
+
     async fn route(&self, session: &mut OpenSession, meter: &mut Meter, remote: Box<RemoteStanza>) {
         if remote.to.domain() != self.gateway.domains.rooms.as_str() {
+            let is_query = matches!(remote.stanza, Stanza::Iq(_)) && remote.to.resource().is_none();
+            if is_query && !session.handle().outbound().has_room_for_queries() {
+                return self.refuse(&remote.from, &remote.stanza, "your server reads too slowly; try again later");
+            }
             return router::route_remote(&session.requests, remote).await;
         }
         let RemoteStanza { from, stanza, .. } = *remote;
-        if needs_seat(&stanza) && !session.handle().has_seats() {
+        if objects_to_presence(&stanza) || (needs_seat(&stanza) && !session.handle().has_seats()) {
             // The peer bounces every stanza to a client that has gone. Those errors must not delay the client's next join.
             return;
         }
@@ -174,10 +184,7 @@ impl RemoteSession {
                 NotBound::TooMany => "your account has too many sessions here; leave the rooms on another device",
                 _ => "the other nodes cannot be reached at the moment; try again",
             };
-            stanza
-                .error_reply(&StanzaError::wait(text))
-                .inspect(|error| self.address.link.reply(&error.for_receiver(from.as_str())));
-            return;
+            return self.refuse(&from, &stanza, text);
         }
         let is_metered = match &stanza {
             // Other occupants decide how many IQs an address must answer, and a room drops the replies that nobody awaits.

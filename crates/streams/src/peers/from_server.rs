@@ -8,6 +8,7 @@ use conclave_node::seed;
 use conclave_xmpp::peer::{End, Event};
 use conclave_xmpp::s2s::{Claim, FromServer};
 use conclave_xmpp::{BareJid, Condition, StreamCondition};
+use tokio::sync::OwnedSemaphorePermit;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 use tracing::debug;
@@ -27,6 +28,8 @@ struct Incoming<'a> {
     connection: PeerConnection<FromServer>,
     /// When the stream has been unproven or idle for too long.
     deadline: Instant,
+    /// Counts the stream for its address, and after the proof for its domain.
+    _share: OwnedSemaphorePermit,
     proven: Vec<(BareJid, Arc<Pace>)>,
     dialbacks: JoinSet<(Claim, Result<(), Condition>)>,
 }
@@ -34,17 +37,26 @@ struct Incoming<'a> {
 pub(super) async fn serve(streams: Arc<Streams>, listener: Listener, address: SocketAddr, io: Io, _permits: Permits) {
     let transport = &streams.transport;
     let trust = transport.federation.as_ref().map(|federation| &federation.trust).ok_or("the gateway's node has no `s2s`");
-    let (trust, _slot) = match trust.and_then(|trust| Ok((trust, streams.quotas.incoming()?))) {
-        Ok(admitted) => admitted,
-        Err(why) => return transport.note_refusal(listener, address, why),
-    };
+    let (trust, share, _slot) =
+        match trust.and_then(|trust| Ok((trust, streams.quotas.unproven(address.ip())?, streams.quotas.incoming()?))) {
+            Ok(admitted) => admitted,
+            Err(why) => return transport.note_refusal(listener, address, why),
+        };
     let policy = transport.policy.subscribe();
     let is_allowed = Box::new(move |domain: &str| policy.borrow().kind_of(domain) == Some(PeerKind::Server));
     let machine =
         FromServer::begin(transport.domains(), is_allowed, transport.dialback_secret, seed::fresh(), transport.limits());
     let (connection, deadline) = (PeerConnection::new(io, machine), Instant::now() + transport.proof_max());
-    let mut incoming =
-        Incoming { streams: &streams, trust, address, connection, deadline, proven: Vec::new(), dialbacks: JoinSet::new() };
+    let mut incoming = Incoming {
+        streams: &streams,
+        trust,
+        address,
+        connection,
+        deadline,
+        _share: share,
+        proven: Vec::new(),
+        dialbacks: JoinSet::new(),
+    };
     let end = match streams.closing.run_until_cancelled(incoming.read(listener)).await {
         Some(Err(end)) => end,
         Some(Ok(())) | None => incoming.read_last().await,
@@ -95,6 +107,8 @@ impl Incoming<'_> {
             Event::Verify(claim) => self.verify(claim),
             Event::Proven(domain) if self.proven.iter().all(|(known, _)| *known != domain) => {
                 debug!(address = %self.address, "{domain} has authenticated its stream");
+                let too_many = || End::ours(StreamCondition::ResourceConstraint, "your domain has too many streams here");
+                self._share = self.streams.quotas.proven(&domain).ok_or_else(too_many)?;
                 self.proven.push((domain.clone(), self.streams.quotas.pace(domain)));
             }
             event => self.streams.gate.pass(event),

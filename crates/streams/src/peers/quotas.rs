@@ -6,6 +6,7 @@ use std::net::IpAddr;
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
+use conclave_cluster::gateway::limits::registered_domain;
 use conclave_node::listeners::descriptors::{Descriptor, Purpose};
 use conclave_node::locks::Locked;
 use conclave_xmpp::BareJid;
@@ -26,7 +27,14 @@ const STANZA_INTERVAL: Duration = Duration::from_millis(1);
 /// How far a domain may be ahead of its pace. It is short, because a domain that reconnects starts afresh.
 const BURST: Duration = Duration::from_millis(100);
 
+/// The incoming streams of one IP address that have proven nothing yet, and those of one registered domain. Without these limits,
+/// a few strangers could take all slots.
+const UNPROVEN_MAX: usize = 32;
+const PER_DOMAIN_MAX: usize = 128;
+
 pub(super) struct Quotas {
+    unproven: Shared<LoginSource, Semaphore>,
+    proven: Shared<String, Semaphore>,
     incoming: Arc<Semaphore>,
     outgoing: Arc<Semaphore>,
     /// The streams that verify keys. Strangers cause them, so they do not count among the outgoing ones.
@@ -38,11 +46,28 @@ pub(super) struct Quotas {
 impl Quotas {
     pub fn new(streams_max: usize) -> Quotas {
         let [incoming, outgoing, verifying] = [streams_max; 3].map(|max| Arc::new(Semaphore::new(max)));
-        Quotas { incoming, outgoing, verifying, dialbacks: Shared(Mutex::default()), paces: Shared(Mutex::default()) }
+        Quotas {
+            incoming,
+            outgoing,
+            verifying,
+            unproven: Shared(Mutex::default()),
+            proven: Shared(Mutex::default()),
+            dialbacks: Shared(Mutex::default()),
+            paces: Shared(Mutex::default()),
+        }
     }
 
     pub fn incoming(&self) -> Result<OwnedSemaphorePermit, &'static str> {
         slot(&self.incoming)
+    }
+
+    pub fn unproven(&self, address: IpAddr) -> Result<OwnedSemaphorePermit, &'static str> {
+        let streams = self.unproven.get(LoginSource::of(address), || Semaphore::new(UNPROVEN_MAX));
+        streams.try_acquire_owned().map_err(|_| "its address has too many unauthenticated streams")
+    }
+
+    pub fn proven(&self, domain: &BareJid) -> Option<OwnedSemaphorePermit> {
+        self.proven.get(registered_domain(domain).to_owned(), || Semaphore::new(PER_DOMAIN_MAX)).try_acquire_owned().ok()
     }
 
     pub fn outgoing(&self) -> Result<Permits, &'static str> {
@@ -115,5 +140,20 @@ impl<K: Hash + Eq, V> Shared<K, V> {
         let value = values.get(&key).and_then(Weak::upgrade).unwrap_or_else(|| Arc::new(new()));
         values.insert(key, Arc::downgrade(&value));
         value
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_address_or_domain_cannot_take_all_streams() {
+        let (quotas, address) = (Quotas::new(2000), |last| IpAddr::from([192, 0, 2, last]));
+        let unproven: Vec<_> = (0..200).filter_map(|_| quotas.unproven(address(1)).ok()).collect();
+        let proven: Vec<_> =
+            (0..200).filter_map(|name| quotas.proven(&BareJid::from_stored(&format!("{name}.many.example")))).collect();
+        assert_eq!((unproven.len(), proven.len()), (UNPROVEN_MAX, PER_DOMAIN_MAX));
+        assert!(quotas.unproven(address(2)).is_ok() && quotas.proven(&BareJid::from_stored("other.example")).is_some());
     }
 }

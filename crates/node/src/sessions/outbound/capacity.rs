@@ -50,7 +50,12 @@ impl Outbound {
     /// Like `takes_reply`, for the queue of a whole domain. The avatars that one user fetches must leave space for the messages to
     /// all others.
     pub(crate) fn takes_shared_reply(&self, reply: Amount) -> bool {
-        reply.bytes <= SHORT_BYTES_MAX || self.queue().unread().is_within(self.share(1, 4))
+        reply.bytes <= SHORT_BYTES_MAX || self.has_room_for_queries()
+    }
+
+    /// Whether the queue of a whole domain takes the reply to another query.
+    pub fn has_room_for_queries(&self) -> bool {
+        self.queue().unread().is_within(self.share(1, 4))
     }
 
     /// Whether the queue has enough space for the connection to route the client's next IQ.
