@@ -18,6 +18,9 @@ Settings = dict[str, object]
 DOMAIN = "conclave.example"
 OWN_ACCOUNTS: Settings = {"domain": DOMAIN, "certificate": "conclave.pem", "key": "conclave.key"}
 
+# Such a cluster starts sooner.
+FEW_SHARDS: Settings = {"shards": 3}
+
 # Few accounts send fast here.
 LIMITS: Settings = {
     "limits.session_stanzas_per_second": 0,
@@ -101,6 +104,10 @@ class Cluster:
     async def say(self, room: str, text: str) -> bool:
         """Speaks in a room without the gateway. Returns whether the message is surely committed."""
         return (await self.ask("room_say", room=room, body=text)).get("answer") not in (None, "refused")
+
+    async def is_empty(self, room: str) -> bool:
+        shown = (await self.ask("room_show", room=room)).get("exists")
+        return not shown or shown["occupants"] == 0
 
     async def create_room(self, name: str) -> str:
         await self.command("room", "create", name)

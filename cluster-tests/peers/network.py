@@ -21,6 +21,7 @@ def ip(words: str) -> None:
 
 def create() -> None:
     call("mount", "--bind", write("resolv.conf", f"nameserver {PEER}\n"), "/etc/resolv.conf")
+    call("chmod", "a+r", "resolv.conf")
     # `ip netns` keeps its names there.
     call("mkdir", "-p", "/run/netns")
     call("mount", "-t", "tmpfs", "tmpfs", "/run/netns")

@@ -5,9 +5,10 @@ import re
 import tomllib
 from asyncio.subprocess import PIPE, STDOUT, Process
 from fnmatch import fnmatch
+from functools import partial
 from pathlib import Path
 
-from .lab import HERE, ROOT, Lab
+from .lab import HERE, ROOT, Lab, until
 from .network import PEER
 from .servers import DOMAIN
 from .sites import Setup, Site
@@ -40,19 +41,17 @@ def chosen(lab: Lab, setup: Setup) -> list[Path]:
     return [script for script in scripts if script not in excepted]
 
 
+def rooms(script: Path) -> list[str]:
+    return re.findall(r"([\w.-]+)@conference\.localhost", script.read_text())
+
+
 class Player:
     def __init__(self, lab: Lab, site: Site) -> None:
+        self.site = site
         self.verdicts: list[bool] = []
-        self.command = [
-            str(lab.scansion),
-            f"--at={PEER}:5222",
-            "--exact",
-            f"--extra-dir={SPEC}/extra",
-            f"--timeout={STEP_MS_MAX}",
-        ]
+        self.command = [str(lab.scansion), f"--at={PEER}:5222", f"--timeout={STEP_MS_MAX}"]
+        self.command += ["--exact", f"--extra-dir={SPEC}/extra", "--relayed"]
         self.command += [f"--domain=localhost={DOMAIN}", f"--domain=conference.localhost={site.cluster.service}"]
-        if site.server.name == "ejabberd":
-            self.command.append("--relayed")
 
     async def start(self, script: Path, *flags: str) -> Process:
         return await asyncio.create_subprocess_exec(*self.command, *flags, script, stdin=PIPE, stdout=PIPE, stderr=STDOUT)
@@ -63,6 +62,12 @@ class Player:
         self.verdicts.append(play.returncode == 0)
         if play.returncode != 0:
             print(report.decode())
+
+    async def await_leaves(self, scripts: list[Path]) -> None:
+        """A peer closes a client's stream before the rooms answer its leaves. The next client of that JID would get those."""
+        for room in {room for script in scripts for room in rooms(script)}:
+            await until(f"all to leave {room}", partial(self.site.cluster.is_empty, room))
+        await self.site.connected()
 
     def conclude(self) -> None:
         print(f"{sum(self.verdicts)} of {len(self.verdicts)} scenarios passed")

@@ -25,7 +25,6 @@ class Server:
     name: str
     # Without dialback, only SASL EXTERNAL can prove a stream.
     has_dialback: bool = False
-    s2s_bytes_per_second: int = 100_000_000
     process: subprocess.Popen[bytes] = field(init=False)
 
     async def start(self) -> None:
@@ -45,7 +44,7 @@ class Server:
 
     def prepare(self) -> list[str]:
         """Writes the settings, and returns the command."""
-        settings = partial(write_settings, address=PEER, s2s_bytes_per_second=self.s2s_bytes_per_second)
+        settings = partial(write_settings, address=PEER)
         if self.name == "prosody":
             return ["prosody", "-F", "--config", settings("prosody.cfg.lua", dialback=str(self.has_dialback).lower())]
         # The manual's advice for ejabberd's machine. It holds only in this network namespace.

@@ -46,6 +46,8 @@ class Site:
     def __init__(self, lab: Lab, server: Server, settings: Settings) -> None:
         self.server = server
         self.cluster = Cluster(lab.conclave, ADMIN | settings)
+        # Between SASL's success and the next stream features, Prosody 0.12 sends new stanzas ahead of its queue (mod_s2s).
+        self.peer_keeps_order = server.name != "prosody" or "s2s" not in settings
 
     async def start(self, ours: Side = USUAL, theirs: Side = USUAL) -> None:
         certificates.issue("conclave", OUR_DOMAINS, ours.certificate)

@@ -6,6 +6,7 @@ from functools import partial
 
 from .. import tls_front
 from ..certificates import Kind
+from ..cluster import FEW_SHARDS
 from ..lab import Lab, until
 from ..network import DIRECT_TLS, NODES, address
 from ..servers import OWN_ROOMS, Server
@@ -15,7 +16,7 @@ from ..xmpp import Client
 
 
 async def meet(lab: Lab, server: Server, ours: Side = USUAL, theirs: Side = USUAL) -> tuple[Site, Client, Client]:
-    site = Site(lab, server, WAYS["s2s"])
+    site = Site(lab, server, WAYS["s2s"] | FEW_SHARDS)
     await site.start(ours, theirs)
     return site, await site.cluster.new_user("ann", NODES[0]), await server.log_in("user", "desk")
 
@@ -41,6 +42,9 @@ async def converse(site: Site, local: Client, remote: Client) -> None:
     remote.say(room, "to all")
     await local.hear("to all")
     await remote.hear("to all")
+    await remote.result("set", None, "<vCard xmlns='vcard-temp'><FN>Remote</FN></vCard>")
+    card = await local.result("get", f"{room}/remote", "<vCard xmlns='vcard-temp'/>")
+    assert card.findtext("{*}vCard/{*}FN") == "Remote", shown(card)
 
 
 async def external(ours: Side, theirs: Side, server: str, lab: Lab) -> None:
@@ -71,7 +75,8 @@ async def refused(certificate: Kind, cause: str, server: str, lab: Lab) -> None:
 
 async def slow_reader(server: str, lab: Lab) -> None:
     """A burst above the 1 MiB that may be unconfirmed arrives whole, and does not hold up a local occupant."""
-    site, local, remote = await meet(lab, Server(server, s2s_bytes_per_second=30_000))
+    await tls_front.start(bytes_per_second=30_000)
+    site, local, remote = await meet(lab, Server(server, has_dialback=True), theirs=Side(service=tls_front.SERVICE))
     room = await site.cluster.create_room("hall")
     await local.join(room, "local")
     await remote.join(room, "remote")

@@ -6,8 +6,9 @@ from asyncio.subprocess import Process
 from collections import Counter
 from pathlib import Path
 
+from ..cluster import FEW_SHARDS
 from ..lab import Lab, call
-from ..scripts import SPEC, Player, chosen
+from ..scripts import SPEC, Player, chosen, rooms
 from ..sites import Setup, Site
 from . import traffic
 
@@ -17,21 +18,28 @@ ABREAST_MAX = 30
 # A scenario sees the others if it lists the rooms, or if its client is available for messages to the shared accounts.
 SEES_OTHERS = re.compile(r"""to=['"]conference\.localhost|sends:\s*<presence(?![^>]*\bto=)""")
 
-
-def rooms(script: Path) -> list[str]:
-    return re.findall(r"([\w.-]+)@conference\.localhost", script.read_text())
+# These let a few seconds run out in their second half. The kill comes before, because it takes as long.
+TIMED = ("a-ban-that-ends", "a-loss-of-voice-that-ends")
 
 
 def batches(scripts: list[Path]) -> list[list[Path]]:
+    """The scenarios of one batch share no room and no session."""
     alone = [script for script in scripts if SPEC not in script.parents or SEES_OTHERS.search(script.read_text())]
-    rest = [script for script in scripts if script not in alone]
-    return [[script] for script in alone] + [rest[at : at + ABREAST_MAX] for at in range(0, len(rest), ABREAST_MAX)]
+    uses = {script: {*rooms(script), *re.findall(r"jid: (\S+)", script.read_text())} for script in scripts if script not in alone}
+    found: list[list[Path]] = []
+    for script, used in uses.items():
+        fitting = [batch for batch in found if len(batch) < ABREAST_MAX and all(used.isdisjoint(uses[other]) for other in batch)]
+        if fitting:
+            fitting[0].append(script)
+        else:
+            found.append([script])
+    return [[script] for script in alone] + found
 
 
 def middle(lab: Lab, script: Path) -> int:
     """A step that receives. Right after one that sends, the kill may lose the stanza, as the manual says."""
     steps = re.findall(r"(?m)^ *(\d+) +line .* receives", call(lab.scansion, "--list-steps", script))
-    return int(steps[(len(steps) - 1) // 2])
+    return int(steps[2 if script.stem in TIMED else (len(steps) - 1) // 2])
 
 
 class Killer:
@@ -45,6 +53,7 @@ class Killer:
             paused = dict(zip(batch, await asyncio.gather(*map(self.play_half, batch)), strict=True))
             while paused:
                 await self.kill_and_finish(paused)
+            await self.player.await_leaves(batch)
         print("kills:", ", ".join(f"{count} of {victim}" for victim, count in self.kills.items()))
         self.player.conclude()
 
@@ -84,6 +93,6 @@ async def run(setup: Setup, role: str, lab: Lab) -> None:
 
 async def sample(setup: Setup, lab: Lab) -> None:
     """Kills the gateway once in scenarios from all over the list, and once under traffic."""
-    site = await setup.start(lab)
+    site = await setup.start(lab, FEW_SHARDS)
     await Killer(lab, site, "gateway").play(max(batches(chosen(lab, setup)[::7]), key=len))
     await traffic.play(site, "kill", rounds=1)

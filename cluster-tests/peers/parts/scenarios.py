@@ -9,4 +9,5 @@ async def run(setup: Setup, lab: Lab) -> None:
     player = Player(lab, await setup.start(lab))
     for script in chosen(lab, setup):
         await player.finish(await player.start(script))
+        await player.await_leaves([script])
     player.conclude()

@@ -66,7 +66,8 @@ class Round:
 
     async def judge(self, fault: Fault) -> list[str]:
         committed = await self.committed()
-        found = [f"{text} overtook another" for text in overtakers(list(self.speaker.sent), committed)[:1]]
+        early = overtakers(list(self.speaker.sent), committed)
+        found = [f"{early[0]} overtook another"] if early and self.site.peer_keeps_order else []
         found += [f"{text} is not archived" for text in self.announcer.acknowledged - set(committed)]
         for occupant in self.occupants:
             occupant.record.is_disconnected = fault.hold is restart_peer
@@ -77,7 +78,7 @@ class Round:
         self.removed = sum(record.removal is not None for record in records)
         missed = len(self.speaker.sent.keys() - set(committed))
         print(f"{len(committed)} messages, pause {self.pause:.2f} s, {self.repeats} repeats, {self.removed} removed; ", end="")
-        print(f"{missed} of the peer's did not reach the room, {self.speaker.bounced} bounced", *found, sep="\n  VIOLATION: ")
+        print(f"of the peer's, {missed} missing, {self.speaker.bounced} bounced, {len(early)} early", *found, sep="\n  VIOLATION: ")
         if found:
             write(f"{self.room}.txt", "\n".join(map(str, [committed, *records])))
         return found

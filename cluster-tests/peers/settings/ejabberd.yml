@@ -7,8 +7,8 @@ ca_file: "$dir/ca.pem"
 s2s_use_starttls: required
 listen:
   - {port: 5222, ip: "$address", module: ejabberd_c2s, backlog: 1024}
-  - {port: 5269, ip: "$address", module: ejabberd_s2s_in, shaper: servers}
-  - {port: 5270, ip: "$address", module: ejabberd_s2s_in, shaper: servers, tls: true}
+  - {port: 5269, ip: "$address", module: ejabberd_s2s_in}
+  - {port: 5270, ip: "$address", module: ejabberd_s2s_in, tls: true}
   - port: 5347
     ip: "$address"
     module: ejabberd_service
@@ -16,8 +16,6 @@ listen:
     hosts:
       conference.site.example: {password: "$secret"}
       crowd.example: {password: "$secret"}
-shaper:
-  servers: $s2s_bytes_per_second
 shaper_rules:
   max_user_sessions: 1000
 modules:

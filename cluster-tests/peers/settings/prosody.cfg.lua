@@ -8,15 +8,16 @@ component_interfaces = { "$address" }
 s2s_direct_tls_ports = { 5270 }
 -- No trust anchor, because the names of the test have no DNSSEC.
 unbound = { resolvconf = true, trustfile = "/dev/null" }
+-- With the default, Prosody spends most of its time collecting garbage.
+gc = { mode = "incremental", threshold = 400, speed = 200 }
 network_settings = { nagle = false }
 c2s_require_encryption = false
 allow_unencrypted_plain_auth = true
 allow_registration = true
 authentication = "internal_plain"
 s2s_secure_auth = not $dialback
-limits = { s2sin = { rate = "${s2s_bytes_per_second}b/s" } }
 modules_enabled = {
-  "saslauth", "tls", "disco", "register", "roster", "ping", "vcard", "blocklist", "limits",
+  "saslauth", "tls", "disco", "register", "roster", "ping", "vcard", "blocklist",
   $dialback and "dialback" or nil,
 }
 -- An invitation that one scenario leaves would reach the next.
