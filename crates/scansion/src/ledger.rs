@@ -64,7 +64,11 @@ impl Arrivals {
 
     /// The numbers of the client's stanzas that no line of the script expects.
     pub(crate) fn unexpected(&self, client: usize) -> Vec<usize> {
-        self.numbers(client, |fate| !matches!(fate, Fate::Expected(_)))
+        self.numbers(client, |fate| !matches!(fate, Fate::Expected(_) | Fate::Repeated))
+    }
+
+    pub(crate) fn count(&self) -> usize {
+        self.0.len()
     }
 
     /// Whether the client had received the same stanza before. Prosody writes attributes in any order, so `==` would not do.

@@ -115,13 +115,30 @@ impl<'a> Player<'a> {
             if let (Ok(()), Some((after, hook))) = (&played, &self.options.after_step)
                 && *after == index + 1
             {
-                played = hook.run().await.map_err(FailureReason::Hook);
+                played = self.interrupt(hook).await;
             }
             if let Err(reason) = played {
                 return Some(ScriptFailure::at(index, step, reason));
             }
         }
         self.finish().await.err().map(ScriptFailure::at_the_end)
+    }
+
+    /// Runs the hook. Sets aside the repeats that it causes, because a later step could take one in place of a similar stanza.
+    async fn interrupt(&mut self, hook: &Hook) -> Result<(), FailureReason> {
+        if !self.options.allow_repeats {
+            return hook.run().await.map_err(FailureReason::Hook);
+        }
+        exact::drain(self).await?;
+        let before = self.ledger.count();
+        hook.run().await.map_err(FailureReason::Hook)?;
+        exact::drain(self).await?;
+        for number in before..self.ledger.count() {
+            if exact::is_allowed_repeat(&self.ledger, number, self.options) {
+                self.ledger.settle(number, Fate::Repeated);
+            }
+        }
+        Ok(())
     }
 
     /// Checks the rest after the last step.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use conclave_scansion::{Matching, Options, play_file};
+use conclave_scansion::{Hook, Matching, Options, play_file};
 
 use crate::command::Folder;
 use crate::fake::{Fake, Lines};
@@ -49,4 +49,13 @@ async fn only_a_copy_is_a_repeat_and_only_on_request() {
             assert_eq!(passes(lines, steps, "", options).await, expected, "{steps}: {lines:?}");
         }
     }
+}
+
+#[tokio::test]
+async fn a_repeat_after_the_hook_satisfies_no_step() {
+    // The third round of pings is the first after the hook.
+    let lines = &[("id='ask'", "<presence id='1'/>"), ("drain-3-0", "<presence id='1'/>"), ("id='more'", "<presence id='2'/>")];
+    let steps = "Mara receives: <presence/>\nMara sends: <message id='more'/>\nMara receives: <presence/>";
+    let after_step = Some((3, Hook::new("nothing", || async { Ok(()) })));
+    assert!(passes(lines, steps, "", Options { allow_repeats: true, after_step, ..Options::default() }).await);
 }
