@@ -79,7 +79,7 @@ async def restart_peer(site: Site, _: int) -> AsyncIterator[None]:
 @dataclass(frozen=True)
 class Fault:
     hold: Callable[[Site, int], AbstractAsyncContextManager[None]]
-    may_leave: bool = True
+    may_leave: bool = False
     # Whether it lasts until the peer's users can speak again, and not only until they hear again.
     awaits_speech: bool = False
     # For faults whose rounds wait for long timeouts.
@@ -87,12 +87,12 @@ class Fault:
 
 
 FAULTS = {
-    "kill": Fault(kill, may_leave=False, awaits_speech=True),
-    "drain": Fault(drain, may_leave=False, awaits_speech=True),
+    "kill": Fault(kill, awaits_speech=True),
+    "drain": Fault(drain, awaits_speech=True),
     "freeze": Fault(freeze),
     "cut": Fault(cut),
     "separate": Fault(separate, rounds_max=3),
-    "vanish": Fault(cut, awaits_speech=True, rounds_max=1),
-    "double-kill": Fault(double_kill, rounds_max=5),
-    "restart-peer": Fault(restart_peer, rounds_max=2),
+    "vanish": Fault(cut, may_leave=True, awaits_speech=True, rounds_max=1),
+    "double-kill": Fault(double_kill, may_leave=True, rounds_max=5),
+    "restart-peer": Fault(restart_peer, may_leave=True, rounds_max=2),
 }

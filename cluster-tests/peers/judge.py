@@ -57,7 +57,10 @@ def violations(record: Record, committed: list[str], may_leave: bool, confirmed_
     return complaints
 
 
-def overtakers(sent: list[str], committed: list[str]) -> list[str]:
-    """The messages of one sender that the room committed before an earlier one."""
+def speech_violations(sent: list[str], committed: list[str], outage: range, keeps_order: bool) -> list[str]:
+    """Judges the messages of a peer's client. Only those of the outage may be lost, or reordered by a peer that does so."""
     places = {text: place for place, text in enumerate(sent)}
-    return [first for first, second in pairwise(text for text in committed if text in places) if places[first] > places[second]]
+    order = [places[text] for text in committed if text in places and (keeps_order or places[text] not in outage)]
+    lost = [f"lost outside the outage: {sent[place]}" for place in sorted(set(places.values()) - set(order) - set(outage))]
+    early = [f"committed too early: {sent[first]}" for first, second in pairwise(order) if first > second]
+    return lost[:1] + early[:1]

@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from .judge import Arrival, Record, overtakers, violations
+from .judge import Arrival, Record, speech_violations, violations
 from .lab import Lab
 
 
@@ -31,11 +31,22 @@ TABLE = [
     (replace(heard("ab"), is_disconnected=True), False, "somebody left"),
 ]
 
+# What the room has committed of "abcde", whether the peer keeps the order, and the verdict. "bc" was sent in the outage.
+SPEECH = [
+    ("axde", True, []),
+    ("bcde", True, ["lost outside the outage: a"]),
+    ("abcd", False, ["lost outside the outage: e"]),
+    ("acbde", False, []),
+    ("acbde", True, ["committed too early: c"]),
+    ("abced", False, ["committed too early: e"]),
+]
+
 
 async def run(_: Lab) -> None:
     for record, may_leave, expected in TABLE:
         found = violations(record, list("abcd"), may_leave, confirmed_until=1)
         assert ", ".join(complaint.partition(":")[0] for complaint in found) == expected, (record, found)
     assert violations(heard("a"), list("aa"), True, 0) == ["committed twice: 1, from a to a"]
-    assert (overtakers(list("abc"), list("axc")), overtakers(list("abc"), list("acxb"))) == ([], ["c"])
+    for committed, keeps_order, complaints in SPEECH:
+        assert speech_violations(list("abcde"), list(committed), range(1, 3), keeps_order) == complaints, committed
     assert (heard("abcbcd").repeats(), heard("abcbcd").pause()) == (2, 3)

@@ -25,6 +25,8 @@ class Server:
     name: str
     # Without dialback, only SASL EXTERNAL can prove a stream.
     has_dialback: bool = False
+    # How long ejabberd bounces stanzas after a failed handshake. This is its default.
+    retry_seconds_max: int = 300
     process: subprocess.Popen[bytes] = field(init=False)
 
     async def start(self) -> None:
@@ -44,7 +46,7 @@ class Server:
 
     def prepare(self) -> list[str]:
         """Writes the settings, and returns the command."""
-        settings = partial(write_settings, address=PEER)
+        settings = partial(write_settings, address=PEER, retry_seconds_max=self.retry_seconds_max)
         if self.name == "prosody":
             return ["prosody", "-F", "--config", settings("prosody.cfg.lua", dialback=str(self.has_dialback).lower())]
         # The manual's advice for ejabberd's machine. It holds only in this network namespace.

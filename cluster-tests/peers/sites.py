@@ -72,8 +72,8 @@ class Setup:
     def __str__(self) -> str:
         return f"{self.server}-{self.way}"
 
-    async def start(self, lab: Lab, more: Settings | None = None) -> Site:
-        site = Site(lab, Server(self.server), WAYS[self.way] | (more or {}))
+    async def start(self, lab: Lab, more: Settings | None = None, server: Server | None = None) -> Site:
+        site = Site(lab, server or Server(self.server), WAYS[self.way] | (more or {}))
         await site.start()
         await site.connected()
         return site

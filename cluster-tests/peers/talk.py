@@ -86,6 +86,10 @@ class Occupant:
             self.sent[f"remote-{number}"] = time.monotonic()
             self.client.say(room, f"remote-{number}")
 
+    def echoes(self) -> list[int]:
+        """The numbers of its own messages that have come back."""
+        return [int(text.removeprefix("remote-")) for text in self.record.firsts() if text in self.sent]
+
     def has_ended(self) -> bool:
         return self.record.removal is not None or self.client.is_closed
 

@@ -42,9 +42,6 @@ async def converse(site: Site, local: Client, remote: Client) -> None:
     remote.say(room, "to all")
     await local.hear("to all")
     await remote.hear("to all")
-    await remote.result("set", None, "<vCard xmlns='vcard-temp'><FN>Remote</FN></vCard>")
-    card = await local.result("get", f"{room}/remote", "<vCard xmlns='vcard-temp'/>")
-    assert card.findtext("{*}vCard/{*}FN") == "Remote", shown(card)
 
 
 async def external(ours: Side, theirs: Side, server: str, lab: Lab) -> None:

@@ -18,8 +18,9 @@ ABREAST_MAX = 30
 # A scenario sees the others if it lists the rooms, or if its client is available for messages to the shared accounts.
 SEES_OTHERS = re.compile(r"""to=['"]conference\.localhost|sends:\s*<presence(?![^>]*\bto=)""")
 
-# These let a few seconds run out in their second half. The kill comes before, because it takes as long.
-TIMED = ("a-ban-that-ends", "a-loss-of-voice-that-ends")
+# The kill comes before the middle of these. There, two have a timer that is shorter than a failover. The third has an open IQ to
+# an occupant, which a move of the session answers with an error.
+EARLY = ("a-ban-that-ends", "a-loss-of-voice-that-ends", "6.6-querying-a-room-occupant")
 
 
 def batches(scripts: list[Path]) -> list[list[Path]]:
@@ -39,7 +40,7 @@ def batches(scripts: list[Path]) -> list[list[Path]]:
 def middle(lab: Lab, script: Path) -> int:
     """A step that receives. Right after one that sends, the kill may lose the stanza, as the manual says."""
     steps = re.findall(r"(?m)^ *(\d+) +line .* receives", call(lab.scansion, "--list-steps", script))
-    return int(steps[2 if script.stem in TIMED else (len(steps) - 1) // 2])
+    return int(steps[2 if script.stem in EARLY else (len(steps) - 1) // 2])
 
 
 class Killer:

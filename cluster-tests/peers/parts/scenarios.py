@@ -2,7 +2,19 @@
 
 from ..lab import Lab
 from ..scripts import Player, chosen
-from ..sites import Setup
+from ..sites import Setup, Site
+from ..stream import shown
+
+
+async def relays_vcards(site: Site) -> None:
+    """The scenarios with vCards are exceptions, because they also test the account's server."""
+    room = await site.cluster.create_room("cards")
+    asker, owner = await site.server.log_in("user", "cards"), await site.server.log_in("user2", "cards")
+    await owner.result("set", None, "<vCard xmlns='vcard-temp'><FN>Bruno</FN></vCard>")
+    await asker.join(room, "asker")
+    await owner.join(room, "owner")
+    card = await asker.result("get", f"{room}/owner", "<vCard xmlns='vcard-temp'/>")
+    assert card.findtext("{*}vCard/{*}FN") == "Bruno" and "user2" not in shown(card), shown(card)
 
 
 async def run(setup: Setup, lab: Lab) -> None:
@@ -11,3 +23,4 @@ async def run(setup: Setup, lab: Lab) -> None:
         await player.finish(await player.start(script))
         await player.await_leaves([script])
     player.conclude()
+    await relays_vcards(player.site)

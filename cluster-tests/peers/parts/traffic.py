@@ -6,8 +6,9 @@ import time
 from statistics import median
 
 from ..faults import FAULTS, Fault, restart_peer
-from ..judge import overtakers, violations
+from ..judge import speech_violations, violations
 from ..lab import Lab, until, write
+from ..servers import Server
 from ..sites import Setup, Site
 from ..talk import MESSAGES_PER_SECOND, Announcer, Occupant
 
@@ -17,6 +18,12 @@ LEAD_SECONDS = (2, 3)
 
 # The first messages of the talk are confirmed by then, and must not come again.
 CONFIRMED_SECONDS = 0.1
+
+# The talk after the cluster is healthy again.
+TRAIL_SECONDS = 0.5
+
+# So many messages in a row show that ejabberd no longer spreads them over a dead stream too.
+STEADY_MESSAGES = 20
 
 # Above `remote_patience_seconds`, after which a peer's occupants are removed.
 RECOVERY_SECONDS_MAX = 120
@@ -41,15 +48,31 @@ class Round:
 
         await until(f"new messages or a removal in {self.room}", has_arrived, RECOVERY_SECONDS_MAX)
 
+    async def end_of_outage(self) -> int:
+        """Waits until the peer's client is heard steadily again. Returns the number of its next message."""
+        known = len(self.speaker.sent)
+
+        def is_steady() -> bool:
+            last = [number for number in self.speaker.echoes() if number >= known][-STEADY_MESSAGES:]
+            return self.speaker.has_ended() or (len(last) == STEADY_MESSAGES == last[-1] - last[0] + 1)
+
+        await until(f"the peer's messages or a removal in {self.room}", is_steady, RECOVERY_SECONDS_MAX)
+        return len(self.speaker.sent)
+
     async def suffer(self, fault: Fault, gateway: int) -> None:
         await self.flows(with_speech=True, lasting_seconds=random.uniform(*LEAD_SECONDS))
         print(f"{time.strftime('%X')} {self.room.partition('@')[0]}, node {gateway}: ", end="")
+        first = max(self.speaker.echoes()) + 1
         async with fault.hold(self.site, gateway):
-            await self.flows(fault.awaits_speech)
+            await self.flows(with_speech=False)
+            end = await self.end_of_outage() if fault.awaits_speech else None
+        end = end or await self.end_of_outage()
         # The talk goes on while the former gateway comes back, because it might disturb its successor.
         await self.site.cluster.healthy()
-        await self.flows(with_speech=True)
+        await self.flows(with_speech=True, lasting_seconds=TRAIL_SECONDS)
         self.speaking.cancel()
+        await until("the last echo", lambda: self.speaker.is_past(self.speaker.sent, max(self.speaker.sent.values())))
+        self.outage = range(first, len(self.speaker.sent) if self.speaker.has_ended() else end)
         await self.announcer.stop()
         await self.site.connected()
 
@@ -66,8 +89,7 @@ class Round:
 
     async def judge(self, fault: Fault) -> list[str]:
         committed = await self.committed()
-        early = overtakers(list(self.speaker.sent), committed)
-        found = [f"{early[0]} overtook another"] if early and self.site.peer_keeps_order else []
+        found = speech_violations(list(self.speaker.sent), committed, self.outage, self.site.peer_keeps_order)
         found += [f"{text} is not archived" for text in self.announcer.acknowledged - set(committed)]
         for occupant in self.occupants:
             occupant.record.is_disconnected = fault.hold is restart_peer
@@ -78,9 +100,9 @@ class Round:
         self.removed = sum(record.removal is not None for record in records)
         missed = len(self.speaker.sent.keys() - set(committed))
         print(f"{len(committed)} messages, pause {self.pause:.2f} s, {self.repeats} repeats, {self.removed} removed; ", end="")
-        print(f"of the peer's, {missed} missing, {self.speaker.bounced} bounced, {len(early)} early", *found, sep="\n  VIOLATION: ")
+        print(f"of the peer's, {missed} missing, {self.speaker.bounced} bounced", *found, sep="\n  VIOLATION: ")
         if found:
-            write(f"{self.room}.txt", "\n".join(map(str, [committed, *records])))
+            write(f"{self.room}.txt", "\n".join(map(str, [committed, self.outage, *records])))
         return found
 
 
@@ -107,4 +129,6 @@ async def play(site: Site, name: str, rounds: int) -> None:
 
 
 async def run(setup: Setup, fault: str, lab: Lab) -> None:
-    await play(await setup.start(lab), fault, lab.rounds)
+    # The second kill can hit a handshake, and ejabberd would then stay away for minutes.
+    server = Server(setup.server, retry_seconds_max=5) if fault == "double-kill" else None
+    await play(await setup.start(lab, server=server), fault, lab.rounds)

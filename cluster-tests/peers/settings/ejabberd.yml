@@ -5,6 +5,7 @@ acme: {auto: false}
 certfiles: ["$dir/peer.pem", "$dir/peer.key"]
 ca_file: "$dir/ca.pem"
 s2s_use_starttls: required
+s2s_max_retry_delay: $retry_seconds_max
 listen:
   - {port: 5222, ip: "$address", module: ejabberd_c2s, backlog: 1024}
   - {port: 5269, ip: "$address", module: ejabberd_s2s_in}
