@@ -1,10 +1,10 @@
 //! Resumes a session on another node (XEP-0198): its seats and its resource move, and the ring supplies the stanzas that it
 //! missed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use conclave_accounts::SessionChange;
-use conclave_muc::{Audience, Change, Effect, Entry, Seated, Seats, View};
+use conclave_muc::{Audience, Change, Effect, Entry, SeatChange, Seated, Seats, View};
 use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{Attachment, BareJid, Session};
 
@@ -53,10 +53,16 @@ impl Shard {
 
     pub(crate) fn replay(&self, session: &Session, after: u64, is_dated: bool) -> Option<Vec<Outgoing>> {
         let frames = self.ring.after(after)?;
+        // A takeover replays the ring for thousands of sessions, and most of its frames are of other rooms.
+        let mut own: BTreeSet<&BareJid> = self.rooms_by_session.get(&session.jid).into_iter().flatten().collect();
+        let sections = || frames.clone().flat_map(|frame| &frame.sections);
+        own.extend(
+            sections().filter(|section| section.effects.iter().any(|routed| names(session, routed))).map(|section| &section.room),
+        );
         // Find each room's seats as of index `after`. When a frame changes the seats, `section.before` holds the old ones. So the
         // room's earliest such frame has the answer.
         let mut first: BTreeMap<&BareJid, &Seated> = BTreeMap::new();
-        for section in frames.clone().flat_map(|frame| &frame.sections) {
+        for section in sections().filter(|section| own.contains(&section.room)) {
             if let Some(before) = &section.before {
                 first.entry(&section.room).or_insert(before);
             }
@@ -64,7 +70,7 @@ impl Shard {
         let (mut rooms, mut said) = (BTreeMap::<&BareJid, Seats<()>>::new(), Vec::new());
         for frame in frames {
             let earlier = said.len();
-            for section in &frame.sections {
+            for section in frame.sections.iter().filter(|section| own.contains(&section.room)) {
                 let seats = rooms.entry(&section.room).or_insert_with(|| match first.get(&section.room) {
                     Some(before) => seat_of(session, before),
                     None => seat_of(session, &self.at(&section.room).seated()),
@@ -93,6 +99,15 @@ pub(crate) fn resumed(session: &Session, attachment: Attachment, moves: u32) -> 
         SessionChange::Moved { session: session.clone(), attachment },
         SessionChange::Resumable { session: session.clone(), moves, shards: 0 },
     ]
+}
+
+/// Whether an effect shows that the session had to do with a room in which it has no seat now.
+fn names(session: &Session, routed: &Routed) -> bool {
+    match &routed.effect {
+        Effect::Seat(SeatChange::Left(jid)) => *jid == session.jid,
+        Effect::Send { to: Audience::Session(to), .. } => to.id == session.id,
+        _ => false,
+    }
 }
 
 /// A copy of a room's seats that has only the seat of `session`, if there is one.
