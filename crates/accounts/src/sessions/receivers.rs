@@ -91,8 +91,8 @@ impl BoundSession {
 pub(crate) fn goes_to_account(message: &Message, from: &Jid, to: &Jid) -> bool {
     match message.kind {
         MessageKind::Chat => true,
-        // A room's invitation reaches the account even if it is addressed to an unbound resource.
-        MessageKind::Normal => to.resource().is_none() || (from.resource().is_none() && from.domain() != to.domain()),
+        // A message from another domain may be a room's invitation, which reaches the account even by an unbound resource.
+        MessageKind::Normal => to.resource().is_none() || from.domain() != to.domain(),
         MessageKind::Headline => to.resource().is_none(),
         MessageKind::Groupchat | MessageKind::Error => false,
     }
