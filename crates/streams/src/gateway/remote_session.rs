@@ -3,6 +3,7 @@
 
 use std::convert::Infallible;
 use std::sync::Arc;
+use std::time::Duration;
 
 use conclave_accounts::{RemoteStanza, rooms};
 use conclave_cluster::edge::Undelivered;
@@ -12,8 +13,8 @@ use conclave_node::sessions::pace::{Meter, Pace};
 use conclave_node::sessions::session::handle::EndCause;
 use conclave_node::sessions::session::{NotBound, OpenSession};
 use conclave_xmpp::backlog::Outgoing;
-use conclave_xmpp::{Encoded, Jid, PresenceKind, Stanza, StanzaError};
-use tokio::time::{sleep, sleep_until};
+use conclave_xmpp::{Encoded, Jid, MessageKind, PresenceKind, Stanza, StanzaError};
+use tokio::time::{sleep, sleep_until, timeout};
 use tokio_util::task::task_tracker::TaskTrackerToken;
 
 use super::Gateway;
@@ -24,6 +25,9 @@ use crate::router;
 /// How many sessions in a row try to tell an address that it has left a room. Each lasts `remote_patience_seconds` if the peer is
 /// away.
 const NOTICE_TRIES: u32 = 10;
+
+/// How long a stanza waits for the other sessions of a takeover. The later stanzas of its sender wait behind it.
+const TAKEOVER_WAIT: Duration = Duration::from_secs(1);
 
 struct RemoteSession {
     gateway: Arc<Gateway>,
@@ -185,6 +189,10 @@ impl RemoteSession {
                 _ => "the other nodes cannot be reached at the moment; try again",
             };
             return self.refuse(&from, &stanza, text);
+        }
+        if matches!(&stanza, Stanza::Message(message) if matches!(message.kind, MessageKind::Normal | MessageKind::Error)) {
+            // Rooms do not log declines, requests for voice and errors, so a session that has not moved here yet would miss them.
+            let _ = timeout(TAKEOVER_WAIT, self.gateway.moves.open.wait()).await;
         }
         let is_metered = match &stanza {
             // Other occupants decide how many IQs an address must answer, and a room drops the replies that nobody awaits.
