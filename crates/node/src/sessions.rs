@@ -3,7 +3,7 @@
 pub(crate) mod bounce;
 pub mod edge_task;
 pub mod envelopes;
-pub mod gateway_role;
+pub mod gateway_state;
 pub mod homes;
 pub mod hub;
 pub mod letters;

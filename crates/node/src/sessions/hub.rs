@@ -21,7 +21,7 @@ use tokio::time::timeout;
 
 use crate::sessions::bounce;
 use crate::sessions::edge_task::{self, EdgeCommand, PendingRequest};
-use crate::sessions::gateway_role::GatewayRole;
+use crate::sessions::gateway_state::GatewayState;
 use crate::sessions::homes::Homes;
 use crate::sessions::resumption::fetch::Peers;
 use crate::sessions::resumption::final_counts::EndedSessions;
@@ -58,7 +58,7 @@ pub struct Hub {
     /// The journal of this node's resumable sessions, which lets clients resume them at other nodes.
     pub journal: Arc<JournalWriter>,
     pub peers: Peers,
-    pub gateway: GatewayRole,
+    pub gateway: GatewayState,
     pub terms: watch::Receiver<HomeTerms>,
     map: ShardMap,
     edges: Vec<mpsc::UnboundedSender<EdgeCommand>>,
@@ -92,7 +92,7 @@ impl Hub {
             service_domain,
             sessions,
             ended: EndedSessions::default(),
-            gateway: GatewayRole::default(),
+            gateway: GatewayState::default(),
             metrics,
             journal,
             peers,

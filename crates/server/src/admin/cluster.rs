@@ -5,7 +5,7 @@ mod health;
 mod tests;
 mod warnings;
 
-use conclave_node::sessions::gateway_role::GatewayStatus;
+use conclave_node::sessions::gateway_state::GatewayStatus;
 use conclave_node::telemetry::about::NodeEvent;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};

@@ -9,7 +9,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use conclave_node::Node;
 use conclave_node::locks::Locked;
-use conclave_node::sessions::gateway_role::GatewayStatus;
+use conclave_node::sessions::gateway_state::GatewayStatus;
 use conclave_node::storage::space;
 use conclave_node::telemetry::about::{EVENTS_MAX, NodeEvent};
 use conclave_raft::{Group, GroupId, Leader, NodeId, RaftNode};

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use conclave_cluster::gateway::limits::{Payer, take_longest};
 use conclave_node::locks::Locked;
-use conclave_node::sessions::gateway_role::GatewayStatus;
+use conclave_node::sessions::gateway_state::GatewayStatus;
 use conclave_node::sessions::session::handle::EndCause;
 use conclave_node::ticks;
 

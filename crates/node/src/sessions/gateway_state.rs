@@ -14,7 +14,7 @@ use tracing::warn;
 const HAND_OVER_MAX: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Default)]
-pub struct GatewayRole {
+pub struct GatewayState {
     /// `None` unless this node is the gateway.
     pub status: Mutex<Option<GatewayStatus>>,
     /// The domains of the components, for service discovery.
@@ -34,7 +34,7 @@ pub struct GatewayStatus {
     pub warnings: Vec<String>,
 }
 
-impl GatewayRole {
+impl GatewayState {
     /// Closes the streams to peers, and hands the remote sessions to another node if one runs.
     pub(crate) async fn leave(&self) {
         if self.task.close() {
