@@ -38,6 +38,10 @@ fn every_metric_has_a_name_a_type_and_a_help() {
         # TYPE conclave_rooms gauge
         # HELP conclave_occupants Occupants of the rooms whose home is this node, including detached ones.
         # TYPE conclave_occupants gauge
+        # HELP conclave_gateway_streams Streams on which this node writes to the host, to components and to other servers.
+        # TYPE conclave_gateway_streams gauge
+        # HELP conclave_remote_sessions Remote addresses and domains that have a session at this node.
+        # TYPE conclave_remote_sessions gauge
         # HELP conclave_frames_sent Frames sent to other nodes.
         # TYPE conclave_frames_sent counter
         # HELP conclave_frames_received Frames received from other nodes.
@@ -50,6 +54,8 @@ fn every_metric_has_a_name_a_type_and_a_help() {
         # TYPE conclave_commits counter
         # HELP conclave_login_failures Logins with a wrong password or an unknown account.
         # TYPE conclave_login_failures counter
+        # HELP conclave_remote_removals Seats that remote occupants lost with their session (status 333).
+        # TYPE conclave_remote_removals counter
         # HELP conclave_frame_sent_bytes Bytes of the frames sent to other nodes.
         # TYPE conclave_frame_sent_bytes counter
         # UNIT conclave_frame_sent_bytes bytes
@@ -62,6 +68,9 @@ fn every_metric_has_a_name_a_type_and_a_help() {
         # HELP conclave_delivery_seconds Latency from an entry's timestamp, by its home's clock, until its stanzas are queued for this node's sessions.
         # TYPE conclave_delivery_seconds histogram
         # UNIT conclave_delivery_seconds seconds
+        # HELP conclave_gateway_unconfirmed_age_seconds Age of the oldest stanza that this node has written to a peer, and that the peer has not confirmed.
+        # TYPE conclave_gateway_unconfirmed_age_seconds gauge
+        # UNIT conclave_gateway_unconfirmed_age_seconds seconds
         # HELP conclave_refused Valid stanzas refused because of a limit, a full queue or an unavailable home.
         # TYPE conclave_refused counter
         # HELP conclave_turned_away Connections closed before the client logged in.
