@@ -59,6 +59,9 @@ pub trait Receiver: Send + Sync {
 
     /// A component has authenticated. Its stanzas follow.
     fn component(&self, domain: BareJid, stream: PeerStream);
+
+    /// Whether another node may be the gateway by now, as after a freeze. New connections then wait for that node.
+    fn may_be_replaced(&self) -> bool;
 }
 
 /// Why there is no stream, and what the operator can do. Not for users: it may name addresses of the node's network.

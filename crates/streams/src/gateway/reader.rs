@@ -33,6 +33,10 @@ impl Receiver for Reader {
         }
     }
 
+    fn may_be_replaced(&self) -> bool {
+        self.0.may_be_replaced()
+    }
+
     fn refused(&self, from: &Jid, to: &Jid, reply: Encoded) {
         self.0.link(to, from).reply(&reply.for_receiver(from.as_str()));
     }

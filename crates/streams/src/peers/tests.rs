@@ -15,6 +15,7 @@ use tempfile::TempDir;
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
+use tokio_util::sync::CancellationToken;
 
 use super::*;
 use crate::tls::Tls;
@@ -25,11 +26,16 @@ const LISTS_COMPONENTS: &str = "domain = 'a.example'\nc2s = ['127.0.0.1:0']\npla
 struct Recorder {
     lines: mpsc::UnboundedSender<String>,
     components: mpsc::UnboundedSender<PeerStream>,
+    replaced: CancellationToken,
 }
 
 impl Receiver for Recorder {
     fn stanza(&self, stanza: Stanza) {
         let _ = self.lines.send(stanza.head().id.as_deref().unwrap().to_owned());
+    }
+
+    fn may_be_replaced(&self) -> bool {
+        self.replaced.is_cancelled()
     }
 
     fn refused(&self, from: &Jid, _: &Jid, _: Encoded) {
@@ -48,6 +54,7 @@ struct Site {
     /// The id of each stanza that has come.
     lines: mpsc::UnboundedReceiver<String>,
     components: mpsc::UnboundedReceiver<PeerStream>,
+    replaced: CancellationToken,
 }
 
 impl Site {
@@ -58,8 +65,9 @@ impl Site {
         let transport = Transport::new(Arc::new(settings), setup, &Default::default(), conclave_node::seed::fresh());
         tokio::spawn(transport.clone().follow_files());
         let (lines, components) = (mpsc::unbounded_channel(), mpsc::unbounded_channel());
-        let streams = transport.open(Arc::new(Recorder { lines: lines.0, components: components.0 }));
-        Site { dir, tls, streams, lines: lines.1, components: components.1 }
+        let replaced = CancellationToken::new();
+        let streams = transport.open(Arc::new(Recorder { lines: lines.0, components: components.0, replaced: replaced.clone() }));
+        Site { dir, tls, streams, lines: lines.1, components: components.1, replaced }
     }
 
     async fn listen(&self, kind: Listener) -> SocketAddr {
@@ -108,4 +116,12 @@ async fn soon<T>(work: impl Future<Output = T>) -> T {
 async fn send(stream: &mut PeerStream, from: &str, to: &str, id: &str) {
     stream.write_all(format!("<message from='{from}' to='{to}' id='{id}'/>").as_bytes()).await.unwrap();
     stream.flush().await.unwrap();
+}
+
+#[tokio::test]
+async fn a_gateway_that_may_have_a_successor_takes_no_new_connection() {
+    let site = Site::start(with_secret(""), LISTS_COMPONENTS);
+    assert!(site.streams.transport.streams().is_some());
+    site.replaced.cancel();
+    assert!(site.streams.transport.streams().is_none());
 }

@@ -89,7 +89,8 @@ impl Transport {
 
     /// The open streams, if this node is the gateway.
     pub(super) fn streams(&self) -> Option<Arc<Streams>> {
-        self.streams.locked().upgrade().filter(|streams| !streams.closing.is_cancelled())
+        let streams = self.streams.locked().upgrade().filter(|streams| !streams.closing.is_cancelled())?;
+        (!streams.gate.receiver()?.may_be_replaced()).then_some(streams)
     }
 
     pub(super) fn domains(&self) -> [BareJid; 2] {
