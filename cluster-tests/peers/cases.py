@@ -25,4 +25,4 @@ CASES: dict[str, Callable[[Lab], Coroutine[None, None, None]]] = {
 }
 
 # What `.ci/run` has time for.
-SELECTION = ["sample", "components", "dev", "judge"]
+SELECTION = ["sample/ejabberd-s2s", "sample/prosody-component", "dev", "components", "judge"]
