@@ -40,7 +40,7 @@ pub enum Up {
 }
 
 pub enum Down {
-    /// The stream begins. The server has handled so many stanzas.
+    /// The stream begins, with the count of stanzas that the server has handled.
     Resumed(u64),
     Refused,
     Stanza(Outgoing),

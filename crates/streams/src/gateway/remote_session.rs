@@ -26,7 +26,7 @@ use crate::router;
 /// away.
 const NOTICE_TRIES: u32 = 10;
 
-/// How long a stanza waits for the other sessions of a takeover. The later stanzas of its sender wait behind it.
+/// How long a stanza waits for the other sessions of a takeover. The wait also delays its sender's later stanzas.
 const TAKEOVER_WAIT: Duration = Duration::from_secs(1);
 
 struct RemoteSession {

@@ -9,7 +9,7 @@ use conclave_config::Network;
 pub(super) fn refusal(address: IpAddr, allowed: &[Network]) -> Option<&'static str> {
     match address {
         IpAddr::V6(v6) => match embedded(v6) {
-            // Allowing a translator's prefix must not open the private networks behind it.
+            // Allowing a NAT64 prefix must not allow the private IPv4 addresses that it embeds.
             Some(v4) => return refusal(v4.into(), allowed),
             None => special_v6(v6),
         },

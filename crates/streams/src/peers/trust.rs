@@ -1,5 +1,5 @@
 //! TLS with other servers. Each handshake uses the node's current certificate and the current CA certificates. Sessions are
-//! never resumed, so each stream's certificate is judged anew.
+//! never resumed, so each stream's certificate is verified.
 
 use std::io;
 use std::sync::{Arc, Mutex};
