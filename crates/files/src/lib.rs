@@ -1,0 +1,1 @@
+//! The bytes of uploaded files, on disk and in S3.

@@ -1,0 +1,1 @@
+//! Verifies logins with an LDAP directory or an issuer of tokens.
