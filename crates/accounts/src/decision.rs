@@ -39,6 +39,8 @@ pub trait AccountDirectory {
 pub struct Circumstances {
     /// The time of the decision's entry.
     pub now: Timestamp,
+    /// The shard clock at the entry, in milliseconds. Whatever expires ages by it, so a wrong calendar ends nothing.
+    pub clock: u64,
     /// The first serial that the decision may use.
     pub serial: Serial,
     /// The probable log index of the entry. No step may contain it.

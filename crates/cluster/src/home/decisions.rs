@@ -57,6 +57,7 @@ impl Home {
     pub(super) fn decision(&self, shard: &Shard, disk_full: bool) -> Decision {
         let at = Circumstances {
             now: self.time,
+            clock: self.clock.0,
             serial: Serial { epoch: self.epoch.unwrap_or(0), entry: self.ahead.proposed(), part: 0 },
             index: shard.applied + self.ahead.len() as u64 + 1,
             node: self.me.node,
