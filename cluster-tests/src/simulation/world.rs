@@ -88,7 +88,7 @@ pub struct World {
     arrivals: Vec<(usize, Element)>,
     pub(crate) fault_notes: Vec<FaultNote>,
     pub(crate) faults: u32,
-    /// Whether this is one shard of a larger cluster, which takes the answers of the edges and registers nodes anew.
+    /// Whether this is one shard of a larger simulation. If so, the caller takes the edges' answers and registers the nodes.
     is_shard: bool,
 }
 

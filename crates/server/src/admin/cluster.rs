@@ -68,7 +68,7 @@ pub struct ClusterStatus {
     /// When the last backup was made, in Unix seconds. Null: meta has no record of a backup.
     #[serde(default)]
     pub last_backup: Option<u64>,
-    /// The node that has the streams to the host, to components and to other servers. Null: there is none.
+    /// The node that has the streams to the host, to components and to other servers. Null if the cluster has no gateway.
     #[serde(default)]
     #[schemars(with = "Option<u64>")]
     pub gateway: Option<u32>,

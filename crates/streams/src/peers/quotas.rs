@@ -27,20 +27,21 @@ const STANZA_INTERVAL: Duration = Duration::from_millis(1);
 /// How far a domain may be ahead of its pace. It is short, because a domain that reconnects starts afresh.
 const BURST: Duration = Duration::from_millis(100);
 
-/// The incoming streams of one IP address that have proven nothing yet, and those of one registered domain. Without these limits,
-/// a few strangers could take all slots.
+/// The incoming streams of one IP address that have proven nothing yet, and the streams of one registered domain in each direction.
+/// Without these limits, a few strangers could take all slots.
 const UNPROVEN_MAX: usize = 32;
 const PER_DOMAIN_MAX: usize = 128;
 
 pub(super) struct Quotas {
     unproven: Shared<LoginSource, Semaphore>,
     proven: Shared<String, Semaphore>,
+    called: Shared<String, Semaphore>,
     incoming: Arc<Semaphore>,
     outgoing: Arc<Semaphore>,
     /// The streams that verify keys. Strangers cause them, so they do not count among the outgoing ones.
     verifying: Arc<Semaphore>,
     dialbacks: Shared<LoginSource, Semaphore>,
-    paces: Shared<BareJid, Pace>,
+    paces: Shared<String, Pace>,
 }
 
 impl Quotas {
@@ -52,6 +53,7 @@ impl Quotas {
             verifying,
             unproven: Shared(Mutex::default()),
             proven: Shared(Mutex::default()),
+            called: Shared(Mutex::default()),
             dialbacks: Shared(Mutex::default()),
             paces: Shared(Mutex::default()),
         }
@@ -70,8 +72,11 @@ impl Quotas {
         self.proven.get(registered_domain(domain).to_owned(), || Semaphore::new(PER_DOMAIN_MAX)).try_acquire_owned().ok()
     }
 
-    pub fn outgoing(&self) -> Result<Permits, &'static str> {
-        with_descriptor(&self.outgoing)
+    pub fn outgoing(&self, domain: &BareJid) -> Result<Permits, &'static str> {
+        let streams = self.called.get(registered_domain(domain).to_owned(), || Semaphore::new(PER_DOMAIN_MAX));
+        let of_domain =
+            streams.try_acquire_owned().map_err(|_| "the gateway has too many streams to this domain and its subdomains")?;
+        Ok(Box::new((of_domain, with_descriptor(&self.outgoing)?)))
     }
 
     pub fn dialback(&self, address: IpAddr) -> Result<Dialback, &'static str> {
@@ -81,7 +86,7 @@ impl Quotas {
     }
 
     pub fn pace(&self, domain: BareJid) -> Arc<Pace> {
-        self.paces.get(domain, || Pace(Mutex::new(Instant::now())))
+        self.paces.get(registered_domain(&domain).to_owned(), || Pace(Mutex::new(Instant::now())))
     }
 }
 
@@ -151,9 +156,11 @@ mod tests {
     fn one_address_or_domain_cannot_take_all_streams() {
         let (quotas, address) = (Quotas::new(2000), |last| IpAddr::from([192, 0, 2, last]));
         let unproven: Vec<_> = (0..200).filter_map(|_| quotas.unproven(address(1)).ok()).collect();
-        let proven: Vec<_> =
-            (0..200).filter_map(|name| quotas.proven(&BareJid::from_stored(&format!("{name}.many.example")))).collect();
-        assert_eq!((unproven.len(), proven.len()), (UNPROVEN_MAX, PER_DOMAIN_MAX));
+        let subdomain = |name| BareJid::from_stored(&format!("{name}.many.example"));
+        let proven: Vec<_> = (0..200).filter_map(|name| quotas.proven(&subdomain(name))).collect();
+        let called: Vec<_> = (0..200).filter_map(|name| quotas.outgoing(&subdomain(name)).ok()).collect();
+        assert_eq!((unproven.len(), proven.len(), called.len()), (UNPROVEN_MAX, PER_DOMAIN_MAX, PER_DOMAIN_MAX));
+        assert!(Arc::ptr_eq(&quotas.pace(subdomain(1)), &quotas.pace(subdomain(2))));
         assert!(quotas.unproven(address(2)).is_ok() && quotas.proven(&BareJid::from_stored("other.example")).is_some());
     }
 }

@@ -86,7 +86,7 @@ impl Streams {
         match self.transport.kind_of(remote.as_str()) {
             Some(kind @ PeerKind::Host) => Ok(self.start(host::connect(&self.transport).await?, route, kind, Box::new(()))),
             Some(kind @ PeerKind::Server) => {
-                let permits = self.quotas.outgoing()?;
+                let permits = self.quotas.outgoing(&route.remote)?;
                 Ok(self.start(to_server::connect(&self.transport, route).await?, route, kind, permits))
             }
             Some(PeerKind::Component) => Err(format!("the component {remote} is not connected; check that it runs")),
