@@ -141,6 +141,7 @@ impl ReplicaTask {
                 // The simulation has no accounts.
                 ReplicaDriverOutput::Bounce(_)
                 | ReplicaDriverOutput::Letter(_)
+                | ReplicaDriverOutput::Push(..)
                 | ReplicaDriverOutput::Cleared(..)
                 | ReplicaDriverOutput::ReadAccount(_)
                 | ReplicaDriverOutput::Envelopes(..) => {}

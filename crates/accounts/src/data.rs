@@ -7,6 +7,7 @@ use conclave_xmpp::{BareJid, Encoded, Fragment, Jid};
 use crate::features::archive::Preferences;
 use crate::features::last_activity::LastActivity;
 use crate::features::pep::{Item, NodeConfig};
+use crate::features::push::{PushRegistration, PushTarget};
 use crate::features::roster::Contact;
 use crate::shared_map::SharedMap;
 
@@ -24,6 +25,8 @@ pub struct AccountData {
     pub requests: SharedMap<BareJid, Encoded>,
     /// The blocklist.
     pub blocked: SharedMap<Jid, ()>,
+    /// The apps that want pushes.
+    pub pushes: SharedMap<PushTarget, PushRegistration>,
     /// The PEP nodes, by name.
     pub nodes: SharedMap<Arc<str>, NodeConfig>,
     /// The PEP items and the private XML, by node and id.
@@ -52,6 +55,8 @@ pub enum DataChange {
     RosterVersion(Option<Arc<str>>),
     Request(BareJid, Option<Encoded>),
     Blocked(Jid, Option<()>),
+    /// Since feature level 12.
+    Push(PushTarget, Option<PushRegistration>),
     /// Removing a node also removes its items and subscribers.
     Node(Arc<str>, Option<NodeConfig>),
     Item((Arc<str>, Arc<str>), Option<Item>),
@@ -72,6 +77,7 @@ impl AccountData {
             DataChange::RosterVersion(version) => self.roster_version = version,
             DataChange::Request(jid, request) => self.requests.set(&jid, request),
             DataChange::Blocked(jid, blocked) => self.blocked.set(&jid, blocked),
+            DataChange::Push(target, registration) => self.pushes.set(&target, registration),
             DataChange::Node(name, config) => {
                 self.nodes.set(&name, config);
                 if config.is_none() {
@@ -100,6 +106,7 @@ impl AccountData {
             roster_version,
             requests,
             blocked,
+            pushes,
             nodes,
             items,
             subscribers,
@@ -114,6 +121,7 @@ impl AccountData {
         all.extend(changed(&self.roster_version, roster_version).map(DataChange::RosterVersion));
         all.extend(self.requests.changes_to(requests).map(|(jid, request)| DataChange::Request(jid, request)));
         all.extend(self.blocked.changes_to(blocked).map(|(jid, blocked)| DataChange::Blocked(jid, blocked)));
+        all.extend(self.pushes.changes_to(pushes).map(|(target, registration)| DataChange::Push(target, registration)));
         all.extend(self.nodes.changes_to(nodes).map(|(name, config)| DataChange::Node(name, config)));
         all.extend(self.items.changes_to(items).map(|(key, item)| DataChange::Item(key, item)));
         all.extend(self.subscribers.changes_to(subscribers).map(|(key, jid)| DataChange::Subscriber(key, jid)));
@@ -130,6 +138,7 @@ impl AccountData {
         Profile {
             avatar: self.avatar_for(None).map(|avatar| avatar.hash.clone()),
             has_blocklist: !self.blocked.entries().is_empty(),
+            push_sessions: self.pushes.entries().iter().filter_map(|(_, registration)| registration.session).collect(),
         }
     }
 }
@@ -142,4 +151,6 @@ pub struct Profile {
     pub avatar: Option<Arc<str>>,
     /// Whether the account blocks anybody. If so, even its chat states must pass its home.
     pub has_blocklist: bool,
+    /// The ids of the sessions that have enabled push.
+    pub push_sessions: Vec<u64>,
 }

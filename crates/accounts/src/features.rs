@@ -15,6 +15,7 @@ pub mod offline;
 pub mod pep;
 pub(crate) mod presence;
 pub mod private_xml;
+pub mod push;
 pub mod registration;
 pub mod roster;
 pub mod subscription;
@@ -40,6 +41,7 @@ pub const FEATURES: &[AccountFeature] = &[
     pep::FEATURE,
     pep::OWNER,
     private_xml::FEATURE,
+    push::FEATURE,
     roster::FEATURE,
     vcard::FEATURE,
 ];

@@ -1,9 +1,10 @@
 //! The home of the receiver's account decides everything that arrives: existence first, then blocking, then the rules of the
 //! stanza's kind.
 
+use conclave_xmpp::urgency::Urgency;
 use conclave_xmpp::{Encoded, Jid, Message, MessageKind, PresenceKind, Stanza, StanzaError};
 
-use crate::features::{blocking, last_activity, messages, pep, presence, subscription, unavailable};
+use crate::features::{blocking, last_activity, messages, pep, presence, push, subscription, unavailable};
 use crate::planted::{self, Bug};
 use crate::{AccountStep, Content, Decision, Delivery, Envelope, remote};
 
@@ -87,7 +88,10 @@ impl Decision {
                 subscription::inbound(self, &account, &from.to_bare(), sent.kind, Some(encoded).filter(|_| !is_blocked));
             }
             _ if !exists || is_blocked => return undeliverable(stanza),
-            Stanza::Message(message) => return messages::file_received(self, from, to, message, encoded),
+            Stanza::Message(message) => {
+                messages::file_received(self, from, to, message, encoded)?;
+                push::note_arrival(self, &account, Urgency::of(stanza));
+            }
             Stanza::Iq(iq) if to.resource().is_none() => {
                 let request = remote::account_iq(from, to, iq).ok_or_else(unavailable)?;
                 let result = iq.result(self.set(&request)?.as_ref());

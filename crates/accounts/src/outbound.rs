@@ -48,8 +48,10 @@ impl Decision {
     }
 
     fn own_set(&mut self, session: &Session, request: &AccountIq) -> Result<(), StanzaError> {
-        // The flag belongs to the holder of the full JID, which may be a newer session.
-        if request.iq.payload().is_some_and(|payload| payload.namespace() == ns::CARBONS) && self.state.get(session).is_none() {
+        // Carbons and push belong to the holder of the full JID, which may be a newer session.
+        if request.iq.payload().is_some_and(|payload| matches!(payload.namespace(), ns::CARBONS | ns::PUSH))
+            && self.state.get(session).is_none()
+        {
             return Err(StanzaError::wait("your session has ended"));
         }
         let (first, before) = (self.steps.len(), self.data(&request.account));

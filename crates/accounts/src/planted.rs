@@ -23,6 +23,8 @@ switch::bugs! {
         NumbersReused = "numbers-reused",
         /// Planted bug: a session gets new messages while it still fetches its offline messages.
         OfflineOvertaken = "offline-overtaken",
+        /// Planted bug: the home ignores a node that asks for a push to a sleeping session.
+        ParkedPhonesGetNoPush = "parked-phones-get-no-push",
         /// Planted bug: one push of a roster or blocklist in four is not sent.
         PushSkipped = "push-skipped",
         /// Planted bug: contacts are not told when a session ends without an unavailable presence.

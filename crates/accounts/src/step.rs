@@ -99,6 +99,9 @@ impl AccountStep {
                 }
                 AccountStep::Post(_, envelope) => envelope.bytes(),
                 AccountStep::State(.., state) => state.bytes(),
+                AccountStep::Data(_, DataChange::Push((service, node), Some(push))) => {
+                    service.as_str().len() + node.len() + push.options.as_str().len()
+                }
                 _ => 0,
             }
     }

@@ -24,11 +24,13 @@ mod late_repeats;
 mod letters;
 mod lives;
 mod lookups;
+mod member_wakes;
 mod offline_messages;
 mod outbox;
 mod parked_sessions;
 mod presences;
 mod proposals;
+mod pushes;
 mod questions;
 mod refusal_counts;
 mod requests;
@@ -40,6 +42,7 @@ mod vcards;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
+use conclave_accounts::features::push::PushRequest;
 use conclave_muc::archive::Revision;
 use conclave_muc::room_pace::RoomPace;
 use conclave_muc::voice_pace::VoicePace;
@@ -102,6 +105,8 @@ pub enum HomeOutput {
     Bounce(Bounce),
     /// Deliver a room's letter to its receiver.
     Letter(Box<Letter>),
+    /// Send this request to the home of a shard. Nothing waits for its answer.
+    Push(u16, PushRequest),
     /// Report to meta that this shard has removed a deleted account from all its rooms. The `u64` is the number that meta gave
     /// the deletion.
     Cleared(BareJid, u64),
@@ -185,6 +190,8 @@ pub struct Home {
     pub(crate) directory: Arc<Directory>,
     charges: decisions::Charges,
     sending: outbox::Sending,
+    pushes: pushes::Pushes,
+    member_wakes: member_wakes::MemberWakes,
     confirmations: VecDeque<inbox::Confirmation>,
     fetches: offline_messages::Fetches,
     /// By node id: the first incarnation of the node's current or next process.
@@ -239,6 +246,8 @@ impl Home {
             directory: Arc::default(),
             charges: Default::default(),
             sending: Default::default(),
+            pushes: Default::default(),
+            member_wakes: Default::default(),
             confirmations: VecDeque::new(),
             fetches: Default::default(),
             restarts: BTreeMap::new(),
@@ -373,6 +382,7 @@ impl Home {
                 out,
             ),
             RequestKind::Envelopes(from, envelopes) => self.take_envelopes(shard, (*from, envelopes), asking, context, out),
+            RequestKind::Push(request) => self.ask_push(shard, request, asking, out),
             RequestKind::Untaken(account, untaken) => self.keep_untaken(shard, (account, *untaken), asking, out),
             RequestKind::Unconfirmed(only) => {
                 let unconfirmed = self.unconfirmed(shard, Some(&only[..]).filter(|only| !only.is_empty()));
@@ -457,6 +467,8 @@ impl Home {
         }
         if ours {
             out.extend(letters::to_mentioned(shard, applied));
+            self.note_pushes(shard, &entry.change);
+            self.note_talk(shard, &entry.change, out);
         }
         for room in &applied.rooms {
             let seats = || shard.rooms.get(room).into_iter().flat_map(Room::seats);
@@ -504,6 +516,8 @@ impl Home {
         self.end_what_is_over(shard, out);
         self.give_up_lookups(shard, now, out);
         self.tend_outbox(shard, now, out);
+        self.tend_pushes(shard, out);
+        self.end_pauses(shard, out);
         self.charges.forget_rested(clock.0);
         while self.has_capacity()
             && let Some(seat) = self.grace.over(now)
@@ -520,7 +534,8 @@ impl Home {
     /// Whether [`Home::tick`] has nothing to do for the next `ms` milliseconds, unless an event arrives.
     pub fn can_rest(&self, ms: u64) -> bool {
         let waits = !self.grace.is_empty() || !self.detached_sessions.is_empty() || self.absent.nodes().next().is_some();
-        let ends_soon = self.endings.next().is_some_and(|end| end <= self.clock.plus(ms));
+        let deadlines = [&self.endings, &self.pushes.deadlines, &self.member_wakes.pauses];
+        let ends_soon = deadlines.into_iter().filter_map(Endings::next).any(|end| end <= self.clock.plus(ms));
         self.in_flight() == 0
             && !waits
             && !ends_soon

@@ -15,6 +15,7 @@ pub mod holder;
 pub mod migration;
 pub mod mirror;
 pub mod numbers;
+pub mod push_watch;
 pub mod questions;
 pub mod queue;
 pub mod standby;
@@ -79,6 +80,8 @@ pub struct SnapshotHeader {
     pub generation: u64,
     /// Whether the session was bound with the account features of level 10.
     pub has_account_features: bool,
+    /// Whether the session has enabled push. If so, the standby takes it over when its node dies.
+    pub has_push: bool,
     /// The session's full JID.
     pub jid: FullJid,
     /// How many times the session has moved between nodes.
@@ -205,6 +208,7 @@ mod tests {
             shards,
             moves_level: Timestamp(9),
             has_account_features: true,
+            has_push: true,
         }
     }
 

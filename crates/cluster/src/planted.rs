@@ -62,6 +62,10 @@ switch::bugs! {
         /// Planted bug: a busy shard forgets a logged request's number too early. The client can still resume at another node and
         /// retry the request.
         RepeatsForgotten = "repeats-forgotten",
+        /// Planted bug: a busy shard forgets the requests of a session that is parked for hours after a move.
+        SleepersForgotten = "sleepers-forgotten",
+        /// Planted bug: the standby does not take over the sessions with push of a dead node.
+        PhonesDieWithTheirNode = "phones-die-with-their-node",
         /// Planted bug: the home accepts a session's requests from a node that the session has left.
         FormerNodeHeard = "former-node-heard",
         /// Planted bug: the node acknowledges a client's stanza before the standby has recorded the stanza as handled.

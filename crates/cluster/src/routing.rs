@@ -64,6 +64,8 @@ pub enum Destination {
     Accounts(BareJid, Stanza),
     /// Carry out this request about the sender's account, and answer the IQ.
     Registration(Registration, Iq),
+    /// Answer the IQ with the STUN and TURN servers (XEP-0215).
+    ExternalServices(Iq),
     /// Broadcast the sender's presence to the sessions of its account.
     Broadcast {
         /// The presence to broadcast. It has no `to`.
@@ -116,7 +118,7 @@ pub fn route(origin: StanzaOrigin, stanza: Stanza, context: &RoutingContext) -> 
         return Destination::Reply(stanza.error_reply(&StanzaError::new(Condition::RemoteServerNotFound).text(text)));
     }
     if to.local().is_none() {
-        return Destination::Reply(domain::answer(&stanza, context));
+        return domain::route(stanza, context);
     }
     if let (Stanza::Iq(iq), None) = (&stanza, to.resource()) {
         if to.to_bare() == sender.to_bare() {

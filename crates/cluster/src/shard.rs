@@ -188,8 +188,11 @@ impl Shard {
                     self.apply_session(&SessionChange::Moved { session, attachment: *to }, &mut frame);
                 }
             }
-            ShardChange::Resumed { session, attachment, moves } => {
+            ShardChange::Resumed { session, attachment, moves, is_lasting } => {
                 self.apply_resumed(session, (*attachment, *moves), index, &mut frame, &mut applied);
+                if *is_lasting {
+                    self.repeats.make_lasting(session);
+                }
             }
             ShardChange::Session { origin, change } => {
                 self.apply_session(change, &mut frame);
@@ -207,6 +210,7 @@ impl Shard {
                 self.answer(Some(origin), noted, &mut frame);
             }
         }
+        self.review_lasting_requests();
         // Add the `Archived::Ended` records last. If the entry also has a message, the archive requires that message to come
         // first.
         applied.archived.extend(ended.into_iter().map(|archive| Archived::Ended { archive, index, time: self.time }));

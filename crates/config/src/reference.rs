@@ -32,6 +32,7 @@ topics! {
     Components: "Component mode and components",
     Federation: "Federation",
     Remote: "Limits for remote users",
+    Phones: "Push and calls",
     Monitoring: "Monitoring, logging and the HTTP API",
     Forming: "Forming a cluster",
     Failover: "Failover and replication",

@@ -17,6 +17,7 @@ use std::path::PathBuf;
 use std::sync::LazyLock;
 
 use conclave_muc::RoomDefaults;
+use conclave_xmpp::external_services::IceServer;
 use conclave_xmpp::sasl::{ITERATIONS_DEFAULT, ITERATIONS_MIN};
 use conclave_xmpp::{BareJid, Contacts};
 
@@ -123,6 +124,13 @@ settings! {
     /// The name servers for finding other XMPP servers [default: those in /etc/resolv.conf]
     pub s2s_name_servers: Vec<SocketAddr> = vec![],
         list(address, "a list of IP addresses with ports, such as \"10.0.0.2:53\""), Node, Federation;
+    /// The STUN and TURN servers that clients use for calls (XEP-0215) [default: none]
+    pub turn_urls: Vec<IceServer> = vec![],
+        list(IceServer::parse, "a list of URLs, such as \"stun:turn.example.org\" and \"turn:turn.example.org:3478?transport=udp\""),
+        Node, Phones;
+    /// The file with the secret that the TURN servers share with this node: `static-auth-secret` in coturn. The node rereads it
+    /// for every request [default: none]
+    pub turn_secret_file: Option<PathBuf> = None, optional(path("a file with the secret in one line")), Node, Phones;
     /// The address to listen on for other nodes of the cluster. Nodes use mutual TLS 1.3 with certificates from the cluster CA,
     /// which `cluster invite` and `cluster join` provide; `certificate` and `key` are for clients only [default: the address in
     /// the node's invitation; otherwise a free port on 127.0.0.1, which is enough for a single node]
@@ -291,6 +299,12 @@ settings! {
     /// stays in its rooms, and its stanzas are queued up to the queue limits. If its node dies, `detach_grace_ms` applies
     /// instead.
     resume_seconds_max: u32 = 300, number(0..=86_400, "seconds; 0 for no resumption"), Node, Timeouts;
+    /// Replaces `resume_seconds_max` for a session that has enabled push (XEP-0357), if it is longer. Such a session also outlives
+    /// its node.
+    resume_push_seconds_max: u32 = 259_200, number(0..=2_592_000, "seconds; 0 for no extension"), Node, Phones;
+    /// Maximum memory for the queues of this node's parked sessions with push, including their copies at the standby. Above it,
+    /// the sessions that are parked longest end, and their apps get a push.
+    parked_bytes_max: u64 = 1_073_741_824, number(65_536..=1_610_612_736, "bytes"), Node, Phones;
     /// Timeout after which a new room that its creator has not configured is unlocked with its current configuration.
     room_lock_seconds_max: u32 = 300, number(0..=86_400, "seconds; 0 for no lock"), Service, Rooms;
     /// Maximum number of existing rooms that one account has created, whoever owns them now. Rooms from before feature level 7 do

@@ -136,6 +136,8 @@ pub struct Service {
     pub secret: [u8; 32],
     /// The cluster's feature level. Every node can read the data formats of this level and of all lower ones.
     pub feature_level: u32,
+    /// The STUN and TURN servers for calls.
+    pub turn_urls: Vec<conclave_xmpp::external_services::IceServer>,
     /// The contact addresses of the service's operators.
     pub contacts: conclave_xmpp::Contacts,
     /// The URL of a web client, with `{room}` as the placeholder for a room's JID; empty if there is no web client.
@@ -166,6 +168,7 @@ impl Default for Service {
             room_defaults: RoomDefaults::default(),
             secret: [0; 32],
             feature_level: u32::MAX,
+            turn_urls: Vec::new(),
             contacts: Default::default(),
             web_chat: String::new(),
         }

@@ -13,6 +13,7 @@ use conclave_node::sessions::resumption::parking::Parking;
 use conclave_node::sessions::session::handle::EndCause;
 use conclave_node::sessions::session::table::SessionTable;
 use conclave_node::telemetry::metrics::Metrics;
+use conclave_node::vital;
 use conclave_xmpp::BareJid;
 use conclave_xmpp::backlog::Amount;
 use conclave_xmpp::parser::{NAMESPACES_MAX, ParserLimits};
@@ -74,6 +75,8 @@ pub fn take(node: &Arc<Node>, tls: Option<&watch::Receiver<Tls>>, listeners: imp
     let registrar = registrar(node);
     let parking = node.new_parking();
     tokio::spawn(parking.clone().take_migrations(node.hub.peers.standby.migrations()));
+    vital::spawn("the task that asks for pushes", parking.clone().watch_phones());
+    vital::spawn("the task that takes over sleeping sessions", parking.clone().adopt_orphans());
     let farewells = Farewells::new(node.metrics.clone());
     if let Some(tls) = tls.cloned() {
         node.metrics.register_certificate(move || tls.borrow().end());

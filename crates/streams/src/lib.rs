@@ -3,6 +3,7 @@
 //! The state machines of `conclave_xmpp` check what a client sends. [`connection`] executes their actions, and [`router`]
 //! forwards the stanzas.
 
+mod calls;
 pub mod client;
 pub mod clients;
 pub mod connection;

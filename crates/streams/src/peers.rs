@@ -10,7 +10,7 @@
 
 mod components;
 mod connection;
-mod files;
+pub(crate) mod files;
 mod from_server;
 mod guard;
 mod host;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use conclave_accounts::RemoteStanza;
+use conclave_accounts::features::push::PushId;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::routing::{self, Destination, RoutingContext, StanzaOrigin};
 use conclave_muc::discovery;
@@ -17,6 +18,7 @@ use conclave_node::ticks::wall_clock;
 use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{BareJid, Encoded, Stanza, StanzaError};
 
+use crate::calls;
 use crate::connection::Terms;
 
 /// Routes the session's next stanza. Waits while the session has too many unanswered requests.
@@ -42,6 +44,9 @@ pub(crate) async fn deliver(requests: &mut Requests, stanza: Stanza, rooms_max: 
                 Box::pin(registrar.carry_out(requests.handle(), request, iq)).await;
             }
         }
+        Destination::ExternalServices(iq) => {
+            requests.reply(Box::pin(calls::answer(requests.hub(), &handle.session.jid, iq)).await)
+        }
         Destination::Broadcast { presence, priority, leave_rooms } => {
             Box::pin(requests.broadcast(presence, priority)).await;
             if let Some(payloads) = leave_rooms {
@@ -65,6 +70,9 @@ pub(crate) async fn deliver(requests: &mut Requests, stanza: Stanza, rooms_max: 
 /// Routes a peer's stanza to the domain of the accounts. `requests` are those of its domain session.
 pub(crate) async fn route_remote(requests: &Requests, remote: Box<RemoteStanza>) {
     let handle = requests.handle();
+    if let Some(push) = PushId::answered_by(&remote).filter(|push| requests.hub().shards().contains(&push.shard)) {
+        return drop(requests.ask(push.shard, RequestKind::Remote(remote)).await);
+    }
     match in_context(requests, true, |context| routing::route_remote(&remote, context)) {
         Ok(()) => drop(requests.ask(requests.hub().shard_of(&remote.to.to_bare()), RequestKind::Remote(remote)).await),
         Err(Some(reply)) => handle.push(None, Outgoing::Copy(reply.for_receiver(remote.from.as_str()).into())),

@@ -314,6 +314,11 @@ impl Backlog {
         Amount { stanzas: (self.written - self.before) as usize, bytes: self.written_bytes }
     }
 
+    /// The kept stanzas with a sequence number above `after`, each with its number.
+    pub fn after(&self, after: u64) -> impl DoubleEndedIterator<Item = (u64, &Outgoing)> {
+        (after.max(self.before)..self.end()).map(|at| (at + 1, &self.stanzas[(at - self.before) as usize].0))
+    }
+
     /// Returns two sequence numbers: that of the last stanza written, and that of the last stanza that may be written now.
     pub fn progress(&self) -> (u64, u64) {
         (self.written, self.released.min(self.proven).min(self.end()))

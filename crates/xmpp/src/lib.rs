@@ -16,6 +16,7 @@ pub mod data_form;
 pub mod delay;
 pub mod element;
 pub mod encoded;
+pub mod external_services;
 pub mod jid;
 pub mod jid_escaping;
 pub mod keyed_hash;
@@ -38,6 +39,7 @@ pub mod stream;
 pub mod stream_error;
 pub mod talk;
 pub mod timestamp;
+pub mod urgency;
 pub mod web_socket;
 
 pub use contacts::Contacts;

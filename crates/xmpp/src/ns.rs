@@ -165,6 +165,14 @@ namespaces! {
     REFERENCE = "urn:xmpp:reference:0";
     /// XEP-0452 notifications for mentioned users.
     MENTIONS = "urn:xmpp:mmn:0";
+    /// XEP-0215: STUN and TURN servers.
+    EXTERNAL_SERVICES = "urn:xmpp:extdisco:2";
+    /// XEP-0353: the messages that begin a call.
+    CALLS = "urn:xmpp:jingle-message:0";
+    /// XEP-0357 push notifications.
+    PUSH = "urn:xmpp:push:0";
+    /// XEP-0357 §7: the form in a notification.
+    PUSH_SUMMARY = "urn:xmpp:push:summary";
     /// XEP-0488 invite tokens.
     INVITE_TOKENS = "urn:xmpp:muc-token-invite:0";
     /// XEP-0380 explicit encryption.

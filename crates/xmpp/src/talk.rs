@@ -1,17 +1,17 @@
 //! Distinguishes messages that users read from those that only carry metadata.
 
-use crate::{Message, ns};
+use crate::{Element, Message, ns};
 
 impl Message {
     /// Whether the message has a subject or a body, encrypted or not. Chat states, markers, receipts and reactions do not count.
     /// Clients send many of those, often automatically.
     pub fn is_talk(&self) -> bool {
-        self.payloads.iter().any(|payload| match payload.namespace() {
-            ns::CLIENT => matches!(payload.name(), "body" | "subject"),
-            ns::ENCRYPTION => payload.name() == "encryption",
-            _ => false,
-        })
+        self.payloads.iter().any(is_text)
     }
+}
+
+pub(crate) fn is_text(payload: &Element) -> bool {
+    matches!((payload.name(), payload.namespace()), ("body" | "subject", ns::CLIENT) | ("encryption", ns::ENCRYPTION))
 }
 
 #[cfg(test)]

@@ -99,6 +99,7 @@ impl Process {
         let header = SnapshotHeader {
             generation: 0,
             has_account_features: false,
+            has_push: false,
             jid: session.jid.clone(),
             moves: 0,
             seconds: u32::MAX,

@@ -40,12 +40,31 @@ fn parsed(item: &Item) -> Option<Element> {
     stanza_text::element(item.inline()?.as_str().as_bytes()).ok()
 }
 
+/// Whether the account joins `room` automatically, and wants its phone to announce each message (XEP-0492).
+pub(super) fn wants_all_talk(data: &AccountData, room: &BareJid) -> bool {
+    let Some(bookmark) = data.item(ns::BOOKMARKS, room.as_str()).and_then(parsed) else { return false };
+    let extensions = bookmark.child("extensions", ns::BOOKMARKS).into_iter().flat_map(Element::children);
+    let settings =
+        extensions.filter(|notify| notify.namespace().starts_with("urn:xmpp:notification-settings:")).flat_map(Element::children);
+    let is_for_phones = |setting: &&Element| {
+        [("identity-category", "client"), ("identity-type", "phone")]
+            .iter()
+            .all(|(name, own)| setting.attribute(name).is_none_or(|value| value == *own))
+    };
+    let most_specific = settings.filter(is_for_phones).max_by_key(|setting| setting.attributes().len());
+    is_autojoin(&bookmark) && most_specific.is_none_or(|setting| !matches!(setting.name(), "never" | "on-mention"))
+}
+
+fn is_autojoin(conference: &Element) -> bool {
+    matches!(conference.attribute("autojoin"), Some("1" | "true"))
+}
+
 /// Copies the fields that both formats have into a `<conference/>` of `namespace`.
 fn converted(conference: &Element, namespace: &str) -> Element {
     let field = |name| Some(Element::new(name, namespace).with_text(&conference.child(name, conference.namespace())?.text()));
     Element::new("conference", namespace)
         .with_some("name", conference.attribute("name"))
-        .with_some("autojoin", matches!(conference.attribute("autojoin"), Some("1" | "true")).then_some("true"))
+        .with_some("autojoin", is_autojoin(conference).then_some("true"))
         .with_children(["nick", "password"].into_iter().filter_map(field))
 }
 

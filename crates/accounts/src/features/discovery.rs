@@ -28,11 +28,16 @@ fn feature(var: &str) -> Element {
 }
 
 /// The identities and features of every account.
-pub fn info() -> Element {
+fn info() -> Element {
     Element::new("query", ns::DISCO_INFO)
         .with_children([identity("account", "registered"), identity("pubsub", "pep")])
         .with_children(FEATURES.iter().flat_map(|of| of.of_account).map(|var| feature(var)))
         .with_children(pep::PUBSUB_FEATURES.iter().map(|name| feature(&format!("{}#{name}", ns::PUBSUB))))
+}
+
+/// What an account's own sessions see. `has_push` says whether a push service can be reached.
+pub fn own_info(has_push: bool) -> Element {
+    info().with_children(has_push.then(|| feature(ns::PUSH)))
 }
 
 fn get_info(query: &AccountQuery) -> Result<QueryOutcome, StanzaError> {

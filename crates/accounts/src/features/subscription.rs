@@ -1,10 +1,11 @@
 //! Presence subscriptions (RFC 6121 §3), with pre-approval. `after_sending` and `after_receiving` are the tables of appendix A.
 
 use conclave_xmpp::PresenceKind::{Subscribe, Subscribed, Unsubscribe, Unsubscribed};
+use conclave_xmpp::urgency::Urgency;
 use conclave_xmpp::{BareJid, Encoded, Head, Jid, Presence, PresenceKind, Stanza, StanzaError};
 
 use super::roster::{self, Contact};
-use super::{pep, presence};
+use super::{pep, presence, push};
 use crate::{AccountData, Content, DataChange, Decision, Delivery};
 
 /// The limits on the unanswered requests to one account. Anybody can send one, and each login gets them all. A longer request
@@ -141,6 +142,7 @@ pub(crate) fn inbound(
         let to =
             decision.sessions(account, |bound| bound.is_available() || (kind != Subscribe && bound.is(|state| state.has_roster)));
         decision.send(&to, Delivery::Account, stanza);
+        push::note_arrival(decision, account, (kind == Subscribe).then_some(Urgency::Message));
     }
     store(decision, account, contact, after, stanza);
     if kind == Subscribe && after.0.from {

@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
+use conclave_xmpp::urgency::Urgency;
 use conclave_xmpp::{Encoded, Jid, Timestamp};
 
 use super::{BoundSession, SessionChange};
-use crate::features::presence;
+use crate::features::{presence, push};
 use crate::planted::{self, Bug};
 use crate::{AccountStep, Decision};
 
@@ -79,9 +80,15 @@ impl Decision {
         if let Some(leaving) = self.state.ended_by(&change).filter(|_| !planted::is(Bug::UnavailableUnsent)).cloned() {
             presence::leave(self, &leaving, Vec::new(), None);
         }
+        // A sleeping app must log in again, or it would miss all talk in its rooms.
+        if let SessionChange::Unbound { session } = &change {
+            push::wake_session(self, session, Urgency::Message);
+        }
         self.push(AccountStep::Session(change.clone()));
-        let (SessionChange::Bound { session, priority, .. }, Some(options)) = (change, options) else { return };
+        let (SessionChange::Bound { session, priority, replaces, .. }, Some(options)) = (change, options) else { return };
         let account = session.jid.to_bare();
+        // The app may fall asleep before it enables push again.
+        replaces.inspect(|replaced| push::pass_on(self, &replaced.session, Some(session.id)));
         self.push(AccountStep::State(
             session,
             priority,

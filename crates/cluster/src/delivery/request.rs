@@ -2,6 +2,7 @@
 
 use conclave_accounts::features::export::ExportCursor;
 use conclave_accounts::features::offline::Untaken;
+use conclave_accounts::features::push::PushRequest;
 use conclave_accounts::{AccountIq, Envelope, RemoteStanza, SessionRequest};
 use conclave_muc::{RequestBody, RoomQuery};
 use conclave_xmpp::{BareJid, Element, Fragment, FullJid, Jid, Presence, PresenceKind, Session, Stanza, ns};
@@ -79,6 +80,8 @@ pub enum RequestKind {
     Remote(Box<RemoteStanza>),
     /// Lists the remote sessions and their seats, after this JID.
     RemoteSessions(Option<FullJid>),
+    /// Concerns the push registrations of accounts. Since feature level 12.
+    Push(PushRequest),
 }
 
 /// A node's request to take over a session from another node (XEP-0198).
@@ -138,6 +141,7 @@ impl RequestKind {
             | RequestKind::Resume(_)
             | RequestKind::Envelopes(..)
             | RequestKind::Untaken(..)
+            | RequestKind::Push(_)
             | RequestKind::Unconfirmed(_)
             | RequestKind::Export(..)
             | RequestKind::RemoteSessions(_)

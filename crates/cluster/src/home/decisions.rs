@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use conclave_accounts::byte_rate::{ByteRate, Excess};
+use conclave_accounts::features::push::PushId;
 use conclave_accounts::sessions::relayed;
 use conclave_accounts::{
     AccountIq, AccountStep, Circumstances, Decision, Delivery, Payloads, QueryOutcome, RemoteStanza, Serial,
@@ -149,7 +150,7 @@ impl Home {
             return self.begin_barrier(out);
         }
         let mut decision = self.decision(shard, context.disk_full);
-        let decided = decision.outbound(session, stanza);
+        let decided = decision.outbound(session, stanza).and_then(|()| self.count_registration(shard, &decision));
         if decided.is_ok()
             && let Some(Excess::Refused(error)) = self.charge(session.jid.to_bare(), stanza, &decision, context)
         {
@@ -185,6 +186,10 @@ impl Home {
         out: &mut Vec<HomeOutput>,
     ) {
         self.time = self.time.max(context.now);
+        if let (Some(id), Stanza::Iq(answer)) = (PushId::answered_by(remote), &remote.stanza) {
+            self.take_push_answer(shard, id, answer, out);
+            return self.done(asking, out);
+        }
         if let Some(request) = remote.account_iq().filter(AccountIq::is_query) {
             self.query(Query::OfSession(request), asking);
             return self.begin_barrier(out);
@@ -193,6 +198,7 @@ impl Home {
         let decided = decision.remote(remote);
         // A short probe or subscription can bring many presences and items.
         let posts = self.directory.domains.is_remote(&remote.from)
+            && !matches!(remote.stanza, Stanza::Message(_))
             && decision.steps.iter().any(|step| matches!(step, AccountStep::Post(..)));
         if posts && let Some(Excess::Refused(error)) = self.charge(remote.from.to_bare(), &remote.stanza, &decision, context) {
             self.refused.budget += 1;

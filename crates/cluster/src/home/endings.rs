@@ -8,7 +8,7 @@ use conclave_xmpp::BareJid;
 use super::{Home, HomeOutput};
 use crate::shard::Shard;
 
-/// The rooms with temporary bans or mutes, ordered by their next expiry. Each room appears once.
+/// Rooms or accounts, ordered by their next deadline, such as the expiry of a ban. Each appears once.
 #[derive(Debug, Default)]
 pub(super) struct Endings {
     by_time: BTreeSet<(ClockTime, BareJid)>,
@@ -21,7 +21,7 @@ impl Endings {
         self.set(room.jid(), room.next_end());
     }
 
-    fn set(&mut self, room: &BareJid, end: Option<ClockTime>) {
+    pub fn set(&mut self, room: &BareJid, end: Option<ClockTime>) {
         if let Some((room, former)) = self.by_room.remove_entry(room) {
             self.by_time.remove(&(former, room));
         }
@@ -31,13 +31,13 @@ impl Endings {
         }
     }
 
-    /// The earliest time at which a ban or mute expires in any room.
+    /// The earliest deadline.
     pub fn next(&self) -> Option<ClockTime> {
         self.by_time.first().map(|(end, _)| *end)
     }
 
-    /// Takes the next room in which a ban or mute has expired.
-    fn over(&mut self, now: ClockTime) -> Option<BareJid> {
+    /// Takes the next room or account whose deadline has passed.
+    pub fn over(&mut self, now: ClockTime) -> Option<BareJid> {
         let (_, room) = self.by_time.first().filter(|(end, _)| *end <= now)?.clone();
         self.set(&room, None);
         Some(room)

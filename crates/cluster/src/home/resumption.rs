@@ -61,7 +61,11 @@ impl Home {
 
     fn propose_move(&mut self, shard: &Shard, Asking { request, at }: Asking<'_>, next: Holder, out: &mut Vec<HomeOutput>) {
         let session = &request.session;
-        self.propose(ShardChange::Resumed { session: session.clone(), attachment: at, moves: next.moves }, None, out);
+        self.propose(
+            ShardChange::Resumed { session: session.clone(), attachment: at, moves: next.moves, is_lasting: true },
+            None,
+            out,
+        );
         self.moving.insert(session.id, next);
         let mut rooms = shard.rooms_by_session.get(&session.jid).cloned().unwrap_or_default();
         let entered = self.ahead.rooms().filter(|room| !room.seated().seat_of(session).is_empty());

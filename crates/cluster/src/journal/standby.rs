@@ -8,6 +8,7 @@ use conclave_xmpp::backlog::Outgoing;
 
 use super::fetch::{Given, Wanted};
 use super::{Batch, Journal};
+use crate::planted::{self, Bug};
 use crate::{Incarnation, Lives};
 
 /// After a holder disconnects, the standby keeps the journal for the grace period plus this margin. The grace period begins only
@@ -88,6 +89,21 @@ impl Journals {
         found.unwrap_or(Given::Nothing)
     }
 
+    /// The sessions with push whose holders are dead. Their phones sleep, and will not resume within the grace period.
+    pub fn orphans(&self, lives: &Lives, me: Incarnation) -> Vec<Wanted> {
+        let dead =
+            self.0.values().filter(|held| lives.has_ended(held.of) && held.by == me && !planted::is(Bug::PhonesDieWithTheirNode));
+        let all = dead.flat_map(|held| held.journal.snapshots.iter().map(|(id, snapshot)| (held.of.node, *id, &snapshot.header)));
+        all.filter(|(.., header)| header.has_push)
+            .map(|(holder, id, header)| Wanted {
+                session: Session { jid: header.jid.clone(), id },
+                holder,
+                moves: header.moves,
+                has: None,
+            })
+            .collect()
+    }
+
     /// Removes and returns the journal of a holder's process, unless it has a later batch than `last`.
     pub fn take(&mut self, last: BatchId) -> Option<Held> {
         self.0.get(&last.process).filter(|held| held.journal.number() <= last.number)?;
@@ -128,6 +144,14 @@ mod tests {
         assert_eq!([Some(old), None].map(|last| apply(&mut journals, last, 2, ME)), [Err(Refusal::Overtaken); 2]);
         assert_eq!(apply(&mut journals, Some(new), 4, MY_NEXT_LIFE), Err(Refusal::DeclaredDead));
         assert_eq!([old, new].map(|last| journals.take(last).is_some()), [false, true]);
+    }
+
+    #[test]
+    fn only_a_dead_holder_leaves_orphans() {
+        let mut journals = Journals::default();
+        apply(&mut journals, None, 1, ME).unwrap();
+        let orphans = |(does_holder_live, me)| journals.orphans(&Lives::new([(HOLDER, does_holder_live)], 2), me).len();
+        assert_eq!([(false, ME), (true, ME), (false, MY_NEXT_LIFE)].map(orphans), [2, 0, 0]);
     }
 
     #[test]

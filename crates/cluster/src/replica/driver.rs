@@ -9,6 +9,7 @@ mod subscriptions;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use conclave_accounts::features::push::PushRequest;
 use conclave_muc::archive::{Archived, Revision};
 use conclave_muc::{ClockTime, Context, Letter, Service};
 use conclave_xmpp::{BareJid, Encoded, StanzaError, Timestamp};
@@ -71,6 +72,8 @@ pub enum ReplicaDriverOutput<O> {
     ReadAccount(Box<AccountRead>),
     /// Send this batch of envelopes to the home of a shard, and pass its answer to [`ReplicaDriver::envelopes_heard`].
     Envelopes(u16, Box<RequestKind>),
+    /// Send this request to the home of a shard. Nothing waits for its answer.
+    Push(u16, PushRequest),
 }
 
 /// The leader of the log, as this replica knows it.
@@ -417,6 +420,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
                 }
                 (home::HomeOutput::ReadAccount(read), _) => self.out.push_back(ReplicaDriverOutput::ReadAccount(read)),
                 (home::HomeOutput::Envelopes(to, batch), _) => self.out.push_back(ReplicaDriverOutput::Envelopes(to, batch)),
+                (home::HomeOutput::Push(to, request), _) => self.out.push_back(ReplicaDriverOutput::Push(to, request)),
                 (home::HomeOutput::LookUp(asked), _) => self.out.push_back(ReplicaDriverOutput::LookUp(asked)),
                 (home::HomeOutput::Read(reading), _) => self.out.push_back(ReplicaDriverOutput::Read(reading)),
             }

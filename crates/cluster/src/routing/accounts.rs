@@ -2,7 +2,7 @@
 
 use conclave_accounts::AccountIq;
 use conclave_accounts::features::registration::Registration;
-use conclave_accounts::features::{self, caps, discovery, messages};
+use conclave_accounts::features::{self, caps, discovery, messages, push};
 use conclave_xmpp::{Condition, FullJid, Iq, IqKind, Stanza, StanzaError, ns};
 
 use super::{Destination, RoutingContext, to_own_account};
@@ -12,7 +12,7 @@ pub(super) fn route(sender: &FullJid, stanza: Stanza, context: &RoutingContext) 
     let to = stanza.head().to.as_ref();
     match (&stanza, to) {
         (Stanza::Iq(iq), _) if to.is_none_or(|to| to.resource().is_none()) => match AccountIq::of(sender, iq) {
-            Some(request) => request_to_account(&request, stanza),
+            Some(request) => request_to_account(&request, stanza, context),
             None if caps::is_answer(iq) && to.is_none_or(|to| sender.to_bare() == *to) => {
                 Destination::Accounts(sender.to_bare(), stanza)
             }
@@ -37,12 +37,20 @@ pub(super) fn forged_push() -> StanzaError {
     StanzaError::new(Condition::Forbidden).text("only the server may push a list to a client")
 }
 
-fn request_to_account(request: &AccountIq, stanza: Stanza) -> Destination {
+fn request_to_account(request: &AccountIq, stanza: Stanza, context: &RoutingContext) -> Destination {
     let (AccountIq { account, sender, iq }, own) = (request, request.sender.to_bare());
     let asks_for_info = iq.kind == IqKind::Get
         && iq.payload().is_some_and(|query| query.is("query", ns::DISCO_INFO) && query.attribute("node").is_none());
+    let has_push = || {
+        let service = (context.service)();
+        service.has_gateway() && service.feature_level >= push::SINCE_LEVEL
+    };
     match features::check(request) {
-        Ok(()) if asks_for_info && *account == own => Destination::Reply(Some(iq.result(Some(&discovery::info())))),
+        Ok(()) if iq.payload().is_some_and(|payload| payload.namespace() == ns::PUSH) && !has_push() => {
+            let error = StanzaError::new(Condition::ServiceUnavailable).text("this server cannot reach push services");
+            Destination::Reply(stanza.error_reply(&error))
+        }
+        Ok(()) if asks_for_info && *account == own => Destination::Reply(Some(iq.result(Some(&discovery::own_info(has_push()))))),
         Ok(()) => Destination::Accounts(if request.is_query() { account.clone() } else { own }, stanza),
         Err(_) if *account == own => to_own_account(sender, stanza),
         Err(error) => Destination::Reply(stanza.error_reply(&error)),

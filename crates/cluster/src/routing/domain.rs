@@ -4,10 +4,22 @@ use conclave_accounts::features::{self, FEATURES, last_activity, vcard};
 use conclave_muc::Service;
 use conclave_xmpp::{BareJid, Condition, Element, Encoded, Iq, IqKind, Stanza, StanzaError, Timestamp, ns};
 
-use super::RoutingContext;
+use super::{Destination, RoutingContext};
 
 /// Names the software in its caps (XEP-0115 §4).
 const CAPS_NODE: &str = "urn:conclave:server";
+
+/// Routes a client's stanza. Only the site's own accounts may use its TURN servers.
+pub(super) fn route(stanza: Stanza, context: &RoutingContext) -> Destination {
+    let asks_for_servers =
+        |iq: &Iq| iq.kind == IqKind::Get && iq.payload().is_some_and(|query| query.namespace() == ns::EXTERNAL_SERVICES);
+    match stanza {
+        Stanza::Iq(iq) if asks_for_servers(&iq) && context.has_account_features && !(context.service)().turn_urls.is_empty() => {
+            Destination::ExternalServices(iq)
+        }
+        stanza => Destination::Reply(answer(&stanza, context)),
+    }
+}
 
 /// The answer to a stanza that is addressed to the server itself. The server answers IQ requests. A message gets an error, and
 /// presence gets no answer.
@@ -65,6 +77,7 @@ fn info(service: &Service, has_account_features: bool) -> Element {
     Element::new("query", ns::DISCO_INFO)
         .with_child(identity)
         .with_children(features.map(feature))
+        .with_children((has_account_features && !service.turn_urls.is_empty()).then(|| feature(ns::EXTERNAL_SERVICES)))
         .with_children(service.contacts.to_element())
 }
 

@@ -163,6 +163,7 @@ fn describe(destination: Destination) -> String {
         Destination::Account(AccountIq { account, .. }) => format!("account {account}"),
         Destination::Accounts(account, _) => format!("home of {account}"),
         Destination::Registration(request, _) => format!("{request:?}"),
+        Destination::ExternalServices(_) => "external services".to_owned(),
         Destination::Broadcast { priority, leave_rooms, .. } => {
             format!("broadcast {priority:?}, leave {:?}", leave_rooms.map(|payloads| payloads.len()))
         }

@@ -1,5 +1,7 @@
 //! Applies the steps of a decision about accounts, and turns them into a frame and archive records.
 
+use std::collections::BTreeSet;
+
 use conclave_accounts::{AccountStep, BoundSession, DataChange, Delivery, Profile, SessionChange};
 use conclave_muc::archive::Archived;
 use conclave_xmpp::{BareJid, Encoded, Session};
@@ -10,8 +12,8 @@ use crate::delivery::frame::{Direct, Frame, Spliced};
 impl Shard {
     pub(super) fn apply_steps(&mut self, steps: &[AccountStep], frame: &mut Frame, applied: &mut AppliedEntry) {
         let (index, time) = (self.applied, self.time);
-        // Only an account itself changes its profile, so an entry changes at most one.
-        let profile = steps.iter().find_map(may_change_profile).map(|account| (account, self.sessions.data(account).profile()));
+        let changing: BTreeSet<_> = steps.iter().filter_map(may_change_profile).collect();
+        let profiles: Vec<_> = changing.into_iter().map(|account| (account, self.sessions.data(account).profile())).collect();
         for step in steps {
             if let AccountStep::Erase(account) = step {
                 applied.archived.extend(self.sessions.data(account).archive.map(|archive| Archived::Ended {
@@ -33,12 +35,10 @@ impl Shard {
                 _ => {}
             }
         }
-        if let Some((account, before)) = profile
-            && let now = self.sessions.data(account).profile()
-            && now != before
-        {
+        for (account, before) in profiles {
+            let now = self.sessions.data(account).profile();
             // The profile goes first, so that the node has it before the client gets the result and sends its next stanza.
-            self.sessions.of(account).for_each(|bound| put_profile(bound, now.clone(), frame));
+            self.sessions.of(account).filter(|_| now != before).for_each(|bound| put_profile(bound, now.clone(), frame));
         }
     }
 
@@ -64,7 +64,10 @@ impl Shard {
 
 fn may_change_profile(step: &AccountStep) -> Option<&BareJid> {
     match step {
-        AccountStep::Data(account, DataChange::Blocked(..) | DataChange::Node(..) | DataChange::Item(..))
+        AccountStep::Data(
+            account,
+            DataChange::Blocked(..) | DataChange::Node(..) | DataChange::Item(..) | DataChange::Push(..),
+        )
         | AccountStep::Trim(account, ..) => Some(account),
         _ => None,
     }

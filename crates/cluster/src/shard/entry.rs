@@ -70,6 +70,8 @@ pub enum ShardChange {
     },
     /// A session moves to another node, with its seats and its resource. Since feature level 5.
     Resumed {
+        /// Whether the shard remembers the session's requests for as long as it is bound or seated. Since feature level 12.
+        is_lasting: bool,
         /// The session that moves to another node.
         session: Session,
         /// The attachment of the node to which the session moves.

@@ -1,10 +1,10 @@
 //! Duplicate detection: the requests that are already in the log. The home executes each request once, however often an edge
 //! retries it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use conclave_muc::Origin;
-use conclave_xmpp::Timestamp;
+use conclave_xmpp::{FullJid, Session, Timestamp};
 
 use crate::planted::{self, Bug};
 
@@ -24,8 +24,10 @@ const REMEMBERED_MS: u64 = 600_000;
 #[derive(Clone, Debug, Default)]
 pub struct Repeats {
     sessions: BTreeMap<u64, Logged>,
-    /// Maps the index of each session's newest log entry to the session's id.
-    by_age: BTreeMap<u64, u64>,
+    /// The index of each session's newest log entry, with the session's id.
+    by_age: BTreeSet<(u64, u64)>,
+    /// The lasting sessions whose records would have expired with the current entry.
+    renewed: Vec<Session>,
     /// The ids of sessions that have expired from memory. Their records must still be deleted from the state store.
     forgotten: Vec<u64>,
 }
@@ -41,6 +43,8 @@ pub struct Logged {
     pub time: Timestamp,
     /// The node that last resumed the session.
     pub holder: Option<Holder>,
+    /// The session's JID, if the record lasts as long as the session.
+    pub lasting: Option<FullJid>,
 }
 
 /// A node that has resumed a session.
@@ -72,6 +76,22 @@ impl Repeats {
         self.forget(index, time);
     }
 
+    /// Keeps the record of a session that has just moved. Its former node may have died before it answered a request, and a sleeping
+    /// phone resends that request only hours later.
+    pub(super) fn make_lasting(&mut self, session: &Session) {
+        self.sessions.entry(session.id).and_modify(|logged| logged.lasting = Some(session.jid.clone()));
+    }
+
+    /// The lasting sessions whose records were renewed in place of expiring. The caller removes those that have ended.
+    pub(super) fn take_renewed(&mut self) -> Vec<Session> {
+        std::mem::take(&mut self.renewed)
+    }
+
+    pub(super) fn remove(&mut self, session: u64) {
+        self.sessions.remove(&session).inspect(|logged| _ = self.by_age.remove(&(logged.newest, session)));
+        self.forgotten.push(session);
+    }
+
     /// The node at which the session was most recently resumed, if any.
     pub fn holder(&self, session: u64) -> Option<Holder> {
         self.sessions.get(&session)?.holder
@@ -79,8 +99,8 @@ impl Repeats {
 
     fn renew(&mut self, session: u64, index: u64, time: Timestamp) -> &mut Logged {
         let logged = self.sessions.entry(session).or_default();
-        self.by_age.remove(&logged.newest);
-        self.by_age.insert(index, session);
+        self.by_age.remove(&(logged.newest, session));
+        self.by_age.insert((index, session));
         (logged.newest, logged.time) = (index, time);
         logged
     }
@@ -126,29 +146,31 @@ impl Repeats {
 
     /// Restores a session's logged requests, as read from the state store.
     pub fn put(&mut self, session: u64, logged: Logged) {
-        self.by_age.insert(logged.newest, session);
+        self.by_age.insert((logged.newest, session));
         self.sessions.insert(session, logged);
     }
 
     fn forget(&mut self, index: u64, now: Timestamp) {
         let is_recent = |logged: &Logged| logged.time.0 > 0 && logged.time.plus(REMEMBERED_MS) > now;
-        while let Some((newest, session)) = self.by_age.first_key_value() {
+        while let Some((newest, session)) = self.by_age.first() {
             let is_needed = || self.sessions.get(session).is_some_and(is_recent) && !planted::is(Bug::RepeatsForgotten);
             if newest + REMEMBERED_ENTRIES > index || is_needed() {
                 return;
             }
             let session = *session;
-            self.by_age.pop_first();
-            self.sessions.remove(&session);
-            self.forgotten.push(session);
+            match self.sessions.get(&session).and_then(|logged| logged.lasting.clone()) {
+                Some(jid) => {
+                    self.renew(session, index, now);
+                    self.renewed.push(Session { jid, id: session });
+                }
+                None => self.remove(session),
+            }
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use conclave_xmpp::FullJid;
-    use conclave_xmpp::Session;
 
     use super::*;
 

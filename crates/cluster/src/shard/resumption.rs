@@ -11,6 +11,7 @@ use conclave_xmpp::{Attachment, BareJid, Session};
 use super::repeats::Holder;
 use super::{AppliedEntry, Shard};
 use crate::delivery::frame::{Direct, Frame, Routed};
+use crate::planted::{self, Bug};
 
 impl Shard {
     pub(super) fn apply_resumed(
@@ -36,6 +37,17 @@ impl Shard {
             self.apply_session(&change, frame);
         }
         self.send_profile(session, frame);
+    }
+
+    /// Forgets the old requests of moved sessions that have ended.
+    pub(super) fn review_lasting_requests(&mut self) {
+        for session in self.repeats.take_renewed() {
+            if self.node_of(&session).is_some() && !planted::is(Bug::SleepersForgotten) {
+                self.dirty.repeats.insert(session.id);
+            } else {
+                self.repeats.remove(session.id);
+            }
+        }
     }
 
     /// The id of the node that has `session`, according to the session's seats or its binding in this shard.

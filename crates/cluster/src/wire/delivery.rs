@@ -230,8 +230,12 @@ fn encode_direct(direct: &Direct) -> proto::Direct {
         Direct::Spliced(spliced) => {
             proto::Direct { spliced: Some(accounts::encode_spliced(spliced)), ..proto::Direct::default() }
         }
-        Direct::Profile(session, Profile { avatar, has_blocklist }) => {
-            let profile = proto::Profile { avatar: avatar.as_deref().map(str::to_owned), has_blocklist: *has_blocklist };
+        Direct::Profile(session, Profile { avatar, has_blocklist, push_sessions }) => {
+            let profile = proto::Profile {
+                avatar: avatar.as_deref().map(str::to_owned),
+                has_blocklist: *has_blocklist,
+                push_sessions: push_sessions.clone(),
+            };
             proto::Direct { profile: Some(profile), ..to(session) }
         }
         Direct::Replaced(session) => to(session),
@@ -245,8 +249,8 @@ fn decode_direct(direct: proto::Direct) -> Decoded<Direct> {
         return accounts::decode_spliced(spliced).map(Direct::Spliced);
     }
     let session = read_session(direct.session)?;
-    if let Some(proto::Profile { avatar, has_blocklist }) = direct.profile {
-        return Ok(Direct::Profile(session, Profile { avatar: avatar.map(Arc::from), has_blocklist }));
+    if let Some(proto::Profile { avatar, has_blocklist, push_sessions }) = direct.profile {
+        return Ok(Direct::Profile(session, Profile { avatar: avatar.map(Arc::from), has_blocklist, push_sessions }));
     }
     Ok(match (direct.stanza, direct.moves) {
         (Some(bytes), _) => Direct::Stanza { session, node: direct.node, bytes: bytes.into() },
@@ -292,6 +296,7 @@ fn encode_request(request: &Request) -> proto::Request {
         RequestKind::Account(request) => To::Account(accounts::encode_iq(request)),
         RequestKind::Accounts(stanza) => To::Accounts(accounts::encode_stanza(&from.to_bare(), from, stanza)),
         RequestKind::Envelopes(shard, envelopes) => To::Envelopes(account_steps::encode_envelopes(*shard, envelopes)),
+        RequestKind::Push(request) => To::Push(accounts::encode_push(request)),
         RequestKind::Untaken(account, untaken) => To::Untaken(accounts::encode_untaken(account, *untaken)),
         RequestKind::Unconfirmed(only) => To::Unconfirmed(accounts::encode_last(only)),
         RequestKind::Export(account, page) => To::Export(proto::Export { account: account.to_string(), page: page.to_string() }),
@@ -368,6 +373,7 @@ fn decode_kind(kind: proto::request::Ask, session: &Session) -> Decoded<RequestK
         From::Envelopes(batch) => {
             RequestKind::Envelopes(account_steps::decode_shard(batch.from)?, account_steps::decode_envelopes(batch)?)
         }
+        From::Push(request) => RequestKind::Push(accounts::decode_push(request)?),
         From::Untaken(untaken) => accounts::decode_untaken(untaken),
         From::Unconfirmed(only) => RequestKind::Unconfirmed(accounts::decode_last(only)?),
         From::Export(export) => {

@@ -6,6 +6,7 @@ mod invitations;
 mod items;
 mod looks;
 
+use conclave_accounts::features::push;
 use conclave_muc::{Change, ClockTime, Origin, RoomTombstone};
 use conclave_xmpp::{Attachment, BareJid, FullJid, Session, Timestamp};
 use prost::Message;
@@ -46,8 +47,9 @@ pub fn encode(entry: &ShardEntry, level: u32) -> Vec<u8> {
         ShardChange::Ended(attachment) => To::Ended(attachment.0),
         ShardChange::Lost(attachment) => To::Lost(attachment.0),
         ShardChange::Moved { from, to } => To::Moved(proto::Moved { from: from.0, to: to.0 }),
-        ShardChange::Resumed { session: resumed, attachment, moves } => {
-            To::Resumed(proto::Resumed { session: Some(session(resumed)), attachment: attachment.0, moves: *moves })
+        ShardChange::Resumed { session: resumed, attachment, moves, is_lasting } => {
+            let is_lasting = *is_lasting && level >= push::SINCE_LEVEL;
+            To::Resumed(proto::Resumed { session: Some(session(resumed)), attachment: attachment.0, moves: *moves, is_lasting })
         }
         ShardChange::User { origin, to, stanza } => {
             from = Some(origin);
@@ -101,8 +103,8 @@ pub fn decode(bytes: &[u8]) -> Decoded<ShardEntry> {
         From::Ended(attachment) => ShardChange::Ended(Attachment(attachment)),
         From::Lost(attachment) => ShardChange::Lost(Attachment(attachment)),
         From::Moved(moved) => ShardChange::Moved { from: Attachment(moved.from), to: Attachment(moved.to) },
-        From::Resumed(proto::Resumed { session, attachment, moves }) => {
-            ShardChange::Resumed { session: read_session(session)?, attachment: Attachment(attachment), moves }
+        From::Resumed(proto::Resumed { session, attachment, moves, is_lasting }) => {
+            ShardChange::Resumed { session: read_session(session)?, attachment: Attachment(attachment), moves, is_lasting }
         }
         From::User(user) => ShardChange::User {
             origin: origin.ok_or_else(|| lacks("the sender of a stanza"))?,

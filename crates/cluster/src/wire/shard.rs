@@ -2,7 +2,7 @@
 //! `proto/shard.proto` never leave this file.
 
 use conclave_muc::ClockTime;
-use conclave_xmpp::Timestamp;
+use conclave_xmpp::{FullJid, Timestamp};
 use prost::Message;
 
 use crate::shard::repeats::{Holder, Logged};
@@ -46,7 +46,8 @@ pub fn decode_head(bytes: &[u8]) -> Result<ShardHeader, Undecodable> {
 pub fn encode_repeats(logged: &Logged) -> Vec<u8> {
     let (numbers, indexes) = logged.numbers.iter().copied().unzip();
     let Holder { node, moves } = logged.holder.unwrap_or_default();
-    proto::Repeats { newest: logged.newest, numbers, indexes, time_ms: logged.time.0, node, moves }.encode_to_vec()
+    let lasting = logged.lasting.as_ref().map(FullJid::to_string).unwrap_or_default();
+    proto::Repeats { newest: logged.newest, numbers, indexes, time_ms: logged.time.0, node, moves, lasting }.encode_to_vec()
 }
 
 /// Decodes the numbers of a session's logged requests, which the shard keeps to detect retries.
@@ -57,5 +58,11 @@ pub fn decode_repeats(bytes: &[u8]) -> Result<Logged, Undecodable> {
     }
     let holder = (repeats.node != 0).then_some(Holder { node: repeats.node, moves: repeats.moves });
     let numbers = repeats.numbers.into_iter().zip(repeats.indexes).collect();
-    Ok(Logged { newest: repeats.newest, time: Timestamp(repeats.time_ms), numbers, holder })
+    Ok(Logged {
+        newest: repeats.newest,
+        time: Timestamp(repeats.time_ms),
+        numbers,
+        holder,
+        lasting: FullJid::from_stored(&repeats.lasting),
+    })
 }

@@ -55,7 +55,7 @@ fn entries_of_the_shard_itself_do_as_well() {
         ShardChange::Ended(Attachment(6)),
         ShardChange::Lost(Attachment(7)),
         ShardChange::Moved { from: Attachment(8), to: Attachment(9) },
-        ShardChange::Resumed { session: session(), attachment: Attachment(10), moves: 3 },
+        ShardChange::Resumed { session: session(), attachment: Attachment(10), moves: 3, is_lasting: true },
     ] {
         let entry = entry(change);
         assert_eq!(decode(&encode(&entry, FEATURE_LEVEL)).as_ref(), Ok(&entry));

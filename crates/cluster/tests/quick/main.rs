@@ -22,6 +22,7 @@ mod occupant_ids;
 mod order;
 mod overtaken;
 mod pace;
+mod phones;
 mod purity;
 mod released_log;
 mod resumed;

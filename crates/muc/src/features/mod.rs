@@ -22,6 +22,7 @@
 //! | §7.8.2 | who invited whom | `inviters` |
 //! | XEP-0488 | invite tokens | `invite_token` |
 //! | §7.8.2 | declining an invitation | `decline` |
+//! | XEP-0357 | which talk wakes absent members | `absent_members` |
 //! | XEP-0452 | messages that mention absent members | `mention` |
 //! | §7.10 | registration | `register` |
 //! | §7.13, §8.6 | requests for voice | `voice_request` |
@@ -53,6 +54,7 @@
 //! | §17.3 | presence probes | `probe` |
 //! | §17.4, XEP-0410 | IQs between occupants, self-pings | `iq_relay` |
 
+mod absent_members;
 pub(crate) mod access;
 pub(crate) mod activity;
 pub(crate) mod admin;

@@ -1,4 +1,4 @@
-//! Carries batches of envelopes from the homes on this node to the homes of their receivers.
+//! Carries batches of envelopes, and requests for pushes, from the homes on this node to the homes of their receivers.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -20,6 +20,10 @@ const FLUSH_POLL: Duration = Duration::from_millis(50);
 pub async fn carry(hub: Weak<Hub>, replicas: Arc<Replicas>, mut batches: mpsc::UnboundedReceiver<Dispatch>) {
     while let Some(Dispatch { from, to, batch }) = batches.recv().await {
         let Some(hub) = hub.upgrade() else { return };
+        if matches!(*batch, RequestKind::Push(_)) {
+            drop(hub.ask_own(to, *batch));
+            continue;
+        }
         let shard = if to == remote::LANE { hub.shard_of(&hub.service_domain) } else { to };
         let (answer, replicas) = (hub.ask_own(shard, *batch), replicas.clone());
         tokio::spawn(async move {

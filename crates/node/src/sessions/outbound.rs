@@ -5,6 +5,7 @@ mod batch;
 mod capacity;
 mod outflow;
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard};
 
 pub use conclave_cluster::journal::queue::Full;
@@ -30,6 +31,7 @@ pub struct Outbound {
     reserved: Mutex<Vec<Instant>>,
     /// Notified when an archive query releases the queue space that it reserved for its results.
     released: Notify,
+    has_push: AtomicBool,
     /// How many stanzas and bytes may be queued for a session that does not read.
     limits: Amount,
 }
@@ -37,7 +39,14 @@ pub struct Outbound {
 impl Outbound {
     pub fn new(limits: Amount, to_len: usize) -> Outbound {
         let queue = Mutex::new(Queue::new(limits, to_len, ticks::elapsed()));
-        Outbound { queue, ready: Notify::new(), reserved: Mutex::default(), released: Notify::new(), limits }
+        Outbound {
+            queue,
+            ready: Notify::new(),
+            reserved: Mutex::default(),
+            released: Notify::new(),
+            has_push: AtomicBool::new(false),
+            limits,
+        }
     }
 
     /// Queues a stanza that was sent at `time`. `shard` is `None` for a stanza from this node. Never blocks.
@@ -63,6 +72,16 @@ impl Outbound {
     pub(crate) fn give(&self) {
         self.queue().give(ticks::elapsed());
         self.ready.notify_one();
+    }
+
+    /// Whether the session has enabled push (XEP-0357).
+    pub fn has_push(&self) -> bool {
+        self.has_push.load(Ordering::SeqCst)
+    }
+
+    /// Returns whether this changes anything.
+    pub(crate) fn set_push(&self, has_push: bool) -> bool {
+        self.has_push.swap(has_push, Ordering::SeqCst) != has_push
     }
 
     pub fn given(&self) -> Option<Instant> {

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use conclave_accounts::features::push::PushRequest;
 use conclave_accounts::features::registration::Registration;
 use conclave_cluster::delivery::request::WhichSessions;
 use conclave_xmpp::backlog::Outgoing;
@@ -62,8 +63,11 @@ impl Registrar {
             Registration::Password(password) => {
                 self.count_change(&account)?;
                 self.accounts.set_password(account.as_str(), &password).await.map_err(refusal)?;
+
                 let ending = tokio::spawn(end_other_sessions(self.hub.clone(), asker.session.clone()));
                 _ = timeout(REPLY_DELAY_MAX, ending).await;
+                // Until they have ended, the other sessions could enable push again.
+                self.hub.tell_push(&account, PushRequest::Revoke(account.clone(), Some(asker.session.id))).await;
             }
         }
         Ok(None)

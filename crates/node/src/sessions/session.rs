@@ -122,6 +122,7 @@ impl OpenSession {
             jid,
             generation: handle.generation,
             has_account_features: handle.has_account_features(),
+            has_push: false,
             moves: 0,
             seconds,
             priority,
@@ -129,6 +130,7 @@ impl OpenSession {
             moves_level: Timestamp::default(),
         };
         handle.start_mirroring(&hub.journal, header, acks);
+        handle.mirror_push();
         let _ = timeout(KEEPING_MAX, join(self.requests.note_at_account(), hub.journal.flush())).await;
     }
 

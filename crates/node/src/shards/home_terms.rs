@@ -1,5 +1,6 @@
 //! The settings that the homes of this node use. They follow the cluster-wide service settings in meta.
 
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use conclave_cluster::home::HomeSettings;
@@ -17,6 +18,7 @@ pub struct HomeTerms {
     pub home: HomeSettings,
     /// The maximum number of rooms, summed over all shards that have a replica on this node.
     pub rooms_max: usize,
+    pub turn_secret_file: Option<PathBuf>,
     /// After this time without a heartbeat, meta declares a node dead.
     pub node_silent_ms: u64,
 }
@@ -102,6 +104,7 @@ impl HomeTerms {
             },
             lock_milliseconds: u64::from(limits.room_lock_seconds_max) * 1000,
             room_defaults: terms.room_defaults,
+            turn_urls: own.turn_urls.clone(),
             secret,
             feature_level,
             contacts,
@@ -115,6 +118,7 @@ impl HomeTerms {
                 feature_level,
             },
             rooms_max: limits.rooms_max,
+            turn_secret_file: own.turn_secret_file.clone(),
             node_silent_ms: terms.node_silent_ms,
         }
     }

@@ -396,6 +396,9 @@ impl ShardTask {
                 ReplicaDriverOutput::Envelopes(to, batch) => {
                     _ = self.shared.envelopes.send(Dispatch { from: self.shard, to, batch })
                 }
+                ReplicaDriverOutput::Push(to, request) => {
+                    _ = self.shared.envelopes.send(Dispatch { from: self.shard, to, batch: Box::new(RequestKind::Push(request)) })
+                }
                 ReplicaDriverOutput::LookUp(asked) => self.look_up(asked),
             }
         }

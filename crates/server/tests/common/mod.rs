@@ -4,6 +4,7 @@
 
 pub mod account;
 pub mod peer;
+pub mod sites;
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};

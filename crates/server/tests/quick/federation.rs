@@ -1,15 +1,13 @@
 //! Two clusters federate. Ann is `user@a.example`, and Bob is `user@b.example`.
 
-mod world;
-
 use std::io::ErrorKind;
 use std::net::TcpListener;
 
 use conclave_testkit::authority::Issued;
 use rustix::process::Signal;
 
+use crate::common::sites::{ALLOWS_LOOPBACK, World};
 use crate::common::{CONCLAVE, RawClient};
-use world::{ALLOWS_LOOPBACK, World};
 
 const ANN: &str = "user@a.example";
 const BOB: &str = "user@b.example";

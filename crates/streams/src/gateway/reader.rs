@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use conclave_accounts::RemoteStanza;
 use conclave_accounts::byte_rate::{self, Excess};
+use conclave_accounts::features::push::PushId;
 use conclave_accounts::remote::is_of_room;
 use conclave_cluster::gateway::limits::{ALL_DOMAINS_FACTOR, Payer};
 use conclave_cluster::gateway::{needs_seat, session_for};
@@ -23,7 +24,9 @@ pub(super) struct Reader(pub Arc<Gateway>);
 
 impl Receiver for Reader {
     fn stanza(&self, stanza: Stanza) {
-        let Some(remote) = RemoteStanza::of(stanza).filter(|remote| !self.0.handles_ping(remote)) else {
+        let Some(remote) =
+            RemoteStanza::of(stanza).filter(|remote| PushId::answered_by(remote).is_some() || !self.0.handles_ping(remote))
+        else {
             return;
         };
         let (from, to) = (remote.from.clone(), remote.to.clone());

@@ -70,7 +70,8 @@ impl Gateway {
         }
         let address = addresses.admit(self, jid).map_err(|_| Undelivered::Crowded)?;
         links.extend(is_new.then(|| Arc::downgrade(&address.link)));
-        Ok((address, can_bounce))
+        // A push may use the reserve of the queue, so that one user cannot crowd out the pushes of all.
+        Ok((address, can_bounce && self.domains.accounts != from))
     }
 
     /// Queues the stanzas and acknowledges them in one journal batch, so that the standby has each exactly once.

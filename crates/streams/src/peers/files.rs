@@ -10,6 +10,7 @@ use std::time::Duration;
 use conclave_config::{Settings, decode_text};
 use conclave_xmpp::BareJid;
 use conclave_xmpp::component::Secrets;
+use conclave_xmpp::external_services::IceServer;
 use tokio_rustls::rustls::RootCertStore;
 use tokio_rustls::rustls::pki_types::TrustAnchor;
 use tracing::{info, warn};
@@ -24,13 +25,27 @@ const LOOK_EVERY: Duration = Duration::from_secs(1);
 
 pub(super) fn host_secret(settings: &Settings) -> Result<String, String> {
     let path = settings.host_secret_file.as_ref().ok_or("`host_secret_file` must be set")?;
-    read("host_secret_file", path, |lines| {
-        // A lone line is the secret even if it begins with #, because the host's operator has chosen it.
+    secret("host_secret_file", path, ("the host", "the host's settings for this component"))
+}
+
+/// The secret for the TURN servers among `servers`; empty if there are none.
+pub(crate) fn turn_secret(servers: &[IceServer], path: Option<&Path>) -> Result<String, String> {
+    if !servers.iter().any(IceServer::is_turn) {
+        return Ok(String::new());
+    }
+    let path = path.ok_or("`turn_secret_file` must be set, because `turn_urls` names a TURN server")?;
+    secret("turn_secret_file", path, ("the TURN server", "`static-auth-secret` of the TURN server"))
+}
+
+/// Reads a secret that this node shares with `peer`, which keeps it at `source`.
+fn secret(key: &str, path: &Path, (peer, source): (&str, &str)) -> Result<String, String> {
+    read(key, path, |lines| {
+        // A lone line is the secret even if it begins with #, because the peer's operator has chosen it.
         let mut secrets = lines.iter().filter(|(_, line)| lines.len() == 1 || !line.starts_with('#'));
         match (secrets.next(), secrets.next()) {
             (Some((_, secret)), None) => Ok((*secret).to_owned()),
-            (_, Some((number, _))) => Err(format!("has a second secret in line {number}; keep only the one that the host has")),
-            (None, None) => Err("holds no secret; copy it from the host's settings for this component".to_owned()),
+            (_, Some((number, _))) => Err(format!("has a second secret in line {number}; keep only the one that {peer} has")),
+            (None, None) => Err(format!("holds no secret; copy it from {source}")),
         }
     })
 }

@@ -28,6 +28,7 @@ impl Setup {
         if !settings.host.is_empty() {
             files::host_secret(settings)?;
         }
+        files::turn_secret(&settings.turn_urls, settings.turn_secret_file.as_deref())?;
         let mut setup = Setup { components: files::components(settings)?, federation: None, warnings: Vec::new() };
         let Some(tls) = tls.filter(|_| settings.has_s2s()) else { return Ok(setup) };
         let trust = Trust::new(tls.clone(), files::authorities(settings)?);

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use conclave_accounts::features::archive::{Archiving, Preferences};
 use conclave_accounts::features::last_activity::LastActivity;
 use conclave_accounts::features::pep::{Access, Item, LastItem, NodeConfig, Payload};
+use conclave_accounts::features::push::PushRegistration;
 use conclave_accounts::features::roster::Contact;
 use conclave_accounts::features::subscription::Subscription;
 use conclave_accounts::{DataChange, Serial};
@@ -44,6 +45,7 @@ pub(super) fn encode_record(change: &DataChange) -> proto::Record {
         DataChange::Blocked(jid, blocked) => {
             record(Kind::Blocked, "", jid.as_str(), blocked.map(|()| Value::Present(Nothing {})))
         }
+        DataChange::Push((service, node), push) => record(Kind::Push, node, service.as_str(), push.clone().map(encode_push)),
         DataChange::Node(node, config) => record(Kind::Node, node, "", config.map(encode_config)),
         DataChange::Item((node, id), item) => record(Kind::Item, node, id, item.as_ref().map(encode_item)),
         DataChange::Subscriber((node, account), jid) => {
@@ -82,6 +84,7 @@ pub(super) fn decode_record(record: proto::Record) -> Decoded<DataChange> {
         Kind::RosterVersion => DataChange::RosterVersion(value!(Text).map(Arc::from)),
         Kind::Request => DataChange::Request(bare(), value!(Presence).map(|rest| Encoded { name: StanzaName::Presence, rest })),
         Kind::Blocked => DataChange::Blocked(Jid::from_stored(&name), value!(Present).map(drop)),
+        Kind::Push => DataChange::Push((Jid::from_stored(&name), node.into()), value!(Push).map(decode_push)),
         Kind::Node => DataChange::Node(node.into(), value!(Config).map(decode_config).transpose()?),
         Kind::Item => DataChange::Item((node.into(), name.into()), value!(Item).map(decode_item).transpose()?),
         Kind::Subscriber => DataChange::Subscriber((node.into(), bare()), value!(Text).as_deref().map(Jid::from_stored)),
@@ -111,6 +114,16 @@ fn decode_contact(proto::Contact { name, groups, to, from, is_asked, is_approved
     // The empty default needs no allocation.
     let groups = if groups.is_empty() { Arc::default() } else { groups.into_iter().map(Box::from).collect() };
     Contact { name: name.map(Arc::from), groups, subscription: Subscription { to, from, is_asked, is_approved } }
+}
+
+fn encode_push(PushRegistration { options, session, expires, sent, due, tries }: PushRegistration) -> Value {
+    Value::Push(proto::PushRegistration { options: options.as_str().to_owned(), session, expires, sent, due, tries })
+}
+
+fn decode_push(
+    proto::PushRegistration { options, session, expires, sent, due, tries }: proto::PushRegistration,
+) -> PushRegistration {
+    PushRegistration { options: Fragment::from_stored(&options), session, expires, sent, due, tries }
 }
 
 fn encode_config(NodeConfig { access, max_items, last_item, names_publisher }: NodeConfig) -> Value {

@@ -3,6 +3,8 @@
 use conclave_accounts::AccountIq;
 use conclave_accounts::features::export::{ExportCursor, ExportPage};
 use conclave_accounts::features::offline::Untaken;
+use conclave_accounts::features::push::PushRequest;
+use conclave_xmpp::urgency::Urgency;
 use conclave_xmpp::{BareJid, FullJid, Iq, Jid, Message, Presence, Stanza};
 
 use super::{Decoded, full_jid, proto, read_session, session, stanza};
@@ -62,6 +64,33 @@ pub(super) fn encode_untaken(account: &BareJid, Untaken { index, bytes, is_copy 
 
 pub(super) fn decode_untaken(proto::Untaken { account, index, bytes, is_copy }: proto::Untaken) -> RequestKind {
     RequestKind::Untaken(BareJid::from_stored(&account), Untaken { index, bytes, is_copy })
+}
+
+pub(super) fn encode_push(request: &PushRequest) -> proto::Push {
+    use proto::push::What;
+    let of = |what| proto::Push { what: Some(what), ..proto::Push::default() };
+    match request {
+        PushRequest::Wake(asleep, Urgency::Message) => of(What::Message(session(asleep))),
+        PushRequest::Wake(asleep, Urgency::Call) => of(What::Call(session(asleep))),
+        PushRequest::Closed(closed) => of(What::Closed(session(closed))),
+        PushRequest::Talk(room, members) => {
+            proto::Push { members: members.iter().map(BareJid::to_string).collect(), ..of(What::Talk(room.to_string())) }
+        }
+        PushRequest::Revoke(account, by) => proto::Push { by: *by, ..of(What::Revoke(account.to_string())) },
+    }
+}
+
+pub(super) fn decode_push(proto::Push { what, members, by }: proto::Push) -> Decoded<PushRequest> {
+    use proto::push::What;
+    Ok(match what.ok_or_else(|| Undecodable::lacks("a known request about pushes"))? {
+        What::Message(asleep) => PushRequest::Wake(read_session(Some(asleep))?, Urgency::Message),
+        What::Call(asleep) => PushRequest::Wake(read_session(Some(asleep))?, Urgency::Call),
+        What::Closed(closed) => PushRequest::Closed(read_session(Some(closed))?),
+        What::Talk(room) => {
+            PushRequest::Talk(BareJid::from_stored(&room), members.iter().map(|jid| BareJid::from_stored(jid)).collect())
+        }
+        What::Revoke(account) => PushRequest::Revoke(BareJid::from_stored(&account), by),
+    })
 }
 
 pub(super) fn encode_last(last: &[(u16, u64)]) -> proto::LastEnvelopes {

@@ -6,6 +6,7 @@ use conclave_accounts::features::archive::{Archiving, Preferences};
 use conclave_accounts::features::last_activity::LastActivity;
 use conclave_accounts::features::messages::FiledMessage;
 use conclave_accounts::features::pep::{Access, Item, LastItem, NodeConfig, Payload};
+use conclave_accounts::features::push::PushRegistration;
 use conclave_accounts::features::roster::Contact;
 use conclave_accounts::features::subscription::Subscription;
 use conclave_accounts::{AccountStep, Content, DataChange, Delivery, Envelope, Serial, SessionChange, SessionState};
@@ -64,7 +65,13 @@ fn record(d: &mut Dice) -> DataChange {
     let payload = d.pick([Payload::Inline(xml.clone()), Payload::Value { bytes: 5000 }]);
     let contact = Contact { name: d.some(Dice::text), groups: d.list(|d| Box::from(&*d.text())).into(), subscription };
     let config = NodeConfig { access, max_items: d.number() as u32, last_item, names_publisher: d.flag() };
-    match d.below(13) {
+    match d.below(14) {
+        13 => {
+            let [session, sent, due] = [(); 3].map(|()| d.some(Dice::number));
+            let registration =
+                PushRegistration { options: xml, session, expires: d.number(), sent, due, tries: d.number() as u32 };
+            DataChange::Push((d.jid(), d.text()), d.flag().then_some(registration))
+        }
         0 => DataChange::VCard(d.flag().then_some(xml)),
         1 => DataChange::Contact(d.bare(), d.flag().then_some(contact)),
         2 => DataChange::RosterVersion(d.some(Dice::text)),

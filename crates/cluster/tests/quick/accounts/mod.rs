@@ -9,6 +9,7 @@ mod outbox;
 mod pep;
 mod privacy;
 mod promises;
+mod push;
 mod random;
 mod sessions;
 mod stanzas;

@@ -206,6 +206,9 @@ impl Bench {
                     delivered.extend(self.run(|replica, out| replica.looked_up(&asked, revisions, out)));
                 }
                 HomeOutput::Letter(letter) => delivered.push(format!("letter: {}", told(&letter))),
+                HomeOutput::Push(_, request) => {
+                    delivered.extend(request.accounts().iter().map(|member| format!("woken: {member}")))
+                }
                 HomeOutput::Bounce(bounce) => delivered.push(format!("returned: {}", String::from_utf8_lossy(&bounce.stanza))),
                 HomeOutput::ReadAccount(_) | HomeOutput::Envelopes(..) => {
                     panic!("this bench has one shard, and no archives of accounts")

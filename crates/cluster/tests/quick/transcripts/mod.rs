@@ -310,6 +310,7 @@ impl Play {
             ReplicaDriverOutput::Letter(letter) => {
                 self.say(&format!("  node {node} has a letter for {:?}", letter.message.head.to))
             }
+            ReplicaDriverOutput::Push(to, _) => self.say(&format!("  node {node} wakes members in shard {to}")),
             ReplicaDriverOutput::Cleared(account, _) => self.say(&format!("  node {node} has cleared {account}")),
             ReplicaDriverOutput::Envelopes(to, _) => self.say(&format!("  node {node} has envelopes for shard {to}")),
             ReplicaDriverOutput::Read(_) | ReplicaDriverOutput::ReadAccount(_) | ReplicaDriverOutput::LookUp(_) => {

@@ -18,7 +18,12 @@ pub(super) fn way_back(hub: &Hub, stanza: &Stanza, is_outbound: bool, why: Undel
         }
         why => super::error(why)?,
     };
-    let sender = stanza.head().from.as_ref().filter(|from| is_awaited && from.domain() != hub.service_domain.as_str())?;
+    // The domain sends only pushes, which their homes retry.
+    let sender = stanza
+        .head()
+        .from
+        .as_ref()
+        .filter(|from| is_awaited && hub.domain != **from && from.domain() != hub.service_domain.as_str())?;
     let RemoteStanza { from, to, stanza } = RemoteStanza::from_text(&stanza.error_reply(&error)?.for_receiver(sender.as_str()))?;
     Some(WayBack { from: hub.own.jid.clone(), at: to.to_bare(), kind: hub.request_to_user(&from, to, stanza) })
 }

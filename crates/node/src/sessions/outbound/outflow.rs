@@ -6,6 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use conclave_xmpp::backlog::{Amount, Outgoing};
 use conclave_xmpp::management;
+use conclave_xmpp::urgency::Urgency;
 use conclave_xmpp::web_socket::Framing;
 use tokio::time::Instant;
 
@@ -73,13 +74,14 @@ impl Outflow {
     pub fn batch(&mut self, outbound: &Outbound, to: &Bytes, framing: Framing) -> WriteBatch {
         let mut queue = outbound.queue();
         let mut batch = WriteBatch::new();
-        // Whether the batch has a stanza that needs a prompt acknowledgement. Such a stanza bounces if it is never acknowledged.
-        let mut is_urgent = false;
+        // Whether the batch has a stanza that needs a prompt acknowledgement. Without one, it bounces or causes a push.
+        let (mut is_urgent, has_push) = (false, outbound.has_push());
         while !batch.is_full() && queue.given().is_none() {
             if self.framed.front().is_some_and(|(before, _)| *before <= queue.backlog.progress().0) {
                 self.framed.pop_front().into_iter().for_each(|(_, framed)| batch.push_framed(framed));
             } else if let Some(outgoing) = queue.backlog.write_next(outbound.limits) {
-                is_urgent |= matches!(*outgoing, Outgoing::Whole(_));
+                let is_important = || [Urgency::Message, Urgency::Call].iter().any(|urgency| urgency.is_of(&outgoing));
+                is_urgent = is_urgent || matches!(*outgoing, Outgoing::Whole(_)) || (has_push && is_important());
                 batch.push(&outgoing, to, framing);
             } else {
                 break;

@@ -6,6 +6,8 @@
 //! stays with the newest connection. No connection waits for a later one, which rules out deadlocks.
 
 mod claim;
+mod orphans;
+mod phones;
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -17,7 +19,7 @@ use conclave_config::Settings;
 use conclave_xmpp::management;
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, oneshot};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 use tracing::debug;
 
@@ -36,6 +38,10 @@ pub struct Parking {
     /// The key for resumption tokens. It is the same on all nodes.
     secret: [u8; 32],
     seconds_max: u32,
+    /// How long a session with push stays parked.
+    with_push_max: Duration,
+    /// The setting `parked_bytes_max`.
+    bytes_max: u64,
     /// Whether the operator has set `resume_seconds_max` explicitly. Without that setting, resumption requires a feature level at
     /// which sessions can move between nodes.
     is_asked_for: bool,
@@ -84,6 +90,8 @@ impl Parking {
         Arc::new(Parking {
             secret,
             seconds_max: settings.limits.resume_seconds_max,
+            with_push_max: Duration::from_secs(settings.limits.resume_push_seconds_max.into()),
+            bytes_max: settings.limits.parked_bytes_max,
             is_asked_for: settings.given.contains("resume_seconds_max"),
             pace: Pace::of(&settings.limits),
             hub,
@@ -147,12 +155,13 @@ impl Parked {
     async fn wait(mut self: Box<Self>) {
         let (handle, time) = (self.session.handle().clone(), Duration::from_secs(self.ticket.seconds.into()));
         debug!(session = %handle.session.jid, "parked");
+        let with_push_max = self.ticket.place.parking.with_push_max;
         let mut notices = ParkingNotices::of(&self.session.requests);
         tokio::select! {
             biased;
             _ = handle.ended() => {}
             () = self.ticket.is_claimed() => {}
-            () = sleep(time) => {}
+            () = expiry(&handle, time, with_push_max) => {}
             never = notices.send() => match never {},
         }
         // Dropping `notices` tells the homes that the session is no longer parked. Do that before handing the session over,
@@ -170,6 +179,21 @@ impl Parked {
         let why = self.session.handle().end_label().unwrap_or(SessionEnd::Lost);
         self.session.requests.hub().metrics.sessions_ended.count(why);
         self.session
+    }
+}
+
+/// Waits for `time`, and then for as long as the session has push, up to `with_push_max` in all.
+async fn expiry(handle: &SessionHandle, time: Duration, with_push_max: Duration) {
+    let until = Instant::now() + with_push_max.max(time);
+    loop {
+        if handle.outbound().has_push() {
+            // Days of presences would fill the queue.
+            handle.outbound().with(|backlog| backlog.set_active(false));
+        }
+        sleep_until(until.min(Instant::now() + time)).await;
+        if !handle.outbound().has_push() || Instant::now() >= until {
+            return;
+        }
     }
 }
 

@@ -85,6 +85,12 @@ impl Standby {
         Ok(wire::Given { parcel, is_refused, sent })
     }
 
+    /// The sessions with push that this node must take over from dead nodes.
+    pub(super) fn orphans(&self, hub: &Hub) -> Vec<Wanted> {
+        let (lives, me) = (hub.peers.meta.borrow().incarnations(), *hub.peers.me.borrow());
+        self.0.journals.locked().orphans(&lives, me)
+    }
+
     fn apply(&self, node: u32, told: &wire::Told, stream: &mut JournalStream) -> Result<wire::Nothing, Status> {
         let batch = decode(&told.batch).map_err(|undecodable| Status::invalid_argument(undecodable.to_string()))?;
         let (of, me) = (Incarnation { node, number: told.incarnation }, *self.hub()?.peers.me.borrow());

@@ -44,6 +44,7 @@ impl Bench {
                 shards,
                 moves_level: Timestamp(0),
                 has_account_features: true,
+                has_push: false,
             },
             acks.clone(),
         );

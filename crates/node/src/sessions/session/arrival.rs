@@ -130,4 +130,5 @@ fn complete(hub: &Hub, handle: &Arc<SessionHandle>) {
     errors.into_iter().for_each(|error| handle.push(None, Outgoing::Stanza(error)));
     handle.outbound().end_arrival();
     handle.change_header(SnapshotHeader::follow_edges);
+    handle.mirror_push();
 }

@@ -70,6 +70,11 @@ impl SessionHandle {
         self.touch();
     }
 
+    /// Tells the standby whether the session has enabled push.
+    pub(super) fn mirror_push(self: &Arc<Self>) {
+        self.change_header(|header| header.has_push = self.outbound().has_push());
+    }
+
     pub(super) fn change_questions<T>(self: &Arc<Self>, change: impl FnOnce(&mut Questions) -> T) -> T {
         let changed = change(&mut self.questions());
         self.touch_lightly();

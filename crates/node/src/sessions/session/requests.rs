@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use conclave_accounts::byte_rate::Excess;
 use conclave_accounts::features::avatar;
+use conclave_accounts::features::push::PushRequest;
 use conclave_accounts::{SessionRequest, rooms, vcard};
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::RequestKind;
@@ -243,6 +244,10 @@ impl Requests {
             }
         }
         self.leave_rooms(&[]).await;
+        if has_closed && self.handle.outbound().has_push() {
+            let session = &self.handle.session;
+            Box::pin(self.hub.tell_push(&session.jid.to_bare(), PushRequest::Closed(session.clone()))).await;
+        }
     }
 
     /// Leaves all rooms. Returns when that is committed, or after `LEAVE_MAX`.

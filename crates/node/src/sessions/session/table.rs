@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, PoisonError, RwLock, Weak};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use bytes::Bytes;
@@ -11,6 +11,7 @@ use conclave_cluster::gateway;
 use conclave_xmpp::backlog::{Amount, Outgoing};
 use conclave_xmpp::{BareJid, Encoded, JidError, Nick, Session, Stanza, Timestamp};
 
+use crate::locks::Locked;
 use crate::sessions::session::budget::BudgetTable;
 use crate::sessions::session::handle::{EndCause, SessionHandle, Taken};
 use crate::telemetry::metrics::{Metrics, Refused};
@@ -29,6 +30,8 @@ pub struct SessionTable {
     next_id: AtomicU64,
     limits: Amount,
     pub(crate) budgets: BudgetTable,
+    /// The sessions that have enabled push since the task for pushes last looked, by id.
+    pub(crate) new_phones: Mutex<HashMap<u64, Weak<SessionHandle>>>,
     metrics: Arc<Metrics>,
 }
 
@@ -37,7 +40,15 @@ impl SessionTable {
     /// of all other nodes.
     pub fn new(limits: Amount, node: u32, metrics: Arc<Metrics>) -> SessionTable {
         let next_id = AtomicU64::new(id_at_this_moment(node));
-        SessionTable { accounts: RwLock::default(), node, next_id, limits, budgets: BudgetTable::new(metrics.clone()), metrics }
+        SessionTable {
+            accounts: RwLock::default(),
+            new_phones: Mutex::default(),
+            node,
+            next_id,
+            limits,
+            budgets: BudgetTable::new(metrics.clone()),
+            metrics,
+        }
     }
 
     /// Returns a session id that is higher than all of this node's earlier ids. Ids derive from the wall clock. So with
@@ -180,6 +191,10 @@ impl conclave_cluster::Sessions for ShardSessions {
 
     fn note_profile(&self, session: &Arc<SessionHandle>, profile: &Profile) {
         session.profile().clone_from(profile);
+        if session.outbound().set_push(profile.push_sessions.contains(&session.session.id)) {
+            session.mirror_push();
+            self.table.new_phones.locked().insert(session.session.id, Arc::downgrade(session));
+        }
     }
 
     fn takes_reply(&self, to: &Arc<SessionHandle>, reply: Amount) -> bool {

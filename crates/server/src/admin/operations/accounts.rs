@@ -3,6 +3,7 @@
 use clap::Args;
 use conclave_accounts::AccountRefusal;
 use conclave_accounts::features::export::ExportCursor;
+use conclave_accounts::features::push::PushRequest;
 use conclave_cluster::delivery::request::Search;
 use conclave_cluster::meta::ApiRight;
 use conclave_node::Node;
@@ -39,7 +40,9 @@ impl UserPassword {
     }
 
     pub(crate) async fn set(self, node: &Node) -> AdminResult {
-        Ok(done(&node.accounts.set_password(&self.name, &self.password).await?))
+        let account = node.accounts.set_password(&self.name, &self.password).await?;
+        node.hub.tell_push(&account, PushRequest::Revoke(account.clone(), None)).await;
+        Ok(done(&account))
     }
 
     pub(crate) async fn check(self, node: &Node) -> AdminResult {

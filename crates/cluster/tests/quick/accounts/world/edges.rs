@@ -62,7 +62,7 @@ impl World {
         number
     }
 
-    pub(super) fn ask_own(&mut self, shard: usize, kind: RequestKind) -> u64 {
+    pub fn ask_own(&mut self, shard: usize, kind: RequestKind) -> u64 {
         self.request((shard, 1), Session { jid: FullJid::parse("o/node").unwrap(), id: OWN }, 0, kind)
     }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use conclave_accounts::AccountStep;
+use conclave_accounts::{AccountStep, remote};
 use conclave_cluster::home::{AccountRead, HomeOutput, HomeSettings, ReadJob, ReadResult};
 use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_cluster::shard::entry::{ShardChange, ShardEntry};
@@ -87,6 +87,8 @@ impl World {
                 let result = world.homes[shard].read(&read);
                 world.at_home(shard, |replica, out| replica.account_was_read((*read).clone(), Ok(result), out));
             }),
+            // There is no gateway, so these stay in the outbox.
+            HomeOutput::Envelopes(remote::LANE, _) => {}
             HomeOutput::Envelopes(to, batch) => self.later(shard, Lane::Batches, move |world| {
                 let number = world.ask_own(to.into(), (*batch).clone());
                 world.batches.insert(number, shard);

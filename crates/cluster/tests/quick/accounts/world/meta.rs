@@ -57,15 +57,10 @@ impl World {
         let (accounts, being_deleted) = (accounts.clone(), deleted.keys().cloned().collect());
         let deleted =
             deleted.clone().into_iter().map(|(account, (number, open))| DeletedAccount { account, number, here: open[shard] });
+        let domains = self.context.service.domains.clone();
         let lives = Lives::new(self.nodes.values().map(|node| (node.me, node.is_living)), 2);
         self.at_home(shard, |replica, out| {
-            replica.note_directory(Directory {
-                shard: shard as u16,
-                map: ShardMap::new(2),
-                accounts,
-                being_deleted,
-                domains: Default::default(),
-            });
+            replica.note_directory(Directory { shard: shard as u16, map: ShardMap::new(2), accounts, being_deleted, domains });
             replica.note_deleted_accounts(deleted.collect());
             replica.living(lives, out);
         });

@@ -156,7 +156,7 @@ impl Parking {
         arrive(&self.hub, at.ok_or(NotResumed::Lost)?, Some(claim), &self.shutdown).await.map(Some)
     }
 
-    fn hold(&self, Arrived { session, acks, seconds }: Arrived, place: ClaimTicket) -> Box<Parked> {
+    pub(super) fn hold(&self, Arrived { session, acks, seconds }: Arrived, place: ClaimTicket) -> Box<Parked> {
         let ticket = Ticket { handle: session.handle().clone(), seconds, acks, place };
         Box::new(Parked { session, ticket, meter: Meter::new(self.pace) })
     }

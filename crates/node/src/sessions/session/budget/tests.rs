@@ -14,7 +14,10 @@ fn table() -> SessionTable {
     let budgets = Budgets { rooms_max: 0, bytes_per_minute: 1000, memory_bytes_max: 1 << 20 };
     let service = Arc::new(Service { budgets, admins: vec![BareJid::parse("admin@h").unwrap()], ..Service::default() });
     let home = HomeSettings { grace_ms: 0, sessions_per_account_max: 32, feature_level: 1 };
-    table.budgets.follow(watch::channel(HomeTerms { service, home, rooms_max: 1, node_silent_ms: 5000 }).1, Arc::default());
+    table.budgets.follow(
+        watch::channel(HomeTerms { service, home, turn_secret_file: None, rooms_max: 1, node_silent_ms: 5000 }).1,
+        Arc::default(),
+    );
     table
 }
 

@@ -1,0 +1,106 @@
+//! The timers and requests for the push registrations of this shard's accounts (XEP-0357).
+
+use std::collections::BTreeMap;
+
+use conclave_accounts::byte_rate::ByteRate;
+use conclave_accounts::features::push::{PushId, PushRequest};
+use conclave_accounts::{AccountStep, DataChange, Decision};
+use conclave_muc::ClockTime;
+use conclave_xmpp::{BareJid, Iq, StanzaError};
+
+use super::decisions::BATCH_BYTES;
+use super::endings::Endings;
+use super::requests::Asking;
+use super::{Home, HomeOutput};
+use crate::shard::Shard;
+use crate::shard::entry::ShardChange;
+
+/// A later answer to a push is ignored. The gateway gives up on a peer after that time.
+const ANSWER_MS_MAX: u64 = 60_000;
+
+/// How many registrations an account may add in a minute. Each can make the gateway connect to another server, in the name of
+/// the whole domain.
+const REGISTRATIONS_PER_MINUTE: u64 = 20;
+
+#[derive(Debug, Default)]
+pub(super) struct Pushes {
+    pub deadlines: Endings,
+    /// The account of each recent push.
+    recent: BTreeMap<PushId, BareJid>,
+    added: BTreeMap<BareJid, ByteRate>,
+}
+
+fn registrations(steps: &[AccountStep]) -> impl Iterator<Item = &BareJid> {
+    steps.iter().filter_map(|step| if let AccountStep::Data(account, DataChange::Push(..)) = step { Some(account) } else { None })
+}
+
+impl Home {
+    /// Follows a committed entry of this activation.
+    pub(super) fn note_pushes(&mut self, shard: &Shard, change: &ShardChange) {
+        match change {
+            ShardChange::Activate { .. } => {
+                let registered = shard.sessions.all_data().filter(|(_, data)| !data.pushes.entries().is_empty());
+                registered.for_each(|(account, _)| self.schedule_pushes(shard, account));
+            }
+            ShardChange::Account { steps, .. } => registrations(steps).for_each(|account| self.schedule_pushes(shard, account)),
+            _ => {}
+        }
+    }
+
+    fn schedule_pushes(&mut self, shard: &Shard, account: &BareJid) {
+        let data = shard.sessions.data(account);
+        self.pushes.deadlines.set(account, data.next_push_deadline().map(ClockTime));
+        for (target, registration) in data.pushes.entries() {
+            let sent = registration.sent.filter(|sent| sent + ANSWER_MS_MAX > self.clock.0);
+            self.pushes.recent.extend(sent.map(|sent| (PushId::new(&*self.directory, account, target, sent), account.clone())));
+        }
+    }
+
+    pub(super) fn tend_pushes(&mut self, shard: &Shard, out: &mut Vec<HomeOutput>) {
+        // The entry that changes a registration schedules the account again.
+        while self.has_capacity()
+            && let Some(account) = self.pushes.deadlines.over(self.clock)
+        {
+            self.decide(shard, out, |decision| decision.tend_pushes(&account));
+        }
+        while let Some(oldest) =
+            self.pushes.recent.first_entry().filter(|oldest| oldest.key().sent + ANSWER_MS_MAX <= self.clock.0)
+        {
+            oldest.remove();
+        }
+        self.pushes.added.retain(|_, rate| !rate.is_rested(REGISTRATIONS_PER_MINUTE, self.clock.0));
+    }
+
+    pub(super) fn ask_push(&mut self, shard: &Shard, request: &PushRequest, asking: Asking<'_>, out: &mut Vec<HomeOutput>) {
+        let mut accounts = request.accounts();
+        while !accounts.is_empty() {
+            self.decide(shard, out, |decision| {
+                while decision.weight() < BATCH_BYTES
+                    && let Some(account) = accounts.pop()
+                {
+                    decision.push_request(&account, request);
+                }
+            });
+        }
+        self.done(asking, out);
+    }
+
+    pub(super) fn take_push_answer(&mut self, shard: &Shard, id: PushId, answer: &Iq, out: &mut Vec<HomeOutput>) {
+        if let Some(account) = self.pushes.recent.remove(&id) {
+            self.decide(shard, out, |decision| decision.push_answered(&account, id, answer));
+        }
+    }
+
+    /// Counts the registration that a decision adds, if any.
+    pub(super) fn count_registration(&mut self, shard: &Shard, decision: &Decision) -> Result<(), StanzaError> {
+        let Some(AccountStep::Data(account, DataChange::Push(target, Some(_)))) = decision.steps.last() else { return Ok(()) };
+        if self.ahead.sessions(shard).data(account).pushes.get(target).is_some() {
+            return Ok(());
+        }
+        let counted =
+            self.pushes.added.entry(account.clone()).or_default().count_bytes(1, REGISTRATIONS_PER_MINUTE, self.clock.0);
+        counted.map_err(|_| {
+            StanzaError::wait(format!("an account may add at most {REGISTRATIONS_PER_MINUTE} push registrations a minute"))
+        })
+    }
+}

@@ -1,0 +1,64 @@
+//! What the shard of a room does for sleeping phones.
+
+use conclave_cluster::delivery::request::{RequestKind, Resume};
+use conclave_cluster::home::Directory;
+use conclave_muc::OwnDomains;
+use conclave_xmpp::{BareJid, Element, ns};
+
+use crate::bench::{Bench, admin, configure, finds, item, join, open, request, say, to_room};
+
+fn woken(outputs: Vec<String>) -> String {
+    outputs.iter().filter_map(|output| output.strip_prefix("woken: ")).collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn a_private_group_announces_its_talk_to_the_other_members_twice_a_minute() {
+    let (mut bench, [accounts, rooms]) = (Bench::new(), ["h", "c"].map(BareJid::from_stored));
+    let domains = OwnDomains { accounts, rooms, has_accounts: true, has_gateway: true };
+    bench.replica.note_directory(Directory { domains, ..Directory::default() });
+    bench.ask_each(
+        "ann",
+        [join("Ann"), open(), admin([item("bob@h", "member"), item("cat@h", "outcast"), item("dan@far", "member")])],
+    );
+    bench.ask_each("bob", [join("Bob")]);
+    assert_eq!(woken(bench.ask_together([("ann", say("open to all"))])), "");
+    bench.ask_each("ann", [configure("muc#roomconfig_membersonly", "1")]);
+    let marker = Element::new("message", ns::CLIENT)
+        .with("to", "r@c")
+        .with("type", "groupchat")
+        .with_child(Element::new("store", ns::HINTS));
+    assert_eq!(woken(bench.ask_together([("ann", marker)])), "");
+    // Who talks, who is woken at once, and who at the end of the pause.
+    let rounds = [("ann bob", "bob@h", "ann@h"), ("ann bob", "", "ann@h bob@h"), ("", "", ""), ("bob", "ann@h", "")];
+    for ((speakers, at_once, later), round) in rounds.into_iter().zip(1..) {
+        assert_eq!(woken(bench.ask_together(speakers.split_whitespace().map(|who| (who, say("hi"))))), at_once, "round {round}");
+        let time = bench.context.now;
+        assert_eq!(woken(bench.run(|replica, out| replica.tick(round * 30_000, time, out))), later, "round {round}");
+    }
+}
+
+#[test]
+fn a_message_that_a_phone_resends_hours_after_a_move_is_logged_once() {
+    finds("sleepers-forgotten", || {
+        let mut bench = Bench::new();
+        bench.ask_together([("ann", join("Ann")), ("ann", open()), ("bob", join("Bob"))]);
+        let last = request("bob", 50, to_room(say("good night")));
+        bench.repeat(&last);
+        bench.put("bob", RequestKind::Resume(Resume { moves: 1, after: 0, of_account: false, shards: 1 }));
+        bench.commit_all();
+        let pass_an_hour = |bench: &mut Bench| {
+            bench.restart();
+            bench.commit_all();
+            (bench.index, bench.context.now) = (bench.index + 1_000_000, bench.context.now.plus(3_600_000));
+            bench.ask_each("ann", [say("later")]);
+        };
+        (0..2).for_each(|_| pass_an_hour(&mut bench));
+        assert_eq!((bench.repeat(&last).len(), bench.log.len()), (0, 0));
+
+        bench.number = 60;
+        bench.leave("bob");
+        bench.commit_all();
+        pass_an_hour(&mut bench);
+        assert!(bench.repeat(&last)[0].contains("type='error'"), "the shard has forgotten the ended session");
+    });
+}

@@ -1,0 +1,83 @@
+//! Watches the sessions that have enabled push (XEP-0357): asks for their pushes, and bounds the memory of the parked ones.
+
+use std::collections::HashMap;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+use conclave_accounts::features::push::PushRequest;
+use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::request::RequestKind;
+use conclave_cluster::journal::push_watch::PushWatch;
+use conclave_xmpp::urgency::Urgency;
+use tokio::sync::oneshot::error::TryRecvError;
+use tokio::time::{Instant, sleep_until};
+
+use super::Parking;
+use crate::locks::Locked;
+use crate::sessions::hub::{HomeDecision, Hub};
+use crate::sessions::session::handle::{EndCause, SessionHandle};
+use crate::ticks;
+
+/// A push is late by up to this time. Its way to the phone takes longer.
+const LOOK_EVERY: Duration = Duration::from_millis(500);
+
+#[derive(Default)]
+struct Phone {
+    handle: Weak<SessionHandle>,
+    watch: PushWatch,
+    /// The request that the home has not confirmed yet.
+    asked: Option<(Urgency, HomeDecision)>,
+}
+
+impl Parking {
+    /// Runs until this node stops.
+    pub async fn watch_phones(self: Arc<Self>) {
+        let mut phones = HashMap::new();
+        while self.shutdown.run_until_cancelled(sleep_until(ticks::next(LOOK_EVERY))).await.is_some() {
+            phones.extend(
+                self.hub.sessions.new_phones.locked().drain().map(|(id, handle)| (id, Phone { handle, ..Phone::default() })),
+            );
+            let (mut parked, now) = (Vec::new(), ticks::now());
+            phones.retain(|id, phone| {
+                let Some(handle) = phone.handle.upgrade().filter(|handle| handle.outbound().has_push() && !handle.is_ended())
+                else {
+                    return false;
+                };
+                let since = self.holders.locked().get(id).and_then(|(_, since)| *since);
+                phone.ask_if_due(&self.hub, &handle, since.is_some(), now);
+                parked.extend(since.map(|since| (since, handle.outbound().memory().0, handle)));
+                true
+            });
+            self.limit_memory(parked);
+        }
+    }
+
+    /// `parked` has when each session was parked, and the bytes of its queue.
+    fn limit_memory(&self, mut parked: Vec<(Instant, u64, Arc<SessionHandle>)>) {
+        let mut excess = parked.iter().map(|(_, bytes, _)| bytes).sum::<u64>().saturating_sub(self.bytes_max);
+        parked.retain(|(_, bytes, _)| excess > 0 && *bytes > 0);
+        parked.sort_unstable_by_key(|(since, ..)| std::cmp::Reverse(*since));
+        while excess > 0
+            && let Some((_, bytes, handle)) = parked.pop()
+        {
+            handle.end(EndCause::SlowReader);
+            excess = excess.saturating_sub(bytes);
+        }
+    }
+}
+
+impl Phone {
+    fn ask_if_due(&mut self, hub: &Hub, handle: &SessionHandle, is_parked: bool, now: u64) {
+        let failed = match self.asked.as_mut().map(|(urgency, answer)| (*urgency, answer.try_recv())) {
+            Some((_, Err(TryRecvError::Empty))) => return,
+            Some((_, Ok(Some(Verdict::Done)))) | None => None,
+            Some((urgency, _)) => Some(urgency),
+        };
+        let (session, is_crowded) = (&handle.session, handle.outbound().is_crowded());
+        let due = handle.outbound().with(|backlog| self.watch.poll(backlog, is_parked, is_crowded, now));
+        let ask = |urgency| {
+            hub.ask_own(hub.shard_of(&session.jid.to_bare()), RequestKind::Push(PushRequest::Wake(session.clone(), urgency)))
+        };
+        self.asked = due.max(failed).map(|urgency| (urgency, ask(urgency)));
+    }
+}
