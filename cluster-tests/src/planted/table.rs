@@ -85,6 +85,11 @@ pub const PLANTED: &[Planted] = &[
         proofs: &[simulated("a_crowd_talks_while_the_home_changes_and_streams_break", 4, "I4"), judged(Whispers, 0, "I4")],
     },
     Planted {
+        name: "empty-password-binds",
+        what: "An empty password goes to the directory, which takes it for an anonymous bind.",
+        proofs: &[Proof::Test { promise: "no login without a password", command: "--lib an_empty_password" }],
+    },
+    Planted {
         name: "epoch-check-off",
         what: "An entry that was decided in a former epoch counts.",
         proofs: &[simulated("a_crowd_talks_while_the_home_changes_and_streams_break", 90, "I4"), judged(Whispers, 25, "I4")],
@@ -165,6 +170,11 @@ pub const PLANTED: &[Planted] = &[
             simulated("a_node_that_is_taken_for_dead_by_mistake_goes_on_without_a_gap", 76, "I15"),
             judged(Rooms, 84, "I14"),
         ],
+    },
+    Planted {
+        name: "invitation-stays",
+        what: "A used invitation stays open, and creates further accounts.",
+        proofs: &[Proof::Test { promise: "I32", command: "--test quick one_invitation_creates" }],
     },
     Planted {
         name: "judged-by-committed",

@@ -27,7 +27,7 @@ pub mod sessions;
 mod shared_map;
 mod step;
 
-pub use credentials::{Account, AccountChange, AccountRefusal, AccountRequest, Accounts, Secret};
+pub use credentials::{Account, AccountChange, AccountRefusal, AccountRequest, Accounts, Secret, Source};
 pub use data::{AccountData, DataChange, Profile};
 pub use decision::{AccountDirectory, Circumstances, Decision, disk_full};
 pub use features::vcard;

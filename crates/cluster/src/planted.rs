@@ -55,6 +55,8 @@ switch::bugs! {
         IncarnationIgnored = "incarnation-ignored",
         /// Planted bug: the home does not detach the sessions of dead nodes.
         GhostSweepOff = "ghost-sweep-off",
+        /// Planted bug: the entry that creates an invited account does not remove the invitation.
+        InvitationStays = "invitation-stays",
         /// Planted bug: a shard's snapshot omits the occupants of its rooms.
         SnapshotWithoutOccupancy = "snapshot-without-occupancy",
         /// Planted bug: a shard's snapshot omits the numbers of logged requests, so the home cannot detect their retries.

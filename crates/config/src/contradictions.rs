@@ -25,6 +25,12 @@ impl Settings {
             let idle = self.given.iter().filter(|name| name.starts_with("websocket_"));
             found.extend(idle.map(|name| format!("`{name}` has no effect without `websocket`")));
         }
+        for (prefix, main, is_set) in
+            [("ldap_", "ldap_urls", !self.ldap_urls.is_empty()), ("token_", "token_issuer", self.token_issuer.is_some())]
+        {
+            let idle = self.given.iter().filter(|name| !is_set && name.starts_with(prefix) && **name != main);
+            found.extend(idle.map(|name| format!("`{name}` has no effect without `{main}`")));
+        }
         if self.peer_advertise.as_ref().is_some_and(|peer| peer.starts_with("0.0.0.0:") || peer.starts_with("[::]:")) {
             found.push("`peer_advertise` is a wildcard address, which other machines cannot connect to".to_owned());
         }

@@ -7,6 +7,9 @@ use crate::key::Key;
 use crate::value::Given;
 use crate::{AccountsAt, C2S_TLS_PORT, CertificateFiles, Entering, Limits, PlainWithoutTls, Settings, WebSocket, everywhere};
 
+/// The default of `unauthenticated_bytes_max` with tokens. A token that lists a user's groups can have 16 KiB.
+const LOGIN_BYTES_WITH_TOKENS: usize = 32 * 1024;
+
 pub(super) struct Draft {
     settings: Settings,
     /// The keys that got a valid value from the settings file, the environment or a flag.
@@ -89,6 +92,9 @@ impl Draft {
         }
         if !self.valid.contains(&"initial_nodes") {
             settings.initial_nodes = settings.initial_nodes.max(settings.seeds.len() as u32);
+        }
+        if !self.valid.contains(&"unauthenticated_bytes_max") && settings.token_issuer.is_some() {
+            settings.limits.unauthenticated_bytes_max = LOGIN_BYTES_WITH_TOKENS;
         }
         settings.websocket = WebSocket {
             addresses: settings.websocket_addresses.clone(),

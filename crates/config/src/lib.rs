@@ -18,6 +18,7 @@ mod flags;
 mod gateway;
 mod in_force;
 mod key;
+mod named_files;
 mod network;
 mod parser;
 #[cfg(test)]
@@ -40,6 +41,7 @@ pub use encoding::{EncodingError, decode_text};
 pub use environment::variable_of;
 pub use flags::SettingFlags;
 pub use in_force::InForce;
+pub use named_files::{read_lines, read_secret};
 pub use network::Network;
 pub use service_terms::{check as check_service_setting, check_in_cluster, service_keys};
 pub use syntax::{check_directives, is_host_and_port};
@@ -176,7 +178,7 @@ pub enum RoomCreation {
     Admins,
 }
 
-/// Who may make rooms persistent, or list them publicly.
+/// Who may make rooms persistent, list them publicly, or invite new users.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum WhoMay {
     #[default]

@@ -27,6 +27,7 @@ macro_rules! topics {
 topics! {
     Domains: "Domains and data directory",
     Tls: "TLS and passwords",
+    Logins: "LDAP, tokens and other logins",
     Listeners: "Client listeners",
     Web: "WebSocket",
     Components: "Component mode and components",

@@ -111,6 +111,15 @@ pub(super) fn websocket_url(text: &str) -> Parsed<String> {
     after_scheme(text, "ws").map(|_| text.to_owned())
 }
 
+pub(super) fn ldap_url(text: &str) -> Parsed<String> {
+    after_scheme(text, "ldap").map(|_| text.to_owned()).map_err(|_| format!("\"{text}\" is not an ldap or ldaps URL"))
+}
+
+/// Accepts a string that is not empty and has no whitespace.
+pub(super) fn word(text: &str) -> Parsed<String> {
+    (!text.is_empty() && !text.contains(char::is_whitespace)).then(|| text.to_owned()).ok_or_else(String::new)
+}
+
 /// Parses a web origin. Drops a trailing slash, because an origin copied from a browser's address bar has one.
 pub(super) fn origin(text: &str) -> Parsed<String> {
     let origin = text.trim_end_matches('/');

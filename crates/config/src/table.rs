@@ -25,8 +25,8 @@ use crate::complaint::ValueSource;
 use crate::key::{Key, Scope};
 use crate::parser::{accounts, choice, list, number, optional, path, switch, text, text_or_blank, whole_list};
 use crate::syntax::{
-    address, domain, host_and_port, log_filter, network, one_address, origin, parent_domain, room_defaults, seed, web_chat,
-    websocket_url,
+    address, domain, host_and_port, ldap_url, log_filter, network, one_address, origin, parent_domain, room_defaults, seed,
+    web_chat, websocket_url, word,
 };
 use crate::{
     AccountsAt, AdminsInRooms, C2S_PORT, CertificateFiles, DIRECTORY_DEFAULT, Entering, LogFormat, Network, PlainWithoutTls,
@@ -191,6 +191,45 @@ settings! {
     /// Whether clients on loopback may log in without TLS, for testing: never or loopback [default: never]
     pub plain_without_tls: PlainWithoutTls = PlainWithoutTls::Never,
         choice(&[("never", PlainWithoutTls::Never), ("loopback", PlainWithoutTls::Loopback)]), Node, Tls;
+    /// The LDAP servers that verify passwords; the first one that answers is used. ldap:// uses StartTLS, except on loopback
+    /// without `ldap_ca_file` [default: none]
+    pub ldap_urls: Vec<String> = vec![], list(ldap_url, "a list of URLs, such as \"ldaps://ldap.example.org\""), Node, Logins;
+    /// The CA certificates to trust for `ldap_urls` [default: the system's]
+    pub ldap_ca_file: Option<PathBuf> = None, optional(path("a PEM file with CA certificates")), Node, Logins;
+    /// The DN with which the node searches the directory [default: none; it searches anonymously]
+    pub ldap_bind_dn: Option<String> = None, text_or_blank("a DN, such as \"cn=conclave,dc=example,dc=org\""), Node, Logins;
+    /// The file with the password of `ldap_bind_dn`. The node rereads it for every login [default: none]
+    pub ldap_password_file: Option<PathBuf> = None, optional(path("a file with the password in one line")), Node, Logins;
+    /// The DN below which the node searches for users. Required with `ldap_urls` [default: none]
+    pub ldap_base: Option<String> = None, text_or_blank("a DN, such as \"ou=people,dc=example,dc=org\""), Node, Logins;
+    /// A filter that a user's entry must match besides the name [default: none]
+    pub ldap_filter: Option<String> = None,
+        text_or_blank("an LDAP filter, such as \"(memberOf=cn=chat,ou=groups,dc=example,dc=org)\""), Node, Logins;
+    /// The attribute that holds the name of a user's account [default: uid]
+    pub ldap_name_attribute: String = "uid".to_owned(), text(word, "an attribute, such as \"sAMAccountName\""), Node, Logins;
+    /// The issuer whose tokens log users in, exactly as in their claim `iss`. Without `token_key_file` and `token_secret_file`, the
+    /// node finds the issuer's keys by OpenID Connect Discovery [default: none]
+    pub token_issuer: Option<String> = None,
+        optional(text(word, "a URL or a name, such as \"https://login.example.org/realms/staff\"")), Node, Logins;
+    /// The value that the claim `aud` of a token must contain. Required with `token_issuer` [default: none]
+    pub token_audience: Option<String> = None, text_or_blank("a URL or a name, such as \"conclave\""), Node, Logins;
+    /// The claim that holds the name or the JID of a user's account [default: sub]
+    pub token_name_claim: String = "sub".to_owned(), text(word, "a claim, such as \"preferred_username\""), Node, Logins;
+    /// The file with the issuer's public keys. The node rereads it for every login [default: none]
+    pub token_key_file: Option<PathBuf> = None, optional(path("a file with public keys, as PEM or as a JWK set")), Node, Logins;
+    /// The file with the secret of tokens that use HS256, HS384 or HS512. The node rereads it for every login [default: none]
+    pub token_secret_file: Option<PathBuf> = None,
+        optional(path("a file with a secret of at least 32 bytes in one line")), Node, Logins;
+    /// The CA certificates to trust for the issuer [default: the system's]
+    pub token_ca_file: Option<PathBuf> = None, optional(path("a PEM file with CA certificates")), Node, Logins;
+    /// The issuer's endpoint that verifies tokens other than JWTs (RFC 7662) [default: none; such tokens are refused]
+    pub token_introspection_url: Option<String> = None, optional(text(word, "an https URL")), Node, Logins;
+    /// The node's client id at `token_introspection_url` [default: none]
+    pub token_client_id: Option<String> = None, text_or_blank("a client id, such as \"conclave\""), Node, Logins;
+    /// The file with the secret of `token_client_id`. The node rereads it for every login [default: none]
+    pub token_client_secret_file: Option<PathBuf> = None, optional(path("a file with the secret in one line")), Node, Logins;
+    /// Who may invite new users from a client (XEP-0401): admins or users [default: admins]
+    pub who_invites: WhoMay = WhoMay::Admins, choice(&[("admins", WhoMay::Admins), ("users", WhoMay::Anyone)]), Service, Logins;
     /// The service admins. They may create rooms even if others may not, and manage all rooms [default: none]
     pub admins: Vec<BareJid> = vec![], accounts("a list of accounts, such as \"admin@example.org\""), Service, Permissions;
     /// The rights of `admins` in every room: those of owners, or only those of anyone. A change does not affect the roles of
@@ -244,7 +283,7 @@ settings! {
     stanza_bytes_max: usize = 262_144, number(10_000..=16_777_216, "bytes"), Node, Sizes;
     /// Maximum size of a groupchat stanza. Every occupant gets a copy, and the history stores it.
     groupchat_bytes_max: usize = 65_536, number(10_000..=16_777_216, "bytes"), Service, Sizes;
-    /// Maximum number of bytes that a client may send before it has logged in.
+    /// Maximum number of bytes that a client may send before it has logged in. With `token_issuer`, the default is 32768.
     unauthenticated_bytes_max: usize = 8_192, number(2_048..=1_048_576, "bytes"), Node, Sizes;
     /// Timeout for logging in and binding a resource. Whitespace keepalives do not extend it.
     unauthenticated_seconds_max: u32 = 30, number(1..=3_600, "seconds"), Node, Timeouts;

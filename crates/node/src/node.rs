@@ -11,6 +11,7 @@ use tracing::warn;
 
 use crate::membership::Cluster;
 use crate::membership::accounts::AccountStore;
+use crate::membership::outside_logins::OutsideLogins;
 use crate::sessions::hub::Hub;
 use crate::sessions::resumption::migration;
 use crate::sessions::resumption::parking::Parking;
@@ -41,6 +42,7 @@ pub struct Node {
     pub settings: Arc<Settings>,
     pub cluster: Cluster,
     pub accounts: Arc<AccountStore>,
+    pub outside: Arc<OutsideLogins>,
     pub sessions: Arc<SessionTable>,
     pub hub: Arc<Hub>,
     pub replicas: Arc<Replicas>,

@@ -17,6 +17,8 @@ use std::sync::atomic::AtomicU32;
 use std::time::Duration;
 
 use conclave_config::{Addresses, Settings};
+use conclave_logins::Sources;
+use conclave_node::membership::outside_logins::OutsideLogins;
 use conclave_node::membership::says_removed;
 use conclave_node::node::HAND_OVER_MAX;
 use conclave_node::telemetry::about::About;
@@ -130,6 +132,7 @@ impl Running {
     pub async fn start_seen(settings: Settings, health: Arc<Health>) -> Result<Running, StartError> {
         let dir = settings.dir.clone();
         conclave_raft::directory::make(&dir).map_err(|cause| StartError::Directory(dir.clone(), cause))?;
+        let sources = Sources::load(&settings).map_err(StartError::Logins)?;
         let renewal = settings.certificate.as_ref().map(|files| Renewal::begin(files, settings.domain.as_str()));
         let renewal = renewal.transpose().map_err(StartError::Tls)?;
         let tls = renewal.as_ref().map(Renewal::current);
@@ -179,6 +182,7 @@ impl Running {
         let node = Node {
             settings,
             cluster,
+            outside: OutsideLogins::start(sources, accounts.clone(), metrics.alarms.clone()),
             accounts,
             sessions,
             hub,

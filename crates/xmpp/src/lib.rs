@@ -17,6 +17,7 @@ pub mod delay;
 pub mod element;
 pub mod encoded;
 pub mod external_services;
+mod guest;
 pub mod jid;
 pub mod jid_escaping;
 pub mod keyed_hash;

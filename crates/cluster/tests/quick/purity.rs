@@ -57,6 +57,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("conclave-accounts", &["xmpp"]),
     ("conclave-cluster", &["accounts", "muc", "xmpp"]),
     ("conclave-config", &["cluster", "muc", "xmpp"]),
+    ("conclave-logins", &["config", "xmpp"]),
     ("conclave-preload", &[]),
     ("conclave-testkit", &[]),
     ("conclave-segments", &[]),
@@ -65,9 +66,9 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("conclave-client", &["xmpp"]),
     ("conclave-load", &["accounts", "client", "cluster", "xmpp"]),
     ("conclave-scansion", &["client", "xmpp"]),
-    ("conclave-node", &["accounts", "archive", "cluster", "config", "muc", "raft", "segments", "xmpp"]),
+    ("conclave-node", &["accounts", "archive", "cluster", "config", "logins", "muc", "raft", "segments", "xmpp"]),
     ("conclave-streams", &["accounts", "cluster", "config", "muc", "node", "xmpp"]),
-    ("conclave-server", &["accounts", "client", "cluster", "config", "muc", "node", "raft", "streams", "xmpp"]),
+    ("conclave-server", &["accounts", "client", "cluster", "config", "logins", "muc", "node", "raft", "streams", "xmpp"]),
 ];
 
 #[test]

@@ -2,6 +2,7 @@
 
 use conclave_accounts::planted as accounts;
 use conclave_cluster::planted as cluster;
+use conclave_logins::planted as logins;
 use conclave_muc::planted as muc;
 use conclave_raft::planted as raft;
 use conclave_segments::planted as segments;
@@ -20,6 +21,7 @@ pub fn names() -> Vec<&'static str> {
     let mut names: Vec<&str> = switch::names()
         .chain(accounts::names())
         .chain(cluster::names())
+        .chain(logins::names())
         .chain(muc::names())
         .chain(raft::names())
         .chain(segments::names())
@@ -36,6 +38,7 @@ pub fn plant(name: &str) -> Result<(), NoSuchBug> {
         switch::plant(name),
         accounts::plant(name),
         cluster::plant(name),
+        logins::plant(name),
         muc::plant(name),
         raft::plant(name),
         segments::plant(name),

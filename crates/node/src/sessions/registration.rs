@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use conclave_accounts::AccountRefusal;
 use conclave_accounts::features::push::PushRequest;
 use conclave_accounts::features::registration::Registration;
 use conclave_cluster::delivery::request::WhichSessions;
@@ -108,6 +109,7 @@ fn refusal(error: AccountError) -> StanzaError {
         AccountError::Unreachable(_) => {
             StanzaError::wait("the other nodes cannot be reached; whether the account was changed is not known")
         }
+        AccountError::Refused(AccountRefusal::OtherSource(_)) => StanzaError::new(Condition::NotAllowed).text(error.to_string()),
         error => StanzaError::new(Condition::NotAcceptable).text(error.to_string()),
     }
 }

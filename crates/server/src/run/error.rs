@@ -13,6 +13,9 @@ pub enum StartError {
     Directory(PathBuf, io::Error),
     #[error("{0}")]
     Cluster(ClusterError),
+    /// A setting for LDAP or tokens cannot be used.
+    #[error("{0}")]
+    Logins(String),
     #[error("{0}")]
     Tls(TlsError),
     /// A file for the host, components or other servers cannot be used.

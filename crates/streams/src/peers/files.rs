@@ -1,13 +1,11 @@
 //! Reads the files of the settings for peers, as editors and shells save them. No error quotes a line, which may hold a secret.
 
 use std::collections::BTreeMap;
-use std::fs::File;
-use std::io::Read;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_config::{Settings, decode_text};
+use conclave_config::{Settings, read_lines};
 use conclave_xmpp::BareJid;
 use conclave_xmpp::component::Secrets;
 use conclave_xmpp::external_services::IceServer;
@@ -16,9 +14,6 @@ use tokio_rustls::rustls::pki_types::TrustAnchor;
 use tracing::{info, warn};
 
 use crate::tls::read_certificates;
-
-/// The maximum size of a file with secrets. Hundreds of components fit; a longer file is the wrong one.
-const FILE_BYTES_MAX: u64 = 64 * 1024;
 
 /// How often a file is read again.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -39,7 +34,7 @@ pub(crate) fn turn_secret(servers: &[IceServer], path: Option<&Path>) -> Result<
 
 /// Reads a secret that this node shares with `peer`, which keeps it at `source`.
 fn secret(key: &str, path: &Path, (peer, source): (&str, &str)) -> Result<String, String> {
-    read(key, path, |lines| {
+    read_lines(key, path, |lines| {
         // A lone line is the secret even if it begins with #, because the peer's operator has chosen it.
         let mut secrets = lines.iter().filter(|(_, line)| lines.len() == 1 || !line.starts_with('#'));
         match (secrets.next(), secrets.next()) {
@@ -54,7 +49,7 @@ pub(super) fn components(settings: &Settings) -> Result<Secrets, String> {
     let Some(path) = settings.components_file.as_ref().filter(|_| !settings.component_listen.is_empty()) else {
         return Ok(Secrets::default());
     };
-    read("components_file", path, |lines| {
+    read_lines("components_file", path, |lines| {
         let mut secrets = BTreeMap::new();
         for (number, line) in lines.iter().filter(|(_, line)| !line.starts_with('#')) {
             let (domain, secret) =
@@ -86,19 +81,6 @@ pub(super) fn authorities(settings: &Settings) -> Result<Vec<TrustAnchor<'static
         store.add(certificate).map_err(unusable)?;
     }
     Ok(store.roots)
-}
-
-/// Gives `parse` the lines that are not blank, trimmed and with their numbers.
-fn read<T>(key: &str, path: &Path, parse: impl Fn(&[(usize, &str)]) -> Result<T, String>) -> Result<T, String> {
-    let named = |what: String| format!("`{key}`: {} {what}", path.display());
-    let mut bytes = Vec::new();
-    let length = File::open(path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes));
-    if length.map_err(|cause| named(format!("cannot be read: {cause}")))? as u64 > FILE_BYTES_MAX {
-        return Err(named(format!("has more than {FILE_BYTES_MAX} bytes; check the path")));
-    }
-    let text = decode_text(&bytes).map_err(|cause| named(cause.to_string()))?.replace("\r\n", "\n").replace('\u{feff}', "");
-    let lines = (1..).zip(text.split(['\n', '\r']).map(str::trim));
-    parse(&lines.filter(|(_, line)| !line.is_empty()).collect::<Vec<_>>()).map_err(named)
 }
 
 /// Calls `read` off the runtime's threads, because a disk may hang. `None` if the runtime is shutting down.
