@@ -18,14 +18,46 @@ pub struct Accounts {
 /// One account.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Account {
-    /// The salt and the SCRAM keys that a login is checked against.
+    /// The salt and the SCRAM keys that a login is checked against. An outside account has random keys, which no password matches.
     pub credentials: Arc<Credentials>,
     /// Distinguishes the account from deleted accounts of the same name, which had lower generations. Each session carries this
     /// number. It is 0 for accounts created before feature level 6.
     pub generation: u64,
+    /// Only this source verifies the account's logins.
+    pub source: Source,
 }
 
-/// A request of an administrator. The caller has checked the JID: it has a localpart, and the domain is the service's.
+/// Who verifies the logins of an account. An outside source has a *subject*: its own lasting id for the person, so that a reused
+/// name inherits nothing. If the subject is empty, the next login sets it.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub enum Source {
+    /// The stored credentials.
+    #[default]
+    Password,
+    /// An LDAP directory. The subject is the entry's `entryUUID` or `objectGUID`.
+    Ldap(String),
+    /// An issuer of tokens. The subject is the issuer, a space, and the claim `sub`.
+    Token(String),
+}
+
+impl Source {
+    /// Whether another server verifies the logins.
+    pub fn is_outside(&self) -> bool {
+        *self != Source::Password
+    }
+
+    /// Whether a login that `proven` has verified may use an account of this source.
+    pub fn admits(&self, proven: &Source) -> bool {
+        match (self, proven) {
+            (Source::Ldap(own), Source::Ldap(subject)) | (Source::Token(own), Source::Token(subject)) => {
+                own.is_empty() || own == subject
+            }
+            _ => false,
+        }
+    }
+}
+
+/// A request about an account. The caller has checked the JID: it has a localpart, and the domain is the service's.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum AccountRequest {
     /// Creates an account.
@@ -34,6 +66,10 @@ pub enum AccountRequest {
     SetPassword(BareJid, Credentials),
     /// Deletes an account.
     Delete(BareJid),
+    /// A login that an outside source has verified. Creates the account, or sets its empty subject.
+    Admit(BareJid, Credentials, Source),
+    /// Sets the source of an account. For an outside source, creates the account if needed.
+    SetSource(BareJid, Credentials, Source),
 }
 
 /// A decision about accounts, as stored in the log.
@@ -56,6 +92,18 @@ pub enum AccountRefusal {
     Absent(BareJid),
     /// An account of this name was deleted, and some rooms still hold its affiliations. The name cannot be reused yet.
     BeingDeleted(BareJid),
+    /// The account has another source or subject than the request needs.
+    OtherSource(BareJid),
+    /// The name is that of an admin or a guest, or an invitation holds it.
+    Reserved(BareJid),
+    /// The invitation is unknown, used or expired.
+    BadInvitation,
+    /// The invitation is only for this account.
+    InvitedAs(BareJid),
+    /// The account may not create this invitation.
+    MayNotInvite,
+    /// This maximum of open invitations is reached.
+    TooManyInvitations(u32),
 }
 
 /// The service's master secret: 32 random bytes that never change.
@@ -65,21 +113,29 @@ pub struct Secret(pub [u8; 32]);
 impl Accounts {
     /// Decides a request. A new account gets the generation `next`.
     pub fn decide(&self, request: &AccountRequest, next: u64) -> Result<AccountChange, AccountRefusal> {
-        let (AccountRequest::Add(jid, _) | AccountRequest::SetPassword(jid, _) | AccountRequest::Delete(jid)) = request;
-        let put = |credentials: &Credentials, generation| {
-            Ok(AccountChange::Put(jid.clone(), Account { credentials: Arc::new(credentials.clone()), generation }))
+        use AccountRequest::{Add, Admit, Delete, SetPassword, SetSource};
+        let (Add(jid, _) | SetPassword(jid, _) | Delete(jid) | Admit(jid, ..) | SetSource(jid, ..)) = request;
+        let found = self.accounts.get(jid);
+        let generation = found.map_or(next, |account| account.generation);
+        let put = |credentials: &Credentials, source: &Source| {
+            let account = Account { credentials: Arc::new(credentials.clone()), generation, source: source.clone() };
+            Ok(AccountChange::Put(jid.clone(), account))
         };
-        match (request, self.accounts.get(jid)) {
-            (AccountRequest::Add(_, credentials), None) => put(credentials, next),
+        match (request, found) {
+            (Add(_, credentials), None) => put(credentials, &Source::Password),
             // The credentials equal the stored ones, including the random salt. So this is a retry of the request that added the
             // account.
-            (AccountRequest::Add(_, credentials), Some(account)) if *account.credentials == *credentials => {
-                put(credentials, account.generation)
+            (Add(_, credentials), Some(account)) if *account.credentials == *credentials => put(credentials, &account.source),
+            (Add(..), Some(_)) => Err(AccountRefusal::Exists(jid.clone())),
+            (SetPassword(..) | Delete(_) | SetSource(_, _, Source::Password), None) => Err(AccountRefusal::Absent(jid.clone())),
+            (SetPassword(_, credentials), Some(account)) if !account.source.is_outside() => put(credentials, &account.source),
+            (Admit(_, _, source), Some(account)) if account.source.admits(source) => put(&account.credentials, source),
+            (SetPassword(..) | Admit(..), Some(_)) => Err(AccountRefusal::OtherSource(jid.clone())),
+            (SetSource(_, _, Source::Password), Some(account)) if !account.source.is_outside() => {
+                put(&account.credentials, &account.source)
             }
-            (AccountRequest::Add(..), Some(_)) => Err(AccountRefusal::Exists(jid.clone())),
-            (AccountRequest::SetPassword(..) | AccountRequest::Delete(_), None) => Err(AccountRefusal::Absent(jid.clone())),
-            (AccountRequest::SetPassword(_, credentials), Some(account)) => put(credentials, account.generation),
-            (AccountRequest::Delete(_), Some(_)) => Ok(AccountChange::Delete(jid.clone())),
+            (Admit(_, credentials, source), None) | (SetSource(_, credentials, source), _) => put(credentials, source),
+            (Delete(_), Some(_)) => Ok(AccountChange::Delete(jid.clone())),
         }
     }
 
@@ -153,6 +209,16 @@ impl fmt::Display for AccountRefusal {
                 "the account {jid} was deleted, but some unreachable rooms still hold its affiliations, which a new \
                  account of that name would inherit; `conclave cluster status` shows what is unavailable"
             ),
+            AccountRefusal::OtherSource(jid) => {
+                write!(f, "another source verifies the logins of {jid}; change the password there")
+            }
+            AccountRefusal::Reserved(jid) => write!(f, "the name {jid} is reserved; choose another one"),
+            AccountRefusal::BadInvitation => f.write_str("the invitation is unknown, used or expired; ask for a new one"),
+            AccountRefusal::InvitedAs(jid) => write!(f, "the invitation is only valid for the account {jid}"),
+            AccountRefusal::MayNotInvite => f.write_str("only the admins of this server may create such an invitation"),
+            AccountRefusal::TooManyInvitations(max) => {
+                write!(f, "the maximum of {max} open invitations is reached; wait until one is used or expires")
+            }
         }
     }
 }
@@ -181,7 +247,7 @@ mod tests {
     }
 
     fn account(text: &str, generation: u64) -> Account {
-        Account { credentials: password(text).into(), generation }
+        Account { credentials: password(text).into(), generation, source: Source::Password }
     }
 
     fn with(accounts: &[&str]) -> Accounts {

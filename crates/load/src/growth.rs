@@ -3,7 +3,7 @@
 use std::hint::black_box;
 
 use clap::ValueEnum;
-use conclave_accounts::{Account, AccountChange};
+use conclave_accounts::{Account, AccountChange, Source};
 use conclave_cluster::meta::{Meta, MetaChange, StoredMeta};
 use conclave_xmpp::sasl::ITERATIONS_MIN;
 use conclave_xmpp::{BareJid, Credentials};
@@ -69,7 +69,7 @@ fn accounts() -> Result<()> {
     let put = |number: usize, credentials: &Credentials| {
         Result::Ok(MetaChange::Account(AccountChange::Put(
             BareJid::parse(&format!("u{number}@localhost"))?,
-            Account { credentials: credentials.clone().into(), generation: 0 },
+            Account { credentials: credentials.clone().into(), generation: 0, source: Source::Password },
         )))
     };
     for size in [10_000, 1_000_000] {

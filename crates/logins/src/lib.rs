@@ -1,1 +1,71 @@
 //! Verifies logins with an LDAP directory or an issuer of tokens.
+//!
+//! The crate says who a person is, and knows nothing of accounts. It caches no password, and no error quotes a password or a token.
+
+mod claims;
+mod discovery;
+mod gate;
+mod http;
+mod issuer;
+mod keys;
+mod ldap;
+#[cfg(not(debug_assertions))]
+mod planted;
+#[cfg(debug_assertions)]
+pub mod planted;
+mod setup;
+mod signatures;
+#[cfg(test)]
+mod tests;
+
+use conclave_config::Settings;
+
+pub use claims::Bearer;
+pub use issuer::{Issuer, is_jwt};
+pub use ldap::Directory;
+
+/// The maximum length of a source's id for a person (OpenID Connect Core §2). Every node keeps it in memory.
+pub const SUBJECT_BYTES_MAX: usize = 255;
+
+/// Why a login fails. The reason is for the operator; it would tell a client which names exist.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+pub enum LoginError {
+    #[error("{0}")]
+    Refused(String),
+    /// The source gave no verdict.
+    #[error("{0}")]
+    TryLater(String),
+}
+
+impl LoginError {
+    pub fn refused(reason: impl ToString) -> LoginError {
+        LoginError::Refused(reason.to_string())
+    }
+}
+
+/// The outside sources of a node.
+pub struct Sources {
+    pub directory: Option<Directory>,
+    pub issuer: Option<Issuer>,
+}
+
+impl Sources {
+    /// Checks the settings and their files, and connects nowhere. The error names the setting.
+    pub fn load(settings: &Settings) -> Result<Sources, String> {
+        let directory = (!settings.ldap_urls.is_empty()).then(|| Directory::load(settings)).transpose()?;
+        let issuer = settings.token_issuer.as_deref().map(|name| Issuer::load(name, settings)).transpose()?;
+        Ok(Sources { directory, issuer })
+    }
+
+    /// Contacts each server once. Returns a sentence about each part that works or fails.
+    pub async fn probe(&self) -> Vec<Result<String, String>> {
+        let mut findings = Vec::new();
+        if let Some(issuer) = &self.issuer {
+            findings.extend(issuer.probe().await);
+        }
+        if let Some(directory) = &self.directory {
+            findings.extend(directory.probe().await);
+        }
+        findings
+    }
+}

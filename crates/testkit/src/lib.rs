@@ -8,6 +8,8 @@ pub mod authority;
 mod dev;
 pub mod fixtures;
 mod isolation;
+pub mod mock_directory;
+pub mod mock_issuer;
 pub mod name_server;
 pub mod net;
 mod process;
@@ -17,7 +19,7 @@ mod wait;
 
 pub use dev::{Dev, EndedDev};
 pub use isolation::in_own_process;
-pub use process::{is_gone, send_signal};
+pub use process::{KillOnDrop, is_gone, send_signal};
 pub use program::{Execute, Finished, Program};
 pub use serve::{Serving, WITHOUT_TLS};
 pub use wait::{STEP_LIMIT, poll, within};

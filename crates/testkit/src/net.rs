@@ -29,3 +29,15 @@ pub fn talk(stream: &mut (impl Read + Write), say: &str, hear: &str) {
         heard.push_str(&String::from_utf8_lossy(&buffer[..length]));
     }
 }
+
+/// Serves each connection to a free loopback port in a thread of its own, until the process ends.
+pub(crate) fn serve(answer: impl Fn(TcpStream) -> Option<()> + Clone + Send + 'static) -> std::net::SocketAddr {
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap();
+    std::thread::spawn(move || {
+        for (stream, answer) in listener.incoming().flatten().zip(std::iter::repeat(answer)) {
+            std::thread::spawn(move || answer(stream));
+        }
+    });
+    address
+}

@@ -39,16 +39,9 @@ impl Meta {
                 let knows = self.feature_level() >= api_tokens::SINCE_LEVEL && *seconds != self.last_backup;
                 return Ok((knows.then_some(MetaChange::BackedUp(*seconds)).into_iter().collect(), MetaDone::Done));
             }
-            MetaRequest::Account(request) => {
-                self.check_deleted(request)?;
-                let change = self.accounts.decide(request, self.next_generation()).map_err(MetaRefusal::Account)?;
-                let (AccountChange::Put(jid, _) | AccountChange::Delete(jid)) = &change else {
-                    return Ok((vec![MetaChange::Account(change)], MetaDone::Done));
-                };
-                let jid = jid.clone();
-                let follows = if matches!(change, AccountChange::Delete(_)) { self.deletion(&jid) } else { Vec::new() };
-                return Ok(([MetaChange::Account(change)].into_iter().chain(follows).collect(), MetaDone::Account(jid)));
-            }
+            MetaRequest::Account(request) => return self.decide_account(request),
+            MetaRequest::AddInvitation(digest, invitation) => return self.add_invitation(digest, invitation),
+            MetaRequest::UseInvitation(used) => return self.use_invitation(used),
         };
         self.follow_up(&mut changes);
         Ok((changes, MetaDone::Done))

@@ -1,10 +1,9 @@
 //! Deleted accounts that still have affiliations or nicks in rooms. An account's name can be reused only after every shard has
 //! removed the account from its rooms.
 
-use conclave_accounts::{AccountRefusal, AccountRequest};
 use conclave_xmpp::BareJid;
 
-use super::{Meta, MetaChange, MetaRefusal};
+use super::{Meta, MetaChange};
 
 /// From this feature level on, meta notifies the shards of deleted accounts.
 const SINCE_LEVEL: u32 = 2;
@@ -13,7 +12,7 @@ const SINCE_LEVEL: u32 = 2;
 pub(crate) const GENERATIONS_SINCE_LEVEL: u32 = 6;
 
 /// The setting that names the administrators' accounts.
-const ADMINS: &str = "admins";
+pub(super) const ADMINS: &str = "admins";
 
 /// Tracks the deletion of an account until every shard has removed the account from its rooms.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -57,15 +56,6 @@ impl Meta {
     /// account gets at least N, so shards accept it.
     pub(super) fn next_generation(&self) -> u64 {
         if self.feature_level() >= GENERATIONS_SINCE_LEVEL { self.deletions } else { 0 }
-    }
-
-    pub(super) fn check_deleted(&self, request: &AccountRequest) -> Result<(), MetaRefusal> {
-        match request {
-            AccountRequest::Add(jid, _) if self.is_being_deleted(jid) => {
-                Err(MetaRefusal::Account(AccountRefusal::BeingDeleted(jid.clone())))
-            }
-            _ => Ok(()),
-        }
     }
 
     /// The further changes to meta that deleting `account` requires.

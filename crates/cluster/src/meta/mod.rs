@@ -4,6 +4,8 @@
 //! identically on every node. [`Liveness`] and [`OpenInvitations`] are the leader's local state. They are not logged, so each new
 //! leader starts them afresh.
 
+mod account_invitations;
+mod account_requests;
 mod api_tokens;
 mod balance;
 pub mod decide;
@@ -28,6 +30,7 @@ mod tests;
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::Arc;
 
 use conclave_accounts::{AccountChange, Accounts};
 use conclave_xmpp::BareJid;
@@ -35,6 +38,7 @@ use conclave_xmpp::BareJid;
 use crate::incarnation::Incarnation;
 use crate::meta::lives::Lives;
 
+pub use account_invitations::{AccountInvitation, InvitationDigest, InvitationUse};
 pub use api_tokens::{ApiRight, ApiToken, TOKENS_MAX};
 pub(crate) use deleted_accounts::GENERATIONS_SINCE_LEVEL;
 pub use deleted_accounts::{DeletedAccount, Deletion};
@@ -74,6 +78,8 @@ pub struct Meta {
     pub(crate) service: ServiceSettings,
     /// The tokens for the HTTP API, by name.
     pub(crate) api_tokens: BTreeMap<String, ApiToken>,
+    /// The invitations to create accounts. Clones share them, because each entry clones this state.
+    pub(crate) invitations: Arc<BTreeMap<InvitationDigest, AccountInvitation>>,
     /// When the last backup was made, in seconds since 1970; 0 if there was none.
     pub(crate) last_backup: u64,
 }
@@ -134,6 +140,8 @@ pub enum MetaChange {
     ApiToken(String, Option<ApiToken>),
     /// Records the time of the latest backup, in seconds since 1970. Since feature level 3.
     BackedUp(u64),
+    /// Adds an invitation to create an account; `None` removes it. Since feature level 12.
+    Invitation(InvitationDigest, Option<AccountInvitation>),
 }
 
 impl Meta {
@@ -234,6 +242,8 @@ impl Meta {
             MetaChange::ApiToken(name, Some(token)) => drop(self.api_tokens.insert(name.clone(), token.clone())),
             MetaChange::ApiToken(name, None) => drop(self.api_tokens.remove(name)),
             MetaChange::BackedUp(seconds) => self.last_backup = *seconds,
+            MetaChange::Invitation(digest, Some(new)) => drop(Arc::make_mut(&mut self.invitations).insert(*digest, new.clone())),
+            MetaChange::Invitation(digest, None) => drop(Arc::make_mut(&mut self.invitations).remove(digest)),
         }
     }
 }

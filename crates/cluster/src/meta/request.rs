@@ -5,7 +5,7 @@ use std::fmt;
 use conclave_accounts::{AccountRefusal, AccountRequest, Secret};
 use conclave_xmpp::BareJid;
 
-use super::{ApiToken, Authority, Deletion, ServiceSettings};
+use super::{AccountInvitation, ApiToken, Authority, Deletion, InvitationDigest, InvitationUse, ServiceSettings};
 use crate::incarnation::Incarnation;
 
 /// The requests of nodes and administrators to meta. Each is safe to retry if its outcome is unknown. A repeated `Register` is
@@ -93,6 +93,10 @@ pub enum MetaRequest {
     },
     /// A request that concerns user accounts.
     Account(AccountRequest),
+    /// Adds an invitation to create an account.
+    AddInvitation(InvitationDigest, AccountInvitation),
+    /// Checks such an invitation, or uses it.
+    UseInvitation(InvitationUse),
     /// Reports that shards have removed a deleted account from all their rooms.
     Cleared {
         /// The deleted account.

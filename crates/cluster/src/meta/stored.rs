@@ -16,6 +16,7 @@ const PLACE: &[u8] = b"place/";
 const ACCOUNT: &[u8] = b"account/";
 const DEPARTED: &[u8] = b"departed/";
 const API_TOKEN: &[u8] = b"token/";
+const INVITATION: &[u8] = b"invitation/";
 
 impl Meta {
     /// The whole state, as key-value pairs for a checkpoint.
@@ -44,6 +45,10 @@ impl Meta {
             (key(API_TOKEN, name.as_bytes()), wire::meta::encode_api_token_record(name, token))
         };
         records.extend(self.api_tokens.iter().map(token));
+        let invitations = self.invitations.iter();
+        records.extend(
+            invitations.map(|(digest, open)| (key(INVITATION, digest), wire::meta::encode_invitation_record(digest, open))),
+        );
         records.extend(self.accounts.beginning().as_ref().map(account_record));
         records
     }
@@ -67,6 +72,9 @@ impl Meta {
             } else if key.starts_with(API_TOKEN) {
                 let (name, token) = wire::meta::decode_api_token_record(value)?;
                 meta.api_tokens.insert(name, token);
+            } else if key.starts_with(INVITATION) {
+                let (digest, invitation) = wire::meta::decode_invitation_record(value)?;
+                meta.apply(&MetaChange::Invitation(digest, Some(invitation)));
             } else if key == SECRET || key.starts_with(ACCOUNT) {
                 meta.accounts.apply(&accounts::decode_change(value).map_err(Undecodable::garbled)?);
             } else {

@@ -2,6 +2,7 @@ mod decisions;
 mod deleted_accounts;
 mod feature_levels;
 mod histories;
+mod logins;
 
 use conclave_accounts::{AccountRequest, Secret};
 use conclave_xmpp::{BareJid, Credentials};

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use conclave_accounts::{Account, AccountChange, Secret};
+use conclave_accounts::{Account, AccountChange, Secret, Source};
 use conclave_xmpp::{BareJid, Credentials, ScramKeys};
 use prost::Message;
 
@@ -41,10 +41,11 @@ pub fn encode_change(change: &AccountChange) -> Vec<u8> {
     use proto::change::Change as To;
     let change = match change {
         AccountChange::Begin(secret) => To::Begin(proto::Begin { secret: secret.0.to_vec() }),
-        AccountChange::Put(jid, Account { credentials, generation }) => To::Put(proto::Account {
+        AccountChange::Put(jid, Account { credentials, generation, source }) => To::Put(proto::Account {
             jid: jid.to_string(),
             credentials: Some(from_credentials(credentials)),
             generation: *generation,
+            source: from_source(source),
         }),
         AccountChange::Delete(jid) => To::Delete(jid.to_string()),
     };
@@ -57,13 +58,29 @@ pub fn decode_change(bytes: &[u8]) -> Decoded<AccountChange> {
     let change = proto::Change::decode(bytes).map_err(malformed)?.change.ok_or_else(|| lacks("a known change type"))?;
     Ok(match change {
         From::Begin(begin) => AccountChange::Begin(to_secret(&begin.secret)?),
-        From::Put(proto::Account { jid, credentials, generation }) => AccountChange::Put(
+        From::Put(proto::Account { jid, credentials, generation, source }) => AccountChange::Put(
             BareJid::from_stored(&jid),
-            Account { credentials: to_credentials(credentials)?.into(), generation },
+            Account { credentials: to_credentials(credentials)?.into(), generation, source: to_source(source) },
         ),
 
         From::Delete(jid) => AccountChange::Delete(BareJid::from_stored(&jid)),
     })
+}
+
+fn from_source(source: &Source) -> Option<proto::account::Source> {
+    match source {
+        Source::Password => None,
+        Source::Ldap(subject) => Some(proto::account::Source::Ldap(subject.clone())),
+        Source::Token(subject) => Some(proto::account::Source::Token(subject.clone())),
+    }
+}
+
+fn to_source(source: Option<proto::account::Source>) -> Source {
+    match source {
+        None => Source::Password,
+        Some(proto::account::Source::Ldap(subject)) => Source::Ldap(subject),
+        Some(proto::account::Source::Token(subject)) => Source::Token(subject),
+    }
 }
 
 fn to_secret(bytes: &[u8]) -> Decoded<Secret> {
@@ -115,7 +132,7 @@ mod tests {
     }
 
     fn first(credentials: Credentials) -> Account {
-        Account { credentials: credentials.into(), generation: 0 }
+        Account { credentials: credentials.into(), generation: 0, source: Source::Password }
     }
 
     #[test]

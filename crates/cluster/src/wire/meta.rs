@@ -1,6 +1,8 @@
-//! Entries, requests and outcomes of the meta group as bytes (`proto/meta.proto`). The generated types never leave this file.
+//! Entries, requests and outcomes of the meta group as bytes (`proto/meta.proto`). The generated types never leave this module.
 
-use conclave_accounts::{Account, AccountChange, AccountRefusal, AccountRequest, Secret};
+mod logins;
+
+use conclave_accounts::{AccountRefusal, AccountRequest, Secret};
 use conclave_xmpp::BareJid;
 use prost::Message;
 
@@ -10,6 +12,8 @@ use crate::meta::{
     MetaRequest, NewNode, NodeEntry, NodeState, Placement, ServiceSettings,
 };
 use crate::wire::{Decoded, Undecodable, accounts};
+
+pub(crate) use logins::{decode_invitation_record, encode_invitation_record};
 
 #[allow(missing_docs, clippy::all)]
 mod proto {
@@ -45,6 +49,8 @@ fn encode_change(change: &MetaChange) -> proto::change::Change {
         MetaChange::ApiToken(name, Some(token)) => To::ApiToken(encode_api_token(name, token)),
         MetaChange::ApiToken(name, None) => To::ApiTokenGone(name.clone()),
         MetaChange::BackedUp(seconds) => To::BackedUp(*seconds),
+        MetaChange::Invitation(digest, Some(invitation)) => To::AccountInvitation(logins::encode_invitation(digest, invitation)),
+        MetaChange::Invitation(digest, None) => To::AccountInvitationGone(digest.to_vec()),
     }
 }
 
@@ -75,6 +81,11 @@ fn decode_change(change: proto::change::Change) -> Decoded<MetaChange> {
         }
         From::ApiTokenGone(name) => MetaChange::ApiToken(name, None),
         From::BackedUp(seconds) => MetaChange::BackedUp(seconds),
+        From::AccountInvitation(invitation) => {
+            let (digest, invitation) = logins::decode_invitation(invitation)?;
+            MetaChange::Invitation(digest, Some(invitation))
+        }
+        From::AccountInvitationGone(digest) => MetaChange::Invitation(decode_digest(digest)?, None),
     })
 }
 
@@ -198,9 +209,13 @@ fn encode_api_token(name: &str, token: &ApiToken) -> proto::ApiToken {
 }
 
 fn decode_api_token(token: proto::ApiToken) -> Decoded<(String, ApiToken)> {
-    let digest = token.digest.try_into().map_err(|_| Undecodable::lacks("a 32-byte digest"))?;
+    let digest = decode_digest(token.digest)?;
     let may = token.may.into_iter().map(decode_right).collect::<Decoded<_>>()?;
     Ok((token.name, ApiToken { digest, may, until: token.until }))
+}
+
+fn decode_digest(bytes: Vec<u8>) -> Decoded<[u8; 32]> {
+    bytes.try_into().map_err(|_| Undecodable::lacks("a 32-byte digest"))
 }
 
 fn encode_right(right: ApiRight) -> proto::ApiRight {
@@ -285,7 +300,9 @@ pub fn encode_request(request: &MetaRequest) -> Vec<u8> {
         MetaRequest::BackedUp { seconds } => To::BackedUp(*seconds),
         MetaRequest::Remove { node } => To::Remove(*node),
         MetaRequest::Made { shard, voters } => To::Made(proto::Made { shard: (*shard).into(), voters: voters.clone() }),
-        MetaRequest::Account(request) => To::Account(encode_account(request)),
+        MetaRequest::Account(request) => logins::encode_account(request),
+        MetaRequest::AddInvitation(digest, invitation) => To::AddInvitation(logins::encode_invitation(digest, invitation)),
+        MetaRequest::UseInvitation(used) => To::UseInvitation(logins::encode_use(used)),
         MetaRequest::Cleared { account, cleared } => To::Cleared(encode_deletion(account, cleared)),
         MetaRequest::RaiseFeatureLevel { to } => To::RaiseFeatureLevel(*to),
         MetaRequest::Set { key, value } => To::Set(proto::ServiceSetting { key: key.clone(), value: value.clone() }),
@@ -338,34 +355,20 @@ pub fn decode_request(bytes: &[u8]) -> Decoded<MetaRequest> {
         From::BackedUp(seconds) => MetaRequest::BackedUp { seconds },
         From::Remove(node) => MetaRequest::Remove { node },
         From::Made(made) => MetaRequest::Made { shard: shard(made.shard)?, voters: made.voters },
-        From::Account(account) => MetaRequest::Account(decode_account(&account)?),
+        From::Account(account) => MetaRequest::Account(logins::decode_account(&account)?),
+        From::Admit(put) => MetaRequest::Account(logins::decode_put(&put, AccountRequest::Admit)?),
+        From::SetSource(put) => MetaRequest::Account(logins::decode_put(&put, AccountRequest::SetSource)?),
+        From::AddInvitation(invitation) => {
+            let (digest, invitation) = logins::decode_invitation(invitation)?;
+            MetaRequest::AddInvitation(digest, invitation)
+        }
+        From::UseInvitation(used) => MetaRequest::UseInvitation(logins::decode_use(used)?),
         From::Cleared(cleared) => {
             let (account, cleared) = decode_deletion(cleared)?;
             MetaRequest::Cleared { account, cleared }
         }
         From::RaiseFeatureLevel(to) => MetaRequest::RaiseFeatureLevel { to },
         From::Set(setting) => MetaRequest::Set { key: setting.key, value: setting.value },
-    })
-}
-
-fn encode_account(request: &AccountRequest) -> proto::AccountRequest {
-    let change = match request {
-        AccountRequest::Add(jid, credentials) | AccountRequest::SetPassword(jid, credentials) => {
-            // Generation 0 is a placeholder: meta's leader chooses the account's real generation.
-            AccountChange::Put(jid.clone(), Account { credentials: credentials.clone().into(), generation: 0 })
-        }
-        AccountRequest::Delete(jid) => AccountChange::Delete(jid.clone()),
-    };
-    let add = matches!(request, AccountRequest::Add(..));
-    proto::AccountRequest { add, change: accounts::encode_change(&change) }
-}
-
-fn decode_account(request: &proto::AccountRequest) -> Decoded<AccountRequest> {
-    Ok(match (accounts::decode_change(&request.change).map_err(Undecodable::garbled)?, request.add) {
-        (AccountChange::Put(jid, account), true) => AccountRequest::Add(jid, (*account.credentials).clone()),
-        (AccountChange::Put(jid, account), false) => AccountRequest::SetPassword(jid, (*account.credentials).clone()),
-        (AccountChange::Delete(jid), _) => AccountRequest::Delete(jid),
-        (AccountChange::Begin(_), _) => return Err(Undecodable::lacks("an account request")),
     })
 }
 
@@ -412,6 +415,12 @@ fn encode_refusal(refusal: &MetaRefusal) -> proto::refusal::Refusal {
         MetaRefusal::Account(AccountRefusal::Exists(jid)) => To::AccountExists(jid.to_string()),
         MetaRefusal::Account(AccountRefusal::Absent(jid)) => To::AccountAbsent(jid.to_string()),
         MetaRefusal::Account(AccountRefusal::BeingDeleted(jid)) => To::AccountDeparting(jid.to_string()),
+        MetaRefusal::Account(AccountRefusal::OtherSource(jid)) => To::OtherSource(jid.to_string()),
+        MetaRefusal::Account(AccountRefusal::Reserved(jid)) => To::NameReserved(jid.to_string()),
+        MetaRefusal::Account(AccountRefusal::InvitedAs(jid)) => To::InvitedAs(jid.to_string()),
+        MetaRefusal::Account(AccountRefusal::BadInvitation) => To::BadInvitation(proto::Nothing {}),
+        MetaRefusal::Account(AccountRefusal::MayNotInvite) => To::MayNotInvite(proto::Nothing {}),
+        MetaRefusal::Account(AccountRefusal::TooManyInvitations(max)) => To::TooManyInvitations(*max),
     }
 }
 
@@ -456,5 +465,11 @@ fn decode_refusal(refusal: proto::refusal::Refusal) -> MetaRefusal {
         From::AccountExists(jid) => MetaRefusal::Account(AccountRefusal::Exists(BareJid::from_stored(&jid))),
         From::AccountAbsent(jid) => MetaRefusal::Account(AccountRefusal::Absent(BareJid::from_stored(&jid))),
         From::AccountDeparting(jid) => MetaRefusal::Account(AccountRefusal::BeingDeleted(BareJid::from_stored(&jid))),
+        From::OtherSource(jid) => MetaRefusal::Account(AccountRefusal::OtherSource(BareJid::from_stored(&jid))),
+        From::NameReserved(jid) => MetaRefusal::Account(AccountRefusal::Reserved(BareJid::from_stored(&jid))),
+        From::InvitedAs(jid) => MetaRefusal::Account(AccountRefusal::InvitedAs(BareJid::from_stored(&jid))),
+        From::BadInvitation(_) => MetaRefusal::Account(AccountRefusal::BadInvitation),
+        From::MayNotInvite(_) => MetaRefusal::Account(AccountRefusal::MayNotInvite),
+        From::TooManyInvitations(max) => MetaRefusal::Account(AccountRefusal::TooManyInvitations(max)),
     }
 }

@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used)] // a test that cannot go on has failed
 
+mod account_invitations;
 mod accounts;
 mod archives;
 mod bench;

@@ -4,11 +4,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_accounts::{Account, AccountRefusal, AccountRequest};
+use conclave_accounts::{Account, AccountRefusal, AccountRequest, Source};
 use conclave_cluster::meta::{Meta, MetaRefusal, MetaRequest};
 use conclave_xmpp::sasl::{Decoy, SALT_BYTES};
 use conclave_xmpp::{BareJid, Credentials, CredentialsError};
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, watch};
 use tokio::time::timeout;
 use tracing::info;
 
@@ -23,10 +23,12 @@ pub const ACCOUNT_BYTES_MAX: usize = 256;
 const FORGET_MAX: Duration = Duration::from_secs(5);
 
 pub struct AccountStore {
-    domain: BareJid,
+    pub(super) domain: BareJid,
     iterations: u32,
     cluster: Cluster,
     meta: watch::Receiver<Arc<Meta>>,
+    /// Requests about invitations take turns, because clients cause them before a login, and meta decides one request at a time.
+    pub(super) invitation_turn: Semaphore,
 }
 
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -47,7 +49,11 @@ impl AccountStore {
     /// Creates the account store of `domain`. `iterations` is the number of PBKDF2 rounds for new passwords.
     pub fn new(cluster: Cluster, domain: BareJid, iterations: u32) -> AccountStore {
         let meta = cluster.meta();
-        AccountStore { domain, iterations, cluster, meta }
+        AccountStore { domain, iterations, cluster, meta, invitation_turn: Semaphore::new(1) }
+    }
+
+    pub fn exists(&self, account: &BareJid) -> bool {
+        self.meta.borrow().accounts().get(account).is_some()
     }
 
     pub fn credentials(&self, account: &BareJid) -> Option<Arc<Credentials>> {
@@ -76,23 +82,25 @@ impl AccountStore {
 
     pub fn find(&self, name: &str) -> Result<BareJid, AccountError> {
         let account = self.account(name)?;
-        match self.credentials(&account) {
-            Some(_) => Ok(account),
-            None => Err(AccountError::Refused(AccountRefusal::Absent(account))),
-        }
+        if self.exists(&account) { Ok(account) } else { Err(AccountError::Refused(AccountRefusal::Absent(account))) }
     }
 
     /// Whether the account exists and has this password. As at a login, the timing does not reveal whether the account exists.
     pub async fn check(&self, name: &str, password: &str) -> Result<bool, AccountError> {
-        let account = self.account(name)?;
-        let (found, decoy, password) = (self.credentials(&account), self.decoy(), password.to_owned());
+        Ok(self.with_password(self.account(name)?, password).await.is_some())
+    }
+
+    /// Returns the account if it has this password.
+    pub(super) async fn with_password(&self, account: BareJid, password: &str) -> Option<Account> {
+        let (found, decoy, password) = (self.get(&account), self.decoy(), password.to_owned());
         let fits = move || {
             let decoy = decoy.credentials(&account);
-            found.as_deref().unwrap_or(&decoy).verify_plain(&password) & found.is_some()
+            let fits = found.as_ref().map_or(&decoy, |found| &found.credentials).verify_plain(&password);
+            found.filter(|_| fits)
         };
         // Use a blocking thread, because PBKDF2 takes milliseconds of CPU time.
         match tokio::task::spawn_blocking(fits).await {
-            Ok(fits) => Ok(fits),
+            Ok(found) => found,
             Err(cause) => std::panic::resume_unwind(cause.into_panic()),
         }
     }
@@ -109,7 +117,7 @@ impl AccountStore {
 
     /// Waits at most `FORGET_MAX` until the shards have cleaned up a deleted account of this name. The cleanup is quick unless a
     /// home is unreachable.
-    async fn wait_until_forgotten(&self, account: &BareJid) {
+    pub(super) async fn wait_until_forgotten(&self, account: &BareJid) {
         let mut meta = self.meta.clone();
         let forgotten = meta.wait_for(|meta| !meta.is_being_deleted(account));
         let _ = timeout(FORGET_MAX, forgotten).await;
@@ -124,6 +132,30 @@ impl AccountStore {
         Ok(account)
     }
 
+    /// Sets who verifies an account's logins, and creates an outside account if needed. Its sessions stay connected.
+    pub async fn set_source(&self, name: &str, source: Source) -> Result<BareJid, AccountError> {
+        let account = self.account(name)?;
+        self.check_level()?;
+        self.wait_until_forgotten(&account).await;
+        self.change(AccountRequest::SetSource(account.clone(), self.without_password(&account), source.clone())).await?;
+        info!(name: "account_source_set", %account, ?source, "source of logins set");
+        Ok(account)
+    }
+
+    /// Credentials with a new salt that no password matches. SCRAM cannot tell them from real ones.
+    pub(super) fn without_password(&self, account: &BareJid) -> Credentials {
+        Decoy { secret: seed::fresh(), iterations: self.iterations }.credentials(account)
+    }
+
+    /// Fails while the leader of meta may be too old for requests about sources and invitations.
+    pub(super) fn check_level(&self) -> Result<(), AccountError> {
+        self.meta().check_level_of_logins().map_err(|refusal| AccountError::Unreachable(refusal.to_string()))
+    }
+
+    pub(super) fn meta(&self) -> Arc<Meta> {
+        self.meta.borrow().clone()
+    }
+
     /// Deletes an account. Every node ends the account's sessions when it learns of the deletion.
     pub async fn delete(&self, name: &str) -> Result<BareJid, AccountError> {
         let account = self.account(name)?;
@@ -133,7 +165,7 @@ impl AccountStore {
     }
 
     /// Parses an account name: `romeo`, or `romeo@` followed by the domain of this server.
-    fn account(&self, name: &str) -> Result<BareJid, AccountError> {
+    pub(super) fn account(&self, name: &str) -> Result<BareJid, AccountError> {
         let domain = self.domain.as_str();
         let account = match name.contains('@') {
             true => BareJid::parse(name),
@@ -156,7 +188,7 @@ impl AccountStore {
     }
 
     /// Derives credentials from a password. Uses a blocking thread, because PBKDF2 takes milliseconds of CPU time.
-    async fn derive(&self, password: &str) -> Result<Credentials, AccountError> {
+    pub(super) async fn derive(&self, password: &str) -> Result<Credentials, AccountError> {
         let (password, iterations) = (password.to_owned(), self.iterations);
         let derive = move || Credentials::derive(&password, &seed::fresh()[..SALT_BYTES], iterations);
         match tokio::task::spawn_blocking(derive).await {
@@ -166,7 +198,11 @@ impl AccountStore {
     }
 
     async fn change(&self, request: AccountRequest) -> Result<(), AccountError> {
-        match self.cluster.ask(MetaRequest::Account(request)).await {
+        self.ask(MetaRequest::Account(request)).await
+    }
+
+    pub(super) async fn ask(&self, request: MetaRequest) -> Result<(), AccountError> {
+        match self.cluster.ask(request).await {
             Ok(_) => Ok(()),
             Err(MetaError::Refused(MetaRefusal::Account(refusal))) => Err(AccountError::Refused(refusal)),
             Err(error) => Err(AccountError::Unreachable(error.to_string())),

@@ -9,8 +9,11 @@
 //! registration, liveness            this node's incarnation; failure detection
 //! invitations, introductions        when an invitation expires; how a node that was away learns of new nodes
 //! replicas, leader_duties, balance  which groups run here; what the leader of a group does
+//! accounts, account_invitations     the accounts in meta, and the tokens that create them
+//! outside_logins                    logins that a directory or an issuer of tokens verifies
 //! ```
 
+pub mod account_invitations;
 pub mod accounts;
 pub(crate) mod authority;
 mod balance;
@@ -25,6 +28,7 @@ mod join;
 mod leader_duties;
 mod liveness;
 mod meta_task;
+pub mod outside_logins;
 mod peers;
 mod registration;
 mod replicas;

@@ -9,7 +9,7 @@ use super::events::NodeEvent;
 use super::operations::sessions::SessionLine;
 use super::operations::tokens::TokenLine;
 use super::operations::{
-    accounts, affiliations, cluster, in_time, messages, occupants, rooms, sessions, settings, tokens, undrain, upkeep,
+    accounts, affiliations, cluster, in_time, logins, messages, occupants, rooms, sessions, settings, tokens, undrain, upkeep,
 };
 use super::rooms::{
     AffiliationLine, IdleRoomLine, ModerationLine, OccupantLine, OptionLine, RoomRow, RoomShown, Rooms, UserRoomLine,
@@ -26,6 +26,9 @@ pub enum AdminRequest {
     UserPasswd(accounts::UserPassword),
     UserDel(accounts::UserDel),
     UserList(accounts::UserList),
+    UserSource(logins::UserSource),
+    UserSetSource(logins::UserSetSource),
+    UserInvite(logins::UserInvite),
     ClusterStatus,
     Invite(cluster::Invite),
     Drain(cluster::DrainNode),
@@ -131,6 +134,10 @@ pub enum AdminResponse {
     RoomChanged { room: String },
     /// `fits` is true if the account exists and has this password.
     Checked { fits: bool },
+    /// Who verifies the logins of an account.
+    Source(logins::SourceShown),
+    /// A new invitation to create an account. Only this response reveals its token.
+    Invitation(logins::InvitationMade),
     /// A piece of an account's export, and the name of the next page.
     Exported { xml: String, next: Option<String> },
     /// A page of sessions, sorted by JID.
@@ -199,6 +206,9 @@ impl AdminRequest {
             Self::UserPasswd(request) => request.set(target.node()).await,
             Self::UserDel(request) => request.run(target.node()).await,
             Self::UserList(request) => request.run(target.node()),
+            Self::UserSource(request) => request.run(target.node()),
+            Self::UserSetSource(request) => request.run(target.node()).await,
+            Self::UserInvite(request) => request.run(target.node()).await,
             Self::ClusterStatus => in_time(target.membership().status()).await.map(AdminResponse::Cluster),
             Self::Invite(request) => request.run(target.membership()).await,
             Self::Drain(request) => request.run(target.membership()).await,

@@ -48,7 +48,7 @@ impl Rooms for Node {
 
     async fn act(&self, room: BareJid, request: ServiceRequest) -> Result<Result<Option<Element>, NotDone>, String> {
         if let ServiceRequest::Invite { jid, .. } = &request
-            && self.accounts.credentials(jid).is_none()
+            && !self.accounts.exists(jid)
             && !self.hub.service().domains.is_remote(jid)
         {
             let text = format!("there is no account {jid}");

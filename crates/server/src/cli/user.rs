@@ -12,6 +12,7 @@ use clap::{Args, Subcommand};
 use crate::admin::call::{CliError, connect, obtain};
 use crate::admin::client::AdminClient;
 use crate::admin::operations::accounts::{UserDel, UserExport, UserList, UserPassword, UserRooms};
+use crate::admin::operations::logins::{SourceKind, UserInvite, UserSetSource, UserSource};
 use crate::admin::rooms::UserRoomLine;
 use crate::admin::{AdminRequest, AdminResponse};
 use crate::cli::args::{WhichNode, WithJson};
@@ -44,6 +45,21 @@ pub enum UserCommand {
     Rooms(WithJson<UserRooms>),
     /// Write the contacts, stored data and messages of an account to standard output, as XML (XEP-0227)
     Export(UserExport),
+    /// Show or set who verifies the logins of an account: its password, LDAP, or the issuer of tokens
+    Source(WithJson<WithSource>),
+    /// Print a link with which one person can create an account within 7 days
+    Invite(WithJson<UserInvite>),
+}
+
+#[derive(Args, Clone, Debug)]
+pub struct WithSource {
+    /// romeo or romeo@example.org
+    pub name: String,
+    /// The new source. A change removes the stored password; ldap and token create the account if needed
+    pub source: Option<SourceKind>,
+    /// The person's entryUUID or objectGUID, or the claim `sub` [default: that of the next login]
+    #[arg(long, value_name = "ID", requires = "source")]
+    pub subject: Option<String>,
 }
 
 #[derive(Args, Debug)]
@@ -71,6 +87,8 @@ pub fn run(User { command, node }: &User, out: &mut impl Write) -> Result<(), Cl
         UserCommand::Export(request) => return export(request.clone(), node, out),
         UserCommand::Check(account) => check(account.read(Typed::Once)?, node)?,
         UserCommand::Rooms(asked) => rooms(asked, node)?,
+        UserCommand::Source(asked) => source(asked, node)?,
+        UserCommand::Invite(asked) => invite(asked, node)?,
     };
     out.write_all(text.as_bytes()).map_err(CliError::Output)
 }
@@ -99,6 +117,33 @@ fn rooms(WithJson { request, form }: &WithJson<UserRooms>, node: &WhichNode) -> 
         let there = if line.nicks.is_empty() { String::new() } else { format!(", joined as {}", line.nicks.join(" and ")) };
         format!("{}: {}{there}", line.room, line.affiliation)
     })
+}
+
+fn source(WithJson { request, form }: &WithJson<WithSource>, node: &WhichNode) -> Result<String, CliError> {
+    let WithSource { name, source, subject } = request.clone();
+    let request = match source {
+        Some(source) => AdminRequest::UserSetSource(UserSetSource { name, source, subject }),
+        None => AdminRequest::UserSource(UserSource { name }),
+    };
+    let AdminResponse::Source(shown) = obtain(node, &request)? else { return Err(CliError::strange()) };
+    if form.json {
+        return listing::json(&shown);
+    }
+    let subject = shown.subject.map_or("; the next login sets the subject".to_owned(), |subject| format!(", subject {subject}"));
+    let source = match shown.source {
+        SourceKind::Password => "password; `conclave user passwd` sets it".to_owned(),
+        SourceKind::Ldap => format!("ldap{subject}"),
+        SourceKind::Token => format!("token{subject}{}", shown.issuer.map(|issuer| format!(" of {issuer}")).unwrap_or_default()),
+    };
+    Ok(escaped(&format!("{}: {source}", shown.account)) + "\n")
+}
+
+/// Prints only the link, so that scripts can use the output without parsing it.
+fn invite(WithJson { request, form }: &WithJson<UserInvite>, node: &WhichNode) -> Result<String, CliError> {
+    let AdminResponse::Invitation(made) = obtain(node, &AdminRequest::UserInvite(request.clone()))? else {
+        return Err(CliError::strange());
+    };
+    if form.json { listing::json(&made) } else { Ok(made.uri + "\n") }
 }
 
 /// Lists all accounts. Prints each page of the list as soon as it arrives.

@@ -83,6 +83,27 @@ impl Said {
 }
 
 #[test]
+fn a_program_sets_sources_and_invites_users() {
+    let api = Api::start();
+    let token = api.token("accounts", "accounts");
+    let source = "PUT /v1/accounts/ann/source";
+    for (request, body, status, part) in [
+        (source, r#"{"source": "password"}"#, 404, "there is no account ann@localhost"),
+        (source, r#"{"source": "pam"}"#, 400, "must be one of password, ldap, token"),
+        (source, r#"{"source": "token", "subject": "1"}"#, 422, "set `token_issuer`"),
+        (source, r#"{"source": "password", "subject": "1"}"#, 422, "only the sources ldap and token"),
+        (source, r#"{"source": "ldap", "subject": "A-1"}"#, 200, r#""source":"ldap""#),
+        ("GET /v1/accounts/ann/source", "", 200, r#""subject":"a-1""#),
+        ("POST /v1/invitations", r#"{"name": "ann"}"#, 409, "already exists"),
+        ("POST /v1/invitations", r#"{"name": "bob@example.org"}"#, 422, "not an account of this server"),
+        ("POST /v1/invitations", "{}", 200, r#""uri":"xmpp:localhost?register;preauth="#),
+    ] {
+        let said = api.ask(request, &[&token, JSON], body.as_bytes());
+        assert!(said.status == status && said.body.contains(part), "{request} {body}: {said:?}");
+    }
+}
+
+#[test]
 fn calls_that_cannot_be_carried_out_say_why() {
     let api = Api::start();
     let accounts = api.token("accounts", "accounts");

@@ -24,6 +24,7 @@ mod host;
 mod logins;
 mod long_values;
 mod monitoring;
+mod outside_logins;
 mod passwords;
 mod peer_listeners;
 mod proxy_protocol;

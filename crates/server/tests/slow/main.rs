@@ -16,6 +16,8 @@ mod chromium;
 mod full_disk;
 mod greedy;
 mod hostile;
+mod ldap;
+mod oidc;
 mod open_files;
 mod page;
 mod push;

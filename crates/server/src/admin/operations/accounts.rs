@@ -156,8 +156,8 @@ impl From<AccountError> for AdminError {
         let reason = match &error {
             AccountError::Refused(AccountRefusal::Exists(_)) => Reason::Exists,
             AccountError::Refused(AccountRefusal::Absent(_)) => Reason::Absent,
-            AccountError::Name(_) | AccountError::Password(_) => Reason::Invalid,
             AccountError::Refused(AccountRefusal::BeingDeleted(_)) | AccountError::Unreachable(_) => Reason::Unavailable,
+            AccountError::Name(_) | AccountError::Password(_) | AccountError::Refused(_) => Reason::Invalid,
         };
         AdminError { reason, text: error.to_string() }
     }

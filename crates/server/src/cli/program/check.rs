@@ -10,6 +10,7 @@ use std::io::Write;
 use std::time::SystemTime;
 
 use conclave_config::{AccountsAt, InForce, Settings};
+use conclave_logins::Sources;
 use conclave_node::listeners::descriptors::{self, Purpose};
 use conclave_node::telemetry::logging::escaped;
 use conclave_streams::peers::Setup;
@@ -56,6 +57,7 @@ pub(super) fn run(settings: &Settings, out: &mut impl Write) -> Result<(), Box<d
     let mut findings = Findings::default();
     let member = directory::check(settings, &mut findings);
     certificate(settings, &mut findings);
+    logins(settings, &mut findings)?;
     match settings.entering.as_ref().map(conclave_node::membership::check_secret) {
         Some(Ok(())) => findings.ok("secret", "`cluster_secret_file` holds a usable secret"),
         Some(Err(cause)) if member.is_some() => findings.warn("secret", cause),
@@ -109,6 +111,19 @@ fn certificate(settings: &Settings, findings: &mut Findings) {
     } else {
         findings.ok(TOPIC, format!("{file} matches its key and is valid for {domain}{}", tls.until()));
     }
+}
+
+/// Contacts the directory and the issuer. A failure of theirs is only a warning, because the node would start.
+fn logins(settings: &Settings, findings: &mut Findings) -> std::io::Result<()> {
+    const TOPIC: &str = "logins";
+    let Ok(sources) = Sources::load(settings).inspect_err(|cause| findings.fail(TOPIC, cause)) else { return Ok(()) };
+    for finding in tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(sources.probe()) {
+        match finding {
+            Ok(text) => findings.ok(TOPIC, text),
+            Err(text) => findings.warn(TOPIC, text),
+        }
+    }
+    Ok(())
 }
 
 /// Checks the files for the host, components and other servers. Connecting to the host would displace the running gateway.

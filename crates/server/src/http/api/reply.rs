@@ -141,6 +141,8 @@ pub fn reply(answer: AdminResponse, gives: &Gives, limit: usize) -> Result<Reply
             Ok(done("rooms", &room, RoomCreated { room: room.clone() }, gives))
         }
         AdminResponse::Exported { xml, next } => Ok(Reply::json(json!(Exported { xml, next }))),
+        AdminResponse::Source(shown) => Ok(Reply::json(json!(shown))),
+        AdminResponse::Invitation(made) => Ok(Reply::json(json!(made))),
         AdminResponse::Checked { fits } => Ok(Reply::json(json!(Checked { fits }))),
         AdminResponse::SessionsEnded { sessions } => Ok(Reply::json(json!(SessionsEnded { sessions }))),
         AdminResponse::Cluster(status) => Ok(Reply::json(json!(status))),

@@ -50,6 +50,8 @@ schemas! {
     Nick = address(), {"example": "Romeo"};
     After = address(), {"description": "The `next` value of the previous page; omit it for the first page"};
     Password = text(JID_CHARS_MAX), {"format": "password", "example": "correct horse battery"};
+    SourceName = one_of(&["password", "ldap", "token"]), {"example": "ldap"};
+    Subject = text(conclave_logins::SUBJECT_BYTES_MAX), {};
     ReasonText = text(REASON.max()), {"description": "The reason shown to the affected users", "example": "spring cleaning"};
     MessageText = text(BODY_CHARS_MAX), {"example": "The garden closes at ten."};
     MessageId = text(SAY_ID.max()), {"example": "closing-2026-12-24"};

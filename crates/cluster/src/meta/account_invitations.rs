@@ -1,0 +1,150 @@
+//! Invitations to create an account (XEP-0401, XEP-0445). Meta stores only the digests of their tokens. One entry removes an
+//! invitation and creates its account, so no token creates two.
+
+use conclave_accounts::{AccountRefusal, AccountRequest};
+use conclave_xmpp::{BareJid, Credentials};
+
+use super::decide::Decided;
+use super::{Meta, MetaChange, MetaDone};
+use crate::planted::{self, Bug};
+
+/// The lifetime of an invitation: a week, so that a forgotten link does not stay open.
+const VALID_SECONDS: u64 = 7 * 24 * 3600;
+
+/// A client that has shown its token in time may still register after the expiry (XEP-0445). No stream stays open longer than this
+/// without a login.
+const GRACE_SECONDS: u64 = 3600;
+
+/// The maximum number of open invitations. Every node keeps them in memory, and a new one scans them.
+const OPEN_MAX: u32 = 5_000;
+
+/// Users get no invitation while this many are open, so that the rest is left to admins.
+const OPEN_FOR_USERS_MAX: u32 = 4_000;
+
+/// The maximum number of open invitations of one user: enough for a family.
+const PER_USER_MAX: u32 = 10;
+
+/// The maximum number of ended invitations that a new one removes. This keeps its entry short.
+const REMOVED_MAX: usize = 100;
+
+/// The SHA-256 digest of an invitation's token.
+pub type InvitationDigest = [u8; 32];
+
+/// An invitation as meta stores it, without its token.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct AccountInvitation {
+    /// When it was created, in seconds since 1970.
+    pub created: u64,
+    /// The inviter's account and its generation; `None` for an operator.
+    pub inviter: Option<(BareJid, u64)>,
+    /// The only account that it creates; `None` if the invitee chooses the name.
+    pub account: Option<BareJid>,
+    /// Whether the inviter and the new account become contacts.
+    pub subscribes: bool,
+}
+
+/// A client's request with the token of an invitation.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct InvitationUse {
+    /// The digest of the token.
+    pub digest: InvitationDigest,
+    /// The asking node's time, in seconds since 1970.
+    pub now: u64,
+    /// The account to create; `None` only checks the token.
+    pub account: Option<(BareJid, Credentials)>,
+}
+
+impl AccountInvitation {
+    /// When it expires, in seconds since 1970.
+    pub fn until(&self) -> u64 {
+        self.created.saturating_add(VALID_SECONDS)
+    }
+}
+
+impl Meta {
+    /// Whether the settings `admins` and `who_invites` let this account create invitations.
+    pub fn may_invite(&self, account: &BareJid) -> bool {
+        let users_invite = self.service.get("who_invites").is_some_and(|who| who == "users");
+        self.check_level_of_logins().is_ok() && (users_invite || self.is_admin(account))
+    }
+
+    /// Returns the invitation if it can create `account` now.
+    pub fn invitation_for(
+        &self,
+        digest: &InvitationDigest,
+        account: &BareJid,
+        now: u64,
+    ) -> Result<&AccountInvitation, AccountRefusal> {
+        let invitation = self.open_invitation(digest, now.saturating_sub(GRACE_SECONDS))?;
+        let is_held = || self.all_open(now).any(|other| other.account.as_ref() == Some(account));
+        match &invitation.account {
+            Some(fixed) if fixed != account => Err(AccountRefusal::InvitedAs(fixed.clone())),
+            None if self.is_admin(account) || is_held() => Err(AccountRefusal::Reserved(account.clone())),
+            _ => self.check_free(account).map(|()| invitation),
+        }
+    }
+
+    pub(super) fn add_invitation(&self, digest: &InvitationDigest, new: &AccountInvitation) -> Decided {
+        self.check_level_of_logins()?;
+        // The token is random, so this is the retry of a request whose answer was lost.
+        if self.invitations.contains_key(digest) {
+            return Ok((Vec::new(), MetaDone::Done));
+        }
+        if !self.is_authorized(new) {
+            return Err(AccountRefusal::MayNotInvite.into());
+        }
+        new.account.iter().try_for_each(|account| self.check_free(account))?;
+        self.check_quotas(new)?;
+        let ended = self.invitations.iter().filter(|(_, old)| !self.is_open(old, new.created.saturating_sub(GRACE_SECONDS)));
+        let replaced = self.invitations.iter().filter(|(_, old)| new.account.is_some() && old.account == new.account);
+        let removed = ended.take(REMOVED_MAX).chain(replaced).map(|(digest, _)| MetaChange::Invitation(*digest, None));
+        Ok((removed.chain([MetaChange::Invitation(*digest, Some(new.clone()))]).collect(), MetaDone::Done))
+    }
+
+    pub(super) fn use_invitation(&self, InvitationUse { digest, now, account }: &InvitationUse) -> Decided {
+        let Some((jid, credentials)) = account else {
+            self.open_invitation(digest, *now)?;
+            return Ok((Vec::new(), MetaDone::Done));
+        };
+        // The salt is random, so this is the retry of the request that created the account.
+        if self.accounts.get(jid).is_some_and(|account| *account.credentials == *credentials) {
+            return Ok((Vec::new(), MetaDone::Account(jid.clone())));
+        }
+        self.invitation_for(digest, jid, *now)?;
+        let (mut changes, done) = self.decide_account(&AccountRequest::Add(jid.clone(), credentials.clone()))?;
+        if !planted::is(Bug::InvitationStays) {
+            changes.push(MetaChange::Invitation(*digest, None));
+        }
+        Ok((changes, done))
+    }
+
+    fn check_quotas(&self, new: &AccountInvitation) -> Result<(), AccountRefusal> {
+        let below =
+            |count: usize, max: u32| if count < max as usize { Ok(()) } else { Err(AccountRefusal::TooManyInvitations(max)) };
+        let open: Vec<_> = self.all_open(new.created).collect();
+        if new.inviter.as_ref().is_none_or(|(inviter, _)| self.is_admin(inviter)) {
+            return below(open.len(), OPEN_MAX);
+        }
+        below(open.iter().filter(|old| old.inviter == new.inviter).count(), PER_USER_MAX)?;
+        below(open.len(), OPEN_FOR_USERS_MAX)
+    }
+
+    fn open_invitation(&self, digest: &InvitationDigest, now: u64) -> Result<&AccountInvitation, AccountRefusal> {
+        self.invitations.get(digest).filter(|found| self.is_open(found, now)).ok_or(AccountRefusal::BadInvitation)
+    }
+
+    fn all_open(&self, now: u64) -> impl Iterator<Item = &AccountInvitation> {
+        self.invitations.values().filter(move |invitation| self.is_open(invitation, now))
+    }
+
+    fn is_open(&self, invitation: &AccountInvitation, now: u64) -> bool {
+        now < invitation.until() && self.is_authorized(invitation)
+    }
+
+    /// Whether the inviter exists and could create this invitation now. Only admins fix a name, because it may be an admin's.
+    fn is_authorized(&self, invitation: &AccountInvitation) -> bool {
+        let Some((inviter, generation)) = &invitation.inviter else { return true };
+        let exists = self.accounts.get(inviter).is_some_and(|account| account.generation == *generation);
+        exists && if invitation.account.is_some() { self.is_admin(inviter) } else { self.may_invite(inviter) }
+    }
+}

@@ -1,0 +1,62 @@
+//! Requests about accounts, and the rules for the names of new accounts.
+
+use conclave_accounts::{AccountChange, AccountRefusal, AccountRequest};
+use conclave_xmpp::BareJid;
+
+use super::decide::Decided;
+use super::deleted_accounts::ADMINS;
+use super::{Meta, MetaChange, MetaDone, MetaRefusal};
+
+/// The feature level that introduced outside sources and invitations.
+const LOGINS_SINCE_LEVEL: u32 = 12;
+
+impl Meta {
+    /// Fails unless the cluster's feature level has outside sources and invitations.
+    pub fn check_level_of_logins(&self) -> Result<(), MetaRefusal> {
+        let is = self.feature_level();
+        if is >= LOGINS_SINCE_LEVEL { Ok(()) } else { Err(MetaRefusal::LevelTooLow { is, needs: LOGINS_SINCE_LEVEL }) }
+    }
+
+    pub(super) fn decide_account(&self, request: &AccountRequest) -> Decided {
+        if matches!(request, AccountRequest::Admit(..) | AccountRequest::SetSource(..)) {
+            self.check_level_of_logins()?;
+        }
+        let change = self.accounts.decide(request, self.next_generation())?;
+        let (AccountChange::Put(jid, _) | AccountChange::Delete(jid)) = &change else {
+            return Ok((vec![MetaChange::Account(change)], MetaDone::Done));
+        };
+        let jid = jid.clone();
+        if self.accounts.get(&jid).is_none() {
+            self.check_free(&jid)?;
+            // Otherwise a person who can choose a name at the source could become an admin.
+            if matches!(request, AccountRequest::Admit(..)) && self.is_admin(&jid) {
+                return Err(AccountRefusal::Reserved(jid).into());
+            }
+        }
+        let follows = if matches!(change, AccountChange::Delete(_)) { self.deletion(&jid) } else { Vec::new() };
+        Ok(([MetaChange::Account(change)].into_iter().chain(follows).collect(), MetaDone::Account(jid)))
+    }
+
+    /// Fails unless a new account can have this name.
+    pub(super) fn check_free(&self, jid: &BareJid) -> Result<(), AccountRefusal> {
+        if self.accounts.get(jid).is_some() {
+            Err(AccountRefusal::Exists(jid.clone()))
+        } else if self.is_being_deleted(jid) {
+            Err(AccountRefusal::BeingDeleted(jid.clone()))
+        } else if jid.has_guest_name() && self.check_level_of_logins().is_ok() {
+            Err(AccountRefusal::Reserved(jid.clone()))
+        } else {
+            Ok(())
+        }
+    }
+
+    pub(super) fn is_admin(&self, jid: &BareJid) -> bool {
+        self.service.get(ADMINS).is_some_and(|admins| admins.split_whitespace().any(|admin| admin == jid.as_str()))
+    }
+}
+
+impl From<AccountRefusal> for MetaRefusal {
+    fn from(refusal: AccountRefusal) -> MetaRefusal {
+        MetaRefusal::Account(refusal)
+    }
+}

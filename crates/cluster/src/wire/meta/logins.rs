@@ -1,0 +1,80 @@
+//! Requests about accounts, and the invitations that create accounts.
+
+use conclave_accounts::{Account, AccountChange, AccountRequest, Source};
+use conclave_xmpp::{BareJid, Credentials};
+use prost::Message;
+
+use super::{decode_digest, proto};
+use crate::meta::{AccountInvitation, InvitationDigest, InvitationUse};
+use crate::wire::{Decoded, Undecodable, accounts};
+
+pub(super) fn encode_account(request: &AccountRequest) -> proto::request::Request {
+    use proto::request::Request as To;
+    let change = match request {
+        AccountRequest::Add(jid, credentials) | AccountRequest::SetPassword(jid, credentials) => {
+            encode_put(jid, credentials, &Source::Password)
+        }
+        AccountRequest::Delete(jid) => accounts::encode_change(&AccountChange::Delete(jid.clone())),
+        AccountRequest::Admit(jid, credentials, source) => return To::Admit(encode_put(jid, credentials, source)),
+        AccountRequest::SetSource(jid, credentials, source) => return To::SetSource(encode_put(jid, credentials, source)),
+    };
+    To::Account(proto::AccountRequest { add: matches!(request, AccountRequest::Add(..)), change })
+}
+
+pub(super) fn decode_account(request: &proto::AccountRequest) -> Decoded<AccountRequest> {
+    Ok(match (accounts::decode_change(&request.change).map_err(Undecodable::garbled)?, request.add) {
+        (AccountChange::Put(jid, account), true) => AccountRequest::Add(jid, (*account.credentials).clone()),
+        (AccountChange::Put(jid, account), false) => AccountRequest::SetPassword(jid, (*account.credentials).clone()),
+        (AccountChange::Delete(jid), _) => AccountRequest::Delete(jid),
+        (AccountChange::Begin(_), _) => return Err(Undecodable::lacks("an account request")),
+    })
+}
+
+fn encode_put(jid: &BareJid, credentials: &Credentials, source: &Source) -> Vec<u8> {
+    // Generation 0 is a placeholder: meta's leader chooses the account's real generation.
+    let account = Account { credentials: credentials.clone().into(), generation: 0, source: source.clone() };
+    accounts::encode_change(&AccountChange::Put(jid.clone(), account))
+}
+
+pub(super) fn decode_put<T>(bytes: &[u8], build: fn(BareJid, Credentials, Source) -> T) -> Decoded<T> {
+    match accounts::decode_change(bytes).map_err(Undecodable::garbled)? {
+        AccountChange::Put(jid, account) => Ok(build(jid, (*account.credentials).clone(), account.source)),
+        _ => Err(Undecodable::lacks("an account")),
+    }
+}
+
+pub(super) fn encode_use(used: &InvitationUse) -> proto::UseInvitation {
+    let account = used.account.as_ref().map(|(jid, credentials)| encode_put(jid, credentials, &Source::Password));
+    proto::UseInvitation { digest: used.digest.to_vec(), now: used.now, account }
+}
+
+pub(super) fn decode_use(used: proto::UseInvitation) -> Decoded<InvitationUse> {
+    let account = used.account.map(|put| decode_put(&put, |jid, credentials, _| (jid, credentials))).transpose()?;
+    Ok(InvitationUse { digest: decode_digest(used.digest)?, now: used.now, account })
+}
+
+pub(super) fn encode_invitation(digest: &InvitationDigest, invitation: &AccountInvitation) -> proto::AccountInvitation {
+    proto::AccountInvitation {
+        digest: digest.to_vec(),
+        created: invitation.created,
+        inviter: invitation.inviter.as_ref().map(|(jid, _)| jid.to_string()),
+        generation: invitation.inviter.as_ref().map_or(0, |(_, generation)| *generation),
+        account: invitation.account.as_ref().map(BareJid::to_string),
+        subscribes: invitation.subscribes,
+    }
+}
+
+pub(super) fn decode_invitation(invitation: proto::AccountInvitation) -> Decoded<(InvitationDigest, AccountInvitation)> {
+    let proto::AccountInvitation { digest, created, inviter, generation, account, subscribes } = invitation;
+    let inviter = inviter.map(|jid| (BareJid::from_stored(&jid), generation));
+    let account = account.as_deref().map(BareJid::from_stored);
+    Ok((decode_digest(digest)?, AccountInvitation { created, inviter, account, subscribes }))
+}
+
+pub(crate) fn encode_invitation_record(digest: &InvitationDigest, invitation: &AccountInvitation) -> Vec<u8> {
+    encode_invitation(digest, invitation).encode_to_vec()
+}
+
+pub(crate) fn decode_invitation_record(bytes: &[u8]) -> Decoded<(InvitationDigest, AccountInvitation)> {
+    decode_invitation(proto::AccountInvitation::decode(bytes).map_err(Undecodable::garbled)?)
+}

@@ -1,0 +1,107 @@
+//! Fetches and caches the issuer's keys (OpenID Connect Discovery §4). The last good keys stay while the issuer is down.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use jsonwebtoken::Header;
+use reqwest::{Client, Url};
+use serde_json::Value;
+use tokio::sync::{Mutex, watch};
+use tokio::time::{Instant, timeout};
+use tracing::warn;
+
+use crate::gate::CALLS_MAX;
+use crate::http;
+use crate::keys::{self, Key};
+
+/// Older keys are fetched again before a login uses them. A withdrawn key works this long at most.
+const FRESH_FOR: Duration = Duration::from_secs(3600);
+
+/// The pause after a failed fetch, and between fetches for unknown keys. Any client can name an unknown key.
+const PAUSE: Duration = Duration::from_secs(60);
+
+/// The pause after a failed fetch while there are no keys, and so no logins.
+const PAUSE_WITHOUT_KEYS: Duration = Duration::from_secs(1);
+
+pub(crate) struct Discovery {
+    issuer: String,
+    pub url: Url,
+    client: Client,
+    cache: watch::Sender<Cache>,
+    /// When an unknown key may next cause a fetch. The task that fetches holds this lock.
+    next_search: Mutex<Instant>,
+}
+
+#[derive(Clone)]
+struct Cache {
+    keys: Arc<[Key]>,
+    next_fetch: Instant,
+    /// Why the last fetch failed.
+    failure: Option<String>,
+}
+
+impl Discovery {
+    pub fn new(issuer: &str, client: Client) -> Result<Discovery, String> {
+        let mut url = http::secure_url("token_issuer", issuer)
+            .map_err(|what| format!("{what}; without discovery, set `token_key_file` or `token_secret_file`"))?;
+        url.set_path(&format!("{}/.well-known/openid-configuration", url.path().trim_end_matches('/')));
+        let cache = watch::Sender::new(Cache { keys: Arc::new([]), next_fetch: Instant::now(), failure: None });
+        Ok(Discovery { issuer: issuer.to_owned(), url, client, cache, next_search: Mutex::new(Instant::now()) })
+    }
+
+    /// The claims of a JWT, if the issuer has signed it. Fails if its key is unknown and the issuer cannot be asked.
+    pub async fn signed_claims(&self, header: &Header, token: &str) -> Result<Option<Value>, String> {
+        let known = self.keys().await?;
+        let claims = keys::signed_claims(&known, header, token);
+        if claims.is_some() || header.kid.is_some() && known.iter().any(|key| key.id == header.kid) {
+            return Ok(claims);
+        }
+        self.search().await;
+        let Cache { keys, failure, .. } = self.cache.borrow().clone();
+        failure.map_or_else(|| Ok(keys::signed_claims(&keys, header, token)), Err)
+    }
+
+    pub async fn keys(&self) -> Result<Arc<[Key]>, String> {
+        let is_due = || self.cache.borrow().next_fetch <= Instant::now();
+        if is_due() {
+            let _fetching = self.next_search.lock().await;
+            if is_due() {
+                self.refresh().await;
+            }
+        }
+        let Cache { keys, failure, .. } = self.cache.borrow().clone();
+        failure.filter(|_| keys.is_empty()).map_or(Ok(keys), Err)
+    }
+
+    async fn search(&self) {
+        let mut next = self.next_search.lock().await;
+        if *next <= Instant::now() {
+            *next = Instant::now() + PAUSE;
+            self.refresh().await;
+        }
+    }
+
+    async fn refresh(&self) {
+        let late = |_| Err(format!("{} or its `jwks_uri` did not answer in {CALLS_MAX:?}", self.url));
+        let (fetched, now) = (timeout(CALLS_MAX, self.fetch()).await.unwrap_or_else(late), Instant::now());
+        self.cache.send_modify(|cache| match fetched {
+            Ok(keys) => *cache = Cache { keys: keys.into(), next_fetch: now + FRESH_FOR, failure: None },
+            Err(cause) if cache.keys.is_empty() => (cache.next_fetch, cache.failure) = (now + PAUSE_WITHOUT_KEYS, Some(cause)),
+            Err(cause) => {
+                warn!("cannot fetch the keys of `token_issuer`: {cause}. The node keeps using the previous keys");
+                (cache.next_fetch, cache.failure) = (cache.next_fetch.max(now + PAUSE), Some(cause));
+            }
+        });
+    }
+
+    async fn fetch(&self) -> Result<Vec<Key>, String> {
+        let document = http::json(&self.url, self.client.get(self.url.clone())).await?;
+        if document["issuer"] != self.issuer {
+            return Err(format!("{} names the issuer {}, but `token_issuer` is {:?}", self.url, document["issuer"], self.issuer));
+        }
+        let url = http::secure_url("jwks_uri", document["jwks_uri"].as_str().unwrap_or_default());
+        let url = url.ok().filter(|url| ["https", self.url.scheme()].contains(&url.scheme()));
+        let url = url.ok_or_else(|| format!("{} has no https URL in `jwks_uri`", self.url))?;
+        keys::from_set(&http::json(&url, self.client.get(url.clone())).await?).map_err(|what| format!("{url} {what}"))
+    }
+}

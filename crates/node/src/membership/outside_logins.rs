@@ -1,0 +1,199 @@
+//! Sends a login to the source of its account. The first login through an outside source creates the account.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use conclave_accounts::{Account, AccountRefusal, AccountRequest, Source};
+use conclave_cluster::meta::MetaRequest;
+use conclave_logins::{Directory, Issuer, Sources, is_jwt};
+use conclave_xmpp::BareJid;
+use tokio::sync::Semaphore;
+use tokio::time::timeout;
+use tracing::{debug, info, warn};
+
+use super::account_invitations::now;
+use super::accounts::{AccountError, AccountStore};
+use crate::telemetry::alarms::{Alarm, Alarms};
+use crate::telemetry::logging::Seldom;
+
+pub use conclave_logins::LoginError;
+
+/// How long a first login waits for those before it. This outlasts an election of meta's leader.
+const TURN_MAX: Duration = Duration::from_secs(5);
+
+pub struct OutsideLogins {
+    sources: Sources,
+    accounts: Arc<AccountStore>,
+    alarms: Alarms,
+    /// First logins take turns, so that a crowd does not delay meta's decisions about nodes.
+    turn: Semaphore,
+    refused: Seldom<String>,
+    unavailable: Seldom<String>,
+}
+
+/// What a client shows. It has no `Debug`, because it holds a secret.
+#[derive(Clone, Copy)]
+pub enum Proof<'a> {
+    /// PLAIN: a stored password, a password of the directory, or a JWT.
+    Password { account: &'a BareJid, password: &'a str },
+    /// OAUTHBEARER. If the client names an account, it must be the token's.
+    Token { account: Option<&'a BareJid>, token: &'a str },
+}
+
+#[derive(Debug)]
+pub struct Verified {
+    pub jid: BareJid,
+    pub account: Account,
+    /// The time until the token expires.
+    pub valid_for: Option<Duration>,
+}
+
+/// The outside source that gets a PLAIN password.
+enum Judge<'a> {
+    Directory(&'a Directory),
+    Issuer,
+}
+
+impl OutsideLogins {
+    /// Contacts the sources in the background, so that one that is down does not stop the node.
+    pub fn start(sources: Sources, accounts: Arc<AccountStore>, alarms: Alarms) -> Arc<OutsideLogins> {
+        if let (true, Err(cause)) = (sources.directory.is_some() || sources.issuer.is_some(), accounts.check_level()) {
+            warn!("logins by LDAP and by tokens are off: {cause}");
+        }
+        let (refused, unavailable) = Default::default();
+        let logins = Arc::new(OutsideLogins { sources, accounts, alarms, turn: Semaphore::new(1), refused, unavailable });
+        let probing = logins.clone();
+        tokio::spawn(async move {
+            for finding in probing.sources.probe().await {
+                match finding {
+                    Ok(text) => info!("{text}"),
+                    Err(reason) => log_unavailable(&reason, 0),
+                }
+            }
+        });
+        logins
+    }
+
+    pub fn has_ldap(&self) -> bool {
+        self.directory().is_some()
+    }
+
+    pub fn has_tokens(&self) -> bool {
+        self.issuer().is_some()
+    }
+
+    /// The URL of the issuer's OpenID configuration (RFC 7628 §3.2.2).
+    pub fn discovery_url(&self) -> Option<&str> {
+        self.issuer()?.discovery_url()
+    }
+
+    /// The subject of tokens with the claim `sub`; `None` if the node has no issuer.
+    pub fn token_subject(&self, sub: &str) -> Option<String> {
+        self.sources.issuer.as_ref().map(|issuer| issuer.subject(sub))
+    }
+
+    pub async fn verify(&self, proof: Proof<'_>) -> Result<Verified, LoginError> {
+        // The futures are large, and every connection would reserve their memory.
+        let verdict = match proof {
+            Proof::Token { account, token } => Box::pin(self.by_token(account, token)).await,
+            Proof::Password { account, password } => match self.judge(account, password) {
+                Some(Judge::Issuer) => Box::pin(self.by_token(Some(account), password)).await,
+                Some(Judge::Directory(directory)) => Box::pin(self.by_directory(directory, account, password)).await,
+                None => return self.by_stored_password(account, password).await,
+            },
+        };
+        verdict.inspect_err(|error| self.note(error))
+    }
+
+    /// A stored password never leaves the node, no password goes to the issuer, and no JWT goes to the directory.
+    fn judge(&self, account: &BareJid, password: &str) -> Option<Judge<'_>> {
+        match (self.accounts.get(account).map(|account| account.source), is_jwt(password)) {
+            (None | Some(Source::Ldap(_)), false) => self.directory().map(Judge::Directory),
+            (None | Some(Source::Token(_)), true) => self.issuer().map(|_| Judge::Issuer),
+            _ => None,
+        }
+    }
+
+    async fn by_stored_password(&self, jid: &BareJid, password: &str) -> Result<Verified, LoginError> {
+        let account = self.accounts.with_password(jid.clone(), password).await;
+        let account = account.ok_or_else(|| LoginError::refused("wrong password, or no such account"))?;
+        Ok(Verified { jid: jid.clone(), account, valid_for: None })
+    }
+
+    async fn by_directory(&self, directory: &Directory, jid: &BareJid, password: &str) -> Result<Verified, LoginError> {
+        let jid = self.accounts.account(jid.as_str()).map_err(failure)?;
+        let source = Source::Ldap(directory.verify(&jid, password).await?);
+        Ok(Verified { account: self.admit(&jid, source).await.map_err(failure)?, jid, valid_for: None })
+    }
+
+    async fn by_token(&self, claimed: Option<&BareJid>, token: &str) -> Result<Verified, LoginError> {
+        let issuer = self.issuer().ok_or_else(|| LoginError::refused("this node accepts no tokens"))?;
+        if self.alarms.is_raised(Alarm::ClockWrong) {
+            return Err(LoginError::TryLater("the node cannot check the expiry of tokens while its clock is wrong".to_owned()));
+        }
+        let bearer = issuer.verify(token, now()).await?;
+        let unusable = |cause| LoginError::Refused(format!("the token's name is unusable: {cause}; check `token_name_claim`"));
+        let jid = self.accounts.account(&bearer.name).map_err(unusable)?;
+        if claimed.is_some_and(|claimed| *claimed != jid) {
+            return Err(LoginError::Refused(format!("the token is for {jid}, but the client names another account")));
+        }
+        let account = self.admit(&jid, Source::Token(bearer.subject)).await.map_err(failure)?;
+        Ok(Verified { jid, account, valid_for: bearer.valid_for })
+    }
+
+    /// Finds or creates the account of a verified person. Only the first login needs meta's leader.
+    async fn admit(&self, jid: &BareJid, source: Source) -> Result<Account, AccountError> {
+        let before = self.accounts.get(jid);
+        if before.as_ref().is_none_or(|account| account.source != source && account.source.admits(&source)) {
+            self.accounts.wait_until_forgotten(jid).await;
+            let late = |_| AccountError::Unreachable("timed out behind other first logins".to_owned());
+            let _turn = timeout(TURN_MAX, self.turn.acquire()).await.map_err(late)?;
+            let request = AccountRequest::Admit(jid.clone(), self.accounts.without_password(jid), source.clone());
+            self.accounts.ask(MetaRequest::Account(request)).await?;
+            match before {
+                None => info!(name: "account_added", account = %jid, ?source, "account added at its first login"),
+                Some(_) => info!(name: "account_source_set", account = %jid, ?source, "subject set by a login"),
+            }
+        }
+        let account = self.accounts.get(jid).filter(|account| account.source == source);
+        account.ok_or_else(|| AccountError::Refused(AccountRefusal::OtherSource(jid.clone())))
+    }
+
+    fn directory(&self) -> Option<&Directory> {
+        self.sources.directory.as_ref().filter(|_| self.accounts.check_level().is_ok())
+    }
+
+    fn issuer(&self) -> Option<&Issuer> {
+        self.sources.issuer.as_ref().filter(|_| self.accounts.check_level().is_ok())
+    }
+
+    fn note(&self, error: &LoginError) {
+        debug!("outside login failed: {error}");
+        match error.clone() {
+            LoginError::Refused(reason) => self.refused.note(reason, |reason, number| {
+                info!(name: "outside_login_refused", number, "outside login refused: {reason}");
+            }),
+            LoginError::TryLater(reason) => self.unavailable.note(reason, |reason, number| log_unavailable(reason, number)),
+        }
+    }
+}
+
+/// `number` counts the logins that were told to try later.
+fn log_unavailable(reason: &str, number: u64) {
+    warn!(name: "login_source_unavailable", number, "cannot verify outside logins: {reason}");
+}
+
+fn failure(error: AccountError) -> LoginError {
+    match error {
+        AccountError::Unreachable(_) | AccountError::Refused(AccountRefusal::BeingDeleted(_)) => {
+            LoginError::TryLater(error.to_string())
+        }
+        AccountError::Refused(AccountRefusal::OtherSource(jid)) => {
+            LoginError::Refused(format!("{jid} has another source or subject; `conclave user source` shows and changes them"))
+        }
+        AccountError::Refused(AccountRefusal::Reserved(jid)) => {
+            LoginError::Refused(format!("no login creates {jid}; create the account of an admin with `conclave user source`"))
+        }
+        error => LoginError::refused(error),
+    }
+}

@@ -1,0 +1,138 @@
+//! Operations on how people get their accounts: outside sources, and invitations.
+
+use clap::{Args, ValueEnum};
+use conclave_accounts::Source;
+use conclave_cluster::meta::ApiRight;
+use conclave_logins::SUBJECT_BYTES_MAX;
+use conclave_node::Node;
+use conclave_node::membership::account_invitations::{InvitationTerms, NewInvitation};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use crate::admin::{AdminError, AdminRequest, AdminResponse, AdminResult};
+use crate::http::api::calls::{Call, Verb};
+use crate::http::api::schema::{AccountName, SourceName, Subject};
+
+#[derive(ValueEnum, Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum SourceKind {
+    Password,
+    Ldap,
+    Token,
+}
+
+#[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
+pub struct SourceShown {
+    /// The bare JID of the account
+    pub account: String,
+    /// Who verifies its logins
+    #[schemars(with = "SourceName")]
+    pub source: SourceKind,
+    /// The source's id for the person. Null for a password, and if the next login sets it
+    pub subject: Option<String>,
+    /// The issuer that has assigned the subject. Only for tokens
+    pub issuer: Option<String>,
+}
+
+#[derive(Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct UserSource {
+    /// romeo or romeo@example.org
+    #[schemars(with = "AccountName")]
+    pub name: String,
+}
+
+impl UserSource {
+    pub(crate) fn run(self, node: &Node) -> AdminResult {
+        let account = node.accounts.find(&self.name)?;
+        let stored = node.accounts.get(&account).map(|found| found.source).unwrap_or_default();
+        let (source, (issuer, subject)) = match &stored {
+            Source::Password => (SourceKind::Password, ("", "")),
+            Source::Ldap(subject) => (SourceKind::Ldap, ("", subject.as_str())),
+            Source::Token(subject) => (SourceKind::Token, subject.split_once(' ').unwrap_or_default()),
+        };
+        let [issuer, subject] = [issuer, subject].map(|text| (!text.is_empty()).then(|| text.to_owned()));
+        Ok(AdminResponse::Source(SourceShown { account: account.to_string(), source, subject, issuer }))
+    }
+}
+
+#[derive(Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct UserSetSource {
+    /// romeo or romeo@example.org
+    #[schemars(with = "AccountName")]
+    pub name: String,
+    /// Who verifies the logins from now on. A change removes the stored password
+    #[schemars(with = "SourceName")]
+    pub source: SourceKind,
+    /// The person's entryUUID or objectGUID, or the claim `sub`. If omitted, the next login sets it
+    #[schemars(with = "Option<Subject>")]
+    pub subject: Option<String>,
+}
+
+impl UserSetSource {
+    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+        if self.subject.as_ref().is_some_and(|subject| !(1..=SUBJECT_BYTES_MAX).contains(&subject.len())) {
+            return Err(AdminError::invalid(format!("a subject must have 1 to {SUBJECT_BYTES_MAX} bytes")));
+        }
+        let no_issuer = || AdminError::invalid("a subject belongs to an issuer; set `token_issuer` on this node first");
+        let source = match (self.source, self.subject) {
+            (SourceKind::Password, None) => Source::Password,
+            (SourceKind::Password, Some(_)) => return Err(AdminError::invalid("only the sources ldap and token take a subject")),
+            (SourceKind::Ldap, subject) => Source::Ldap(subject.unwrap_or_default().to_ascii_lowercase()),
+            (SourceKind::Token, None) => Source::Token(String::new()),
+            (SourceKind::Token, Some(sub)) => Source::Token(node.outside.token_subject(&sub).ok_or_else(no_issuer)?),
+        };
+        node.accounts.set_source(&self.name, source).await?;
+        UserSource { name: self.name }.run(node)
+    }
+}
+
+#[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
+pub struct InvitationMade {
+    /// The link for the invitee's client (XEP-0401). It cannot be shown again
+    pub uri: String,
+    /// The secret in the link (XEP-0445)
+    pub token: String,
+    /// When the invitation expires, in Unix seconds
+    pub until: u64,
+}
+
+#[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct UserInvite {
+    /// The name of the new account; an earlier invitation for it ends. If omitted, the invitee chooses the name
+    #[schemars(with = "Option<AccountName>")]
+    pub name: Option<String>,
+}
+
+impl UserInvite {
+    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+        if !node.hub.service().domains.has_accounts {
+            return Err(AdminError::invalid("nobody can register here while `accounts` is \"host\"; invite users at the host"));
+        }
+        let terms = InvitationTerms { name: self.name, ..InvitationTerms::default() };
+        let NewInvitation { token, uri, until } = node.accounts.invite(terms).await?;
+        Ok(AdminResponse::Invitation(InvitationMade { uri, token, until }))
+    }
+}
+
+pub(crate) fn calls() -> Vec<Call> {
+    let shown = json!({"account": "romeo@example.org", "source": "ldap", "subject": null, "issuer": null});
+    let made = json!({"uri": "xmpp:romeo@example.org?register;preauth=TOKEN", "token": "TOKEN", "until": 1_800_000_000});
+    vec![
+        Call::new(Verb::Get, "/accounts/{account}/source", ApiRight::Accounts, AdminRequest::UserSource)
+            .named("show_source", "user source", "Show who verifies the logins of an account")
+            .rename("name", "account")
+            .gives::<SourceShown>(shown.clone()),
+        Call::new(Verb::Put, "/accounts/{account}/source", ApiRight::Accounts, AdminRequest::UserSetSource)
+            .named("set_source", "user source", "Set who verifies the logins of an account; ldap and token create it if needed")
+            .rename("name", "account")
+            .gives::<SourceShown>(shown),
+        Call::new(Verb::Post, "/invitations", ApiRight::Accounts, AdminRequest::UserInvite)
+            .named("invite_user", "user invite", "Create a link with which one person can create an account")
+            .gives::<InvitationMade>(made)
+            .fails(&[409, 422]),
+    ]
+}

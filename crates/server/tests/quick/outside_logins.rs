@@ -1,0 +1,148 @@
+//! Logins by tokens and by LDAP, with key files and mock servers. The slow tier has real servers.
+
+use conclave_testkit::mock_directory::{Fault, MockDirectory, person};
+use conclave_testkit::mock_issuer::{MockIssuer, TokenKey, jwt};
+use hmac::{Hmac, KeyInit, Mac};
+use rustix::process::Signal;
+use serde_json::{Value, json};
+
+use crate::common::outside::{LATER, REFUSED, Site, attempt};
+use crate::common::{DevServer, HEADER, RawClient};
+
+const KEY_FILE: &str = "token_issuer = 'app'\ntoken_audience = 'chat'\ntoken_name_claim = 'name'\ntoken_key_file = 'keys.pem'";
+
+fn claims(name: &str, sub: &str) -> Value {
+    json!({"iss": "app", "aud": "chat", "exp": 4_000_000_000_u64, "name": name, "sub": sub})
+}
+
+fn with_key_file() -> (tempfile::TempDir, Site, TokenKey) {
+    let (dir, key) = (tempfile::tempdir().unwrap(), TokenKey::generate("1"));
+    std::fs::write(dir.path().join("keys.pem"), key.pair.public_key_pem()).unwrap();
+    let site = Site::start(dir.path(), KEY_FILE);
+    (dir, site, key)
+}
+
+#[test]
+fn a_bad_token_gets_no_account_and_reaches_no_log() {
+    let (dir, site, key) = with_key_file();
+    let good = claims("ann", "1");
+    let with = |claim: &str, value: Value| {
+        let mut claims = good.clone();
+        claims[claim] = value;
+        key.sign(&claims)
+    };
+    let mac = Hmac::<sha2::Sha256>::new_from_slice(key.pair.public_key_raw()).unwrap();
+    for (token, reason) in [
+        (jwt(&json!({"alg": "none"}), &good, |_| Vec::new()), "the token is unsigned"),
+        (jwt(&json!({"alg": "HS256"}), &good, |text| mac.chain_update(text).finalize().into_bytes().to_vec()), "HS256 signature"),
+        (TokenKey::generate("1").sign(&good), "EdDSA signature"),
+        (with("aud", json!("mail")), "the token's audience is \"mail\""),
+        (with("exp", json!(1)), "the token expired"),
+        (with("name", json!("ann@example.org")), "is not an account of this server"),
+        (with("name", json!("local")), "local@localhost has another source"),
+        (with("name", json!("root")), "no login creates root@localhost"),
+        (with("name", json!(format!("guest-{:032}", 0))), "no login creates guest-"),
+        ("opaque-token".to_owned(), "`token_introspection_url` is not set"),
+    ] {
+        assert_eq!([site.bearer(&token), site.plain("ann", &token)], [REFUSED; 2], "{reason}");
+        site.node.await_said(reason);
+        assert!(!site.node.said().contains(&token));
+    }
+    assert_eq!(site.plain("bob", &key.sign(&good)), REFUSED);
+    assert_eq!(site.user("list").success(), "local@localhost\n");
+    assert_eq!(site.bearer(&with("groups", json!("g".repeat(12_000)))), "ann");
+
+    let (new, file) = (TokenKey::generate("2"), dir.path().join("keys.pem"));
+    std::fs::write(&file, "").unwrap();
+    assert_eq!(site.bearer(&key.sign(&good)), LATER);
+    assert!(site.check(&[]).failure().contains("logins: `token_key_file`: "));
+    std::fs::write(&file, new.pair.public_key_pem()).unwrap();
+    assert_eq!([site.bearer(&key.sign(&good)), site.bearer(&new.sign(&good))], [REFUSED, "ann"]);
+}
+
+#[test]
+fn an_account_belongs_to_its_subject_until_the_operator_changes_that() {
+    let (_dir, site, key) = with_key_file();
+    let log_in = |name, sub| site.bearer(&key.sign(&claims(name, sub)));
+    let mut ann = site.session("ann", &key.sign(&claims("Ann@localhost", "1")));
+    let change = "<query xmlns='jabber:iq:register'><username>ann</username><password>password</password></query>";
+    ann.ask(&format!("<iq type='set' id='p'>{change}</iq>"), "<not-allowed ");
+    assert!(site.user("passwd ann").failure().contains("another source verifies the logins"));
+    assert_eq!([log_in("ann", "2"), site.plain("ann", "password")], [REFUSED; 2]);
+    assert_eq!(site.user("source ann").success(), "ann@localhost: token, subject 1 of app\n");
+    site.user("del ann").success();
+    ann.until("<stream:error>");
+    assert_eq!([log_in("ann", "2"), log_in("ann", "1")], ["ann", REFUSED]);
+
+    site.user("source root token --subject 7").success();
+    assert_eq!([log_in("root", "8"), log_in("root", "7")], [REFUSED, "root"]);
+    assert_eq!(site.user("source local token").success(), "local@localhost: token; the next login sets the subject\n");
+    assert_eq!([site.plain("local", "password"), log_in("local", "3"), log_in("local", "4")], [REFUSED, "local", REFUSED]);
+    site.user("source local password").success();
+    assert_eq!([site.plain("local", "password"), log_in("local", "3")], [REFUSED; 2]);
+    site.user("passwd local").success();
+    assert_eq!(site.plain("local", "password"), "local");
+}
+
+#[test]
+fn each_secret_goes_only_to_its_own_source() {
+    let (dir, key) = (tempfile::tempdir().unwrap(), TokenKey::generate("1"));
+    let (issuer, directory) = (MockIssuer::start(&key), MockDirectory::start(person("ann", "1")));
+    issuer.set("/ask", "200 OK", json!({"active": true, "aud": "chat", "sub": "cat"}));
+    std::fs::write(dir.path().join("client"), "client").unwrap();
+    let endpoint =
+        format!("token_introspection_url = '{}/ask'\ntoken_client_id = 'a'\ntoken_client_secret_file = 'client'", issuer.url);
+    let site = Site::start(dir.path(), &[issuer.settings(), directory.settings(), endpoint].concat());
+    let features = RawClient::connect(site.c2s).ask(&HEADER, "</stream:features>");
+    assert!(features.contains(">PLAIN<") && features.contains(">OAUTHBEARER<") && !features.contains("SCRAM"), "{features}");
+
+    let token = |sub| key.sign(&issuer.claims(sub));
+    assert_eq!([site.plain("ann", "secret"), site.plain("bob", &token("bob")), site.bearer("opaque")], ["ann", "bob", "cat"]);
+    assert_eq!(site.plain("ann", &token("ann")), REFUSED);
+    directory.state().entries = vec![person("local", "2")];
+    assert_eq!([site.plain("local", "secret"), site.plain("cat", "secret")], [REFUSED; 2]);
+    assert_eq!(directory.state().passwords, ["secret"]);
+    assert_eq!([issuer.requests_with("token=secret"), issuer.requests_with("token=opaque")], [0, 1]);
+
+    directory.state().fault = Some(Fault::Closes);
+    issuer.set("/ask", "503 Down", "");
+    assert_eq!([site.plain("ann", "secret"), site.bearer("opaque")], [LATER; 2]);
+    assert_eq!([site.plain("local", "password"), site.bearer(&token("bob"))], ["local", "bob"]);
+    assert_eq!(site.check(&[]).success().matches("warning  logins: ").count(), 2);
+}
+
+#[test]
+fn of_three_first_logins_at_three_nodes_one_gets_the_name_for_good() {
+    let key = TokenKey::generate("1");
+    let issuer = MockIssuer::start(&key);
+    let settings = [("CONCLAVE_TOKEN_ISSUER", &*issuer.url), ("CONCLAVE_TOKEN_AUDIENCE", "chat")];
+    let server = DevServer::start_in(tempfile::tempdir().unwrap(), 3, &settings);
+    // The three subjects differ, but are one name as JIDs.
+    let messages = ["ann", "Ann", "ANN"].map(|sub| format!("\0ann\0{}", key.sign(&issuer.claims(sub))));
+    let log_in = |node: usize, person: usize| attempt(server.dev.address(node, "c2s"), "PLAIN", &messages[person]);
+    let first = std::thread::scope(|scope| {
+        [0, 1, 2].map(|node| scope.spawn(move || log_in(node, node))).map(|login| login.join().unwrap())
+    });
+    assert_eq!(first.iter().filter(|verdict| *verdict == REFUSED).count(), 2, "{first:?}");
+    assert!(first.contains(&"ann".to_owned()), "{first:?}");
+    assert_eq!([0, 1, 2].map(|person| log_in((person + 1) % 3, person)), first);
+}
+
+#[test]
+fn subjects_and_invitations_survive_a_crash() {
+    let (dir, mut site, key) = with_key_file();
+    assert_eq!(site.bearer(&key.sign(&claims("ann", "1"))), "ann");
+    let link = site.user("invite Zoë?").success();
+    let token = link.trim_end().strip_prefix("xmpp:zo%C3%AB%3F@localhost?register;preauth=").unwrap();
+    assert!(!site.node.said().contains(token));
+    site.node.end(Signal::KILL);
+
+    let site = Site::start(dir.path(), KEY_FILE);
+    assert_eq!(["2", "1"].map(|sub| site.bearer(&key.sign(&claims("ann", sub)))), [REFUSED, "ann"]);
+    let mut invitee = RawClient::after(site.c2s, 1, "any", "any");
+    let account = "<query xmlns='jabber:iq:register'><username>zoë?</username><password>chosen</password></query>";
+    for request in [&format!("<preauth xmlns='urn:xmpp:pars:0' token='{token}'/>"), account] {
+        invitee.ask(&format!("<iq type='set' id='i'>{request}</iq>"), "type='result'");
+    }
+    assert_eq!(site.plain("zoë?", "chosen"), "zoë?");
+}
