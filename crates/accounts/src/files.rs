@@ -1,0 +1,91 @@
+//! Uploaded files (XEP-0363). The uploader's shard keeps a record of each; the bytes never enter a log.
+//!
+//! A record begins as a slot, becomes a file, and ends. An ended record stays until its objects have left the bucket.
+
+mod id;
+mod presentation;
+mod records;
+mod slots;
+
+use std::sync::Arc;
+
+use conclave_xmpp::BareJid;
+
+use crate::{AccountStep, Decision};
+pub use id::FileId;
+pub use records::{CopyFate, FileRecords};
+
+/// How long a slot waits for its file, in milliseconds. In an hour, 100 MiB pass a line of 256 kbit/s.
+pub const SLOT_MS: u64 = 3_600_000;
+
+/// The epoch and the number of a log entry. Later entries of a shard have higher positions.
+pub type LogPosition = (u64, u64);
+
+/// What a shard knows of one file.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct FileRecord {
+    /// The uploader.
+    pub owner: BareJid,
+    /// The entry that made the slot.
+    pub slot: LogPosition,
+    /// The size in bytes.
+    pub size: u64,
+    /// The name that the uploader gave.
+    pub name: Arc<str>,
+    /// The media type that the uploader gave, without parameters; empty if it gave none.
+    pub media_type: Arc<str>,
+    /// How far the file has come.
+    pub stage: FileStage,
+    /// When the stage began, on the shard clock.
+    pub since: u64,
+}
+
+/// The stages of a record, in their order.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum FileStage {
+    /// The upload has yet to finish.
+    Slot,
+    /// The nodes serve these bytes.
+    Stored(FileContent),
+    /// The file has expired or was deleted. The record has no size, name or type any more.
+    Ended,
+}
+
+/// Which bytes a file has, and where they are.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct FileContent {
+    /// Their SHA-256.
+    pub hash: [u8; 32],
+    /// Whether they are in the bucket. Otherwise they are on the disks of the shard's replicas.
+    pub is_in_bucket: bool,
+}
+
+/// What a node asks the home to do with a record. Each action is idempotent, and the answer is the record after it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum FileAction {
+    /// Changes nothing.
+    Find,
+    /// Fills an open slot. The bytes are durable.
+    Store(FileContent),
+    /// Ends a slot or a file.
+    End,
+    /// Removes an ended record. The bucket has none of its objects.
+    Forget,
+}
+
+impl Decision {
+    /// Carries out an action, if the record is at a stage that allows it.
+    pub fn change_file(&mut self, id: FileId, action: FileAction) {
+        let Some(record) = self.state.files.get(&id) else { return };
+        let record = FileRecord { since: self.at.clock, ..record.clone() };
+        let after = match (action, record.stage) {
+            (FileAction::Store(content), FileStage::Slot) => Some(FileRecord { stage: FileStage::Stored(content), ..record }),
+            (FileAction::End, FileStage::Slot | FileStage::Stored(_)) => {
+                Some(FileRecord { stage: FileStage::Ended, size: 0, name: Arc::default(), media_type: Arc::default(), ..record })
+            }
+            (FileAction::Forget, FileStage::Ended) => None,
+            _ => return,
+        };
+        self.push(AccountStep::File(id, after));
+    }
+}

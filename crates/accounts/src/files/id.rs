@@ -1,0 +1,61 @@
+//! The id of a file is its only protection. It tells nothing of the uploader, and a guessed id reaches no home.
+
+use std::fmt;
+
+use conclave_xmpp::keyed_hash;
+use conclave_xmpp::peer::hex;
+
+const RANDOM_BYTES: usize = 16;
+const SHARD_END: usize = RANDOM_BYTES + 2;
+const ID_BYTES: usize = SHARD_END + 4;
+
+/// Unpredictable bytes, the masked number of the shard, and check bytes.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
+pub struct FileId(pub [u8; ID_BYTES]);
+
+impl FileId {
+    /// The id of a new file of `shard`.
+    pub fn new(key: &[u8; 32], random: [u8; RANDOM_BYTES], shard: u16) -> FileId {
+        let mut id = [0; ID_BYTES];
+        id[..RANDOM_BYTES].copy_from_slice(&random);
+        id[RANDOM_BYTES..SHARD_END].copy_from_slice(&(shard ^ mask(key, &random)).to_be_bytes());
+        let check = keyed_hash(key, &format!("check {}", hex(&id[..SHARD_END])));
+        id[SHARD_END..].copy_from_slice(&check[..ID_BYTES - SHARD_END]);
+        FileId(id)
+    }
+
+    /// The id and the shard in `<id>/<name>`; `None` unless the id was made with this key. The name is not read.
+    pub fn in_path(key: &[u8; 32], path: &str) -> Option<(FileId, u16)> {
+        let text = path.split_once('/')?.0;
+        let random = u128::from_str_radix(text.get(..2 * RANDOM_BYTES)?, 16).ok()?.to_be_bytes();
+        let shard = u16::from_str_radix(text.get(2 * RANDOM_BYTES..2 * SHARD_END)?, 16).ok()? ^ mask(key, &random);
+        let id = FileId::new(key, random, shard);
+        is_same_secret(key, text, &id.to_string()).then_some((id, shard))
+    }
+
+    /// The header `Authorization` of the upload.
+    pub fn authorization(&self, key: &[u8; 32]) -> String {
+        format!("Bearer {}", hex(&keyed_hash(key, &format!("put {self}"))))
+    }
+
+    /// Whether `given` is the header `Authorization` of the upload.
+    pub fn is_authorized_by(&self, key: &[u8; 32], given: &str) -> bool {
+        is_same_secret(key, given, &self.authorization(key))
+    }
+}
+
+impl fmt::Display for FileId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&hex(&self.0))
+    }
+}
+
+fn mask(key: &[u8; 32], random: &[u8]) -> u16 {
+    let [high, low, ..] = keyed_hash(key, &format!("mask {}", hex(random)));
+    u16::from_be_bytes([high, low])
+}
+
+/// Compares keyed hashes, so that the time tells nothing about the first wrong character.
+fn is_same_secret(key: &[u8; 32], given: &str, expected: &str) -> bool {
+    keyed_hash(key, &format!("compare {given}")) == keyed_hash(key, &format!("compare {expected}"))
+}

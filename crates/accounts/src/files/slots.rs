@@ -1,0 +1,102 @@
+//! The request for a slot (XEP-0363 §4), and its errors (§6).
+
+use std::num::IntErrorKind;
+
+use conclave_xmpp::upload::{NAMESPACE, UploadTerms};
+use conclave_xmpp::{Condition, Element, Iq, Limit, Session, StanzaError};
+
+use super::records::Usage;
+use super::{FileId, FileRecord, FileStage};
+use crate::{AccountStep, Decision, Delivery};
+
+/// The longest name that common file systems can store.
+const NAME: Limit = Limit::bytes("the name of a file", 255);
+/// RFC 6838 §4.2 allows 127 characters on each side of the slash.
+const MEDIA_TYPE: Limit = Limit::bytes("the content-type of a file", 255);
+
+impl Decision {
+    /// Decides a request for a slot. `room` is how many more bytes of files the home's disk can take.
+    pub fn give_slot(&mut self, session: &Session, iq: &Iq, terms: &UploadTerms, room: u64) -> Result<(), StanzaError> {
+        let url = terms.url.as_ref().ok_or_else(|| StanzaError::wait("uploads are turned off at the moment"))?;
+        let request = iq.payload().ok_or_else(|| bad_request("the IQ must have a <request/>"))?;
+        let record = FileRecord {
+            owner: session.jid.to_bare(),
+            slot: (self.at.serial.epoch, self.at.serial.entry),
+            name: name(request)?.into(),
+            size: size(request, terms.file_bytes_max)?,
+            media_type: media_type(request)?.into(),
+            stage: FileStage::Slot,
+            since: self.at.clock,
+        };
+        check_quotas(self.state.files.usage(&record.owner), record.size, terms)?;
+        self.check_disk()?;
+        if record.size > room {
+            return Err(StanzaError::wait("the server has no space for this file; try again when its operator has freed some"));
+        }
+        let random = u128::from(self.random()) << 64 | u128::from(self.random());
+        let id = FileId::new(&terms.key, random.to_be_bytes(), self.at.directory.shard_of(&record.owner));
+        let slot = slot(&format!("{url}/{id}/{}", record.escaped_name()), &id.authorization(&terms.key));
+        self.push(AccountStep::File(id, Some(record)));
+        self.push(AccountStep::Send(vec![session.clone()], Delivery::Reply, iq.result(Some(&slot))));
+        Ok(())
+    }
+}
+
+fn slot(url: &str, authorization: &str) -> Element {
+    let header = Element::new("header", NAMESPACE).with("name", "Authorization").with_text(authorization);
+    Element::new("slot", NAMESPACE)
+        .with_child(Element::new("put", NAMESPACE).with("url", url).with_child(header))
+        .with_child(Element::new("get", NAMESPACE).with("url", url))
+}
+
+fn name(request: &Element) -> Result<&str, StanzaError> {
+    let name = request.attribute("filename").unwrap_or_default();
+    NAME.check(name)?;
+    if matches!(name, "" | "." | "..") {
+        return Err(bad_request("the request must have a filename, other than . and .."));
+    }
+    // The range has Unicode's line breaks, and the marks that can make `exe.png` of `gnp.exe`.
+    if name.chars().any(|char| char.is_control() || matches!(char, '/' | '\\' | '\u{2028}'..='\u{202e}')) {
+        return Err(bad_request("the filename must have no slash, backslash or control character"));
+    }
+    Ok(name)
+}
+
+fn size(request: &Element, max: u64) -> Result<u64, StanzaError> {
+    match request.attribute("size").unwrap_or_default().parse::<u64>().map_err(|cause| cause.kind() == &IntErrorKind::PosOverflow)
+    {
+        Ok(0) | Err(false) => Err(bad_request("the size must be a positive number of bytes")),
+        Ok(size) if size <= max => Ok(size),
+        Ok(_) | Err(true) => {
+            let limit = Element::new("max-file-size", NAMESPACE).with_text(&max.to_string());
+            let error = StanzaError::new(Condition::NotAcceptable).text(format!("a file may have at most {max} bytes"));
+            Err(error.detail(Element::new("file-too-large", NAMESPACE).with_child(limit)))
+        }
+    }
+}
+
+/// The type goes into a header, so it may have only the characters of RFC 6838 §4.2. Android also sends `image/*`.
+fn media_type(request: &Element) -> Result<String, StanzaError> {
+    let given = request.attribute("content-type").unwrap_or_default();
+    MEDIA_TYPE.check(given)?;
+    let essence = given.split(';').next().unwrap_or_default().trim();
+    if !essence.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"/!#$&-^_.+*".contains(&byte)) {
+        return Err(bad_request("the content-type must be a media type, such as image/png"));
+    }
+    Ok(essence.to_ascii_lowercase())
+}
+
+fn check_quotas(used: Usage, size: u64, terms: &UploadTerms) -> Result<(), StanzaError> {
+    let quotas =
+        [(used.files, 1, terms.account_files_max, "files"), (used.bytes, size, terms.account_bytes_max, "bytes of files")];
+    match quotas.into_iter().find(|(used, more, max, _)| *max > 0 && used + more > *max) {
+        Some((used, _, max, unit)) => Err(StanzaError::wait(format!(
+            "your account may keep at most {max} {unit}, and has {used}; try again when older files have expired"
+        ))),
+        None => Ok(()),
+    }
+}
+
+fn bad_request(text: &str) -> StanzaError {
+    StanzaError::new(Condition::BadRequest).text(text)
+}

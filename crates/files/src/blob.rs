@@ -1,0 +1,42 @@
+//! The names of stored bytes. No part of a name comes from a user.
+
+use std::fmt;
+
+/// The bytes of one upload. Its text form is its path in a store.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
+pub struct Blob {
+    /// The shard that has the file's record.
+    pub shard: u16,
+    /// The epoch and the number of the log entry that made the slot.
+    pub slot: (u64, u64),
+    /// The number of bytes.
+    pub size: u64,
+    /// Their SHA-256.
+    pub hash: [u8; 32],
+}
+
+impl Blob {
+    /// Reads the text form; `None` for any other string.
+    pub fn parse(text: &str) -> Option<Blob> {
+        let [shard, epoch, entry, size, hex] = text.split(['/', '-']).collect::<Vec<_>>()[..] else { return None };
+        let mut hash = [0; 32];
+        for (at, byte) in hash.iter_mut().enumerate() {
+            *byte = u8::from_str_radix(hex.get(2 * at..2 * at + 2)?, 16).ok()?;
+        }
+        let blob =
+            Blob { shard: shard.parse().ok()?, slot: (epoch.parse().ok()?, entry.parse().ok()?), size: size.parse().ok()?, hash };
+        (blob.to_string() == text).then_some(blob)
+    }
+
+    /// The hash in hexadecimal digits.
+    pub fn hex_hash(&self) -> String {
+        self.hash.iter().map(|byte| format!("{byte:02x}")).collect()
+    }
+}
+
+impl fmt::Display for Blob {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Blob { shard, slot: (epoch, entry), size, .. } = self;
+        write!(f, "{shard}/{epoch}-{entry}-{size}-{}", self.hex_hash())
+    }
+}

@@ -1,0 +1,163 @@
+//! A temporary file that receives a blob.
+
+use std::fs::{self, File};
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::FileExt;
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use futures_util::{Stream, StreamExt, stream};
+use sha2::{Digest, Sha256};
+
+use crate::store::{DRAFTS, read_piece, sync_directories};
+use crate::{Blob, PIECE_BYTES, Store, blocking};
+
+/// A draft is synced after this many bytes. One long sync at the end would stall the Raft log on the same disk.
+const SYNC_BYTES: u64 = 4 * 1024 * 1024;
+
+/// How many different blobs a store keeps for one slot. Those of failed uploads stay until the slot ends, and no quota counts them.
+const BLOBS_PER_SLOT_MAX: usize = 3;
+
+/// A blob under construction. Dropping it deletes its file.
+pub struct Draft {
+    claim: Arc<Claim>,
+    file: Arc<File>,
+    hasher: Sha256,
+    unwritten: Unwritten,
+}
+
+/// The name and the space of a draft. Blocking calls share it, so that a cancelled caller leaves no file behind.
+struct Claim {
+    store: Arc<Store>,
+    number: u64,
+    blob: Blob,
+}
+
+/// The bytes that a draft has reserved, and that the file system still counts as free.
+struct Unwritten(Arc<Store>, u64);
+
+impl Draft {
+    /// Reserves space for `blob`, whose hash does not matter. Without space, the error is `StorageFull`.
+    pub async fn begin(store: &Arc<Store>, blob: Blob) -> io::Result<Draft> {
+        let store = store.clone();
+        blocking(move || {
+            let (claim, unwritten) = Claim::take(&store, blob)?;
+            fs::create_dir_all(store.dir.join(DRAFTS))?;
+            let file = Arc::new(File::create_new(claim.path())?);
+            Ok(Draft { claim: Arc::new(claim), file, hasher: Sha256::new(), unwritten })
+        })
+        .await
+    }
+
+    /// How many bytes are still to come.
+    pub fn missing(&self) -> u64 {
+        self.unwritten.1
+    }
+
+    /// The blob with the hash of the bytes so far.
+    pub fn blob(&self) -> Blob {
+        Blob { hash: self.hasher.clone().finalize().into(), ..self.claim.blob }
+    }
+
+    /// Appends a piece. After an error, the caller must drop the draft.
+    pub async fn write(&mut self, piece: Bytes) -> io::Result<()> {
+        let (offset, length) = (self.claim.blob.size - self.missing(), piece.len() as u64);
+        if length > self.missing() {
+            return Err(io::Error::new(ErrorKind::InvalidInput, "the file is longer than its slot"));
+        }
+        let (claim, file, mut hasher) = (self.claim.clone(), self.file.clone(), self.hasher.clone());
+        self.hasher = blocking(move || {
+            // Archives and other programs may have taken the reserved space.
+            check_room(length, (claim.store.space)().spare)?;
+            file.write_all_at(&piece, offset)?;
+            if offset / SYNC_BYTES < (offset + length) / SYNC_BYTES {
+                file.sync_data()?;
+            }
+            hasher.update(piece);
+            Ok(hasher)
+        })
+        .await?;
+        self.unwritten.release(length);
+        Ok(())
+    }
+
+    /// Makes the complete draft a durable blob of its store.
+    pub async fn keep(self) -> io::Result<()> {
+        blocking(move || {
+            let (blob, store) = (self.blob(), &self.claim.store);
+            if self.missing() > 0 {
+                return Err(io::Error::new(ErrorKind::InvalidInput, "the file is shorter than its slot"));
+            }
+            let of_slot = Blob { hash: [0; 32], ..blob }..=Blob { hash: [u8::MAX; 32], ..blob };
+            if store.index().blobs.range(of_slot).filter(|(other, _)| **other != blob).count() >= BLOBS_PER_SLOT_MAX {
+                return Err(io::Error::new(ErrorKind::QuotaExceeded, "too many uploads to one slot have failed"));
+            }
+            let shard = store.dir.join(blob.shard.to_string());
+            self.file.sync_all()?;
+            fs::create_dir_all(&shard)?;
+            fs::rename(self.claim.path(), store.dir.join(blob.to_string()))?;
+            let synced = sync_directories(&shard);
+            store.index().note(blob, Some(synced.is_ok()));
+            synced
+        })
+        .await
+    }
+
+    pub(crate) fn pieces(&self) -> impl Stream<Item = io::Result<Bytes>> + use<> {
+        let (file, size) = (self.file.clone(), self.claim.blob.size);
+        stream::iter((0..size).step_by(PIECE_BYTES)).then(move |offset| {
+            let file = file.clone();
+            blocking(move || read_piece(&file, offset, size))
+        })
+    }
+}
+
+impl Claim {
+    fn take(store: &Arc<Store>, blob: Blob) -> io::Result<(Claim, Unwritten)> {
+        let space = (store.space)();
+        let mut index = store.index();
+        check_room(blob.size, index.room(space))?;
+        let number = index.last_draft + 1;
+        index.last_draft = number;
+        index.drafts.insert(number, blob);
+        index.bytes += blob.size;
+        index.unwritten += blob.size;
+        Ok((Claim { store: store.clone(), number, blob }, Unwritten(store.clone(), blob.size)))
+    }
+
+    fn path(&self) -> PathBuf {
+        self.store.dir.join(DRAFTS).join(self.number.to_string())
+    }
+}
+
+impl Drop for Claim {
+    fn drop(&mut self) {
+        // The file is gone if the draft was kept. After any other failure, the next start deletes it.
+        let _ = fs::remove_file(self.path());
+        let mut index = self.store.index();
+        index.drafts.remove(&self.number);
+        index.bytes -= self.blob.size;
+    }
+}
+
+impl Unwritten {
+    fn release(&mut self, bytes: u64) {
+        self.0.index().unwritten -= bytes;
+        self.1 -= bytes;
+    }
+}
+
+impl Drop for Unwritten {
+    fn drop(&mut self) {
+        self.release(self.1);
+    }
+}
+
+fn check_room(needed: u64, room: u64) -> io::Result<()> {
+    if needed > room {
+        let text = format!("files may take {room} more bytes of the disk, but {needed} are needed");
+        return Err(io::Error::new(ErrorKind::StorageFull, text));
+    }
+    Ok(())
+}

@@ -1,0 +1,196 @@
+//! The blobs on a node's disk. A blob gets its name only after its bytes are synced.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use bytes::Bytes;
+use rustix::io::Errno;
+use sha2::{Digest, Sha256};
+use tokio::sync::Semaphore;
+
+use crate::{Blob, PIECE_BYTES, blocking};
+
+/// The subdirectory of the temporary files.
+pub(crate) const DRAFTS: &str = "drafts";
+
+/// The maximum number of concurrent reads. Each takes a thread and a file descriptor.
+const READS_MAX: usize = 8;
+
+/// What the disk allows.
+#[derive(Clone, Copy, Debug)]
+pub struct Space {
+    /// The maximum size of all blobs and drafts.
+    pub share: u64,
+    /// How many more bytes may be written now.
+    pub spare: u64,
+}
+
+/// A directory of blobs.
+pub struct Store {
+    pub(crate) dir: PathBuf,
+    pub(crate) space: Box<dyn Fn() -> Space + Send + Sync>,
+    index: Mutex<Index>,
+    reads: Semaphore,
+}
+
+#[derive(Default)]
+pub(crate) struct Index {
+    /// Each blob on the disk, and whether it is intact as far as known. A damaged one stays until a copy replaces it.
+    pub blobs: BTreeMap<Blob, bool>,
+    /// Counts the changes of each shard's blobs.
+    revisions: BTreeMap<u16, u64>,
+    /// The size of all blobs and drafts.
+    pub bytes: u64,
+    /// The part of `bytes` that drafts have yet to write.
+    pub unwritten: u64,
+    /// What each draft will become, by its number. The hash is not known yet.
+    pub drafts: BTreeMap<u64, Blob>,
+    pub last_draft: u64,
+}
+
+impl Index {
+    pub fn room(&self, space: Space) -> u64 {
+        space.share.saturating_sub(self.bytes).min(space.spare.saturating_sub(self.unwritten))
+    }
+
+    /// Notes whether a blob is intact; `None` removes it.
+    pub fn note(&mut self, blob: Blob, is_intact: Option<bool>) {
+        self.bytes -= self.blobs.remove(&blob).map_or(0, |_| blob.size);
+        if let Some(is_intact) = is_intact {
+            self.blobs.insert(blob, is_intact);
+            self.bytes += blob.size;
+        }
+        *self.revisions.entry(blob.shard).or_default() += 1;
+    }
+}
+
+impl Store {
+    /// Lists the blobs in `dir`, and deletes the drafts of an earlier process. The first draft creates the directory.
+    pub fn open(dir: PathBuf, space: impl Fn() -> Space + Send + Sync + 'static) -> io::Result<Arc<Store>> {
+        if_present(fs::remove_dir_all(dir.join(DRAFTS)))?;
+        let mut index = Index::default();
+        for shard in entries(&dir)?.iter().filter(|path| path.is_dir()) {
+            for path in entries(shard)? {
+                if let Some(blob) = path.strip_prefix(&dir).ok().and_then(|name| Blob::parse(name.to_str()?)) {
+                    index.note(blob, Some(path.metadata().is_ok_and(|found| found.len() == blob.size)));
+                }
+            }
+            // The earlier process may have crashed between a rename and its sync.
+            sync_directories(shard)?;
+        }
+        Ok(Arc::new(Store { dir, space: Box::new(space), index: Mutex::new(index), reads: Semaphore::new(READS_MAX) }))
+    }
+
+    /// Whether the store has the blob, and knows of no damage.
+    pub fn has(&self, blob: &Blob) -> bool {
+        self.index().blobs.get(blob) == Some(&true)
+    }
+
+    /// Whether a draft for the blob's slot is under way.
+    pub fn is_receiving(&self, blob: &Blob) -> bool {
+        self.index().drafts.values().any(|draft| (draft.shard, draft.slot) == (blob.shard, blob.slot))
+    }
+
+    /// The blobs of a shard, damaged ones too.
+    pub fn blobs(&self, shard: u16) -> Vec<Blob> {
+        let first = Blob { shard, ..Blob::default() };
+        self.index().blobs.range(first..).map(|(blob, _)| *blob).take_while(|blob| blob.shard == shard).collect()
+    }
+
+    /// A number that changes whenever a blob of the shard comes, goes or is found damaged.
+    pub fn revision(&self, shard: u16) -> u64 {
+        self.index().revisions.get(&shard).copied().unwrap_or(0)
+    }
+
+    /// The size of all blobs and drafts.
+    pub fn bytes(&self) -> u64 {
+        self.index().bytes
+    }
+
+    /// The size of the largest draft that the store would take now.
+    pub fn room(&self) -> u64 {
+        let space = (self.space)();
+        self.index().room(space)
+    }
+
+    /// Reads the piece that begins at `offset`. A missing or damaged blob gives `NotFound`.
+    pub async fn read(&self, blob: Blob, offset: u64) -> io::Result<Bytes> {
+        if !self.has(&blob) {
+            return Err(io::Error::new(ErrorKind::NotFound, "the node has no intact copy"));
+        }
+        let _turn = self.reads.acquire().await;
+        let path = self.dir.join(blob.to_string());
+        blocking(move || read_piece(&File::open(path)?, offset, blob.size)).await.map_err(|cause| {
+            if matches!(Errno::from_io_error(&cause), Some(Errno::MFILE | Errno::NFILE | Errno::NOMEM)) {
+                return cause;
+            }
+            self.note_damage(blob);
+            io::Error::new(ErrorKind::NotFound, cause)
+        })
+    }
+
+    /// Checks the hash of a blob. If it is wrong, the store no longer has the blob.
+    pub async fn verify(&self, blob: Blob) {
+        let mut hasher = Sha256::new();
+        for offset in (0..blob.size).step_by(PIECE_BYTES) {
+            let Ok(piece) = self.read(blob, offset).await else { return };
+            hasher.update(piece);
+        }
+        if hasher.finalize()[..] != blob.hash {
+            self.note_damage(blob);
+        }
+    }
+
+    /// Deletes a blob. The call blocks.
+    pub fn remove(&self, blob: Blob) -> io::Result<()> {
+        if_present(fs::remove_file(self.dir.join(blob.to_string())))?;
+        self.index().note(blob, None);
+        Ok(())
+    }
+
+    fn note_damage(&self, blob: Blob) {
+        let mut index = self.index();
+        if index.blobs.contains_key(&blob) {
+            index.note(blob, Some(false));
+        }
+    }
+
+    pub(crate) fn index(&self) -> MutexGuard<'_, Index> {
+        self.index.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Writes a piece of a blob into the directory of a store that is not open. A blob without its last piece counts as damaged.
+pub fn restore_piece(dir: &Path, blob: Blob, offset: u64, piece: &[u8]) -> io::Result<()> {
+    let shard = dir.join(blob.shard.to_string());
+    fs::create_dir_all(&shard)?;
+    let file = File::options().write(true).create(true).truncate(offset == 0).open(dir.join(blob.to_string()))?;
+    file.write_all_at(piece, offset)?;
+    if offset + piece.len() as u64 == blob.size { file.sync_all().and_then(|()| sync_directories(&shard)) } else { Ok(()) }
+}
+
+pub(crate) fn read_piece(file: &File, offset: u64, size: u64) -> io::Result<Bytes> {
+    let mut piece = vec![0; size.saturating_sub(offset).min(PIECE_BYTES as u64) as usize];
+    file.read_exact_at(&mut piece, offset)?;
+    Ok(piece.into())
+}
+
+/// Syncs the directories of a shard, of the store and of the node. A power loss could otherwise take a new name in any of them.
+pub(crate) fn sync_directories(shard: &Path) -> io::Result<()> {
+    shard.ancestors().take(3).try_for_each(|dir| File::open(dir)?.sync_all())
+}
+
+fn entries(dir: &Path) -> io::Result<Vec<PathBuf>> {
+    if_present(fs::read_dir(dir))?.into_iter().flatten().map(|entry| Ok(entry?.path())).collect()
+}
+
+fn if_present<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(cause) if cause.kind() == ErrorKind::NotFound => Ok(None),
+        other => other.map(Some),
+    }
+}

@@ -1,0 +1,173 @@
+//! Uploads and downloads at this node. The home of the uploader's shard has the record, and `storage::files` the bytes.
+
+mod upload;
+
+use std::io::{self, ErrorKind};
+use std::ops::Range;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use conclave_accounts::files::{FileAction, FileId, FileRecord, FileStage};
+use conclave_cluster::delivery::answer::Verdict;
+use conclave_cluster::delivery::request::RequestKind;
+use conclave_files::Blob;
+use futures_util::{StreamExt, TryStreamExt, stream};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::{sleep_until, timeout};
+
+use crate::listeners::descriptors::{Descriptor, Purpose};
+use crate::sessions::hub::Hub;
+use crate::storage::files::{Download, Files, blob_of, object_key};
+use crate::{ticks, vital};
+pub use conclave_files::PIECE_BYTES;
+pub use upload::Upload;
+
+/// The maximum number of transfers at a node. Each holds one piece in memory, so all hold 256 MiB.
+const TRANSFERS_MAX: usize = 1024;
+
+/// The maximum number of open requests to homes. Anybody who has a URL can cause them, and the rooms need the homes too.
+const REQUESTS_MAX: usize = 64;
+
+/// The timeout for a request to a home. It allows for an election.
+const ANSWER_MAX: Duration = Duration::from_secs(8);
+
+/// How often a download starts again after it has met a damaged copy: once for each other replica.
+const RESTARTS_MAX: usize = 2;
+
+/// How often the node removes ended records, how many of each shard, and how many at a time.
+const FORGET_EVERY: Duration = Duration::from_secs(1);
+const FORGET_PER_SHARD: usize = 256;
+const FORGET_AT_ONCE: usize = 8;
+
+pub struct Transfers {
+    pub files: Arc<Files>,
+    hub: Arc<Hub>,
+    transfers: Arc<Semaphore>,
+    requests: Semaphore,
+}
+
+/// Why a transfer fails. The texts are for strangers; the log has the causes.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+pub enum TransferError {
+    #[error("there is no such file; it may have expired")]
+    Absent,
+    #[error("the Authorization header is not that of this slot")]
+    Forbidden,
+    #[error("the slot is for {0} bytes, but the Content-Length is less")]
+    TooShort(u64),
+    #[error("the slot is for {0} bytes, but the Content-Length is more")]
+    TooLong(u64),
+    #[error("{0}")]
+    Conflict(&'static str),
+    #[error("the server has no space for this file")]
+    Full,
+    #[error("{0}; try again")]
+    Unavailable(&'static str),
+}
+
+/// A file that can be downloaded.
+pub struct StoredFile {
+    pub record: FileRecord,
+    pub blob: Blob,
+    /// Its key, if it is in the bucket.
+    object: Option<String>,
+    _permit: Permit,
+}
+
+/// The right to one transfer, with file descriptors for its temporary file and its connection to the bucket.
+type Permit = (OwnedSemaphorePermit, Descriptor, Descriptor);
+
+impl Transfers {
+    pub fn start(files: Arc<Files>, hub: Arc<Hub>) -> Arc<Transfers> {
+        let (transfers, requests) = (Arc::new(Semaphore::new(TRANSFERS_MAX)), Semaphore::new(REQUESTS_MAX));
+        let started = Arc::new(Transfers { files, hub, transfers, requests });
+        vital::spawn("the removal of ended files", started.clone().forget_ended());
+        started
+    }
+
+    /// Looks a file up. Here and below, `path` is `<id>/<name>`.
+    pub async fn find(&self, path: &str) -> Result<StoredFile, TransferError> {
+        let ((id, shard), _permit) = (self.locate(path)?, self.permit()?);
+        let record = self.ask(id, shard, FileAction::Find).await?.ok_or(TransferError::Absent)?;
+        let FileStage::Stored(content) = record.stage else { return Err(TransferError::Absent) };
+        let blob = blob_of(shard, &record, content.hash);
+        Ok(StoredFile { record, blob, object: content.is_in_bucket.then(|| object_key(id, &blob)), _permit })
+    }
+
+    /// The first piece of a range, and the rest. The piece proves that the bytes exist, before the caller promises them.
+    pub async fn download(&self, file: &StoredFile, range: Range<u64>) -> Result<(Bytes, Download), TransferError> {
+        let mut restarts = 0..RESTARTS_MAX;
+        loop {
+            match self.begin_download(file, range.clone()).await {
+                Err(cause) if cause.kind() == ErrorKind::InvalidData && restarts.next().is_some() => {}
+                Err(cause) if cause.kind() == ErrorKind::NotFound => return Err(TransferError::Absent),
+                begun => return begun.map_err(|cause| self.failed("read a file", &cause)),
+            }
+        }
+    }
+
+    async fn begin_download(&self, file: &StoredFile, range: Range<u64>) -> io::Result<(Bytes, Download)> {
+        let mut download = match &file.object {
+            Some(key) => Download::from_bucket(&self.files, file.blob, range, key).await?,
+            None => Download::from_replicas(&self.files, file.blob, range),
+        };
+        Ok((download.next().await?.unwrap_or_default(), download))
+    }
+
+    /// Ends a file or a slot, and returns its last record.
+    pub async fn delete(&self, path: &str) -> Result<FileRecord, TransferError> {
+        let (id, shard) = self.locate(path)?;
+        let found = self.ask(id, shard, FileAction::Find).await?;
+        let record = found.filter(|record| record.stage != FileStage::Ended).ok_or(TransferError::Absent)?;
+        self.ask(id, shard, FileAction::End).await.map(|_| record)
+    }
+
+    /// Removes the ended records of the homes on this node, for as long as it runs.
+    async fn forget_ended(self: Arc<Self>) {
+        loop {
+            sleep_until(ticks::next(FORGET_EVERY)).await;
+            let ended = stream::iter(self.files.ended(FORGET_PER_SHARD)).map(Ok);
+            // After a failure, the next round finds the same records.
+            let _ = ended.try_for_each_concurrent(FORGET_AT_ONCE, |(id, shard)| self.forget(id, shard)).await;
+        }
+    }
+
+    /// Even an unused slot can have objects, if a node crashed during its upload.
+    async fn forget(&self, id: FileId, shard: u16) -> Result<(), TransferError> {
+        if let Some(bucket) = &self.files.bucket {
+            bucket.delete_below(&format!("{id}/")).await.map_err(|cause| self.failed("delete a file", &cause))?;
+        }
+        self.ask(id, shard, FileAction::Forget).await.map(drop)
+    }
+
+    fn locate(&self, path: &str) -> Result<(FileId, u16), TransferError> {
+        let found = FileId::in_path(&self.hub.service().uploads.key, path);
+        found.filter(|(_, shard)| self.hub.shards().contains(shard)).ok_or(TransferError::Absent)
+    }
+
+    fn permit(&self) -> Result<Permit, TransferError> {
+        let descriptor = || Descriptor::take(Purpose::Client);
+        let take = || Some((self.transfers.clone().try_acquire_owned().ok()?, descriptor()?, descriptor()?));
+        take().ok_or(TransferError::Unavailable("the server has too many transfers under way"))
+    }
+
+    async fn ask(&self, id: FileId, shard: u16, action: FileAction) -> Result<Option<FileRecord>, TransferError> {
+        let asked = async {
+            let _turn = self.requests.acquire().await;
+            self.hub.ask_own(shard, RequestKind::File(id, action)).await
+        };
+        match timeout(ANSWER_MAX, asked).await {
+            Ok(Ok(Some(Verdict::File(record)))) => Ok(record.map(|record| *record)),
+            _ => Err(TransferError::Unavailable("the nodes with the file's record cannot be reached")),
+        }
+    }
+
+    fn failed(&self, what: &str, cause: &io::Error) -> TransferError {
+        self.files.note_failure(what, cause);
+        match cause.kind() {
+            ErrorKind::StorageFull | ErrorKind::QuotaExceeded => TransferError::Full,
+            _ => TransferError::Unavailable("the storage for files has failed or cannot be reached"),
+        }
+    }
+}

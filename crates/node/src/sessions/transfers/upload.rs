@@ -1,0 +1,133 @@
+//! One upload: first the bytes become durable, then the log names them.
+
+use std::io;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use conclave_accounts::files::{FileAction, FileContent, FileId, FileStage, LogPosition};
+use conclave_files::{Bucket, Draft};
+
+use super::{Permit, TransferError, Transfers};
+use crate::locks::Locked;
+use crate::storage::files::{blob_of, object_key};
+
+const ENDED: TransferError = TransferError::Conflict("the slot has expired or was deleted; request a new one");
+
+/// An upload under way. Dropping it stores nothing.
+pub struct Upload<'a> {
+    draft: Draft,
+    slot: TakenSlot<'a>,
+}
+
+/// Keeps other uploads at this node away from a slot.
+struct TakenSlot<'a> {
+    transfers: &'a Transfers,
+    id: FileId,
+    shard: u16,
+    position: LogPosition,
+    /// The stage when the upload began.
+    stage: FileStage,
+    permit: Arc<Permit>,
+}
+
+impl Transfers {
+    /// Begins the upload of `length` bytes. A client that missed its answer may upload the same bytes again.
+    pub async fn upload(&self, path: &str, authorization: &str, length: u64) -> Result<Upload<'_>, TransferError> {
+        let (id, shard) = self.locate(path)?;
+        if !id.is_authorized_by(&self.hub.service().uploads.key, authorization) {
+            return Err(TransferError::Forbidden);
+        }
+        let permit = Arc::new(self.permit()?);
+        let record =
+            self.ask(id, shard, FileAction::Find).await?.filter(|record| record.stage != FileStage::Ended).ok_or(ENDED)?;
+        match record.size {
+            size if length < size => return Err(TransferError::TooShort(size)),
+            size if length > size => return Err(TransferError::TooLong(size)),
+            _ => {}
+        }
+        if !self.files.uploading.locked().insert((shard, record.slot)) {
+            return Err(TransferError::Conflict("another upload to this slot is under way"));
+        }
+        let slot = TakenSlot { transfers: self, id, shard, position: record.slot, stage: record.stage, permit };
+        let draft =
+            Draft::begin(&self.files.store, blob_of(shard, &record, [0; 32])).await.map_err(|cause| slot.failed(&cause))?;
+        Ok(Upload { draft, slot })
+    }
+}
+
+impl Upload<'_> {
+    /// How many bytes are still to come.
+    pub fn missing(&self) -> u64 {
+        self.draft.missing()
+    }
+
+    pub async fn write(&mut self, piece: Bytes) -> Result<(), TransferError> {
+        self.draft.write(piece).await.map_err(|cause| self.slot.failed(&cause))
+    }
+
+    /// Stores the complete file. After `Ok`, every node serves it.
+    pub async fn finish(self) -> Result<(), TransferError> {
+        let Upload { draft, slot } = self;
+        let hash = draft.blob().hash;
+        let stage = match (slot.stage, &slot.transfers.files.bucket) {
+            (FileStage::Slot, Some(bucket)) => slot.store_in_bucket(bucket, &draft).await?,
+            (FileStage::Slot, None) => slot.store_on_disks(draft).await?,
+            (stage, _) => stage,
+        };
+        match stage {
+            FileStage::Stored(content) if content.hash == hash => Ok(()),
+            FileStage::Stored(_) => Err(TransferError::Conflict("the slot already has another file")),
+            FileStage::Slot | FileStage::Ended => Err(ENDED),
+        }
+    }
+}
+
+impl TakenSlot<'_> {
+    async fn store_on_disks(&self, draft: Draft) -> Result<FileStage, TransferError> {
+        let (files, blob) = (&self.transfers.files, draft.blob());
+        let content = FileContent { hash: blob.hash, is_in_bucket: false };
+        draft.keep().await.map_err(|cause| self.failed(&cause))?;
+        loop {
+            let voters = files.voters(self.shard);
+            if let Err(cause) = files.spread(blob, &voters, self.permit.clone()).await {
+                // The replicas delete the blob as soon as the slot has ended, or has got other bytes.
+                let stage = self.ask(FileAction::Find).await?;
+                let is_refused = ![FileStage::Slot, FileStage::Stored(content)].contains(&stage);
+                return if is_refused { Ok(stage) } else { Err(self.failed(&cause)) };
+            }
+            let stage = self.ask(FileAction::Store(content)).await?;
+            // A voter that has left meanwhile has not waited for this file.
+            if stage != FileStage::Stored(content) || voters == files.voters(self.shard) {
+                return Ok(stage);
+            }
+        }
+    }
+
+    async fn store_in_bucket(&self, bucket: &Bucket, draft: &Draft) -> Result<FileStage, TransferError> {
+        let (key, content) = (object_key(self.id, &draft.blob()), FileContent { hash: draft.blob().hash, is_in_bucket: true });
+        bucket.put(&key, draft).await.map_err(|cause| self.failed(&cause))?;
+        let stage = self.ask(FileAction::Store(content)).await?;
+        if stage != FileStage::Stored(content) {
+            bucket
+                .delete(&key)
+                .await
+                .unwrap_or_else(|cause| self.transfers.files.note_failure("delete a refused upload", &cause));
+        }
+        Ok(stage)
+    }
+
+    async fn ask(&self, action: FileAction) -> Result<FileStage, TransferError> {
+        let record = self.transfers.ask(self.id, self.shard, action).await?;
+        Ok(record.map_or(FileStage::Ended, |record| record.stage))
+    }
+
+    fn failed(&self, cause: &io::Error) -> TransferError {
+        self.transfers.failed("store an upload", cause)
+    }
+}
+
+impl Drop for TakenSlot<'_> {
+    fn drop(&mut self) {
+        self.transfers.files.uploading.locked().remove(&(self.shard, self.position));
+    }
+}

@@ -1,0 +1,172 @@
+//! The bytes of uploaded files: in `DIR/files` on the replicas of the uploader's shard, or in a bucket.
+//!
+//! ```text
+//! copies     how an upload reaches a majority, and stays on one when a replica moves
+//! download   reads a file from this disk, from other replicas or from the bucket
+//! peers      the calls between nodes
+//! survey     finds what the disk lacks, and deletes what no record names
+//! repair     fetches what the disk lacks
+//! ```
+
+mod copies;
+mod download;
+mod peers;
+mod repair;
+mod survey;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::path::Path;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+
+use conclave_accounts::files::{CopyFate, FileId, FileRecord, FileRecords, FileStage, LogPosition};
+use conclave_config::Settings;
+use conclave_files::{Blob, Bucket, Space, Store};
+use conclave_raft::PeerState;
+use conclave_raft::directory::Volume;
+use tokio::sync::Semaphore;
+use tracing::warn;
+
+use crate::locks::Locked;
+use crate::membership::{Cluster, raft_id};
+use crate::storage::space::reserve_bytes;
+use crate::telemetry::logging::Seldom;
+use crate::telemetry::metrics::Metrics;
+use crate::vital;
+pub use download::Download;
+pub use peers::FilesService;
+
+pub const DIR: &str = "files";
+
+/// The maximum number of files that this node copies from others at a time. Each takes a file descriptor.
+const FETCHES_MAX: usize = 16;
+
+pub struct Files {
+    pub(crate) store: Arc<Store>,
+    pub(crate) bucket: Option<Bucket>,
+    /// The slots with an upload under way at this node, each with its shard.
+    pub(crate) uploading: Mutex<BTreeSet<(u16, LogPosition)>>,
+    cluster: Cluster,
+    me: u32,
+    replicas: Mutex<BTreeMap<u16, ReplicaFiles>>,
+    surveys: tokio::sync::Mutex<BTreeMap<u16, survey::Survey>>,
+    /// The store's room at the last survey.
+    room: AtomicU64,
+    fetches: Semaphore,
+    /// By node: limits the pieces under way from it.
+    lanes: Mutex<BTreeMap<u32, Arc<Semaphore>>>,
+    failures: Seldom<String>,
+}
+
+/// What a replica on this node has applied.
+#[derive(Clone, Default)]
+pub(crate) struct ReplicaFiles {
+    pub records: FileRecords,
+    pub applied: LogPosition,
+    pub is_home: bool,
+}
+
+impl ReplicaFiles {
+    fn fate(&self, blob: &Blob) -> CopyFate {
+        self.records.fate(blob.slot, blob.hash, self.applied)
+    }
+}
+
+impl Files {
+    /// Opens the directory, and starts its upkeep. The running `cluster` proves that no other process uses the directory.
+    pub fn start(
+        settings: &Settings,
+        bucket: Option<Bucket>,
+        cluster: &Cluster,
+        metrics: &Metrics,
+    ) -> Result<Arc<Files>, String> {
+        let (dir, reserve, path) = (settings.dir.clone(), settings.limits.disk_reserve_bytes, settings.dir.join(DIR));
+        let store = Store::open(path.clone(), move || space(&dir, reserve))
+            .map_err(|cause| format!("cannot read the uploaded files in {}: {cause}", path.display()))?;
+        let files = Arc::new(Files {
+            room: store.room().into(),
+            store: store.clone(),
+            bucket,
+            uploading: Mutex::default(),
+            cluster: cluster.clone(),
+            me: cluster.me().borrow().node,
+            replicas: Mutex::default(),
+            surveys: Default::default(),
+            fetches: Semaphore::new(FETCHES_MAX),
+            lanes: Mutex::default(),
+            failures: Seldom::default(),
+        });
+        metrics.register_bytes("files_disk", "Size of the uploaded files on disk", move || Some(store.bytes()));
+        vital::spawn("the deletion of files", files.clone().sweep());
+        vital::spawn("the repair of files", files.clone().repair());
+        Ok(files)
+    }
+
+    /// How many more bytes of files the disk can take.
+    pub(crate) fn room(&self) -> u64 {
+        self.room.load(Ordering::Relaxed)
+    }
+
+    /// Publishes the state of a replica; `None` when it stops.
+    pub(crate) fn note_replica(&self, shard: u16, state: Option<ReplicaFiles>) {
+        let mut replicas = self.replicas.locked();
+        replicas.remove(&shard);
+        replicas.extend(state.map(|state| (shard, state)));
+    }
+
+    /// Up to `max` ended records of each shard whose home is here.
+    pub(crate) fn ended(&self, max: usize) -> Vec<(FileId, u16)> {
+        let replicas = self.replicas.locked();
+        let homes = replicas.iter().filter(|(_, state)| state.is_home);
+        homes.flat_map(|(shard, state)| state.records.ended().take(max).map(|id| (id, *shard))).collect()
+    }
+
+    /// Logs that the node could not `what`.
+    pub(crate) fn note_failure(&self, what: &str, cause: &io::Error) {
+        self.failures.note(format!("could not {what}: {cause}"), |text, times| warn!(name: "file_failed", times, "{text}"));
+    }
+
+    /// The voters of a shard, as far as meta knows them.
+    pub(crate) fn voters(&self, shard: u16) -> Vec<u32> {
+        let placement = self.cluster.meta().borrow().placement(shard).cloned();
+        placement.map(|at| if at.voters.is_empty() { at.target } else { at.voters }).unwrap_or_default()
+    }
+
+    /// The voters in the order in which to ask them: this node first, and those without a connection last.
+    fn sources(&self, shard: u16) -> Vec<u32> {
+        let (mut voters, peers) = (self.voters(shard), self.cluster.raft().peers());
+        let is_connected = |node| peers.iter().any(|peer| peer.node == raft_id(node) && peer.state == PeerState::Connected);
+        voters.sort_by_key(|node| (*node != self.me, !is_connected(*node)));
+        voters
+    }
+}
+
+/// The client for `files_s3`, if that is set.
+pub fn bucket(settings: &Settings) -> Result<Option<Bucket>, String> {
+    let Settings { files_s3: Some(url), files_s3_bucket: Some(name), files_s3_keys_file: Some(keys), .. } = settings else {
+        return Ok(None);
+    };
+    Bucket::new(url, name, &settings.files_s3_region, keys).map(Some)
+}
+
+/// The key of a file's bytes in the bucket. Two uploads to one slot must not overwrite each other.
+pub(crate) fn object_key(id: FileId, blob: &Blob) -> String {
+    format!("{id}/{}", blob.hex_hash())
+}
+
+pub(crate) fn blob_of(shard: u16, record: &FileRecord, hash: [u8; 32]) -> Blob {
+    Blob { shard, slot: record.slot, size: record.size, hash }
+}
+
+/// The blob that the replicas keep for a record, if any.
+pub(crate) fn blob_on_disk(shard: u16, record: &FileRecord) -> Option<Blob> {
+    let FileStage::Stored(content) = record.stage else { return None };
+    (!content.is_in_bucket).then(|| blob_of(shard, record, content.hash))
+}
+
+/// Files must stop long before talk does. They get half of the disk, and leave twice the reserve free.
+fn space(dir: &Path, reserve_setting: u64) -> Space {
+    let Volume { size, free } = Volume::of(dir).unwrap_or(Volume { size: u64::MAX, free: u64::MAX });
+    Space { share: size / 2, spare: free.saturating_sub(2 * reserve_bytes(reserve_setting, size)) }
+}

@@ -1,0 +1,79 @@
+//! Keeps each file on a majority of its shard's voters.
+
+use std::collections::BTreeMap;
+use std::io::{self, ErrorKind};
+use std::sync::Arc;
+use std::time::Duration;
+
+use conclave_accounts::files::CopyFate;
+use conclave_files::{Blob, Draft};
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use tokio::time::{sleep, timeout};
+
+use super::peers::NAMES_MAX;
+use super::{Download, Files};
+use crate::locks::Locked;
+use crate::planted::{self, Bug};
+
+/// How long the last voter may go on copying once a majority has the file. After that, its repair takes over.
+const STRAGGLER_MAX: Duration = Duration::from_secs(10);
+
+impl Files {
+    /// Has `voters` fetch a blob from this node. Returns when a majority has synced it. `held` is dropped after the last call.
+    pub(crate) async fn spread(self: &Arc<Self>, blob: Blob, voters: &[u32], held: impl Send + 'static) -> io::Result<()> {
+        if planted::is(Bug::FileUncopied) {
+            return Ok(());
+        }
+        let mut calls: FuturesUnordered<_> = voters.iter().map(|node| self.clone().fetch_at(*node, blob)).collect();
+        let (mut needed, mut failure) = (voters.len() / 2 + 1, io::Error::other("the shard has no replicas"));
+        while needed > 0 {
+            match calls.next().await {
+                Some(Ok(())) => needed -= 1,
+                Some(Err(cause)) if failure.kind() != ErrorKind::StorageFull => failure = cause,
+                Some(Err(_)) => {}
+                None => return Err(failure),
+            }
+        }
+        tokio::spawn(async move {
+            let _ = timeout(STRAGGLER_MAX, calls.count()).await;
+            drop(held);
+        });
+        Ok(())
+    }
+
+    /// Copies a blob from `sources` to this disk. It pauses for `pause_per_byte` after each piece.
+    pub(super) async fn fetch(self: &Arc<Self>, blob: Blob, sources: Vec<u32>, pause_per_byte: Duration) -> io::Result<()> {
+        if self.store.has(&blob) {
+            return Ok(());
+        }
+        let _turn = self.fetches.acquire().await;
+        let mut draft = Draft::begin(&self.store, blob).await?;
+        let mut download = Download::from_nodes(self, blob, 0..blob.size, sources);
+        while let Some(piece) = download.next().await? {
+            let pause = pause_per_byte * piece.len() as u32;
+            draft.write(piece).await?;
+            if !pause.is_zero() {
+                sleep(pause).await;
+            }
+        }
+        draft.keep().await
+    }
+
+    /// Whether a majority of `staying` has each of the shard's files that this node has.
+    pub(super) async fn is_dispensable(&self, shard: u16, staying: &[u32]) -> bool {
+        let state = self.replicas.locked().get(&shard).cloned().unwrap_or_default();
+        let mut blobs = self.store.blobs(shard);
+        blobs.retain(|blob| self.store.has(blob) && state.fate(blob) == CopyFate::Needed);
+        for blobs in blobs.chunks(NAMES_MAX) {
+            let mut copies = BTreeMap::<Blob, usize>::new();
+            for node in staying {
+                self.held_at(*node, blobs).await.into_iter().flatten().for_each(|blob| *copies.entry(blob).or_default() += 1);
+            }
+            if !blobs.iter().all(|blob| copies.get(blob).is_some_and(|copies| *copies > staying.len() / 2)) {
+                return false;
+            }
+        }
+        true
+    }
+}

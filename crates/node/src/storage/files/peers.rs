@@ -1,0 +1,180 @@
+//! The calls of `proto/files.proto`, at both ends. A call to this node itself needs no connection.
+
+use std::collections::BTreeSet;
+use std::io::{self, ErrorKind};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use bytes::Bytes;
+use conclave_files::Blob;
+use conclave_raft::{Channel, NodeId};
+use conclave_xmpp::upload;
+use tokio::sync::Semaphore;
+use tokio::time::timeout;
+use tonic::{Code, Request, Response, Status};
+
+use super::Files;
+use crate::locks::Locked;
+use crate::membership::{number_of, raft_id};
+use wire::files_client::FilesClient;
+use wire::files_server::{self, FilesServer};
+
+#[allow(missing_docs, clippy::all)]
+mod wire {
+    tonic::include_proto!("conclave.files.v1");
+}
+
+/// The maximum number of blobs in one call, which then has about 100 kB.
+pub(super) const NAMES_MAX: usize = 1000;
+
+/// The maximum number of pieces under way from one peer. Raft uses the same connection.
+const PIECES_MAX: usize = 4;
+
+const ANSWER_MAX: Duration = Duration::from_secs(10);
+
+/// The timeout for a call that reads a whole file: this long for its turn, and a second for each `BYTES_PER_SECOND_MIN`.
+const TURN_MAX: Duration = Duration::from_secs(30);
+const BYTES_PER_SECOND_MIN: u64 = 500_000;
+
+type Reply<T> = Result<Response<T>, Status>;
+
+/// Answers the other nodes, once it is opened.
+#[derive(Clone, Default)]
+pub struct FilesService(Arc<OnceLock<Arc<Files>>>);
+
+impl FilesService {
+    pub fn server(&self) -> FilesServer<FilesService> {
+        FilesServer::new(self.clone())
+    }
+
+    pub fn open(&self, files: &Arc<Files>) {
+        self.0.get_or_init(|| files.clone());
+    }
+
+    fn files(&self) -> Result<&Arc<Files>, Status> {
+        self.0.get().ok_or_else(|| Status::unavailable("the node is starting"))
+    }
+}
+
+#[tonic::async_trait]
+impl files_server::Files for FilesService {
+    async fn fetch(&self, request: Request<wire::FetchRequest>) -> Reply<wire::Done> {
+        let (files, blob) = (self.files()?, parse(&request.get_ref().blob)?);
+        if !files.keeps(blob.shard) {
+            return Err(Status::unavailable("the node has no replica of the shard"));
+        }
+        let sources = [request.get_ref().from].into_iter().chain(files.sources(blob.shard)).collect();
+        files.fetch(blob, sources, Duration::ZERO).await.map_err(status)?;
+        Ok(Response::new(wire::Done {}))
+    }
+
+    async fn read(&self, request: Request<wire::ReadRequest>) -> Reply<wire::Piece> {
+        let wire::ReadRequest { blob, offset } = request.into_inner();
+        Ok(Response::new(wire::Piece { bytes: self.files()?.store.read(parse(&blob)?, offset).await.map_err(status)? }))
+    }
+
+    async fn lacks(&self, request: Request<wire::Blobs>) -> Reply<wire::Blobs> {
+        let (store, mut blobs) = (&self.files()?.store, request.into_inner());
+        blobs.names.retain(|name| !Blob::parse(name).is_some_and(|blob| store.has(&blob)));
+        Ok(Response::new(blobs))
+    }
+
+    async fn verify(&self, request: Request<wire::Blobs>) -> Reply<wire::Done> {
+        for name in request.into_inner().names {
+            self.files()?.store.verify(parse(&name)?).await;
+        }
+        Ok(Response::new(wire::Done {}))
+    }
+
+    async fn may_go(&self, request: Request<wire::MayGoRequest>) -> Reply<wire::Done> {
+        let wire::MayGoRequest { shard, staying } = request.into_inner();
+        let shard = u16::try_from(shard).map_err(|_| Status::invalid_argument("unknown shard"))?;
+        if !self.files()?.is_dispensable(shard, &staying).await {
+            return Err(Status::failed_precondition("the other voters lack files"));
+        }
+        Ok(Response::new(wire::Done {}))
+    }
+}
+
+impl Files {
+    /// Has `node` copy a blob from this node.
+    pub(super) async fn fetch_at(self: Arc<Self>, node: u32, blob: Blob) -> io::Result<()> {
+        if node == self.me {
+            return self.fetch(blob, self.sources(blob.shard), Duration::ZERO).await;
+        }
+        let request = wire::FetchRequest { blob: blob.to_string(), from: self.me };
+        answer(node, time_for(blob), self.client(node)?.fetch(request)).await.map(drop)
+    }
+
+    pub(super) async fn read_at(&self, node: u32, blob: Blob, offset: u64) -> io::Result<Bytes> {
+        if node == self.me {
+            return self.store.read(blob, offset).await;
+        }
+        let lane = self.lanes.locked().entry(node).or_insert_with(|| Arc::new(Semaphore::new(PIECES_MAX))).clone();
+        let mut client = self.client(node)?;
+        let read = async {
+            let _turn = lane.acquire().await;
+            client.read(wire::ReadRequest { blob: blob.to_string(), offset }).await
+        };
+        Ok(answer(node, ANSWER_MAX, read).await?.bytes)
+    }
+
+    /// Those of at most [`NAMES_MAX`] blobs that another node has.
+    pub(super) async fn held_at(&self, node: u32, blobs: &[Blob]) -> io::Result<Vec<Blob>> {
+        let request = wire::Blobs { names: blobs.iter().map(Blob::to_string).collect() };
+        let lacking = BTreeSet::from_iter(answer(node, ANSWER_MAX, self.client(node)?.lacks(request)).await?.names);
+        Ok(blobs.iter().filter(|blob| !lacking.contains(&blob.to_string())).copied().collect())
+    }
+
+    pub(super) async fn verify_at(&self, node: u32, blob: Blob) {
+        if node == self.me {
+            self.store.verify(blob).await;
+        } else if let Ok(mut client) = self.client(node) {
+            // After a failure, the next reader finds the damage again.
+            let _ = answer(node, time_for(blob), client.verify(wire::Blobs { names: vec![blob.to_string()] })).await;
+        }
+    }
+
+    /// Whether the shard's files allow the removal of its voter `old`.
+    pub(crate) async fn may_go(&self, shard: u16, old: NodeId, staying: &[NodeId]) -> bool {
+        let has_files = self.cluster.meta().borrow().feature_level() >= upload::SINCE_LEVEL;
+        let Some(old) = number_of(old).filter(|_| has_files) else { return true };
+        let staying: Vec<u32> = staying.iter().copied().filter_map(number_of).collect();
+        if old == self.me {
+            return self.is_dispensable(shard, &staying).await;
+        }
+        let Ok(mut client) = self.client(old) else { return true };
+        answer(old, TURN_MAX, client.may_go(wire::MayGoRequest { shard: shard.into(), staying })).await.is_ok()
+    }
+
+    fn client(&self, node: u32) -> io::Result<FilesClient<Channel>> {
+        let channel = self.cluster.raft().channel(raft_id(node));
+        channel.map(FilesClient::new).ok_or_else(|| io::Error::other(format!("node {node} is no peer")))
+    }
+}
+
+fn time_for(blob: Blob) -> Duration {
+    TURN_MAX + Duration::from_secs(blob.size / BYTES_PER_SECOND_MIN)
+}
+
+fn parse(name: &str) -> Result<Blob, Status> {
+    Blob::parse(name).ok_or_else(|| Status::invalid_argument("invalid name of a blob"))
+}
+
+/// The errors that keep their meaning between nodes.
+const ERRORS: [(ErrorKind, Code); 2] = [(ErrorKind::NotFound, Code::NotFound), (ErrorKind::StorageFull, Code::ResourceExhausted)];
+
+fn status(cause: io::Error) -> Status {
+    Status::new(
+        ERRORS.iter().find(|(kind, _)| *kind == cause.kind()).map_or(Code::Unavailable, |(_, code)| *code),
+        cause.to_string(),
+    )
+}
+
+async fn answer<T>(node: u32, limit: Duration, call: impl Future<Output = Reply<T>>) -> io::Result<T> {
+    let reply = timeout(limit, call).await.unwrap_or_else(|_| Err(Status::deadline_exceeded("request timed out")));
+    reply.map(Response::into_inner).map_err(|status| {
+        let kind = ERRORS.iter().find(|(_, code)| *code == status.code()).map_or(ErrorKind::Other, |(kind, _)| *kind);
+        io::Error::new(kind, format!("node {node}: {}", status.message()))
+    })
+}

@@ -1,0 +1,29 @@
+//! `conclave file`: deletes uploaded files.
+
+use std::io::Write;
+
+use clap::{Args, Subcommand};
+
+use crate::admin::AdminRequest;
+use crate::admin::call::{CliError, obey};
+use crate::admin::operations::files::FileDelete;
+use crate::cli::args::WhichNode;
+
+#[derive(Args, Debug)]
+pub struct FileArgs {
+    #[command(subcommand)]
+    pub command: FileCommand,
+    #[command(flatten)]
+    pub node: WhichNode,
+}
+
+#[derive(Subcommand, Debug)]
+pub enum FileCommand {
+    /// Delete a file on all nodes, and print who uploaded it
+    Delete(FileDelete),
+}
+
+pub fn run(asked: FileArgs, out: &mut impl Write) -> Result<(), CliError> {
+    let FileCommand::Delete(request) = asked.command;
+    obey(&asked.node, &AdminRequest::FileDelete(request), out)
+}

@@ -1,0 +1,101 @@
+//! Uploads and downloads over HTTP (XEP-0363).
+
+use std::io::Write;
+use std::net::Shutdown;
+
+use conclave_testkit::{STEP_LIMIT, is_gone, send_signal, within};
+use rustix::process::Signal;
+use tokio_rustls::rustls::StreamOwned;
+use tokio_rustls::rustls::pki_types::CertificateDer;
+use tokio_rustls::rustls::pki_types::pem::PemObject;
+
+use crate::common::files::{Response, Slot, bytes, connect, on_disk, serve, uploader, web};
+use crate::common::{CONCLAVE, DevServer, tls_client};
+
+#[test]
+fn a_file_outlives_the_node_that_took_it() {
+    let server = DevServer::start_in(tempfile::tempdir().unwrap(), 3, &[("CONCLAVE_SHARDS", "2")]);
+    let picture = bytes(700_000);
+    let slot = server.bind("user", "files").slot(picture.len(), "image/png").unwrap();
+    let [first, second] = [1, 2].map(|node| slot.begin_put(server.web(node), picture.len()));
+    Response::after(first, &picture).is(201, "");
+    send_signal(server.pid, Signal::KILL);
+    within(STEP_LIMIT, "the node's death", || is_gone(server.pid).then_some(()));
+    slot.get(server.web(3)).has(&picture);
+    Response::after(second, &vec![0; picture.len()]).is(409, "already has another file");
+    within(STEP_LIMIT, "the deletion of the refused upload", || (on_disk(&server.dev.node_dir(2)).len() == 1).then_some(()));
+
+    let port: u16 = slot.url.strip_prefix("https://localhost:").unwrap().split('/').next().unwrap().parse().unwrap();
+    let tls = tls_client(CertificateDer::from_pem_file(server.dir().join("ca.pem")).unwrap());
+    Response::after(StreamOwned::new(tls, connect(([127, 0, 0, 1], port).into())), slot.head("GET", "").as_bytes()).has(&picture);
+}
+
+#[test]
+fn a_bad_upload_gets_its_reason_and_stores_nothing() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = serve(dir.path(), "", &[]);
+    let (mut client, web) = (uploader(&node), web(&node));
+    let [slot, other] = [(); 2].map(|()| client.slot(5, "text/plain").unwrap());
+    slot.put(web, b"four").is(400, "the slot is for 5 bytes");
+    slot.put(web, &bytes(8_000_000)).is(413, "the slot is for 5 bytes");
+    slot.request(web, "PUT", "Content-Length: 5\r\n").is(403, "Authorization");
+    Slot { url: slot.url.clone(), ..other.clone() }.put(web, b"hello").is(403, "Authorization");
+    Slot { url: "http://localhost/files/../identity/node.json".to_owned(), ..other }.get(web).is(404, "no such file");
+    slot.request(web, "DELETE", "").is(405, "Allow: GET, HEAD, PUT, OPTIONS");
+
+    let mut cut = slot.begin_put(web, 5);
+    slot.put(web, b"hello").is(409, "under way");
+    cut.write_all(b"hel").and_then(|()| cut.shutdown(Shutdown::Write)).unwrap();
+    Response::after(cut, b"").is(400, "shorter than its Content-Length");
+    slot.get(web).is(404, "no such file");
+    assert_eq!(on_disk(&node.dir).len(), 0);
+
+    Response::after(slot.begin_put(web, 5), b"hello, and bytes after the request").is(201, "");
+    slot.put(web, b"hello").is(201, "");
+    slot.put(web, b"other").is(409, "already has another file");
+    slot.get(web).has(b"hello");
+}
+
+#[test]
+fn a_file_is_served_as_its_record_says_until_it_is_deleted() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = serve(dir.path(), "", &[]);
+    let (mut client, web, picture) = (uploader(&node), web(&node), bytes(600_000));
+    let slot = client.upload(web, &picture);
+    let renamed = Slot { url: slot.url.strip_suffix("/my%20caf%C3%A9").unwrap().to_owned() + "/page.html", ..slot.clone() };
+    renamed.get(web).is(200, "image/png\r\nContent-Disposition: inline; filename*=UTF-8''my%20caf%C3%A9\r").has(&picture);
+    slot.request(web, "HEAD", "").is(200, "Content-Length: 600000\r").has(b"");
+    slot.request(web, "GET", "Range: bytes=7-300006\r\n").is(206, "bytes 7-300006/600000\r").has(&picture[7..300_007]);
+    slot.request(web, "GET", "Range: bytes=600000-\r\n").is(416, "bytes */600000\r");
+    slot.request(web, "OPTIONS", "").is(204, "Allow-Headers: Authorization, Content-Type");
+    for media_type in ["image/svg+xml", "text/html"] {
+        let page = client.slot(9, media_type).unwrap();
+        page.put(web, b"<script/>").is(201, "");
+        page.get(web).is(200, "application/octet-stream\r\nContent-Disposition: attachment;");
+    }
+
+    let delete = |url: &str| CONCLAVE.run(&node.dir, &["file", "delete", url]);
+    assert_eq!(delete(&slot.url).success(), "deleted \"my café\" (600000 bytes) of user@localhost\n");
+    slot.get(web).is(404, "no such file");
+    slot.put(web, &picture).is(409, "was deleted");
+    assert!(delete(&slot.url).failure().contains("no such file") && delete("picture").failure().contains("/files/ID/NAME"));
+    CONCLAVE.run(&node.dir, &["settings", "set", "files_url", ""]).success();
+    within(STEP_LIMIT, "the end of uploads", || client.slot(1, "").err());
+    CONCLAVE.run(&node.dir, &["user", "del", "user"]).success();
+    within(STEP_LIMIT, "the deletion of the bytes", || on_disk(&node.dir).is_empty().then_some(()));
+}
+
+#[test]
+fn a_wrong_setting_is_named() {
+    let dir = tempfile::tempdir().unwrap();
+    for (flags, reason) in [
+        ("--files-url https://localhost", "URL that ends in /files"),
+        ("--files-s3 http://localhost", "`files_s3_bucket` must be set"),
+        ("--files-s3-bucket ../other", "the name of a bucket"),
+        ("--files-s3 http://localhost --files-s3-bucket b --files-s3-keys-file missing", "`files_s3_keys_file`"),
+    ] {
+        let words = format!("serve --check --domain localhost --c2s 127.0.0.1:0 --plain-without-tls loopback {flags}");
+        let (is_fine, said) = CONCLAVE.run(dir.path(), &Vec::from_iter(words.split(' '))).outcome();
+        assert!(!is_fine && said.contains(reason), "{flags}: {said}");
+    }
+}

@@ -1,0 +1,64 @@
+//! Files in the bucket of a real S3 server.
+
+mod garage;
+
+use rustix::process::Signal;
+
+use crate::common::files::{Response, bytes, on_disk, serve, uploader, web};
+use crate::common::{Bystanders, DevServer, Reach};
+use garage::Garage;
+
+#[test]
+fn a_bucket_has_exactly_the_files_that_the_records_name() {
+    let mut garage = Garage::start();
+    let (url, keys) = (garage.url(), garage.keys_file());
+    let settings = [("CONCLAVE_FILES_S3", &*url), ("CONCLAVE_FILES_S3_BUCKET", "files"), ("CONCLAVE_FILES_S3_KEYS_FILE", &keys)];
+    let server = DevServer::start_in(tempfile::tempdir().unwrap(), 2, &[&settings[..], &[("CONCLAVE_SHARDS", "1")]].concat());
+    crate::files::pass_100_mib(&server, 2);
+    the_second_of_two_uploads_leaves_no_object(&server, &garage);
+    an_outage_stops_only_files(&server, &mut garage);
+    server.dev.user(&["del", "user"]);
+    garage.await_objects(0);
+    files_on_disk_stay_readable_and_wrong_keys_are_logged(&settings, &keys);
+}
+
+fn the_second_of_two_uploads_leaves_no_object(server: &DevServer, garage: &Garage) {
+    let slot = server.bind("user", "race").slot(5, "text/html").unwrap();
+    let [first, second] = [1, 2].map(|node| slot.begin_put(server.web(node), 5));
+    Response::after(first, b"first").is(201, "");
+    Response::after(second, b"other").is(409, "already has another file");
+    slot.request(server.web(2), "GET", "Range: bytes=1-3\r\n").is(206, "attachment").has(b"irs");
+    garage.await_objects(2);
+}
+
+fn an_outage_stops_only_files(server: &DevServer, garage: &mut Garage) {
+    let (mut client, web, picture) = (server.bind("user", "outage"), server.web(1), bytes(700_000));
+    let (old, new) = (client.upload(web, &picture), client.slot(picture.len(), "").unwrap());
+    let under_way = new.begin_put(web, picture.len());
+    garage.kill();
+    Response::after(under_way, &picture).is(503, "cannot be reached");
+    old.get(web).is(503, "cannot be reached");
+    server.dev.on(1, &["file", "delete", &old.url]);
+    [&old, &new].into_iter().for_each(|slot| _ = slot.get(web).is(404, ""));
+    Bystanders::of(server).still_chat();
+    let said = server.dev.said();
+    assert!(said.contains("the connection to the S3 server failed") && !said.contains("X-Amz"), "{said}");
+
+    garage.start_again();
+    new.put(web, &picture).is(201, "");
+    new.get(server.web(2)).has(&picture);
+    garage.await_objects(3);
+    assert_eq!(on_disk(&server.dev.node_dir(1)).len(), 0);
+}
+
+fn files_on_disk_stay_readable_and_wrong_keys_are_logged(settings: &[(&str, &str)], keys: &str) {
+    let dir = tempfile::tempdir().unwrap();
+    let mut node = serve(dir.path(), "", &[]);
+    let slot = uploader(&node).upload(web(&node), b"before");
+    node.end(Signal::TERM);
+    std::fs::write(keys, "unknown keys").unwrap();
+    let node = serve(dir.path(), "", settings);
+    slot.get(web(&node)).has(b"before");
+    node.bind("user", "again").slot(5, "").unwrap().put(web(&node), b"after").is(503, "");
+    node.await_said("the S3 server answered 403 Forbidden AccessDenied");
+}

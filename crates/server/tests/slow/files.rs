@@ -1,0 +1,158 @@
+//! Uploaded files with large sizes, bad disks, moving replicas and backups.
+
+use std::fs;
+use std::path::Path;
+use std::process::Command;
+use std::time::Duration;
+
+use conclave_node::loopback::{free_port, own_host};
+use conclave_preload::{Disk, LimitedVolume, Orders};
+use conclave_testkit::{STEP_LIMIT, poll, within};
+
+use crate::common::files::{Response, bytes, on_disk, serve, uploader, web};
+use crate::common::{Bystanders, CONCLAVE, DevServer};
+
+const MIB: usize = 1024 * 1024;
+
+fn cluster(nodes: u16) -> DevServer {
+    DevServer::start_in(tempfile::tempdir().unwrap(), nodes, &[("CONCLAVE_SHARDS", "1")])
+}
+
+#[track_caller]
+fn await_status(node: &Path, part: &str) {
+    poll(STEP_LIMIT, Duration::from_millis(50), || {
+        let status = CONCLAVE.run(node, &["cluster", "status", "--json"]).stdout;
+        if status.contains(part) { Ok(()) } else { Err(status) }
+    });
+}
+
+/// Puts a file where a node wants its directory of temporary files, so that the node can store nothing.
+fn block_drafts(node: &Path) {
+    fs::create_dir_all(node.join("files")).and_then(|()| fs::write(node.join("files/drafts"), "")).unwrap();
+}
+
+fn unblock_drafts(node: &Path) {
+    fs::remove_file(node.join("files/drafts")).unwrap();
+}
+
+/// Uploads 100 MiB at a node, downloads them there, and checks the peak memory of all nodes.
+pub fn pass_100_mib(server: &DevServer, node: usize) {
+    let nodes = server.dev.nodes().as_array().unwrap().len();
+    let peak_kib = |index| {
+        let status = fs::read_to_string(format!("/proc/{}/status", server.dev.process_of(index))).unwrap();
+        status.split_once("VmHWM:").unwrap().1.split_whitespace().next().unwrap().parse::<i64>().unwrap()
+    };
+    let (mut client, web, film) = (server.bind("user", "film"), server.web(node), bytes(100 * MIB));
+    let before: Vec<i64> = (0..nodes).map(peak_kib).collect();
+    let slot = client.upload(web, &film);
+    slot.get(web).has(&film);
+    let growth: Vec<i64> = (0..nodes).map(|index| peak_kib(index) - before[index]).collect();
+    println!("the peak memory of the nodes grew by {growth:?} KiB");
+    assert!(growth.iter().all(|kib| *kib < 24 * 1024), "{growth:?}");
+}
+
+#[test]
+fn a_large_file_passes_a_node_without_a_replica_in_constant_memory() {
+    let server = cluster(4);
+    let mut bystanders = Bystanders::of(&server);
+    let voters = server.dev.status(1).unwrap()["groups"][1]["voters"].as_array().unwrap().clone();
+    let expected = [1, 2, 3, 4].map(|node| usize::from(voters.contains(&node.into())));
+    pass_100_mib(&server, 1 + expected.iter().position(|copies| *copies == 0).unwrap());
+    bystanders.still_chat();
+    let copies = || [1, 2, 3, 4].map(|node| on_disk(&server.dev.node_dir(node)).len());
+    within(STEP_LIMIT, "copies on the voters only", || (copies() == expected).then_some(()));
+}
+
+#[test]
+fn an_upload_needs_a_majority_and_missing_or_damaged_copies_are_fetched() {
+    let (server, picture) = (cluster(3), bytes(MIB));
+    let [first, second, third] = [1, 2, 3].map(|node| server.dev.node_dir(node));
+    let slot = server.bind("user", "files").slot(MIB, "image/png").unwrap();
+    [&second, &third].into_iter().for_each(|node| block_drafts(node));
+    slot.put(server.web(1), &picture).is(503, "storage for files has failed");
+    slot.get(server.web(1)).is(404, "");
+    unblock_drafts(&second);
+    slot.put(server.web(1), &picture).is(201, "");
+    await_status(&first, "node 3: has yet to fetch 1 of the uploaded files");
+
+    let copy = on_disk(&first).remove(0);
+    fs::write(&copy, vec![0; MIB]).unwrap();
+    assert!(slot.get(server.web(3)).body.len() < MIB, "a damaged file must not arrive as a whole");
+    slot.get(server.web(3)).has(&picture);
+    unblock_drafts(&third);
+    await_status(&first, "\"healthy\"");
+    assert!([copy, on_disk(&third).remove(0)].iter().all(|copy| fs::read(copy).unwrap() == picture));
+}
+
+#[test]
+fn a_node_leaves_only_when_the_others_have_its_files() {
+    let [old_dir, new_dir] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    // The repair needs a second for these bytes, so the Raft log is much faster.
+    let (mut old, film) = (serve(old_dir.path(), "", &[]), bytes(20 * MIB));
+    let slot = uploader(&old).upload(web(&old), &film);
+    let peer = free_port(own_host()).unwrap().local_addr().unwrap().to_string();
+    let said = CONCLAVE.run(&old.dir, &["cluster", "invite", &peer]).success();
+    let token = said.split_whitespace().max_by_key(|word| word.len()).unwrap();
+    CONCLAVE.run(&new_dir.path().join("data"), &["cluster", "join", token]).success();
+    let new = serve(new_dir.path(), "", &[]);
+    CONCLAVE.run(&new.dir, &["cluster", "remove", "1"]).success();
+    old.await_said("removed from");
+    old.wait();
+    slot.get(web(&new)).has(&film);
+}
+
+#[test]
+fn files_stop_long_before_talk_does_and_a_failed_write_ends_no_process() {
+    let root = tempfile::tempdir().unwrap();
+    fs::create_dir(root.path().join("data")).unwrap();
+    let disk = Disk::new(&root.path().join("data"), &root.path().join("journal")).unwrap();
+    let orders = |taken: u64| Orders { volume: Some(LimitedVolume { size: 200 << 20, taken: taken << 20 }), ..Orders::default() };
+    let mut command = Command::new("conclave");
+    disk.preload(&mut command, &orders(0)).unwrap();
+    let variables = Vec::from_iter(command.get_envs().filter_map(|(name, value)| name.to_str().zip(value?.to_str())));
+    let node = serve(root.path(), "[limits]\ndisk_reserve_bytes = 30000000", &variables);
+    let (mut client, web, picture) = (uploader(&node), web(&node), bytes(MIB));
+    let [half, slot] = [100 * MIB, MIB].map(|size| client.slot(size, "").unwrap());
+    let under_way = half.begin_put(web, 100 * MIB);
+    slot.put(web, &picture).is(507, "no space");
+
+    // Less than twice the reserve is free, but more than the reserve.
+    disk.order(&orders(145)).unwrap();
+    Response::after(under_way, &picture).is(507, "no space");
+    let refusal = within(STEP_LIMIT, "a refused slot", || client.slot(1, "").err());
+    assert!(refusal.contains("type='wait'") && refusal.contains("no space for this file"), "{refusal}");
+    client.create_room("talk", "Ada");
+    client.say("talk", "still here");
+
+    for (fault, status) in [("write@drafts:1:ENOSPC", 507), ("sync@drafts:1:EIO", 503)] {
+        disk.order(&Orders { fail: Some(fault.to_owned()), ..orders(0) }).unwrap();
+        slot.put(web, &picture).is(status, "");
+        assert_eq!(on_disk(&node.dir).len(), 0);
+    }
+    disk.order(&orders(0)).unwrap();
+    slot.put(web, &picture).is(201, "");
+}
+
+#[test]
+fn a_backup_has_the_records_and_with_its_flag_the_bytes() {
+    let [dir, whole_dir, bare_dir] = [(); 3].map(|()| tempfile::tempdir().unwrap());
+    let (node, picture) = (serve(dir.path(), "", &[]), bytes(MIB + 1));
+    let mut client = uploader(&node);
+    let damaged = client.upload(web(&node), &picture);
+    fs::write(on_disk(&node.dir).remove(0), vec![0; picture.len()]).unwrap();
+    let slot = client.upload(web(&node), &picture);
+    let restored = |dir: &Path, flags: &[&str], expected: &str| {
+        let backup = dir.join("backup").display().to_string();
+        let (is_made, said) = CONCLAVE.run(&node.dir, &[&["backup", "create", &backup], flags].concat()).outcome();
+        assert!(is_made && said.contains(expected), "{said}");
+        CONCLAVE.run(&dir.join("data"), &["backup", "restore", &backup]).success();
+        serve(dir, "", &[])
+    };
+    let whole = restored(whole_dir.path(), &["--files"], "the backup lacks 1 of 2 files");
+    let bare = restored(bare_dir.path(), &[], "with 0 of 2 uploaded files");
+    await_status(&whole.dir, "no replica has 1 of the uploaded files");
+    slot.get(web(&whole)).has(&picture);
+    damaged.get(web(&whole)).is(404, "");
+    slot.get(web(&bare)).is(404, "");
+    await_status(&bare.dir, "\"healthy\"");
+}

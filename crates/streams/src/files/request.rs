@@ -1,0 +1,91 @@
+//! What an HTTP request for a file asks for.
+
+use std::ops::Range;
+
+use httparse::{EMPTY_HEADER, Request, Status};
+
+use super::Failure;
+use crate::web::FIELDS_MAX;
+
+pub(crate) struct FileRequest {
+    pub(super) method: String,
+    /// The path below `/files/`.
+    pub(super) path: String,
+    fields: Vec<(String, String)>,
+    /// The bytes that arrived together with the head.
+    pub(super) body_start: Vec<u8>,
+}
+
+#[derive(PartialEq, Eq, Debug)]
+pub(super) enum Wanted {
+    Whole,
+    Part(Range<u64>),
+    /// A range that has no byte of the file.
+    Beyond,
+    /// The client has the file in its cache.
+    Nothing,
+}
+
+impl FileRequest {
+    /// The request in `bytes`; `None` if its head is incomplete or invalid, or if it is not for a file.
+    pub fn parse(bytes: &[u8]) -> Option<FileRequest> {
+        let mut fields = [EMPTY_HEADER; FIELDS_MAX];
+        let mut request = Request::new(&mut fields);
+        let Ok(Status::Complete(length)) = request.parse(bytes) else { return None };
+        let path = request.path?.strip_prefix("/files/")?.to_owned();
+        let fields =
+            request.headers.iter().map(|field| (field.name.to_owned(), String::from_utf8_lossy(field.value).into_owned()));
+        Some(FileRequest {
+            method: request.method?.to_owned(),
+            path,
+            fields: fields.collect(),
+            body_start: bytes[length..].to_vec(),
+        })
+    }
+
+    pub(super) fn field(&self, name: &'static str) -> Option<&str> {
+        self.values(name).next()
+    }
+
+    fn values(&self, name: &'static str) -> impl Iterator<Item = &str> {
+        self.fields.iter().filter(move |(other, _)| other.eq_ignore_ascii_case(name)).map(|(_, value)| value.trim())
+    }
+
+    /// The length of the body (RFC 9112 §6.3). XEP-0363 §7 requires it, so there are no chunks.
+    pub(super) fn length(&self) -> Result<u64, Failure> {
+        let given = self.field("Content-Length").filter(|_| self.field("Transfer-Encoding").is_none());
+        let given = given.ok_or_else(Failure::without_length)?;
+        let is_unambiguous = self.values("Content-Length").all(|other| other == given);
+        number(given).filter(|_| is_unambiguous).ok_or_else(|| Failure::bad_request("Content-Length must be one number"))
+    }
+
+    /// What to send of a file with this size and entity tag (RFC 9110 §13.2.2).
+    pub(super) fn wanted(&self, size: u64, tag: &str) -> Wanted {
+        if self.values("If-None-Match").any(|known| known == "*" || known.contains(tag)) {
+            return Wanted::Nothing;
+        }
+        let applies = self.method == "GET" && self.field("If-Range").is_none_or(|known| known == tag);
+        match self.field("Range").filter(|_| applies).and_then(|text| range(text, size)) {
+            None => Wanted::Whole,
+            Some(range) if range.is_empty() => Wanted::Beyond,
+            Some(range) => Wanted::Part(range),
+        }
+    }
+}
+
+/// One byte range (RFC 9110 §14.1.2). `None` for several or invalid ones, which §14.2 lets a server ignore.
+fn range(text: &str, size: u64) -> Option<Range<u64>> {
+    match text.strip_prefix("bytes=")?.split_once('-')? {
+        ("", suffix) => Some(size.saturating_sub(number(suffix)?)..size),
+        (first, "") => Some(number(first)?..size),
+        (first, last) => {
+            let (first, last) = (number(first)?, number(last)?);
+            (first <= last).then(|| first..last.saturating_add(1).min(size))
+        }
+    }
+}
+
+/// Reads digits. A number above 64 bits exceeds every file, as `u64::MAX` does.
+fn number(text: &str) -> Option<u64> {
+    (!text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())).then(|| text.parse().unwrap_or(u64::MAX))
+}
