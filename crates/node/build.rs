@@ -4,11 +4,19 @@ use std::error::Error;
 
 fn main() -> Result<(), Box<dyn Error>> {
     let proto = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("../../proto");
-    let files =
-        ["peers.proto", "entering.proto", "backup.proto", "archives.proto", "keeper.proto", "probe.proto", "gateway.proto"]
-            .map(|name| proto.join(name));
+    let files = [
+        "peers.proto",
+        "entering.proto",
+        "backup.proto",
+        "archives.proto",
+        "keeper.proto",
+        "probe.proto",
+        "gateway.proto",
+        "files.proto",
+    ]
+    .map(|name| proto.join(name));
     files.iter().for_each(|file| println!("cargo::rerun-if-changed={}", file.display()));
     let descriptors = protox::compile(files, [&proto])?;
-    tonic_prost_build::configure().bytes(".conclave.backup.v1").compile_fds(descriptors)?;
+    tonic_prost_build::configure().bytes(".conclave.backup.v1").bytes(".conclave.files.v1").compile_fds(descriptors)?;
     Ok(())
 }

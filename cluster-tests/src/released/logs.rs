@@ -9,7 +9,7 @@ use conclave_testkit::fixtures::{files_in, pack};
 
 use super::build::{cargo_in, source, succeed, workspace};
 use crate::arena::faults::Class;
-use crate::arena::runner::upgrade::scenarios::{CONTACTS, play_all, scenarios};
+use crate::arena::runner::upgrade::scenarios::{CONTACTS, FILES_URL, play_all, scenarios};
 use crate::arena::runner::{Order, Programs, run};
 use crate::arena::{Arena, Ground};
 use crate::judge::journal::reader::proposals;
@@ -62,7 +62,10 @@ pub(super) fn record(commit: &str, program: &Path) -> Result<(), String> {
 /// All shards of a single node on which the scenarios play.
 fn of_scenarios(program: &Path) -> Result<Vec<u8>, String> {
     let arena = Arena::start(
-        Ground::new(&program.to_string_lossy(), 1).with(CONTACTS.0, CONTACTS.1).with("CONCLAVE_LOG_ENTRIES_KEPT", ALL),
+        Ground::new(&program.to_string_lossy(), 1)
+            .with(CONTACTS.0, CONTACTS.1)
+            .with(FILES_URL.0, FILES_URL.1)
+            .with("CONCLAVE_LOG_ENTRIES_KEPT", ALL),
     )?;
     let failed = play_all(&arena, 0, &scenarios()?)?;
     arena.end(END_MAX)?;

@@ -12,6 +12,7 @@ pub mod credentials;
 mod data;
 mod decision;
 pub mod features;
+pub mod files;
 mod inbound;
 mod outbound;
 pub mod outbox;

@@ -17,6 +17,10 @@ switch::bugs! {
         CarbonsForgotten = "carbons-forgotten",
         /// Planted bug: a sender's stanza id in the name of the receiver's archive is passed on.
         ForgedIdKept = "forged-id-kept",
+        /// Planted bug: a file is shown inline with any type that its uploader gave.
+        FileRunsAsPage = "file-runs-as-page",
+        /// Planted bug: a lagging replica deletes the files whose slots it has yet to apply.
+        FileSweptEarly = "file-swept-early",
         /// Planted bug: one archived message in eight reaches no session, and the sessions go on.
         MessageSkipped = "message-skipped",
         /// Planted bug: a restored shard uses envelope numbers that its receiver has heard already.

@@ -38,6 +38,8 @@ pub struct BoundSessions {
     /// covers the accounts of all shards.
     generations: RedBlackTreeMapSync<BareJid, u64>,
     pub(crate) outbox: Outbox,
+    /// The records of the files that the shard's accounts have uploaded.
+    pub files: crate::files::FileRecords,
 }
 
 /// A session that holds a resource.

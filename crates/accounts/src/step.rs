@@ -6,6 +6,7 @@ use std::sync::Arc;
 use conclave_xmpp::{BareJid, Encoded, Fragment, Jid, Session, StanzaName};
 
 use crate::features::messages::FiledMessage;
+use crate::files::{FileId, FileRecord};
 use crate::{AccountData, BoundSession, BoundSessions, Content, DataChange, Envelope, Replaced, SessionChange, SessionState};
 
 /// A number that is unique in its shard, and higher than all earlier ones. Unlike a log index, the home knows it before the
@@ -37,6 +38,8 @@ pub enum AccountStep {
     Sync(BareJid),
     /// Drops an account's data, and wipes its archive.
     Erase(BareJid),
+    /// Replaces or removes the record of a file. Since feature level 12.
+    File(FileId, Option<FileRecord>),
     /// Sends a stanza to those of the sessions that are bound.
     Send(Vec<Session>, Delivery, Encoded),
     /// Archives, delivers and copies a message. An entry has at most one, because its index identifies the message.
@@ -123,6 +126,7 @@ impl BoundSessions {
                 self.change_data(account, |data| (data.offline, data.synced) = (Default::default(), Some(index)))
             }
             AccountStep::Erase(account) => self.change_data(account, |data| *data = AccountData::default()),
+            AccountStep::File(id, record) => self.files.set(*id, record.clone()),
             AccountStep::Message(filed) => filed.apply(self, index),
             AccountStep::Post(shard, envelope) => self.outbox.post(*shard, envelope.clone()),
             AccountStep::Heard(shard, number) => self.outbox.note_heard(*shard, *number),

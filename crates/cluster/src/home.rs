@@ -16,6 +16,7 @@ mod deleted_accounts;
 mod detached_sessions;
 mod directory;
 mod endings;
+mod files;
 mod full_disk;
 mod grace;
 mod histories;
@@ -162,6 +163,8 @@ pub struct Home {
     /// The new holder of each session that an uncommitted entry moves to another node, by session id.
     moving: BTreeMap<u64, Holder>,
     endings: Endings,
+    /// How many more bytes of files the disk of this node can take.
+    pub(crate) file_room: u64,
     /// The wall-clock timestamp for the next log entry.
     time: Timestamp,
     /// The shard clock for the next entry. This clock is monotonic across homes.
@@ -230,6 +233,7 @@ impl Home {
             detached_sessions: VecDeque::new(),
             moving: BTreeMap::new(),
             endings: Endings::default(),
+            file_room: u64::MAX,
             time: if rewinds { now } else { shard.time.max(now) },
             clock,
             clock_gaps,
@@ -374,7 +378,11 @@ impl Home {
             RequestKind::SetVCard(vcard) => {
                 self.set_vcard(shard, (&request.session.jid.to_bare(), vcard.clone()), asking, context, out)
             }
-            RequestKind::Accounts(stanza) => self.ask_accounts(shard, stanza, asking, context, out),
+            RequestKind::Accounts(stanza) => match files::slot_request(&request.session.jid, stanza, &context.service) {
+                Some(iq) => self.ask_slot(shard, iq, asking, context, out),
+                None => self.ask_accounts(shard, stanza, asking, context, out),
+            },
+            RequestKind::File(id, action) => self.ask_file(shard, *id, *action, asking, out),
             RequestKind::Remote(remote) => self.ask_remote(shard, remote, asking, context, out),
             RequestKind::RemoteSessions(after) => self.tell(
                 asking,

@@ -391,6 +391,20 @@ impl Replica {
         }
     }
 
+    /// Ends unused slots and the files that are older than `days`, if this replica is the home.
+    pub fn expire_files(&mut self, days: u32, out: &mut Vec<HomeOutput>) {
+        if let Some(home) = &mut self.home {
+            home.expire_files(&self.shard, days, out);
+        }
+    }
+
+    /// Tells the home how many more bytes of files the disk of its node can take.
+    pub fn note_file_room(&mut self, bytes: u64) {
+        if let Some(home) = &mut self.home {
+            home.file_room = bytes;
+        }
+    }
+
     /// The records that have changed since the last call, for the state store.
     pub fn changes(&mut self) -> Vec<RecordChange> {
         self.shard.changes()

@@ -4,6 +4,7 @@ mod accounts;
 mod domain;
 #[cfg(test)]
 mod tests;
+mod uploads;
 
 use std::sync::Arc;
 
@@ -108,6 +109,9 @@ pub fn route(origin: StanzaOrigin, stanza: Stanza, context: &RoutingContext) -> 
     let Some(to) = &stanza.head().to else { return to_own_account(sender, stanza) };
     if to.domain() == context.service_domain.domain() {
         return if to.local().is_some() { Destination::Room(to.to_bare(), stanza) } else { to_service(sender, stanza, context) };
+    }
+    if uploads::serves(to, context) {
+        return uploads::route(sender, stanza, context);
     }
     if to.domain() != context.domain.domain() {
         let text = match ((context.service)().has_gateway(), context.has_account_features) {

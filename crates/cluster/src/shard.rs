@@ -10,6 +10,7 @@ pub mod ring;
 mod seen;
 pub mod stored;
 pub(crate) mod stored_accounts;
+pub mod stored_files;
 pub mod stored_room;
 pub(crate) mod stored_sessions;
 mod tombstones;
@@ -94,6 +95,11 @@ impl Shard {
     /// The shard's current epoch.
     pub fn epoch(&self) -> u64 {
         self.epoch
+    }
+
+    /// The epoch and the number of the newest applied entry.
+    pub fn position(&self) -> (u64, u64) {
+        (self.epoch, self.number)
     }
 
     /// The committed state of the room `jid`, if that room exists.

@@ -31,6 +31,7 @@ impl Settings {
             let idle = self.given.iter().filter(|name| !is_set && name.starts_with(prefix) && **name != main);
             found.extend(idle.map(|name| format!("`{name}` has no effect without `{main}`")));
         }
+        found.extend(self.file_contradictions(&terms));
         if self.peer_advertise.as_ref().is_some_and(|peer| peer.starts_with("0.0.0.0:") || peer.starts_with("[::]:")) {
             found.push("`peer_advertise` is a wildcard address, which other machines cannot connect to".to_owned());
         }

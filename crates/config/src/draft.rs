@@ -50,6 +50,7 @@ impl Draft {
         if lacks_certificate && !serves_rooms_only {
             self.check_without_certificate(&mut complain);
         }
+        self.settings.missing_for_bucket().for_each(|name| self.complain_of_absence(name, &mut complain));
         self.check_limits(&mut complain);
         self.check_gateway(lacks_certificate, &mut complain);
         if has_no_clients && !serves_rooms_only {

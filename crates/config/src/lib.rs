@@ -14,6 +14,7 @@ mod draft;
 mod encoding;
 mod environment;
 mod file;
+mod files;
 mod flags;
 mod gateway;
 mod in_force;

@@ -30,6 +30,7 @@ topics! {
     Logins: "LDAP, tokens and other logins",
     Listeners: "Client listeners",
     Web: "WebSocket",
+    Files: "Uploaded files",
     Components: "Component mode and components",
     Federation: "Federation",
     Remote: "Limits for remote users",

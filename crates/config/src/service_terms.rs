@@ -71,7 +71,8 @@ pub fn check(name: &str, text: &str) -> Result<String, String> {
 /// returned it.
 pub fn check_in_cluster(name: &str, text: &str, service: &ServiceSettings, feature_level: u32) -> Result<(), String> {
     let since_level = match (name, text) {
-        ("room_defaults", "") => 0,
+        ("room_defaults" | "files_url", "") => 0,
+        ("files_url", _) => conclave_xmpp::upload::SINCE_LEVEL,
         ("room_defaults", _) | ("room_lock_seconds_max", "0") => RoomDefaults::SINCE_LEVEL,
         ("accounts", "host") | ("room_creation", "world") => crate::gateway::SINCE_LEVEL,
         _ => 0,

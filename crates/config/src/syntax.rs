@@ -128,7 +128,7 @@ pub(super) fn origin(text: &str) -> Parsed<String> {
 
 /// Strips `scheme://` from `url`. The TLS variant of the scheme is accepted too, such as `wss` for `ws`. Fails if the rest has a
 /// character that needs escaping in XML or JSON; `&` is allowed.
-fn after_scheme<'a>(url: &'a str, scheme: &str) -> Parsed<&'a str> {
+pub(super) fn after_scheme<'a>(url: &'a str, scheme: &str) -> Parsed<&'a str> {
     let (named, rest) = url.split_once("://").unwrap_or_default();
     let is_plain = !rest.is_empty() && rest.bytes().all(|byte| byte.is_ascii_graphic() && !b"\"'<>\\".contains(&byte));
     let is_named = [scheme, &format!("{scheme}s")].iter().any(|scheme| named.eq_ignore_ascii_case(scheme));

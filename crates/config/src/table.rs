@@ -22,6 +22,7 @@ use conclave_xmpp::sasl::{ITERATIONS_DEFAULT, ITERATIONS_MIN};
 use conclave_xmpp::{BareJid, Contacts};
 
 use crate::complaint::ValueSource;
+use crate::files::{bucket_word, files_url};
 use crate::key::{Key, Scope};
 use crate::parser::{accounts, choice, list, number, optional, path, switch, text, text_or_blank, whole_list};
 use crate::syntax::{
@@ -72,6 +73,23 @@ settings! {
     /// Serve `websocket` without TLS, because a reverse proxy terminates it. Make sure that only the proxy can reach these
     /// addresses
     pub(crate) websocket_behind_proxy: bool = false, switch(), Node, Web;
+    /// The public URL of the path /files on the `websocket` port. It turns uploads on (XEP-0363). Its host should reach every
+    /// node, and serve no other site [default: none; no uploads]
+    pub files_url: String = String::new(),
+        text(files_url, "an https or http URL that ends in /files, such as \"https://upload.example.org:5281/files\""),
+        Service, Files;
+    /// The S3 server that stores new files. Give all nodes the same bucket [default: none; files are on the nodes' disks]
+    pub files_s3: Option<String> = None,
+        optional(text(origin, "an https or http URL without a path, such as \"https://s3.example.org\"")), Node, Files + 1;
+    /// The bucket at `files_s3`. It must exist, and should be private [default: none]
+    pub files_s3_bucket: Option<String> = None,
+        optional(text(bucket_word, "the name of a bucket, such as \"chat-files\"")), Node, Files + 1;
+    /// The region of the bucket [default: us-east-1]
+    pub files_s3_region: String = "us-east-1".to_owned(),
+        text(bucket_word, "the name of a region, such as \"eu-central-1\""), Node, Files + 1;
+    /// The file with the keys for the bucket. The node reads it when it starts [default: none]
+    pub files_s3_keys_file: Option<PathBuf> = None,
+        optional(path("a file with the access key id, a space and the secret key")), Node, Files + 1;
     /// Addresses to serve /metrics, /healthz and /readyz on, from the moment the node starts. There is no TLS: use an address
     /// that only monitoring can reach. Metrics are in the Prometheus text format, or in OpenMetrics for clients that accept it
     /// [default: none]
@@ -356,6 +374,15 @@ settings! {
     /// Maximum memory that one account may hold at each node: a quarter for its seats, a quarter for the affiliations in the rooms
     /// that it has created, and the rest for the queues of its sessions. Admins are exempt.
     account_memory_bytes_max: u64 = 67_108_864, number(0..=1_099_511_627_776, "bytes; 0 for no limit"), Service, Budgets;
+    /// Maximum size of an uploaded file.
+    // S3 takes at most 5 GiB in one request.
+    file_bytes_max: u64 = 104_857_600, number(1..=5_368_709_120, "bytes"), Service, Files;
+    /// Maximum size of all files of one account. Unused slots count for an hour.
+    account_files_bytes_max: u64 = 2_147_483_648, number(0..=1_125_899_906_842_624, "bytes; 0 for no limit"), Service, Files;
+    /// Maximum number of files of one account. Unused slots count for an hour. Each takes memory on three nodes.
+    account_files_max: u64 = 5_000, number(0..=10_000_000, "files; 0 for no limit"), Service, Files;
+    /// Retention period of uploaded files. A change applies to the existing files too.
+    files_days: u32 = 30, number(0..=36_500, "days; 0 for no expiry"), Service, Files;
     /// Maximum size of all archives on a node. Above it, the node deletes the oldest messages of all rooms and accounts.
     archive_bytes_max: u64 = 0, number(0..=1_125_899_906_842_624, "bytes; 0 for no limit"), Service, Disk + 1;
     /// Free disk space below which the node raises the alarm `disk_full`, and rooms refuse whatever adds data.

@@ -142,6 +142,8 @@ pub struct Service {
     pub contacts: conclave_xmpp::Contacts,
     /// The URL of a web client, with `{room}` as the placeholder for a room's JID; empty if there is no web client.
     pub web_chat: String,
+    /// The settings for uploaded files.
+    pub uploads: conclave_xmpp::upload::UploadTerms,
 }
 
 /// The default service has no admins and no limits.
@@ -171,6 +173,7 @@ impl Default for Service {
             turn_urls: Vec::new(),
             contacts: Default::default(),
             web_chat: String::new(),
+            uploads: Default::default(),
         }
     }
 }

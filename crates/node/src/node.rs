@@ -17,6 +17,7 @@ use crate::sessions::resumption::migration;
 use crate::sessions::resumption::parking::Parking;
 use crate::sessions::session::handle::EndCause;
 use crate::sessions::session::table::SessionTable;
+use crate::sessions::transfers::Transfers;
 use crate::shards::probes::Probes;
 use crate::shards::shard_task::Replicas;
 use crate::storage::archives::Archives;
@@ -47,6 +48,7 @@ pub struct Node {
     pub hub: Arc<Hub>,
     pub replicas: Arc<Replicas>,
     pub archives: Archives,
+    pub transfers: Arc<Transfers>,
     pub probes: Probes,
     pub metrics: Arc<Metrics>,
     pub about: About,

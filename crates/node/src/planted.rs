@@ -15,6 +15,8 @@ switch::bugs! {
     enum Bug {
         /// Planted bug: a checkpoint does not wait until the archive is on disk.
         CheckpointAhead = "checkpoint-ahead",
+        /// Planted bug: an uploaded file stays only on the node that took it.
+        FileUncopied = "file-uncopied",
         /// Planted bug: a client's archive queries do not wait for space in its outbound queue.
         PageTorn = "page-torn",
     }

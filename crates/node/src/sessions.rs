@@ -12,3 +12,4 @@ pub mod pace;
 pub mod registration;
 pub mod resumption;
 pub mod session;
+pub mod transfers;

@@ -5,6 +5,7 @@ pub mod backup;
 pub mod cluster;
 pub(crate) mod complaint;
 pub mod disk;
+pub mod file;
 pub(crate) mod first_line;
 pub mod generate;
 pub mod health;

@@ -1,5 +1,6 @@
 //! `conclave dev`: a local cluster for trials and tests. Each node is a separate process, as in production.
 
+mod balancer;
 mod banner;
 mod certificates;
 pub mod demo;
@@ -23,6 +24,7 @@ use std::pin::pin;
 use conclave_config::variable_of;
 use futures_util::future::{OptionFuture, join_all, select_all, try_join_all};
 use rustix::fs::{FlockOperation, flock};
+use tokio::net::TcpListener;
 
 use crate::cli::args::DevArgs;
 use crate::run::Signals;
@@ -64,6 +66,8 @@ struct Nodes {
     lines: Vec<DevNodeLine>,
     /// The server of `--behind`.
     host: Option<Prosody>,
+    /// The port behind `files_url`, until it is served.
+    balancer: Option<TcpListener>,
     _lock: File,
 }
 
@@ -79,6 +83,9 @@ pub async fn run(dev: DevArgs, log: Option<String>) -> Result<(), DevError> {
         started = Nodes::start(&dev, log.as_deref()) => started?,
     };
     let (supervisor, control) = Supervisor::new(&nodes);
+    if let Some(listener) = nodes.balancer.take() {
+        tokio::spawn(balancer::serve(listener, control.views.clone()));
+    }
     let (page, banner) = welcome(&nodes, dev.port, control).await?;
     let mut host = nodes.host.take();
     // Ignore a write error, so that the cluster keeps running if standard output is closed.
@@ -124,6 +131,7 @@ impl Nodes {
         let mut running = places.iter().map(|place| launcher.spawn(place)).collect::<Result<Vec<Node>, DevError>>()?;
         // Wait for all nodes together, because none is ready before a majority runs.
         let statuses = try_join_all(running.iter_mut().map(Node::ready)).await?;
+        let balancer = if host.is_none() { setup::prepare_uploads(&places, dev).await? } else { None };
         match &mut host {
             Some(host) => host.ready().await?,
             None => setup::prepare_accounts(&places, dev).await?,
@@ -132,7 +140,7 @@ impl Nodes {
         let lines: Vec<DevNodeLine> =
             places.iter().zip(&statuses).map(|(place, status)| DevNodeLine::of(place, status)).collect();
         nodes_json::write(&dir, &lines)?;
-        Ok(Nodes { dir, launcher, places, running, lines, host, _lock: lock })
+        Ok(Nodes { dir, launcher, places, running, lines, host, balancer, _lock: lock })
     }
 
     /// Waits until a node's process exits, and reaps it. Returns the node's id, and how the process exited. Cancel-safe.

@@ -176,7 +176,7 @@ impl Running {
             // Replacing the socket is safe now: this process holds the directory's lock, so no other node uses the directory.
             None => admin::listener::bind(&socket).map_err(|cause| StartError::Admin(socket.clone(), cause))?,
         };
-        let Parts { cluster, accounts, sessions, hub, replicas, archives, probes, forwarding, metrics } = parts;
+        let Parts { cluster, accounts, sessions, hub, replicas, archives, transfers, probes, forwarding, metrics } = parts;
         let certificate = tls.clone();
         let certificate_end = Box::new(move || certificate.as_ref()?.borrow().end());
         let node = Node {
@@ -188,6 +188,7 @@ impl Running {
             hub,
             replicas,
             archives,
+            transfers,
             probes,
             metrics,
             about: About::new(certificate_end),

@@ -129,6 +129,7 @@ pub fn terms(
         logins: logins(node),
         parking,
         hub: node.hub.clone(),
+        transfers: node.transfers.clone(),
         shutdown: node.shutdown.clone(),
     }
 }

@@ -49,7 +49,7 @@ pub use terms::{Entrance, LookUp, Terms};
 const WRITE_MAX: Duration = Duration::from_secs(10);
 
 /// A client's socket, in plaintext or with TLS. The TLS stream is boxed, so that an idle plaintext connection stays small.
-type Io = Either<TcpStream, Box<TlsStream<TcpStream>>>;
+pub(crate) type Io = Either<TcpStream, Box<TlsStream<TcpStream>>>;
 
 pub async fn serve(tcp: TcpStream, client: impl Into<RemoteEnd>, terms: Arc<Terms>) {
     let client: RemoteEnd = client.into();
@@ -67,7 +67,10 @@ async fn served(tcp: TcpStream, client: RemoteEnd, terms: Arc<Terms>) -> io::Res
     silence::bound_it(&tcp)?;
     let mut early = Vec::new();
     // Boxed, so that the future of each connection stays small.
-    let (io, stream) = Box::pin(handshake::begin(tcp, deadline, &terms, &mut early)).await?;
+    let (io, stream) = match Box::pin(handshake::begin(tcp, deadline, &terms, &mut early)).await? {
+        ControlFlow::Continue(begun) => begun,
+        ControlFlow::Break(call) => return Box::pin(call.serve(&terms)).await,
+    };
     let (actions, silence, meter) = (early.into(), Silence::since(Instant::now()), Meter::new(terms.pace));
     let farewell = SessionEnd::Error;
     let mut connection = Connection {

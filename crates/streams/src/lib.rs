@@ -7,6 +7,7 @@ mod calls;
 pub mod client;
 pub mod clients;
 pub mod connection;
+mod files;
 pub mod gateway;
 pub mod listener;
 pub mod logins;

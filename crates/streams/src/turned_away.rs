@@ -2,6 +2,7 @@
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};
+use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,6 +19,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tracing::warn;
 
 use crate::connection::{Terms, handshake};
+use crate::files::Failure;
 
 /// How many rejected clients may be sent a stream error concurrently. Further connections are closed silently, so that a flood of
 /// connections costs the server little.
@@ -94,7 +96,12 @@ impl Farewells {
 }
 
 async fn tell(tcp: TcpStream, error: StreamError, terms: &Terms) -> io::Result<()> {
-    let (mut io, mut stream) = handshake::begin(tcp, Instant::now() + HANDSHAKE_MAX, terms, &mut Vec::new()).await?;
+    let (mut io, mut stream) = match handshake::begin(tcp, Instant::now() + HANDSHAKE_MAX, terms, &mut Vec::new()).await? {
+        ControlFlow::Continue(begun) => begun,
+        ControlFlow::Break(call) => {
+            return timeout(FAREWELL_MAX, call.close(Err(Failure::unavailable("too many connections; try again")))).await?;
+        }
+    };
     let mut actions = Vec::new();
     stream.fail(error, &mut actions);
     let told = async {

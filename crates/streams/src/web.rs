@@ -14,7 +14,7 @@ const RELATION: &str = "urn:xmpp:alt-connections:websocket";
 const HEAD_BYTES_MAX: usize = 16 * 1024;
 
 /// The maximum number of header fields in a request. Each proxy adds some.
-const FIELDS_MAX: usize = 100;
+pub(crate) const FIELDS_MAX: usize = 100;
 
 pub struct Response {
     pub text: String,

@@ -40,6 +40,7 @@ pub mod stream;
 pub mod stream_error;
 pub mod talk;
 pub mod timestamp;
+pub mod upload;
 pub mod urgency;
 pub mod web_socket;
 

@@ -187,6 +187,7 @@ pub(crate) fn domain(text: Option<&str>) -> Option<BareJid> {
     BareJid::parse(text?).ok().filter(|jid| jid.local().is_none())
 }
 
-pub(crate) fn hex(bytes: &[u8]) -> String {
+/// The bytes as lowercase hexadecimal digits.
+pub fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }

@@ -7,11 +7,11 @@ use cluster_tests::arena::wait::LIMIT;
 use conclave_scansion::{Options, Targets, files, play_file};
 
 use super::{PROGRAM, more_scenarios, spec};
-use cluster_tests::arena::runner::upgrade::scenarios::CONTACTS;
+use cluster_tests::arena::runner::upgrade::scenarios::{CONTACTS, FILES_URL};
 
 /// Plays every scenario once for each way to spread the clients over the nodes: client i is on node (i + rotation) mod nodes.
 async fn all_scenarios_on(nodes: u32) {
-    let cluster = ProcessCluster::start(PROGRAM, nodes, &[CONTACTS]);
+    let cluster = ProcessCluster::start(PROGRAM, nodes, &[CONTACTS, FILES_URL]);
     let scripts = scripts();
     let mut failed = Vec::new();
     for rotation in 0..nodes {

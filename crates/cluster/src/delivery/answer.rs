@@ -2,6 +2,7 @@
 
 use conclave_accounts::BoundSession;
 use conclave_accounts::features::export::ExportPage;
+use conclave_accounts::files::FileRecord;
 use conclave_muc::{Letter, Listing, RoomPage};
 use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{BareJid, Encoded, Fragment, Session, Timestamp};
@@ -72,6 +73,8 @@ pub enum Verdict {
     Moved,
     /// The shard has committed the sender's envelopes up to this number.
     Heard(u64),
+    /// The record of a file after the request, if there is one.
+    File(Option<Box<FileRecord>>),
     /// Each shard that has yet to confirm envelopes, with the number of the last one.
     Unconfirmed(Vec<(u16, u64)>),
     /// A page of an account's export.

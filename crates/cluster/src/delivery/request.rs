@@ -3,6 +3,7 @@
 use conclave_accounts::features::export::ExportCursor;
 use conclave_accounts::features::offline::Untaken;
 use conclave_accounts::features::push::PushRequest;
+use conclave_accounts::files::{FileAction, FileId};
 use conclave_accounts::{AccountIq, Envelope, RemoteStanza, SessionRequest};
 use conclave_muc::{RequestBody, RoomQuery};
 use conclave_xmpp::{BareJid, Element, Fragment, FullJid, Jid, Presence, PresenceKind, Session, Stanza, ns};
@@ -64,6 +65,8 @@ pub enum RequestKind {
     SetVCard(Option<Fragment>),
     /// Moves the session to the requesting node. Since feature level 5.
     Resume(Resume),
+    /// Reads or changes the record of a file. Since feature level 12.
+    File(FileId, FileAction),
     /// A session's stanza to its own account or to another user, at the shard of its own account. Or its query to any account, at
     /// the shard of that account. Since feature level 10, like the following kinds.
     Accounts(Stanza),
@@ -139,6 +142,7 @@ impl RequestKind {
             | RequestKind::VCardOf(_)
             | RequestKind::SetVCard(_)
             | RequestKind::Resume(_)
+            | RequestKind::File(..)
             | RequestKind::Envelopes(..)
             | RequestKind::Untaken(..)
             | RequestKind::Push(_)

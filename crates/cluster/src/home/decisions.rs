@@ -216,7 +216,7 @@ impl Home {
     }
 
     /// Logs a decision, or answers its request.
-    fn conclude(
+    pub(super) fn conclude(
         &mut self,
         shard: &Shard,
         decided: Result<Decision, StanzaError>,

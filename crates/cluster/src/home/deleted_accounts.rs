@@ -110,7 +110,11 @@ impl Home {
             // next account with that name.
             let is_logged = self.ahead.sessions(shard).generations().get(&account).is_some_and(|next| *next >= state.number);
             if !is_logged && state.unconfirmed.is_none() {
-                if !(self.has_capacity() && self.clear_rooms(shard, &account, out) && self.clear_contacts(shard, &account, out)) {
+                if !(self.has_capacity()
+                    && self.clear_rooms(shard, &account, out)
+                    && self.clear_contacts(shard, &account, out)
+                    && self.clear_files(shard, &account, out))
+                {
                     continue;
                 }
                 self.end_generation(shard, &account, state.number, out);

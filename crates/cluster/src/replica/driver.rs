@@ -228,6 +228,11 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         self.replica.note_directory(directory);
     }
 
+    /// See [`Replica::note_file_room`].
+    pub fn note_file_room(&mut self, bytes: u64) {
+        self.replica.note_file_room(bytes);
+    }
+
     /// Applies the next committed entry. `entry` is `None` for an internal Raft entry.
     pub fn committed(&mut self, index: u64, entry: Option<&[u8]>, at: Moment) -> Result<(), Undecodable> {
         self.progress = at.now;
@@ -348,6 +353,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
     pub fn tick(&mut self, at: Moment) {
         self.replica.tick(at.now, at.time, &mut self.decided);
         self.replica.trim_histories(&self.service, at.now, &mut self.decided);
+        self.replica.expire_files(self.service.uploads.days, &mut self.decided);
         self.say_positions();
         if self.is_stuck(at.now) {
             self.resign();

@@ -51,7 +51,9 @@ fn payload(iq: &Iq, context: &RoutingContext) -> Result<Option<Element>, Conditi
             Err(Condition::ItemNotFound)
         }
         (IqKind::Get, "query", ns::LAST) if context.has_account_features => Ok(Some(last_activity::result((context.uptime)()))),
-        (IqKind::Get, "query", ns::DISCO_ITEMS) => Ok(Some(items(context.service_domain, &(context.components)()))),
+        (IqKind::Get, "query", ns::DISCO_ITEMS) => {
+            Ok(Some(items(context.service_domain, &(context.components)()).with_children(super::uploads::item(context))))
+        }
         (IqKind::Get, "ping", ns::PING) => Ok(None),
         (IqKind::Get, "query", ns::VERSION) => Ok(Some(version())),
         (IqKind::Get, "time", ns::TIME) => Ok(Some(time((context.now)()))),

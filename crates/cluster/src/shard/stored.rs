@@ -9,7 +9,7 @@ use conclave_xmpp::BareJid;
 use crate::planted::{self, Bug};
 use crate::shard::ring::Ring;
 use crate::shard::values::Values;
-use crate::shard::{Shard, stored_accounts, stored_room, stored_sessions};
+use crate::shard::{Shard, stored_accounts, stored_files, stored_room, stored_sessions};
 use crate::wire::{self, Undecodable};
 
 /// A record of the state store: its key and its value.
@@ -77,6 +77,7 @@ impl Shard {
         changes.extend(self.values.changes(self.applied, &self.dirty.sessions, &data));
         changes.extend(data.into_iter().map(stored_accounts::data_record));
         changes.extend(stored_accounts::outbox_changes(self.dirty.sessions.outbox(), self.sessions.outbox()));
+        changes.extend(stored_files::changes(&self.dirty.sessions.files, &self.sessions.files));
         self.dirty.sessions = self.sessions.clone();
         changes.extend(self.repeats.take_forgotten().into_iter().map(|session| (repeat_key(session), None)));
         for session in std::mem::take(&mut self.dirty.repeats) {
@@ -96,6 +97,7 @@ impl Shard {
             .chain(rooms.into_iter().flat_map(|room| stored_room::records(&room)))
             .chain(stored_sessions::records(&sessions))
             .chain(stored_accounts::records(&sessions))
+            .chain(stored_files::records(sessions.files.clone()))
             .chain(self.values.freeze(&sessions))
             .chain(repeats)
     }

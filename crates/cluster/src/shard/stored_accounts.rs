@@ -61,7 +61,7 @@ fn outbox_key(step: &AccountStep) -> Option<Vec<u8>> {
 pub fn read(all: &mut BoundSessions, key: &[u8], value: &[u8]) -> Decoded<()> {
     if key.starts_with(VCARD) {
         all.apply(&sessions::decode_vcard(value)?);
-    } else if [DATA, ENVELOPE, HEARD, DELIVERED].iter().any(|prefix| key.starts_with(prefix)) {
+    } else if [DATA, ENVELOPE, HEARD, DELIVERED, super::stored_files::PREFIX].iter().any(|prefix| key.starts_with(prefix)) {
         account_steps::decode(value)?.iter().for_each(|step| drop(all.apply_step(step, 0)));
     }
     Ok(())

@@ -10,7 +10,7 @@ use conclave_accounts::{AccountStep, Content, Delivery, Envelope, SessionState};
 use conclave_xmpp::{BareJid, Encoded, Fragment, FullJid, Jid, Session, StanzaName, Timestamp};
 use prost::Message;
 
-use crate::wire::{Decoded, Undecodable, sessions};
+use crate::wire::{Decoded, Undecodable, file_records, sessions};
 use proto::Nothing;
 pub(crate) use records::identity;
 use records::{decode_record, decode_serial, encode_record, encode_serial};
@@ -68,6 +68,7 @@ fn encode_step(step: &AccountStep, stanzas: &mut Stanzas) -> proto::Step {
         AccountStep::Trim(account, node, kept) => of(account, To::Trim(proto::Trim { node: node.to_string(), kept: *kept })),
         AccountStep::Sync(account) => of(account, To::Sync(Nothing {})),
         AccountStep::Erase(account) => of(account, To::Erase(Nothing {})),
+        AccountStep::File(id, record) => plain(To::File(file_records::encode_change(id, record.as_ref()))),
         AccountStep::Send(to, delivery, stanza) => {
             let to = to.iter().map(encode_session).collect();
             plain(To::Send(proto::Send { to, delivery: encode_delivery(delivery), stanza: stanzas.position(stanza) }))
@@ -100,6 +101,7 @@ fn decode_step(step: proto::Step, stanzas: &[Encoded]) -> Decoded<AccountStep> {
         From::Trim(trim) => AccountStep::Trim(account(), trim.node.into(), trim.kept),
         From::Sync(_) => AccountStep::Sync(account()),
         From::Erase(_) => AccountStep::Erase(account()),
+        From::File(change) => file_records::decode_change(change)?,
         From::Send(send) => AccountStep::Send(all(send.to)?, decode_delivery(send.delivery), at(stanzas, send.stanza)?),
         From::Message(proto::Filed { from, to, stanza, salt, waits, receivers, carbons }) => {
             let (account, from, to) = (account(), Jid::from_stored(&from), Jid::from_stored(&to));

@@ -20,7 +20,7 @@ use crate::delivery::request::{Request, RequestKind, Resume, Search, WhichSessio
 use crate::delivery::{EncodedFrame, RoomEvent, SharedFrame};
 use crate::incarnation::Incarnation;
 use crate::wire::sessions::to_priority;
-use crate::wire::{Undecodable, account_steps};
+use crate::wire::{Undecodable, account_steps, file_records};
 use answers::{decode_answer, encode_answer};
 use parts::{decode_event, encode_event};
 
@@ -299,6 +299,7 @@ fn encode_request(request: &Request) -> proto::Request {
         RequestKind::Push(request) => To::Push(accounts::encode_push(request)),
         RequestKind::Untaken(account, untaken) => To::Untaken(accounts::encode_untaken(account, *untaken)),
         RequestKind::Unconfirmed(only) => To::Unconfirmed(accounts::encode_last(only)),
+        RequestKind::File(id, action) => To::File(file_records::encode_request(id, *action)),
         RequestKind::Export(account, page) => To::Export(proto::Export { account: account.to_string(), page: page.to_string() }),
         RequestKind::Remote(remote) => {
             To::Remote(remote.stanza.relayed_from(remote.from.as_str()).for_receiver(remote.to.as_str()).into())
@@ -376,6 +377,7 @@ fn decode_kind(kind: proto::request::Ask, session: &Session) -> Decoded<RequestK
         From::Push(request) => RequestKind::Push(accounts::decode_push(request)?),
         From::Untaken(untaken) => accounts::decode_untaken(untaken),
         From::Unconfirmed(only) => RequestKind::Unconfirmed(accounts::decode_last(only)?),
+        From::File(request) => file_records::decode_request(request)?,
         From::Export(export) => {
             RequestKind::Export(BareJid::from_stored(&export.account), accounts::decode_cursor(&export.page)?)
         }

@@ -62,11 +62,12 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("conclave-testkit", &[]),
     ("conclave-segments", &[]),
     ("conclave-archive", &[]),
+    ("conclave-files", &[]),
     ("conclave-raft", &["segments"]),
     ("conclave-client", &["xmpp"]),
     ("conclave-load", &["accounts", "client", "cluster", "xmpp"]),
     ("conclave-scansion", &["client", "xmpp"]),
-    ("conclave-node", &["accounts", "archive", "cluster", "config", "logins", "muc", "raft", "segments", "xmpp"]),
+    ("conclave-node", &["accounts", "archive", "cluster", "config", "files", "logins", "muc", "raft", "segments", "xmpp"]),
     ("conclave-streams", &["accounts", "cluster", "config", "muc", "node", "xmpp"]),
     ("conclave-server", &["accounts", "client", "cluster", "config", "logins", "muc", "node", "raft", "streams", "xmpp"]),
 ];

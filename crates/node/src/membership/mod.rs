@@ -258,6 +258,6 @@ pub(crate) fn raft_id(node: u32) -> NodeId {
 }
 
 /// Converts a Raft node id to meta's node number; `None` if it is out of range.
-fn number_of(node: NodeId) -> Option<u32> {
+pub(crate) fn number_of(node: NodeId) -> Option<u32> {
     u32::try_from(node.0).ok()
 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use conclave_cluster::home::HomeSettings;
 use conclave_cluster::meta::{Meta, ServiceSettings};
 use conclave_muc::{Budgets, ClockGaps, OwnDomains, Service};
+use conclave_xmpp::upload::{self, UploadTerms};
 use tokio::sync::watch;
 use tracing::{info, warn};
 
@@ -57,11 +58,13 @@ struct Inputs {
     service: ServiceSettings,
     feature_level: u32,
     gaps: ClockGaps,
+    upload_key: [u8; 32],
 }
 
 impl Inputs {
     fn of(meta: &Meta, gaps: &ClockGaps) -> Inputs {
-        Inputs { service: meta.service().clone(), feature_level: meta.feature_level(), gaps: gaps.clone() }
+        let upload_key = meta.accounts().secret("upload").unwrap_or_default();
+        Inputs { upload_key, service: meta.service().clone(), feature_level: meta.feature_level(), gaps: gaps.clone() }
     }
 }
 
@@ -75,6 +78,7 @@ impl HomeTerms {
                  an older version than the others"
             );
         }
+        let uploads = upload_terms(&terms, inputs);
         let ServiceTerms { detach_grace_ms, admins, admins_in_rooms, contacts, web_chat, limits, .. } = terms;
         let service = Service {
             domains: OwnDomains {
@@ -109,6 +113,7 @@ impl HomeTerms {
             feature_level,
             contacts,
             web_chat,
+            uploads,
         };
         HomeTerms {
             service: Arc::new(service),
@@ -121,6 +126,17 @@ impl HomeTerms {
             turn_secret_file: own.turn_secret_file.clone(),
             node_silent_ms: terms.node_silent_ms,
         }
+    }
+}
+
+fn upload_terms(ServiceTerms { files_url, limits, .. }: &ServiceTerms, inputs: &Inputs) -> UploadTerms {
+    UploadTerms {
+        url: (!files_url.is_empty() && inputs.feature_level >= upload::SINCE_LEVEL).then(|| files_url.clone()),
+        key: inputs.upload_key,
+        file_bytes_max: limits.file_bytes_max,
+        account_bytes_max: limits.account_files_bytes_max,
+        account_files_max: limits.account_files_max,
+        days: limits.files_days,
     }
 }
 

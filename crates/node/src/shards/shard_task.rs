@@ -33,6 +33,7 @@ use crate::shards::home_terms::HomeTerms;
 use crate::shards::letters;
 use crate::shards::probes::Probes;
 use crate::storage::archives::Archives;
+use crate::storage::files::{Files, ReplicaFiles};
 use crate::telemetry::metrics::{Metrics, Refused};
 use crate::{ticks, vital};
 use group::Proposals;
@@ -103,6 +104,7 @@ pub struct ShardContext {
     pub rooms: Arc<AtomicUsize>,
     pub metrics: Arc<Metrics>,
     pub archives: Archives,
+    pub files: Arc<Files>,
     pub probes: Probes,
 }
 
@@ -216,6 +218,7 @@ impl ShardTask {
             }
         }
         self.publish(None);
+        self.shared.files.note_replica(self.shard, None);
         self.count_rooms(0);
         let (me, meta) = (self.shared.me.borrow().node, self.shared.meta.borrow());
         let is_of_this_node = |placement: &Placement| placement.target.contains(&me) || placement.voters.contains(&me);
@@ -273,6 +276,7 @@ impl ShardTask {
         if self.shared.meta.has_changed().unwrap_or(false) {
             self.note_directory();
         }
+        self.driver.note_file_room(self.shared.files.room());
         match word {
             ToShard::AccountWasRead { read, result } => self.driver.account_was_read(*read, result, self.moment()),
             ToShard::Heard { to, heard } => self.driver.envelopes_heard(to, heard, self.moment()),
@@ -347,6 +351,8 @@ impl ShardTask {
                 .map_or(0, |oldest| self.driver.replica().time().0.saturating_sub(oldest.0) / 1000),
         };
         self.publish(Some(figures));
+        let files = ReplicaFiles { records: shard.accounts().files.clone(), applied: shard.position(), is_home: serves };
+        self.shared.files.note_replica(self.shard, Some(files));
     }
 
     /// Publishes the replica's statistics. `figures` is `None` when the replica stops. The room and occupant metrics count only

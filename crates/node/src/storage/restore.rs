@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 
 use conclave_archive::Archive;
 use conclave_cluster::meta::{Authority as SignedBy, Meta, MetaRefusal, NewCluster, generation_in, node_in, with_archive};
+use conclave_files::restore_piece;
 use conclave_raft::{GroupId, OpenError, Pair, Restoring};
 
 use crate::membership::authority::Authority;
@@ -19,10 +20,10 @@ use crate::membership::error::IdentityError;
 use crate::membership::group_of;
 use crate::membership::identity::{self, NodeRecord};
 use crate::membership::{META, raft_id};
-use crate::storage::archives;
 use crate::storage::backup::{
     ArchiveChunk, BackupError, BackupHeader, BackupReader, BackupSection, Contents, GroupHeader, name_of,
 };
+use crate::storage::{archives, files};
 
 /// The subdirectory of the data directory in which a restore builds its files, before it moves them into place.
 const UNFINISHED: &str = "restoring";
@@ -76,7 +77,7 @@ pub fn restore(dir: &Path, peer: Option<String>, from: impl Read) -> Result<Rest
     let unfinished = Unfinished { dir: dir.to_owned(), was_there: dir.is_dir() };
     conclave_raft::directory::make(dir).map_err(failed("make", dir))?;
     let built = Restoring::begin(&unfinished.path(), RAFT)?;
-    let restored = fill(built, &unfinished.path().join(archives::DIR), head, &mut reader, peer.as_deref())?;
+    let restored = fill(built, &unfinished.path(), head, &mut reader, peer.as_deref())?;
     reader.close()?;
     let record = NodeRecord::new(restored.cluster.clone(), restored.node, peer, BTreeMap::new());
     identity::store(&unfinished.path().join(NODE), &identity_of(&restored.authority, record)?, None)?;
@@ -99,7 +100,12 @@ fn fill(
         let GroupHeader { group, index } = match section {
             BackupSection::Archive(archived) => {
                 contents.count_archived(&archived);
-                append(&mut archive, into, &archived)?;
+                append(&mut archive, &into.join(archives::DIR), &archived)?;
+                continue;
+            }
+            BackupSection::File(piece) => {
+                contents.count_piece(&piece);
+                restore_piece(&into.join(files::DIR), piece.blob, piece.offset, &piece.bytes).map_err(failed("write", into))?;
                 continue;
             }
             BackupSection::Group(group) => group,
@@ -185,8 +191,8 @@ fn check_empty(dir: &Path) -> Result<(), RestoreError> {
     let names = names.map_err(failed("list", dir))?;
     let has = |name: &str| names.iter().any(|found| found == name);
     // A restore moves the `identity` file into place last. If that file is missing and the `UNFINISHED` directory exists, a
-    // restore was interrupted. The `raft` and `archive` directories are then leftovers of that restore.
-    let left: &[&str] = if has(UNFINISHED) && !has("identity") { &[UNFINISHED, RAFT, archives::DIR] } else { &[] };
+    // restore was interrupted. The `raft`, `archive` and `files` directories are then leftovers of that restore.
+    let left: &[&str] = if has(UNFINISHED) && !has("identity") { &[UNFINISHED, RAFT, archives::DIR, files::DIR] } else { &[] };
     let is_data = |name: &&std::ffi::OsString| {
         *name != OF_THE_SYSTEM && !left.iter().any(|left| *name == left) && !is_of_a_waiting_node(&dir.join(name))
     };
@@ -226,9 +232,10 @@ impl Unfinished {
         if owner.uid() != 0 && fs::metadata(&made).map_err(failed("read the metadata of", &made))?.uid() != owner.uid() {
             give(&made, owner.uid(), owner.gid()).map_err(failed("change the owner of the files in", &made))?;
         }
-        let has_archives = made.join(archives::DIR).exists();
-        let moved = if has_archives { fs::rename(made.join(archives::DIR), self.dir.join(archives::DIR)) } else { Ok(()) };
-        let moved = moved
+        let moved = [archives::DIR, files::DIR]
+            .into_iter()
+            .filter(|part| made.join(part).exists())
+            .try_for_each(|part| fs::rename(made.join(part), self.dir.join(part)))
             .and_then(|()| fs::rename(made.join(RAFT), self.dir.join(RAFT)))
             .and_then(|()| File::open(&self.dir)?.sync_all())
             .and_then(|()| fs::rename(made.join(NODE).join("identity"), self.dir.join("identity")))

@@ -4,12 +4,14 @@
 //! client has stored the backup, it sends [`KEPT`]. The node then records the time in meta and closes the connection.
 
 use std::io::{self, Write};
+use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_cluster::meta::MetaRequest;
 use conclave_node::Node;
 use conclave_node::sessions::envelopes;
 use conclave_node::storage::backup;
+use conclave_node::storage::files::Files;
 use tokio::io::{AsyncWriteExt, BufReader};
 use tokio::net::UnixStream;
 use tokio::sync::mpsc;
@@ -30,13 +32,13 @@ pub const SILENCE_MAX: Duration = Duration::from_secs(10 * 60);
 const PARTS_MAX: usize = 8;
 
 /// Sends the backup and closes the connection.
-pub(super) async fn send(mut stream: BufReader<UnixStream>, node: &Node) -> io::Result<()> {
+pub(super) async fn send(mut stream: BufReader<UnixStream>, node: &Node, files: Option<Arc<Files>>) -> io::Result<()> {
     if let Err(why) = envelopes::flush(&node.hub).await {
         return say(&mut stream, &AdminError::unavailable(why).into()).await;
     }
     let (parts, mut waiting) = mpsc::channel(PARTS_MAX);
     let (raft, archives) = (node.cluster.raft().clone(), node.archives.clone());
-    let collected = tokio::spawn(async move { backup::collect(&raft, &archives, Parts(parts)).await });
+    let collected = tokio::spawn(async move { backup::collect(&raft, &archives, files.as_ref(), Parts(parts)).await });
     let mut next = waiting.recv().await;
     if next.is_some() {
         say(&mut stream, &AdminResponse::BackupFollows).await?;

@@ -153,6 +153,12 @@ pub struct NodeFigures {
     /// The node raises the alarm `disk_full` when fewer bytes than this are free. 0 if the node's version has no disk reserve.
     #[serde(default)]
     pub disk_reserve: u64,
+    /// How many uploaded files the node has yet to fetch from the others.
+    #[serde(default)]
+    pub files_missing: u64,
+    /// How many uploaded files of the node's shards no replica has.
+    #[serde(default)]
+    pub files_lost: u64,
     /// When the TLS certificate that the node shows to clients expires, in Unix seconds. Null: the node has no certificate.
     pub certificate_end: Option<u64>,
     /// The version of the executable on disk, or an empty string if unknown. `None` if the executable has not been replaced since

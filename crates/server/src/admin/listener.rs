@@ -111,7 +111,8 @@ async fn converse(stream: UnixStream, node: &Node) -> io::Result<()> {
             Err(cause) => return Err(cause),
         };
         let answer = match serde_json::from_slice(&asked) {
-            Ok(AdminRequest::Backup) => return backup::send(stream, node).await,
+            Ok(AdminRequest::Backup) => return backup::send(stream, node, None).await,
+            Ok(AdminRequest::BackupWithFiles) => return backup::send(stream, node, Some(node.transfers.files.clone())).await,
             // The request runs without a timeout, because cancelling it could leave a change half done.
             Ok(ask) => {
                 let change = ask.change();

@@ -161,6 +161,7 @@ async fn ask_events(raft: &RaftNode, node: NodeId, most: u32) -> Option<Vec<wire
 impl NodeFigures {
     pub async fn of(node: &Node) -> NodeFigures {
         let disk = statvfs(&node.settings.dir).ok();
+        let (files_missing, files_lost) = node.transfers.files.missing_and_lost().await;
         let disk_size = disk.as_ref().map(|disk| disk.f_blocks.saturating_mul(disk.f_frsize));
         let count = |gauge: &conclave_node::telemetry::metrics::Gauge| u64::try_from(gauge.get()).unwrap_or(0);
         let end = (node.about.certificate_end)();
@@ -171,6 +172,8 @@ impl NodeFigures {
             disk_free: disk.as_ref().map(|disk| disk.f_bavail.saturating_mul(disk.f_frsize)),
             disk_size,
             disk_reserve: space::reserve_bytes(node.settings.limits.disk_reserve_bytes, disk_size.unwrap_or(0)),
+            files_missing,
+            files_lost,
             certificate_end: end.map(|end| end.duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs())),
             installed: installed::instead_of_this_program().await,
             alarms: node.metrics.alarms.raised(),
@@ -188,6 +191,8 @@ impl From<NodeFigures> for wire::Figures {
             disk_free,
             disk_size,
             disk_reserve,
+            files_missing,
+            files_lost,
             certificate_end,
             installed,
             alarms,
@@ -202,6 +207,8 @@ impl From<NodeFigures> for wire::Figures {
             disk_free,
             disk_size,
             disk_reserve,
+            files_missing,
+            files_lost,
             certificate_end,
             installed,
             alarms,
@@ -219,6 +226,8 @@ impl From<wire::Figures> for NodeFigures {
             disk_free,
             disk_size,
             disk_reserve,
+            files_missing,
+            files_lost,
             certificate_end,
             installed,
             alarms,
@@ -226,7 +235,20 @@ impl From<wire::Figures> for NodeFigures {
         } = figures;
         let alarms = alarms.into_iter().collect();
         let gateway = gateway.map(|wire::Gateway { is_taking_over, warnings }| GatewayStatus { is_taking_over, warnings });
-        NodeFigures { began_ms, sessions, rooms, disk_free, disk_size, disk_reserve, certificate_end, installed, alarms, gateway }
+        NodeFigures {
+            began_ms,
+            sessions,
+            rooms,
+            disk_free,
+            disk_size,
+            disk_reserve,
+            files_missing,
+            files_lost,
+            certificate_end,
+            installed,
+            alarms,
+            gateway,
+        }
     }
 }
 

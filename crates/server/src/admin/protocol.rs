@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::cluster::{ClusterStatus, Membership, Upgraded};
 use super::events::NodeEvent;
+use super::operations::files::FileDelete;
 use super::operations::sessions::SessionLine;
 use super::operations::tokens::TokenLine;
 use super::operations::{
@@ -39,6 +40,9 @@ pub enum AdminRequest {
     Events,
     /// Requests a backup. The admin socket's listener handles this itself, because it streams the backup after the response.
     Backup,
+    /// Like `Backup`, with the bytes of the uploaded files.
+    BackupWithFiles,
+    FileDelete(FileDelete),
     Log(upkeep::SetLogLevel),
     /// Reloads the TLS certificate that the node shows to clients.
     Reload,
@@ -103,7 +107,7 @@ pub enum AdminResponse {
     Events { events: Vec<NodeEvent> },
     /// Announces a backup, whose bytes follow this response on the socket.
     BackupFollows,
-    /// The response to `Linger`, `Log`, `Reload` and `RepairTime`. The text tells the operator what was done.
+    /// The response to `FileDelete`, `Linger`, `Log`, `Reload` and `RepairTime`. The text tells the operator what was done.
     Obeyed { text: String },
     /// The response to `Upgrade`.
     Upgraded(Upgraded),
@@ -217,7 +221,10 @@ impl AdminRequest {
             Self::DrainWhenSafe(request) => Ok(request.run(target.node()).await),
             Self::Linger(request) => Ok(request.run(target.node())),
             Self::Events => Ok(events::answer(target.node()).await),
-            Self::Backup => Err(AdminError::unavailable("a backup is available only on the admin socket")),
+            Self::FileDelete(request) => request.run(target.node()).await,
+            Self::Backup | Self::BackupWithFiles => {
+                Err(AdminError::unavailable("a backup is available only on the admin socket"))
+            }
             Self::Log(request) => request.run(&target.node().settings, &target.node().ended),
             Self::Reload => upkeep::reload(target.node()).await,
             Self::Remove(request) => request.run(target.membership()).await,
@@ -259,6 +266,8 @@ impl AdminRequest {
             Self::Drain(cluster::DrainNode { node }) => format!("drain node {node}"),
             Self::Undrain(undrain) => format!("undrain node {}", undrain.node),
             Self::Remove(cluster::RemoveNode { node }) => format!("remove node {node}"),
+            // The URL is a secret, and can carry the key of an encrypted file.
+            Self::FileDelete(_) => "delete a file".to_owned(),
             Self::Upgrade => "raise the feature level".to_owned(),
             Self::RepairTime(repair) if repair.accept_clocks => "accept the system clocks".to_owned(),
             Self::RepairTime(_) => "repair the time of the shards".to_owned(),

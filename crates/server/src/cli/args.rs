@@ -55,6 +55,9 @@ pub enum Command {
     /// List and close client sessions.
     #[command(after_help = NODE_HELP)]
     Session(SessionArgs),
+    /// Delete uploaded files.
+    #[command(after_help = NODE_HELP)]
+    File(super::file::FileArgs),
     /// Create, list and delete HTTP API tokens.
     #[command(after_help = NODE_HELP)]
     Token(TokenArgs),

@@ -36,6 +36,9 @@ pub enum BackupCommand {
     Create {
         /// The output file, created readable only by its owner; - for standard output
         file: PathBuf,
+        /// Add the uploaded files that are on the nodes' disks
+        #[arg(long)]
+        files: bool,
         #[command(flatten)]
         node: WhichNode,
     },
@@ -72,7 +75,7 @@ pub enum BackupCommand {
 
 pub fn run(asked: &Backup, out: &mut impl Write) -> Result<(), CliError> {
     match &asked.command {
-        BackupCommand::Create { file, node } => create::create(file, node, out),
+        BackupCommand::Create { file, files, node } => create::create(file, *files, node, out),
         BackupCommand::Check { file } => check::check(file, out),
         BackupCommand::Restore { file, peer, node } => restore::restore(file, peer.clone(), &node.directory()?, out),
         BackupCommand::Salvage { accept_loss: _, without_shards, file, dirs } => {

@@ -38,6 +38,7 @@ pub fn run(asked: &DiskArgs, out: &mut impl Write) -> Result<(), CliError> {
 fn for_people(usage: &DiskUsage) -> String {
     let figures = [
         ("archives", usage.archive_bytes),
+        ("files", usage.files_bytes),
         ("log", usage.log_bytes),
         ("state", usage.state_bytes),
         ("other", usage.other_bytes),

@@ -16,7 +16,7 @@ use crate::admin::AdminRequest;
 use crate::admin::call::obey;
 use crate::cli::args::{Command, ConclaveArgs, Serve};
 use crate::cli::complaint::complain;
-use crate::cli::{backup, cluster, disk, generate, health, room, session, settings, token, user};
+use crate::cli::{backup, cluster, disk, file, generate, health, room, session, settings, token, user};
 use crate::dev::{self, demo};
 use crate::run;
 
@@ -39,6 +39,7 @@ fn run_command(command: Command, out: &mut impl std::io::Write) -> Result<(), Bo
         Command::Settings(asked) => settings::run(&asked, out)?,
         Command::Room(asked) => room::run(&asked, out)?,
         Command::User(asked) => user::run(&asked, out)?,
+        Command::File(asked) => file::run(asked, out)?,
         Command::Session(asked) => session::run(&asked, out)?,
         Command::Token(asked) => token::run(&asked, out)?,
         Command::Backup(asked) => backup::run(&asked, out)?,

@@ -54,7 +54,7 @@ enum Route {
 impl Page {
     /// Starts serving the web page. Its port is derived from `first_port`, the value of `conclave dev --port`.
     pub(super) async fn start(first_port: u16, control: Control) -> io::Result<Page> {
-        let listener = bind(first_port).await?;
+        let listener = bind(first_port, PAGE_OFFSET).await?;
         let guard = Guard::new(listener.local_addr()?.port());
         let (url, shutdown) = (guard.url(), CancellationToken::new());
         let home = Home::watch(control.views.clone(), shutdown.clone());
@@ -63,10 +63,10 @@ impl Page {
     }
 }
 
-/// Binds the web page's port. If it is taken, picks a free one, so that the optional page cannot keep the cluster from starting.
-async fn bind(first_port: u16) -> io::Result<TcpListener> {
+/// Binds the port of the page or of the files. If it is taken, picks a free one, so that neither can keep the cluster from starting.
+pub(super) async fn bind(first_port: u16, offset: u16) -> io::Result<TcpListener> {
     if first_port != 0
-        && let Some(port) = first_port.checked_add(PAGE_OFFSET)
+        && let Some(port) = first_port.checked_add(offset)
         && let Ok(listener) = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await
     {
         return Ok(listener);
@@ -152,11 +152,11 @@ mod tests {
     async fn the_page_listens_500_above_the_first_port_or_on_a_free_one() {
         let taken = conclave_node::loopback::free_port(Ipv4Addr::LOCALHOST).unwrap();
         let usual = taken.local_addr().unwrap();
-        let fallback = bind(usual.port() - 500).await.unwrap().local_addr().unwrap();
+        let fallback = bind(usual.port() - 500, PAGE_OFFSET).await.unwrap().local_addr().unwrap();
         assert!(fallback.ip().is_loopback() && fallback != usual, "{fallback}");
         // Another program may hold any one of these ports, but not all of them.
         for port in 20_500..20_600 {
-            if bind(port - 500).await.unwrap().local_addr().unwrap().port() == port {
+            if bind(port - 500, PAGE_OFFSET).await.unwrap().local_addr().unwrap().port() == port {
                 return;
             }
         }

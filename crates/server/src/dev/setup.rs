@@ -5,11 +5,15 @@ use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use super::members::NodeLayout;
-use super::{ACCOUNTS, DevError, PASSWORD};
+use conclave_config::variable_of;
+use tokio::net::TcpListener;
+
+use super::members::{FILES_OFFSET, NodeLayout};
+use super::{ACCOUNTS, DOMAIN, DevError, PASSWORD, page};
 use crate::admin::client::AdminClient;
 use crate::admin::cluster::ClusterStatus;
 use crate::admin::operations::accounts::{UserList, UserPassword};
+use crate::admin::operations::settings::SetSetting;
 use crate::admin::{AdminRequest, AdminResponse, NodeStatus, Reason};
 use crate::cli::args::DevArgs;
 
@@ -47,16 +51,36 @@ pub(super) async fn prepare_accounts(places: &[NodeLayout], dev: &DevArgs) -> Re
     blocking(move || accounts.into_iter().try_for_each(|(name, password)| add(&dir, &name, &password, until))).await
 }
 
-/// Creates an account. Retries while there is no leader, which happens before the first election and on an overloaded machine.
 fn add(dir: &Path, name: &str, password: &str, until: Instant) -> Result<(), DevError> {
+    match ask_leader(dir, &AdminRequest::UserAdd(UserPassword { name: name.to_owned(), password: password.to_owned() }), until)? {
+        AdminResponse::Done { .. } | AdminResponse::Refused { reason: Reason::Exists, .. } => Ok(()),
+        AdminResponse::Refused { text, .. } => Err(DevError::Account(text)),
+        other => Err(DevError::Account(format!("unexpected response {other:?}"))),
+    }
+}
+
+/// Binds the port for files, and points `files_url` at it, unless the environment has that setting.
+pub(super) async fn prepare_uploads(places: &[NodeLayout], dev: &DevArgs) -> Result<Option<TcpListener>, DevError> {
+    let Some(dir) = places.first().map(|place| place.dir.clone()) else { return Ok(None) };
+    let listener = page::bind(dev.port, FILES_OFFSET).await.map_err(DevError::Process)?;
+    let (key, port) = ("files_url".to_owned(), listener.local_addr().map_err(DevError::Process)?.port());
+    let value = std::env::var(variable_of(&key)).unwrap_or_else(|_| format!("https://{DOMAIN}:{port}/files"));
+    match blocking(move || ask_leader(&dir, &AdminRequest::Set(SetSetting { key, value }), Instant::now() + COMPLETE_MAX)).await?
+    {
+        AdminResponse::Refused { reason: Reason::Unavailable, text } => Err(DevError::Incomplete(text)),
+        // The cluster of an older directory refuses the setting until it is upgraded, and runs without uploads.
+        _ => Ok(Some(listener)),
+    }
+}
+
+/// Retries a request while there is no leader, which happens before the first election and on an overloaded machine.
+fn ask_leader(dir: &Path, request: &AdminRequest, until: Instant) -> Result<AdminResponse, DevError> {
     loop {
-        match ask(dir, &AdminRequest::UserAdd(UserPassword { name: name.to_owned(), password: password.to_owned() }))? {
-            AdminResponse::Done { .. } | AdminResponse::Refused { reason: Reason::Exists, .. } => return Ok(()),
+        match ask(dir, request)? {
             AdminResponse::Refused { reason: Reason::Unavailable, .. } if Instant::now() < until => {
                 std::thread::sleep(POLL_INTERVAL)
             }
-            AdminResponse::Refused { text, .. } => return Err(DevError::Account(text)),
-            other => return Err(DevError::Account(format!("unexpected response {other:?}"))),
+            response => return Ok(response),
         }
     }
 }

@@ -62,7 +62,7 @@ pub(super) struct NodeView {
     pub state: State,
     /// Text for display: the node's process id while it runs, or else how it exited.
     detail: String,
-    websocket: Option<String>,
+    pub websocket: Option<String>,
     #[serde(skip)]
     pub dir: PathBuf,
 }

@@ -18,6 +18,7 @@ use conclave_node::sessions::resumption::JournalWriter;
 use conclave_node::sessions::resumption::standby::Standby;
 use conclave_node::sessions::session::binding;
 use conclave_node::sessions::session::table::SessionTable;
+use conclave_node::sessions::transfers::Transfers;
 use conclave_node::sessions::{edge_task, envelopes, letters};
 use conclave_node::shards::delivery::replica_end::DeliveryService;
 use conclave_node::shards::home_terms::HomeTerms;
@@ -26,7 +27,8 @@ use conclave_node::shards::probes::{ProbeServer, Probes};
 use conclave_node::shards::shard_task::{Cleared, Replicas};
 use conclave_node::shards::{home_terms, shard_task};
 use conclave_node::storage::archives::{self, Archives, ArchivesServer};
-use conclave_node::storage::space;
+use conclave_node::storage::files::{self, Files, FilesService};
+use conclave_node::storage::{self, space};
 use conclave_node::telemetry::metrics::Metrics;
 use conclave_node::vital;
 use conclave_streams::clients;
@@ -47,6 +49,7 @@ pub(super) struct Parts {
     pub hub: Arc<Hub>,
     pub replicas: Arc<Replicas>,
     pub archives: Archives,
+    pub transfers: Arc<Transfers>,
     pub probes: Probes,
     pub forwarding: Forwarding,
     pub metrics: Arc<Metrics>,
@@ -68,12 +71,14 @@ pub(super) async fn start(
     space::make_room_to_start(&settings.dir);
     let archives = Archives::start(settings.dir.join(archives::DIR))
         .map_err(|cause| ClusterError::Failed(format!("cannot start the archive thread: {cause}")))?;
+    let (bucket, files_service) = (files::bucket(settings).map_err(ClusterError::Failed)?, FilesService::default());
     let standby = Standby::default();
     let probes = Probes::new(&settings.dir, metrics.alarms.clone(), replicas.clone());
     let forwarding = Forwarding::default();
     let services = Routes::new(DeliveryService::new(replicas.clone(), metrics.clone()))
         .add_service(standby.service())
         .add_service(forwarding.service())
+        .add_service(files_service.server())
         .add_service(ProbeServer::new(probes.clone()))
         .add_service(StandingServer::new(standing.clone()))
         .add_service(ArchivesServer::new(archives.clone()));
@@ -85,7 +90,9 @@ pub(super) async fn start(
     }
     let waits = |why| health.waits(why);
     let cluster = Cluster::start_telling(cluster_settings, services, Box::new(on_replica), &waits).await?;
-    archives.guard_removals(&cluster);
+    let files = Files::start(settings, bucket, &cluster, &metrics).map_err(ClusterError::Failed)?;
+    files_service.open(&files);
+    storage::guard_removals(&cluster, archives.clone(), files.clone());
     space::watch(settings, &cluster, &archives, &metrics, probes.clock_gaps());
     standing.open(cluster.raft());
     vital::spawn("the probes of the other nodes", probes.clone().run(cluster.clone()));
@@ -111,6 +118,7 @@ pub(super) async fn start(
         rooms: Arc::new(AtomicUsize::new(0)),
         metrics: metrics.clone(),
         archives: archives.clone(),
+        files: files.clone(),
         probes: probes.clone(),
     };
     vital::spawn("the archive repair task", archives.clone().fetch_missing(cluster.clone(), metrics.alarms.clone()));
@@ -131,7 +139,8 @@ pub(super) async fn start(
     vital::spawn("the delivery from rooms to accounts", letters::deliver(Arc::downgrade(&hub), letters_sent));
     vital::spawn("the delivery between accounts", envelopes::carry(Arc::downgrade(&hub), replicas.clone(), dispatched));
     health::count(&metrics, &cluster, &replicas);
-    Ok(Parts { cluster, accounts, sessions, hub, replicas, archives, probes, forwarding, metrics })
+    let transfers = Transfers::start(files, hub.clone());
+    Ok(Parts { cluster, accounts, sessions, hub, replicas, archives, transfers, probes, forwarding, metrics })
 }
 
 /// The capacity of the queue of letters from rooms to accounts. Rate limits bound how fast the queue fills.

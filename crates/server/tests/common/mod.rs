@@ -3,6 +3,7 @@
 #![allow(dead_code)] // each test binary uses a part
 
 pub mod account;
+pub mod files;
 pub mod outside;
 pub mod peer;
 pub mod sites;

@@ -19,6 +19,7 @@ mod disk;
 mod ending;
 mod export;
 mod federation;
+mod files;
 mod guessing;
 mod host;
 mod logins;

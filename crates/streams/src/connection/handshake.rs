@@ -1,6 +1,7 @@
 //! The beginning of a client's connection: TLS, and the upgrade to WebSocket.
 
 use std::io;
+use std::ops::ControlFlow;
 
 use conclave_cluster::routing;
 use conclave_config::WebSocket;
@@ -13,15 +14,19 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::{Entrance, Io, Terms};
+use crate::files::{FileCall, FileRequest};
 use crate::tls::Acceptor;
 use crate::web;
 
 /// The first byte of a TLS handshake. No HTTP request begins with it.
 const TLS_HANDSHAKE: u8 = 22;
 
+/// A connection goes on with an XML stream, unless it asks for a file.
+type Begun = ControlFlow<FileCall, (Io, Stream)>;
+
 /// Performs the handshakes that precede the XML stream: direct TLS or the WebSocket upgrade. If XML arrives together with a
 /// handshake, the stream parses it and adds the resulting actions to `out`.
-pub(crate) async fn begin(tcp: TcpStream, deadline: Instant, terms: &Terms, out: &mut Vec<Action>) -> io::Result<(Io, Stream)> {
+pub(crate) async fn begin(tcp: TcpStream, deadline: Instant, terms: &Terms, out: &mut Vec<Action>) -> io::Result<Begun> {
     let (io, binding) = match (&terms.entrance, &terms.tls) {
         (Entrance::Web(web), _) => {
             let upgraded = timeout_at(deadline, upgrade(tcp, web, deadline, terms, out));
@@ -34,7 +39,7 @@ pub(crate) async fn begin(tcp: TcpStream, deadline: Instant, terms: &Terms, out:
         }
         _ => (Io::Left(tcp), None),
     };
-    Ok((io, configured(Stream::new(terms.stream.clone(), seed::fresh(), binding), terms)))
+    Ok(ControlFlow::Continue((io, configured(Stream::new(terms.stream.clone(), seed::fresh(), binding), terms))))
 }
 
 fn configured(stream: Stream, terms: &Terms) -> Stream {
@@ -42,13 +47,7 @@ fn configured(stream: Stream, terms: &Terms) -> Stream {
     stream.with_brake().idle_after(idle_seconds).with_account_features(routing::caps(&terms.hub.service()))
 }
 
-async fn upgrade(
-    tcp: TcpStream,
-    web: &WebSocket,
-    deadline: Instant,
-    terms: &Terms,
-    out: &mut Vec<Action>,
-) -> io::Result<(Io, Stream)> {
+async fn upgrade(tcp: TcpStream, web: &WebSocket, deadline: Instant, terms: &Terms, out: &mut Vec<Action>) -> io::Result<Begun> {
     let mut first = [0];
     tcp.peek(&mut first).await?;
     let acceptor = terms.tls.as_ref().filter(|_| first == [TLS_HANDSHAKE]).map(|tls| tls.borrow().starttls.clone());
@@ -66,7 +65,10 @@ async fn upgrade(
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
         match web::respond(&request, web, is_secure) {
-            Some(response) if is_secure || terms.stream.plain_without_tls => break response,
+            Some(response) if is_secure || terms.stream.plain_without_tls => match FileRequest::parse(&request) {
+                Some(request) => return Ok(ControlFlow::Break(FileCall { io, request })),
+                None => break response,
+            },
             Some(_) => {
                 break web::refusal("400 Bad Request", "", "this port needs TLS: use wss://, or set `websocket_behind_proxy`");
             }
@@ -84,7 +86,7 @@ async fn upgrade(
     };
     let mut stream = configured(Stream::over_web(terms.stream.clone(), seed::fresh(), binding), terms);
     stream.received(&request[frames_at..], out);
-    Ok((io, stream))
+    Ok(ControlFlow::Continue((io, stream)))
 }
 
 /// Performs the TLS handshake, and returns the encrypted socket with its channel binding.

@@ -9,6 +9,7 @@ use conclave_node::sessions::hub::Hub;
 use conclave_node::sessions::pace::Pace;
 use conclave_node::sessions::registration::Registrar;
 use conclave_node::sessions::resumption::parking::Parking;
+use conclave_node::sessions::transfers::Transfers;
 use conclave_xmpp::BareJid;
 
 use conclave_xmpp::stream::StreamSettings;
@@ -54,6 +55,7 @@ pub struct Terms {
     /// The resumable sessions, shared by all listeners.
     pub parking: Arc<Parking>,
     pub hub: Arc<Hub>,
+    pub transfers: Arc<Transfers>,
     /// Cancelled when the node is drained or stops.
     pub shutdown: CancellationToken,
 }

@@ -17,6 +17,9 @@ const WHOLE_MAX: Duration = Duration::from_secs(90);
 /// The setting that the scenarios expect, as `conclave dev` sets it.
 pub const CONTACTS: (&str, &str) = ("CONCLAVE_CONTACTS", "admin=xmpp:admin@localhost");
 
+/// Turns uploads on for the scenarios, which only ask for slots.
+pub const FILES_URL: (&str, &str) = ("CONCLAVE_FILES_URL", "https://localhost/files");
+
 const NODES: u32 = 3;
 
 /// Plays the scenarios that both versions support while one of three nodes has the program under test and the others the released

@@ -5,6 +5,7 @@ use conclave_xmpp::{BareJid, Encoded, Fragment, FullJid, Nick, StanzaName, Times
 use super::{Decoded, accounts, card, letters, listings, proto, read_session, session};
 use crate::delivery::answer::{Answer, BoundAt, FoundRoom, RoomLine, Verdict};
 use crate::gateway::takeover::{RemotePage, RemoteSeat};
+use crate::wire::file_records;
 use crate::wire::journal::{decode_stanza, encode_stanza};
 
 pub(super) fn encode_answer(answer: &Answer) -> proto::Answer {
@@ -30,6 +31,7 @@ pub(super) fn encode_answer(answer: &Answer) -> proto::Answer {
         }
         Verdict::Heard(number) => Some(To::Heard(*number)),
         Verdict::Unconfirmed(last) => Some(To::Unconfirmed(accounts::encode_last(last))),
+        Verdict::File(record) => Some(To::File(file_records::encode_answer(record.as_deref()))),
         Verdict::Exported(page) => Some(To::Exported(accounts::encode_export(page))),
         Verdict::RemoteSessions(page) => Some(To::RemoteSessions(encode_remote(page))),
         Verdict::Missed => Some(To::Missed(proto::Nothing {})),
@@ -85,6 +87,7 @@ pub(super) fn decode_answer(answer: proto::Answer) -> Answer {
         }
         Some(From::Heard(number)) => Verdict::Heard(number),
         Some(From::Unconfirmed(last)) => accounts::decode_last(last).map_or(Verdict::Unreadable, Verdict::Unconfirmed),
+        Some(From::File(answer)) => file_records::decode_answer(answer),
         Some(From::Exported(page)) => accounts::decode_export(page).map_or(Verdict::Unreadable, Verdict::Exported),
         Some(From::RemoteSessions(page)) => {
             decode_remote(page).map(Box::new).map_or(Verdict::Unreadable, Verdict::RemoteSessions)

@@ -10,7 +10,6 @@ use tokio::time::{sleep, timeout};
 
 use super::fetch::{ANSWER_MAX, PIECE_BYTES, Unreceived, list, receive, wire};
 use super::{Archives, Found};
-use crate::membership::Cluster;
 use crate::membership::LAG_MAX;
 use wire::archives_client::ArchivesClient;
 
@@ -90,15 +89,6 @@ impl Archives {
             }
             return Ok(Copying::of(self, shard, upto, replicas));
         }
-    }
-
-    /// Installs a check that delays the removal of a shard's replica until a remaining replica has a copy of its archive.
-    pub fn guard_removals(&self, cluster: &Cluster) {
-        let archives = self.clone();
-        cluster.guard_removals(Box::new(move |raft, shard, old, staying| {
-            let archives = archives.clone();
-            Box::pin(async move { archives.may_go(raft, shard, old, staying).await })
-        }));
     }
 
     /// Whether the shard's replica on node `old` may be removed. This requires that one node in `staying` has all of `old`'s

@@ -1,16 +1,20 @@
 //! A backup of a running cluster: the state of each group, from the node that leads it, and the archives.
 
 use std::io::{self, Write};
+use std::sync::Arc;
 
 use conclave_cluster::meta::{Meta, archived_in, is_account};
+use conclave_files::Blob;
 use conclave_muc::archive;
 use conclave_raft::{GroupId, GroupState, NodeId, RaftNode};
 
-use super::{BackupHeader, META, Writer, group_of, name_of};
+use super::{BackupHeader, META, Writer, files, group_of, name_of};
 use crate::storage::archives::{Archives, Copied, Copying};
+use crate::storage::files::Files;
 
 /// Writes a backup of this node's cluster. It contains everything that was acknowledged before this call. The groups are copied
 /// one after the other, so their states may be seconds apart. Returns the backup's start time, in seconds since 1970.
+/// With `uploads`, the backup also gets the bytes of the uploaded files.
 ///
 /// Meta is copied first, because it tracks a deleted account only until the shards have removed the account's affiliations. If
 /// meta were copied last, the backup could have such affiliations but no record that they must be removed.
@@ -18,19 +22,26 @@ use crate::storage::archives::{Archives, Copied, Copying};
 /// # Errors
 ///
 /// A group has no leader, or writing to the output failed. The error message is also written to the end of the backup.
-pub async fn collect<W: Write + Send + 'static>(raft: &RaftNode, archives: &Archives, to: W) -> Result<u64, String> {
+pub async fn collect<W: Write + Send + 'static>(
+    raft: &RaftNode,
+    archives: &Archives,
+    uploads: Option<&Arc<Files>>,
+    to: W,
+) -> Result<u64, String> {
     let time = crate::ticks::wall_clock().0 / 1000;
     let state = raft.acknowledged_state(META).await.map_err(|said| leaderless(META, &said))?;
     let begun = blocking(move || begin(to, &state, time)).await;
     let (mut writer, meta) = begun.map_err(|cause| unwritten(META, &cause))?;
+    let mut blobs = Vec::new();
     for (shard, placement) in (0..meta.shards()).filter_map(|shard| Some((shard, meta.placement(shard)?))) {
         let group = group_of(shard);
         let has_archive = meta.feature_level() >= archive::SINCE_LEVEL;
         let voters = placement.voters.iter().filter(|_| has_archive).map(|node| NodeId((*node).into()));
         match obtain(raft, archives, shard, voters.collect()).await {
             Ok((state, archive)) => {
-                let written = write(writer, group, state, archive).await;
-                writer = written.map_err(|cause| unwritten(group, &cause))?;
+                let written = write(writer, shard, state, archive).await.map_err(|cause| unwritten(group, &cause))?;
+                writer = written.0;
+                blobs.extend(written.1);
             }
             Err(why) => {
                 let told = why.clone();
@@ -38,6 +49,13 @@ pub async fn collect<W: Write + Send + 'static>(raft: &RaftNode, archives: &Arch
                 let _ = blocking(move || writer.fail(told)).await;
                 return Err(why);
             }
+        }
+    }
+    // The files come last, so that the states stay seconds apart.
+    if let Some(uploads) = uploads {
+        for blob in blobs {
+            writer =
+                files::write(writer, uploads, blob).await.map_err(|cause| format!("a file could not be written: {cause}"))?;
         }
     }
     blocking(move || writer.end().map(drop)).await.map_err(|cause| format!("the backup could not be completed: {cause}"))?;
@@ -80,12 +98,14 @@ async fn obtain<'a>(
     Ok((state, Some(copying)))
 }
 
+/// Writes a shard. Returns the blobs of its uploaded files too.
 async fn write<W: Write + Send + 'static>(
     mut writer: Writer<W>,
-    group: GroupId,
+    shard: u16,
     state: GroupState,
     archive: Option<Copying<'_>>,
-) -> io::Result<Writer<W>> {
+) -> io::Result<(Writer<W>, Vec<Blob>)> {
+    let group = group_of(shard);
     if let Some(mut archive) = archive {
         let lacks = archive.lacks();
         writer = blocking(move || writer.archive(group, Vec::new(), lacks).map(|()| writer)).await?;
@@ -93,7 +113,10 @@ async fn write<W: Write + Send + 'static>(
             writer = blocking(move || writer.archive(group, records, lacks).map(|()| writer)).await?;
         }
     }
-    blocking(move || writer.group(group, state.index(), state.pairs()).map(|()| writer)).await
+    blocking(move || {
+        writer.group(group, state.index(), state.pairs()).and_then(|()| Ok((writer, files::blobs_in(shard, &state)?)))
+    })
+    .await
 }
 
 fn leaderless(group: GroupId, said: &str) -> String {
@@ -108,6 +131,6 @@ fn unwritten(group: GroupId, cause: &io::Error) -> String {
     format!("the state of {} could not be written: {cause}", name_of(group))
 }
 
-async fn blocking<T: Send + 'static>(work: impl FnOnce() -> io::Result<T> + Send + 'static) -> io::Result<T> {
+pub(super) async fn blocking<T: Send + 'static>(work: impl FnOnce() -> io::Result<T> + Send + 'static) -> io::Result<T> {
     tokio::task::spawn_blocking(work).await.map_err(io::Error::other)?
 }

@@ -4,10 +4,12 @@ use std::collections::BTreeSet;
 use std::io::Read;
 
 use conclave_cluster::meta::{Meta, is_account, is_room};
+use conclave_cluster::shard::stored_files::file_in;
 use conclave_muc::archive;
 use conclave_raft::GroupId;
 
-use super::{ArchiveChunk, BackupError, BackupReader, BackupSection, FORMAT, FORMAT_WITHOUT_ARCHIVES, META, wire};
+use super::{ArchiveChunk, BackupError, BackupReader, BackupSection, FORMAT, FORMAT_WITHOUT_ARCHIVES, FilePiece, META, wire};
+use crate::storage::files::blob_on_disk;
 
 /// Describes the cluster that was backed up, and the program that wrote the backup.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -40,6 +42,10 @@ pub struct Contents {
     pub archived: u64,
     /// Descriptions of the archive parts that could not be read.
     pub lacks: Vec<String>,
+    /// The number of uploaded files that the states name, without those in a bucket.
+    pub files_named: u64,
+    /// The number of those whose bytes the backup has.
+    pub files: u64,
 }
 
 impl BackupHeader {
@@ -85,6 +91,10 @@ impl Contents {
                     contents.count_archived(&archived);
                     continue;
                 }
+                BackupSection::File(piece) => {
+                    contents.count_piece(&piece);
+                    continue;
+                }
                 BackupSection::Group(group) => group,
             };
             contents.groups.insert(group.group);
@@ -101,10 +111,15 @@ impl Contents {
         self.lacks.extend(archived.lacks.clone());
     }
 
+    pub fn count_piece(&mut self, piece: &FilePiece) {
+        self.files += u64::from(piece.offset + piece.bytes.len() as u64 == piece.blob.size);
+    }
+
     /// Counts a record of a group's state.
     pub fn count(&mut self, group: GroupId, key: &[u8], value: &[u8]) {
         self.rooms += u64::from(group != META && is_room(key));
         self.accounts += u64::from(group == META && is_account(key));
+        self.files_named += u64::from(file_in(key, value).is_some_and(|(_, record)| blob_on_disk(0, &record).is_some()));
         self.bytes += (key.len() + value.len()) as u64;
     }
 

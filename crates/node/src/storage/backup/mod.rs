@@ -3,7 +3,7 @@
 //! ```text
 //! writer, reader    the file, part by part; each part's checksum is verified first
 //! contents          what is in a backup, in numbers
-//! collection        a backup of a running cluster, from the leaders of all groups
+//! collection, files a backup of a running cluster, from the leaders of all groups
 //! salvage, replay   a backup from the directories of stopped nodes
 //! ```
 //!
@@ -11,6 +11,7 @@
 
 mod collection;
 mod contents;
+mod files;
 mod reader;
 mod replay;
 mod salvage;
@@ -26,7 +27,7 @@ use crate::membership::{META, group_of};
 pub use collection::collect;
 pub use conclave_archive::Record;
 pub use contents::{BackupHeader, Contents};
-pub use reader::{ArchiveChunk, BackupReader, BackupSection, GroupHeader};
+pub use reader::{ArchiveChunk, BackupReader, BackupSection, FilePiece, GroupHeader};
 pub use salvage::{SalvageError, salvage};
 pub use writer::Writer;
 

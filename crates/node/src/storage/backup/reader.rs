@@ -5,6 +5,7 @@ use std::io::Read;
 use bytes::Bytes;
 use conclave_archive::Record;
 use conclave_cluster::meta::FEATURE_LEVEL;
+use conclave_files::Blob;
 use conclave_raft::{GroupId, Pair};
 use prost::Message;
 use sha2::{Digest, Sha256};
@@ -27,6 +28,15 @@ pub enum BackupSection {
     Archive(ArchiveChunk),
     /// The state of a group follows. The caller must read it with `pairs` before reading the next section.
     Group(GroupHeader),
+    File(FilePiece),
+}
+
+/// Some bytes of an uploaded file.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct FilePiece {
+    pub blob: Blob,
+    pub offset: u64,
+    pub bytes: Bytes,
 }
 
 /// Consecutive records of a shard's archive.
@@ -80,6 +90,13 @@ impl<R: Read> BackupReader<R> {
                 self.groups += 1;
                 self.place = name_of(GroupId(group));
                 Ok(Some(BackupSection::Group(GroupHeader { group: GroupId(group), index })))
+            }
+            Part::File(wire::FilePiece { blob, offset, bytes }) => {
+                self.place = "the uploaded files".to_owned();
+                let blob =
+                    Blob::parse(&blob).filter(|blob| offset.checked_add(bytes.len() as u64).is_some_and(|end| end <= blob.size));
+                let blob = blob.ok_or_else(|| self.damaged("a piece belongs to no valid file"))?;
+                Ok(Some(BackupSection::File(FilePiece { blob, offset, bytes })))
             }
             Part::End(wire::End { groups }) if groups == self.groups => Ok(None),
             Part::End(_) => Err(self.damaged("the next group is missing")),

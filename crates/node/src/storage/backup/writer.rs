@@ -8,7 +8,7 @@ use prost::Message;
 use sha2::{Digest, Sha256};
 
 use super::contents::BackupHeader;
-use super::{MAGIC, META, wire};
+use super::{FilePiece, MAGIC, META, wire};
 use wire::part::Part;
 
 /// The size at which the writer starts a new part of the file. Each part has its own checksum, so small parts help to locate
@@ -86,6 +86,11 @@ impl<W: Write> Writer<W> {
             }
         }
         self.put(Part::Records(part))
+    }
+
+    /// Writes a piece of an uploaded file. Call this after the last group.
+    pub fn file(&mut self, FilePiece { blob, offset, bytes }: FilePiece) -> io::Result<()> {
+        self.put(Part::File(wire::FilePiece { blob: blob.to_string(), offset, bytes }))
     }
 
     pub fn end(mut self) -> io::Result<W> {

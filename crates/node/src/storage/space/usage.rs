@@ -12,6 +12,7 @@ use serde::Serialize;
 use super::reserve::{Reserve, noted_setting};
 use crate::membership::raft_dir;
 use crate::storage::archives::{self, Owner, OwnerNames};
+use crate::storage::files;
 
 #[derive(Serialize, Debug)]
 pub struct DiskUsage {
@@ -26,6 +27,8 @@ pub struct DiskUsage {
     pub state_bytes: u64,
     /// The total size of the archives of all shards that have a replica on this node.
     pub archive_bytes: u64,
+    /// The size of the uploaded files.
+    pub files_bytes: u64,
     /// All other files in the directory, such as copies of damaged files and the placeholder file that reserves space.
     pub other_bytes: u64,
     /// The rooms with the largest archives, the largest first.
@@ -58,6 +61,7 @@ impl DiskUsage {
         let volume = Volume::of(dir)?;
         let (log_bytes, state_bytes) = (bytes_below(&raft_dir(dir).join("log")), state_bytes(dir));
         let archive_bytes = bytes_below(&dir.join(archives::DIR));
+        let files_bytes = bytes_below(&dir.join(files::DIR));
         let (mut rooms, mut accounts) = if rooms_max == 0 { Default::default() } else { by_owner(dir)? };
         rooms.sort_by_key(|room| Reverse(room.bytes));
         rooms.truncate(rooms_max);
@@ -70,7 +74,8 @@ impl DiskUsage {
             log_bytes,
             state_bytes,
             archive_bytes,
-            other_bytes: bytes_below(dir).saturating_sub(log_bytes + state_bytes + archive_bytes),
+            files_bytes,
+            other_bytes: bytes_below(dir).saturating_sub(log_bytes + state_bytes + archive_bytes + files_bytes),
             rooms,
             accounts,
         })

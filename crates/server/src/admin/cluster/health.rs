@@ -16,6 +16,7 @@ impl ClusterStatus {
         status.judge_leaders();
         status.judge_nodes();
         status.judge_replicas();
+        status.judge_files();
         status.judge_alarms();
         status
     }
@@ -113,6 +114,14 @@ impl ClusterStatus {
         let late: Vec<Option<u16>> = self.groups.iter().filter(late).map(|group| group.shard).collect();
         if !late.is_empty() {
             self.say(ClusterHealth::Degraded, format!("a replica of {} is more than {BEHIND_MAX} entries behind", named(&late)));
+        }
+    }
+
+    fn judge_files(&mut self) {
+        let text =
+            |missing| format!("has yet to fetch {missing} of the uploaded files; if that lasts, check the free disk space");
+        for text in self.by_text(|_, figures| Vec::from_iter((figures.files_missing > 0).then(|| text(figures.files_missing)))) {
+            self.say(ClusterHealth::Degraded, text);
         }
     }
 

@@ -66,10 +66,13 @@ impl NodeFigures {
         let is_low = self.disk_free.zip(self.disk_size).is_some_and(|(free, size)| space::is_low(free, size, self.disk_reserve));
         let disk = self.free_hundredths().filter(|_| is_low);
         let disk = disk.map(|free| format!("only {free} % of the disk is free"));
+        let files = (self.files_lost > 0)
+            .then(|| format!("no replica has {} of the uploaded files; their URLs give 404", self.files_lost));
         installed
             .into_iter()
             .chain(certificate)
             .chain(disk)
+            .chain(files)
             .chain(self.gateway.iter().flat_map(|gateway| gateway.warnings.clone()))
             .collect()
     }

@@ -30,7 +30,11 @@ pub(super) fn complain_of(contents: &Contents) {
 pub(super) fn summary(head: &BackupHeader, contents: &Contents) -> String {
     let counted = |count: u64, one: &str| format!("{count} {one}{}", if count == 1 { "" } else { "s" });
     let (accounts, rooms) = (counted(contents.accounts, "account"), counted(contents.rooms, "room"));
-    format!("{accounts} of {}, and {rooms} at {}", head.domain, head.service_domain)
+    let files = match contents.files_named {
+        0 => String::new(),
+        named => format!(", with {} of {}", contents.files, counted(named, "uploaded file")),
+    };
+    format!("{accounts} of {}, and {rooms} at {}{files}", head.domain, head.service_domain)
 }
 
 fn described(name: &str, head: &BackupHeader, contents: &Contents) -> String {
@@ -47,6 +51,7 @@ fn described(name: &str, head: &BackupHeader, contents: &Contents) -> String {
          rooms     {} at {}\n\
          shards    {shards}\n\
          messages  {} in archives\n\
+         files     {} of {}\n\
          states    {} bytes\n\
          cluster   {}, feature level {}\n\
          {how:9} {made}, by Conclave {}\n",
@@ -55,6 +60,8 @@ fn described(name: &str, head: &BackupHeader, contents: &Contents) -> String {
         contents.rooms,
         head.service_domain,
         contents.archived,
+        contents.files,
+        contents.files_named,
         contents.bytes,
         head.cluster,
         head.feature_level,
@@ -100,6 +107,7 @@ mod tests {
             rooms     1 at rooms.example.org
             shards    1 of 3; without [0, 2]
             messages  1 in archives
+            files     0 of 0
             states    60 bytes
             cluster   conclave-3f, feature level 3
             salvaged  2026-10-29T02:00:00.000Z, by Conclave 0.3.0

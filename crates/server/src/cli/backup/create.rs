@@ -13,17 +13,23 @@ use crate::admin::backup::{KEPT, SILENCE_MAX};
 use crate::admin::call::{CliError, connect};
 use crate::admin::{AdminRequest, AdminResponse};
 use crate::cli::args::WhichNode;
+use crate::cli::complaint::complain;
 
-pub(super) fn create(file: &Path, node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
+pub(super) fn create(file: &Path, with_files: bool, node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let mut output = Output::open(file)?;
     let mut client = connect(node)?;
-    let AdminResponse::BackupFollows = client.obtain(&AdminRequest::Backup)? else { return Err(CliError::strange()) };
+    let request = if with_files { AdminRequest::BackupWithFiles } else { AdminRequest::Backup };
+    let AdminResponse::BackupFollows = client.obtain(&request)? else { return Err(CliError::strange()) };
     let mut stream = client.into_stream();
     let lost = |cause: io::Error| refused(format!("lost the connection to the node: {cause}. No backup was created"));
     stream.get_ref().set_read_timeout(Some(SILENCE_MAX)).map_err(lost)?;
     let (head, contents) = copy(&mut stream, &mut output)?;
     output.keep()?;
     complain_of(&contents);
+    if with_files && contents.files < contents.files_named {
+        let (missing, all) = (contents.files_named - contents.files, contents.files_named);
+        complain(&format!("the backup lacks {missing} of {all} files: they have just expired, or no running node has them"));
+    }
     // Confirm the backup to the node, which records the time and closes the connection. Ignore errors, because the backup is
     // already stored.
     let told = stream.get_mut().write_all(format!("{KEPT}\n").as_bytes());

@@ -73,6 +73,8 @@ fn three() -> ClusterStatus {
             disk_free: Some(41_000_000_000),
             disk_size: Some(50_000_000_000),
             disk_reserve: 0,
+            files_missing: 0,
+            files_lost: 0,
             gateway: None,
             certificate_end: Some(NOW + 80 * 24 * 3600),
             installed: None,

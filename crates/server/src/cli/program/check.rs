@@ -64,6 +64,7 @@ pub(super) fn run(settings: &Settings, out: &mut impl Write) -> Result<(), Box<d
         Some(Err(cause)) => findings.fail("secret", cause),
         None => {}
     }
+    bucket(settings, &mut findings);
     peers(settings, &mut findings);
     ports::check(settings, member.as_ref(), running.as_ref(), &mut findings)?;
     open_files(settings, &mut findings);
@@ -136,6 +137,14 @@ fn peers(settings: &Settings, findings: &mut Findings) {
             findings.ok(TOPIC, "its files are usable; no peer was contacted");
         }
         Ok(setup) => setup.warnings.iter().for_each(|warning| findings.warn(TOPIC, warning)),
+    }
+}
+
+fn bucket(settings: &Settings, findings: &mut Findings) {
+    match conclave_node::storage::files::bucket(settings) {
+        Err(cause) => findings.fail("bucket", cause),
+        Ok(Some(_)) => findings.ok("bucket", "its keys are readable; the S3 server was not contacted"),
+        Ok(None) => {}
     }
 }
 
