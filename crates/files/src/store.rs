@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
+use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -117,32 +118,34 @@ impl Store {
         self.index().room(space)
     }
 
-    /// Reads the piece that begins at `offset`. A missing or damaged blob gives `NotFound`.
-    pub async fn read(&self, blob: Blob, offset: u64) -> io::Result<Bytes> {
+    /// Reads the first piece of a range. A missing or damaged blob gives `NotFound`.
+    pub async fn read(&self, blob: Blob, range: Range<u64>) -> io::Result<Bytes> {
         if !self.has(&blob) {
             return Err(io::Error::new(ErrorKind::NotFound, "the node has no intact copy"));
         }
+        self.read_disk(blob, range).await
+    }
+
+    async fn read_disk(&self, blob: Blob, range: Range<u64>) -> io::Result<Bytes> {
         let _turn = self.reads.acquire().await;
         let path = self.dir.join(blob.to_string());
-        blocking(move || read_piece(&File::open(path)?, offset, blob.size)).await.map_err(|cause| {
-            if matches!(Errno::from_io_error(&cause), Some(Errno::MFILE | Errno::NFILE | Errno::NOMEM)) {
+        blocking(move || read_piece(&File::open(path)?, range.start, range.end.min(blob.size))).await.map_err(|cause| {
+            if matches!(Errno::from_io_error(&cause), Some(Errno::ACCESS | Errno::MFILE | Errno::NFILE | Errno::NOMEM)) {
                 return cause;
             }
-            self.note_damage(blob);
+            self.note_state(blob, false);
             io::Error::new(ErrorKind::NotFound, cause)
         })
     }
 
-    /// Checks the hash of a blob. If it is wrong, the store no longer has the blob.
+    /// Checks the hash of a blob. The result decides whether the store has it.
     pub async fn verify(&self, blob: Blob) {
         let mut hasher = Sha256::new();
         for offset in (0..blob.size).step_by(PIECE_BYTES) {
-            let Ok(piece) = self.read(blob, offset).await else { return };
+            let Ok(piece) = self.read_disk(blob, offset..blob.size).await else { return };
             hasher.update(piece);
         }
-        if hasher.finalize()[..] != blob.hash {
-            self.note_damage(blob);
-        }
+        self.note_state(blob, hasher.finalize()[..] == blob.hash);
     }
 
     /// Deletes a blob. The call blocks.
@@ -152,10 +155,10 @@ impl Store {
         Ok(())
     }
 
-    fn note_damage(&self, blob: Blob) {
+    fn note_state(&self, blob: Blob, is_intact: bool) {
         let mut index = self.index();
         if index.blobs.contains_key(&blob) {
-            index.note(blob, Some(false));
+            index.note(blob, Some(is_intact));
         }
     }
 
@@ -173,8 +176,8 @@ pub fn restore_piece(dir: &Path, blob: Blob, offset: u64, piece: &[u8]) -> io::R
     if offset + piece.len() as u64 == blob.size { file.sync_all().and_then(|()| sync_directories(&shard)) } else { Ok(()) }
 }
 
-pub(crate) fn read_piece(file: &File, offset: u64, size: u64) -> io::Result<Bytes> {
-    let mut piece = vec![0; size.saturating_sub(offset).min(PIECE_BYTES as u64) as usize];
+pub(crate) fn read_piece(file: &File, offset: u64, end: u64) -> io::Result<Bytes> {
+    let mut piece = vec![0; end.saturating_sub(offset).min(PIECE_BYTES as u64) as usize];
     file.read_exact_at(&mut piece, offset)?;
     Ok(piece.into())
 }

@@ -55,19 +55,19 @@ async fn a_restart_keeps_the_blobs_and_deletes_the_drafts() {
     let blob = put(&store, "picture").await.unwrap();
     std::mem::forget(begin(&store, 6).await);
     let store = open(dir.path(), 99, 99);
-    assert_eq!(store.read(blob, 3).await.unwrap(), "ture");
+    assert_eq!(store.read(blob, 3..99).await.unwrap(), "ture");
     assert_eq!((store.bytes(), dir.path().join("files/drafts").exists()), (7, false));
 }
 
 #[tokio::test]
-async fn a_damaged_blob_is_missing_until_a_copy_replaces_it() {
+async fn a_damaged_blob_counts_as_missing_but_stays_on_the_disk() {
     let dir = tempfile::tempdir().unwrap();
     let store = open(dir.path(), 99, 99);
+    let blob = put(&store, "picture").await.unwrap();
     for (content, is_intact) in [("pictuRe", false), ("pict", false), ("picture", true)] {
-        let blob = put(&store, "picture").await.unwrap();
         fs::write(dir.path().join(format!("files/{blob}")), content).unwrap();
         store.verify(blob).await;
-        assert_eq!((store.read(blob, 0).await.is_ok(), store.blobs(0), store.bytes()), (is_intact, vec![blob], 7));
+        assert_eq!((store.read(blob, 0..1).await.is_ok(), store.blobs(0), store.bytes()), (is_intact, vec![blob], 7));
     }
 }
 

@@ -22,7 +22,7 @@ pub(crate) use response::Failure;
 /// A transfer ends if no byte moves for this long.
 const STALL_MAX: Duration = Duration::from_secs(60);
 
-/// An upload ends with its slot. A trickle could otherwise reserve disk space that no quota counts any more.
+/// No slot lasts longer. A trickle could otherwise reserve disk space for ever.
 const UPLOAD_MAX: Duration = Duration::from_millis(SLOT_MS);
 
 /// How long the node discards input after its response. Many clients read a refusal only when they have sent their whole body.

@@ -1,5 +1,6 @@
 //! Uploads and downloads at this node. The home of the uploader's shard has the record, and `storage::files` the bytes.
 
+mod shares;
 mod upload;
 
 use std::io::{self, ErrorKind};
@@ -12,19 +13,24 @@ use conclave_accounts::files::{FileAction, FileId, FileRecord, FileStage};
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_files::Blob;
-use futures_util::{StreamExt, TryStreamExt, stream};
+use futures_util::{StreamExt, stream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
-use tokio::time::{sleep_until, timeout};
+use tokio::time::{sleep, sleep_until, timeout};
 
 use crate::listeners::descriptors::{Descriptor, Purpose};
 use crate::sessions::hub::Hub;
 use crate::storage::files::{Download, Files, blob_of, object_key};
 use crate::{ticks, vital};
 pub use conclave_files::PIECE_BYTES;
+use shares::Shares;
 pub use upload::Upload;
 
 /// The maximum number of transfers at a node. Each holds one piece in memory, so all hold 256 MiB.
 const TRANSFERS_MAX: usize = 1024;
+
+/// The part of `TRANSFERS_MAX` for the files of one account. A client sends an album at once, and a room fetches a picture at once.
+const ACCOUNT_UPLOADS_MAX: usize = 64;
+const ACCOUNT_DOWNLOADS_MAX: usize = 512;
 
 /// The maximum number of open requests to homes. Anybody who has a URL can cause them, and the rooms need the homes too.
 const REQUESTS_MAX: usize = 64;
@@ -45,6 +51,8 @@ pub struct Transfers {
     hub: Arc<Hub>,
     transfers: Arc<Semaphore>,
     requests: Semaphore,
+    uploads: Shares,
+    downloads: Shares,
 }
 
 /// Why a transfer fails. The texts are for strangers; the log has the causes.
@@ -73,6 +81,7 @@ pub struct StoredFile {
     /// Its key, if it is in the bucket.
     object: Option<String>,
     _permit: Permit,
+    _share: OwnedSemaphorePermit,
 }
 
 /// The right to one transfer, with file descriptors for its temporary file and its connection to the bucket.
@@ -81,7 +90,8 @@ type Permit = (OwnedSemaphorePermit, Descriptor, Descriptor);
 impl Transfers {
     pub fn start(files: Arc<Files>, hub: Arc<Hub>) -> Arc<Transfers> {
         let (transfers, requests) = (Arc::new(Semaphore::new(TRANSFERS_MAX)), Semaphore::new(REQUESTS_MAX));
-        let started = Arc::new(Transfers { files, hub, transfers, requests });
+        let [uploads, downloads] = [ACCOUNT_UPLOADS_MAX, ACCOUNT_DOWNLOADS_MAX].map(Shares::new);
+        let started = Arc::new(Transfers { files, hub, transfers, requests, uploads, downloads });
         vital::spawn("the removal of ended files", started.clone().forget_ended());
         started
     }
@@ -92,7 +102,8 @@ impl Transfers {
         let record = self.ask(id, shard, FileAction::Find).await?.ok_or(TransferError::Absent)?;
         let FileStage::Stored(content) = record.stage else { return Err(TransferError::Absent) };
         let blob = blob_of(shard, &record, content.hash);
-        Ok(StoredFile { record, blob, object: content.is_in_bucket.then(|| object_key(id, &blob)), _permit })
+        let _share = self.downloads.take(&record.owner)?;
+        Ok(StoredFile { record, blob, object: content.is_in_bucket.then(|| object_key(id, &blob)), _permit, _share })
     }
 
     /// The first piece of a range, and the rest. The piece proves that the bytes exist, before the caller promises them.
@@ -127,9 +138,14 @@ impl Transfers {
     async fn forget_ended(self: Arc<Self>) {
         loop {
             sleep_until(ticks::next(FORGET_EVERY)).await;
-            let ended = stream::iter(self.files.ended(FORGET_PER_SHARD)).map(Ok);
-            // After a failure, the next round finds the same records.
-            let _ = ended.try_for_each_concurrent(FORGET_AT_ONCE, |(id, shard)| self.forget(id, shard)).await;
+            let this = &self;
+            let forget = |(id, shard)| async move {
+                // The next round finds the record again.
+                if this.forget(id, shard).await.is_err() {
+                    sleep(FORGET_EVERY).await;
+                }
+            };
+            stream::iter(self.files.ended(FORGET_PER_SHARD)).for_each_concurrent(FORGET_AT_ONCE, forget).await;
         }
     }
 

@@ -5,7 +5,7 @@
 //! download   reads a file from this disk, from other replicas or from the bucket
 //! peers      the calls between nodes
 //! survey     finds what the disk lacks, and deletes what no record names
-//! repair     fetches what the disk lacks
+//! repair     fetches what the disk lacks, and hands over what belongs elsewhere
 //! ```
 
 mod copies;
@@ -55,7 +55,7 @@ pub struct Files {
     room: AtomicU64,
     fetches: Semaphore,
     /// By node: limits the pieces under way from it.
-    lanes: Mutex<BTreeMap<u32, Arc<Semaphore>>>,
+    lanes: Mutex<BTreeMap<(u32, peers::Lane), Arc<Semaphore>>>,
     failures: Seldom<String>,
 }
 
@@ -100,6 +100,7 @@ impl Files {
         metrics.register_bytes("files_disk", "Size of the uploaded files on disk", move || Some(store.bytes()));
         vital::spawn("the deletion of files", files.clone().sweep());
         vital::spawn("the repair of files", files.clone().repair());
+        vital::spawn("the handover of files", files.clone().hand_over());
         Ok(files)
     }
 

@@ -54,6 +54,10 @@ fn a_bad_upload_gets_its_reason_and_stores_nothing() {
     slot.put(web, b"hello").is(201, "");
     slot.put(web, b"other").is(409, "already has another file");
     slot.get(web).has(b"hello");
+
+    let _idle = [(); 64].map(|()| client.slot(5, "").unwrap().begin_put(web, 5));
+    client.slot(5, "").unwrap().put(web, b"hello").is(503, "too many transfers");
+    slot.get(web).has(b"hello");
 }
 
 #[test]

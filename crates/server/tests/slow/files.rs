@@ -18,6 +18,11 @@ fn cluster(nodes: u16) -> DevServer {
     DevServer::start_in(tempfile::tempdir().unwrap(), nodes, &[("CONCLAVE_SHARDS", "1")])
 }
 
+fn without_replica(server: &DevServer) -> usize {
+    let voters = server.dev.status(1).unwrap()["groups"][1]["voters"].as_array().unwrap().clone();
+    (1..=4).find(|node| !voters.contains(&(*node).into())).unwrap()
+}
+
 #[track_caller]
 fn await_status(node: &Path, part: &str) {
     poll(STEP_LIMIT, Duration::from_millis(50), || {
@@ -55,12 +60,24 @@ pub fn pass_100_mib(server: &DevServer, node: usize) {
 fn a_large_file_passes_a_node_without_a_replica_in_constant_memory() {
     let server = cluster(4);
     let mut bystanders = Bystanders::of(&server);
-    let voters = server.dev.status(1).unwrap()["groups"][1]["voters"].as_array().unwrap().clone();
-    let expected = [1, 2, 3, 4].map(|node| usize::from(voters.contains(&node.into())));
-    pass_100_mib(&server, 1 + expected.iter().position(|copies| *copies == 0).unwrap());
+    let outsider = without_replica(&server);
+    let expected = [1, 2, 3, 4].map(|node| usize::from(node != outsider));
+    pass_100_mib(&server, outsider);
     bystanders.still_chat();
     let copies = || [1, 2, 3, 4].map(|node| on_disk(&server.dev.node_dir(node)).len());
     within(STEP_LIMIT, "copies on the voters only", || (copies() == expected).then_some(()));
+}
+
+#[test]
+fn a_node_without_a_replica_keeps_a_file_until_the_voters_have_it() {
+    let server = cluster(4);
+    let outsider = without_replica(&server);
+    let voters = Vec::from_iter((1..=4).filter(|node| *node != outsider).map(|node| server.dev.node_dir(node)));
+    voters.iter().for_each(|node| block_drafts(node));
+    server.bind("user", "files").slot(4, "").unwrap().put(server.web(outsider), b"only").is(503, "");
+    voters[..2].iter().for_each(|node| unblock_drafts(node));
+    within(STEP_LIMIT, "the handover", || on_disk(&server.dev.node_dir(outsider)).is_empty().then_some(()));
+    assert_eq!(Vec::from_iter(voters.iter().map(|node| on_disk(node).len())), [1, 1, 0]);
 }
 
 #[test]
@@ -155,4 +172,6 @@ fn a_backup_has_the_records_and_with_its_flag_the_bytes() {
     damaged.get(web(&whole)).is(404, "");
     slot.get(web(&bare)).is(404, "");
     await_status(&bare.dir, "\"healthy\"");
+    slot.put(web(&bare), &picture).is(201, "");
+    slot.get(web(&bare)).has(&picture);
 }

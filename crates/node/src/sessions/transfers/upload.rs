@@ -6,6 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use conclave_accounts::files::{FileAction, FileContent, FileId, FileStage, LogPosition};
 use conclave_files::{Bucket, Draft};
+use tokio::sync::OwnedSemaphorePermit;
 
 use super::{Permit, TransferError, Transfers};
 use crate::locks::Locked;
@@ -27,7 +28,7 @@ struct TakenSlot<'a> {
     position: LogPosition,
     /// The stage when the upload began.
     stage: FileStage,
-    permit: Arc<Permit>,
+    permit: Arc<(Permit, OwnedSemaphorePermit)>,
 }
 
 impl Transfers {
@@ -37,7 +38,7 @@ impl Transfers {
         if !id.is_authorized_by(&self.hub.service().uploads.key, authorization) {
             return Err(TransferError::Forbidden);
         }
-        let permit = Arc::new(self.permit()?);
+        let permit = self.permit()?;
         let record =
             self.ask(id, shard, FileAction::Find).await?.filter(|record| record.stage != FileStage::Ended).ok_or(ENDED)?;
         match record.size {
@@ -45,6 +46,7 @@ impl Transfers {
             size if length > size => return Err(TransferError::TooLong(size)),
             _ => {}
         }
+        let permit = Arc::new((permit, self.uploads.take(&record.owner)?));
         if !self.files.uploading.locked().insert((shard, record.slot)) {
             return Err(TransferError::Conflict("another upload to this slot is under way"));
         }
@@ -72,6 +74,12 @@ impl Upload<'_> {
         let stage = match (slot.stage, &slot.transfers.files.bucket) {
             (FileStage::Slot, Some(bucket)) => slot.store_in_bucket(bucket, &draft).await?,
             (FileStage::Slot, None) => slot.store_on_disks(draft).await?,
+            // The bytes of the first upload may be lost, and 201 promises them.
+            (FileStage::Stored(FileContent { hash: same, is_in_bucket }), bucket) if same == hash => match bucket {
+                _ if !is_in_bucket => slot.store_on_disks(draft).await?,
+                Some(bucket) => slot.store_in_bucket(bucket, &draft).await?,
+                None => slot.stage,
+            },
             (stage, _) => stage,
         };
         match stage {

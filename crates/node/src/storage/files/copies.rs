@@ -12,7 +12,7 @@ use futures_util::stream::FuturesUnordered;
 use tokio::time::{sleep, timeout};
 
 use super::peers::NAMES_MAX;
-use super::{Download, Files};
+use super::{Download, Files, blob_on_disk};
 use crate::locks::Locked;
 use crate::planted::{self, Bug};
 
@@ -42,14 +42,15 @@ impl Files {
         Ok(())
     }
 
-    /// Copies a blob from `sources` to this disk. It pauses for `pause_per_byte` after each piece.
+    /// Copies a blob from `sources` to this disk, unless no record will ever name it. It pauses for `pause_per_byte` after each piece.
     pub(super) async fn fetch(self: &Arc<Self>, blob: Blob, sources: Vec<u32>, pause_per_byte: Duration) -> io::Result<()> {
-        if self.store.has(&blob) {
+        let fate = self.replicas.locked().get(&blob.shard).map(|state| state.fate(&blob));
+        if self.store.has(&blob) || fate == Some(CopyFate::Garbage) {
             return Ok(());
         }
         let _turn = self.fetches.acquire().await;
         let mut draft = Draft::begin(&self.store, blob).await?;
-        let mut download = Download::from_nodes(self, blob, 0..blob.size, sources);
+        let mut download = Download::for_copy(self, blob, sources);
         while let Some(piece) = download.next().await? {
             let pause = pause_per_byte * piece.len() as u32;
             draft.write(piece).await?;
@@ -62,9 +63,9 @@ impl Files {
 
     /// Whether a majority of `staying` has each of the shard's files that this node has.
     pub(super) async fn is_dispensable(&self, shard: u16, staying: &[u32]) -> bool {
-        let state = self.replicas.locked().get(&shard).cloned().unwrap_or_default();
-        let mut blobs = self.store.blobs(shard);
-        blobs.retain(|blob| self.store.has(blob) && state.fate(blob) == CopyFate::Needed);
+        let Some(state) = self.replicas.locked().get(&shard).cloned() else { return false };
+        let named = state.records.iter().filter_map(|(_, record)| blob_on_disk(shard, record));
+        let blobs: Vec<Blob> = named.filter(|blob| self.store.has(blob)).collect();
         for blobs in blobs.chunks(NAMES_MAX) {
             let mut copies = BTreeMap::<Blob, usize>::new();
             for node in staying {

@@ -9,6 +9,7 @@ use conclave_files::{Blob, Object};
 use sha2::{Digest, Sha256};
 
 use super::Files;
+use super::peers::Lane;
 
 pub struct Download {
     files: Arc<Files>,
@@ -22,17 +23,17 @@ pub struct Download {
 
 enum Source {
     /// The nodes that may have the blob, and how many of them have failed.
-    Nodes(Vec<u32>, usize),
+    Nodes(Vec<u32>, usize, Lane),
     Bucket(Box<Object>),
 }
 
 impl Download {
     pub(crate) fn from_replicas(files: &Arc<Files>, blob: Blob, range: Range<u64>) -> Download {
-        Download::from_nodes(files, blob, range, files.sources(blob.shard))
+        Download::new(files, blob, range, Source::Nodes(files.sources(blob.shard), 0, Lane::Downloads))
     }
 
-    pub(super) fn from_nodes(files: &Arc<Files>, blob: Blob, range: Range<u64>, nodes: Vec<u32>) -> Download {
-        Download::new(files, blob, range, Source::Nodes(nodes, 0))
+    pub(super) fn for_copy(files: &Arc<Files>, blob: Blob, nodes: Vec<u32>) -> Download {
+        Download::new(files, blob, 0..blob.size, Source::Nodes(nodes, 0, Lane::Copies))
     }
 
     pub(crate) async fn from_bucket(files: &Arc<Files>, blob: Blob, range: Range<u64>, key: &str) -> io::Result<Download> {
@@ -67,13 +68,13 @@ impl Download {
     }
 
     async fn read(&mut self) -> io::Result<Bytes> {
-        let (nodes, failed) = match &mut self.source {
+        let (nodes, failed, lane) = match &mut self.source {
             Source::Bucket(object) => return object.piece().await?.ok_or_else(|| ErrorKind::UnexpectedEof.into()),
-            Source::Nodes(nodes, failed) => (nodes, failed),
+            Source::Nodes(nodes, failed, lane) => (nodes, failed, lane),
         };
         let mut failure = io::Error::new(ErrorKind::NotFound, format!("no replica has an intact copy of {}", self.blob));
         while let Some(node) = nodes.get(*failed) {
-            match self.files.read_at(*node, self.blob, self.range.start).await {
+            match self.files.read_at(*node, *lane, self.blob, self.range.clone()).await {
                 Ok(piece) if !piece.is_empty() => return Ok(piece),
                 Err(cause) if cause.kind() != ErrorKind::NotFound => failure = cause,
                 _ => {}
@@ -85,7 +86,7 @@ impl Download {
 
     /// Makes each node that has sent pieces check its copy.
     async fn report_damage(&mut self) -> io::Error {
-        if let Source::Nodes(nodes, failed) = &self.source {
+        if let Source::Nodes(nodes, failed, _) = &self.source {
             for node in nodes.iter().take(failed + 1) {
                 self.files.verify_at(*node, self.blob).await;
             }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::io::{self, ErrorKind};
+use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -27,14 +28,21 @@ mod wire {
 /// The maximum number of blobs in one call, which then has about 100 kB.
 pub(super) const NAMES_MAX: usize = 1000;
 
-/// The maximum number of pieces under way from one peer. Raft uses the same connection.
-const PIECES_MAX: usize = 4;
+/// The maximum number of pieces under way from one peer, in each lane. Raft uses the same connection.
+const PIECES_MAX: usize = 2;
 
 const ANSWER_MAX: Duration = Duration::from_secs(10);
 
 /// The timeout for a call that reads a whole file: this long for its turn, and a second for each `BYTES_PER_SECOND_MIN`.
 const TURN_MAX: Duration = Duration::from_secs(30);
 const BYTES_PER_SECOND_MIN: u64 = 500_000;
+
+/// What a piece is for. The downloads of strangers must not delay copies.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Lane {
+    Copies,
+    Downloads,
+}
 
 type Reply<T> = Result<Response<T>, Status>;
 
@@ -49,6 +57,12 @@ impl FilesService {
 
     pub fn open(&self, files: &Arc<Files>) {
         self.0.get_or_init(|| files.clone());
+    }
+
+    /// Whether the shard's files allow the removal of its voter `old`. A starting node cannot tell yet.
+    pub(crate) async fn allows_removal(&self, shard: u16, old: NodeId, staying: &[NodeId]) -> bool {
+        let Some(files) = self.0.get() else { return false };
+        files.may_go(shard, old, staying).await
     }
 
     fn files(&self) -> Result<&Arc<Files>, Status> {
@@ -69,8 +83,8 @@ impl files_server::Files for FilesService {
     }
 
     async fn read(&self, request: Request<wire::ReadRequest>) -> Reply<wire::Piece> {
-        let wire::ReadRequest { blob, offset } = request.into_inner();
-        Ok(Response::new(wire::Piece { bytes: self.files()?.store.read(parse(&blob)?, offset).await.map_err(status)? }))
+        let wire::ReadRequest { blob, offset, end } = request.into_inner();
+        Ok(Response::new(wire::Piece { bytes: self.files()?.store.read(parse(&blob)?, offset..end).await.map_err(status)? }))
     }
 
     async fn lacks(&self, request: Request<wire::Blobs>) -> Reply<wire::Blobs> {
@@ -106,15 +120,15 @@ impl Files {
         answer(node, time_for(blob), self.client(node)?.fetch(request)).await.map(drop)
     }
 
-    pub(super) async fn read_at(&self, node: u32, blob: Blob, offset: u64) -> io::Result<Bytes> {
+    pub(super) async fn read_at(&self, node: u32, lane: Lane, blob: Blob, range: Range<u64>) -> io::Result<Bytes> {
         if node == self.me {
-            return self.store.read(blob, offset).await;
+            return self.store.read(blob, range).await;
         }
-        let lane = self.lanes.locked().entry(node).or_insert_with(|| Arc::new(Semaphore::new(PIECES_MAX))).clone();
+        let lane = self.lanes.locked().entry((node, lane)).or_insert_with(|| Arc::new(Semaphore::new(PIECES_MAX))).clone();
         let mut client = self.client(node)?;
         let read = async {
             let _turn = lane.acquire().await;
-            client.read(wire::ReadRequest { blob: blob.to_string(), offset }).await
+            client.read(wire::ReadRequest { blob: blob.to_string(), offset: range.start, end: range.end }).await
         };
         Ok(answer(node, ANSWER_MAX, read).await?.bytes)
     }
@@ -135,8 +149,7 @@ impl Files {
         }
     }
 
-    /// Whether the shard's files allow the removal of its voter `old`.
-    pub(crate) async fn may_go(&self, shard: u16, old: NodeId, staying: &[NodeId]) -> bool {
+    async fn may_go(&self, shard: u16, old: NodeId, staying: &[NodeId]) -> bool {
         let has_files = self.cluster.meta().borrow().feature_level() >= upload::SINCE_LEVEL;
         let Some(old) = number_of(old).filter(|_| has_files) else { return true };
         let staying: Vec<u32> = staying.iter().copied().filter_map(number_of).collect();

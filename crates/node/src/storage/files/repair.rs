@@ -1,7 +1,7 @@
-//! Fetches the files that the disk lacks from the other replicas, while the node keeps serving.
+//! Fetches the files that the disk lacks from the other replicas, and hands over those of other shards.
 
 use std::collections::BTreeSet;
-use std::io::ErrorKind;
+use std::io::{self, ErrorKind};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,6 +11,7 @@ use tokio::time::{sleep, sleep_until};
 use super::Files;
 use super::peers::NAMES_MAX;
 use super::survey::{Gap, LOOK};
+use crate::locks::Locked;
 use crate::planted::{self, Bug};
 use crate::ticks;
 
@@ -20,6 +21,9 @@ const PAUSE_PER_BYTE: Duration = Duration::from_nanos(50);
 /// The pause after a round, for each file that is still missing. After a restore without files, all are, for weeks.
 const PAUSE_PER_MISSING: Duration = Duration::from_millis(1);
 const PAUSE_MAX: Duration = Duration::from_secs(60);
+
+/// The pause after each blob that is handed over. It bounds the calls that wait for a silent voter.
+const HAND_OVER_PAUSE: Duration = Duration::from_millis(10);
 
 impl Files {
     /// Fetches one blob at a time, for as long as the node runs.
@@ -40,6 +44,37 @@ impl Files {
         }
     }
 
+    /// Empties the shards without a replica here: it has moved away, or this node has only taken the upload.
+    pub(super) async fn hand_over(self: Arc<Self>) {
+        loop {
+            sleep_until(ticks::next(LOOK)).await;
+            let shards = self.cluster.meta().borrow().shards();
+            for shard in (0..shards).filter(|shard| !self.keeps(*shard)) {
+                self.hand_over_shard(shard)
+                    .await
+                    .unwrap_or_else(|cause| self.note_failure("hand a file to its replicas", &cause));
+            }
+        }
+    }
+
+    /// A voter that was removed while it was down may have the only copy. So a blob goes only when a majority has it.
+    async fn hand_over_shard(self: &Arc<Self>, shard: u16) -> io::Result<()> {
+        let is_idle = |blob: &Blob| !self.keeps(shard) && !self.uploading.locked().contains(&(shard, blob.slot));
+        for blob in self.store.blobs(shard) {
+            if !is_idle(&blob) {
+                continue;
+            }
+            if self.store.has(&blob) {
+                self.spread(blob, &self.voters(shard), ()).await?;
+            }
+            if is_idle(&blob) {
+                self.remove(blob).await;
+            }
+            sleep(HAND_OVER_PAUSE).await;
+        }
+        Ok(())
+    }
+
     async fn repair_batch(self: &Arc<Self>, shard: u16, blobs: &[Blob]) {
         let mut lost: BTreeSet<Blob> = blobs.iter().copied().collect();
         for node in self.sources(shard).into_iter().filter(|node| *node != self.me) {
@@ -54,7 +89,10 @@ impl Files {
                 return;
             }
         }
-        self.note_gaps(&Vec::from_iter(lost), Gap::Lost).await;
+        for blob in self.note_gaps(&Vec::from_iter(lost), Gap::Lost).await {
+            // The copy here may only have met a passing read error.
+            self.store.verify(blob).await;
+        }
     }
 
     async fn repair_from(self: &Arc<Self>, node: u32, blobs: Vec<Blob>) {
@@ -68,12 +106,10 @@ impl Files {
         }
     }
 
-    async fn note_gaps(&self, blobs: &[Blob], found: Gap) {
+    /// Returns the blobs for which `found` is news.
+    async fn note_gaps(&self, blobs: &[Blob], found: Gap) -> Vec<Blob> {
         let mut surveys = self.surveys.lock().await;
-        for blob in blobs {
-            if let Some(gap) = surveys.get_mut(&blob.shard).and_then(|survey| survey.gaps.get_mut(blob)) {
-                *gap = found;
-            }
-        }
+        let mut note = |blob: &Blob| Some(std::mem::replace(surveys.get_mut(&blob.shard)?.gaps.get_mut(blob)?, found));
+        blobs.iter().copied().filter(|blob| note(blob).is_some_and(|before| before != found)).collect()
     }
 }

@@ -45,15 +45,9 @@ impl Files {
     pub(super) async fn sweep(self: Arc<Self>) {
         loop {
             sleep_until(ticks::next(LOOK)).await;
-            let mut garbage: Vec<Blob> = self.survey().await.values_mut().flat_map(|survey| survey.garbage.drain(..)).collect();
-            garbage.extend(self.foreign_blobs());
+            let garbage: Vec<Blob> = self.survey().await.values_mut().flat_map(|survey| survey.garbage.drain(..)).collect();
             for blob in garbage {
-                let store = self.store.clone();
-                if self.is_garbage(&blob)
-                    && let Ok(Err(cause)) = spawn_blocking(move || store.remove(blob)).await
-                {
-                    self.note_failure(&format!("delete {blob}"), &cause);
-                }
+                self.remove(blob).await;
             }
             self.room.store(self.store.room(), Ordering::Relaxed);
         }
@@ -99,18 +93,11 @@ impl Files {
         Survey { records: state.records, revision, is_provisional, gaps, garbage }
     }
 
-    /// The blobs of the shards without a replica here: it has moved away, or this node has only taken the upload.
-    fn foreign_blobs(&self) -> Vec<Blob> {
-        let shards = self.cluster.meta().borrow().shards();
-        (0..shards)
-            .filter(|shard| !self.replicas.locked().contains_key(shard))
-            .flat_map(|shard| self.store.blobs(shard))
-            .collect()
-    }
-
-    fn is_garbage(&self, blob: &Blob) -> bool {
-        let fate = self.replicas.locked().get(&blob.shard).map(|state| state.fate(blob));
-        fate == Some(CopyFate::Garbage) || !(self.keeps(blob.shard) || self.uploading.locked().contains(&(blob.shard, blob.slot)))
+    pub(super) async fn remove(&self, blob: Blob) {
+        let store = self.store.clone();
+        if let Ok(Err(cause)) = spawn_blocking(move || store.remove(blob)).await {
+            self.note_failure(&format!("delete {blob}"), &cause);
+        }
     }
 
     /// Whether this node has a replica of the shard, or is to get one. Meta alone may be stale after a restart.
