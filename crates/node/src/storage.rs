@@ -6,14 +6,14 @@ pub mod files;
 pub mod restore;
 pub mod space;
 
-use std::sync::Arc;
-
 use crate::membership::Cluster;
 
 /// Delays the removal of a shard's replica until the remaining ones have its archive and its files.
-pub fn guard_removals(cluster: &Cluster, archives: archives::Archives, files: Arc<files::Files>) {
+pub fn guard_removals(cluster: &Cluster, archives: archives::Archives, files: files::FilesService) {
     cluster.guard_removals(Box::new(move |raft, shard, old, staying| {
         let (archives, files) = (archives.clone(), files.clone());
-        Box::pin(async move { archives.may_go(raft, shard, old, staying).await && files.may_go(shard, old, staying).await })
+        Box::pin(
+            async move { archives.may_go(raft, shard, old, staying).await && files.allows_removal(shard, old, staying).await },
+        )
     }));
 }

@@ -80,12 +80,9 @@ async fn improve(inner: &Inner, group: &Group, shard: Option<u16>, leaving: &mut
         if let Some(shard) = shard
             && !guard_allows(inner, &view, shard, step).await
         {
-            debug!(
-                shard,
-                ?step,
-                "the replica to be removed has the only complete archive; keeping it until another replica has fetched the \
-                 archive"
-            );
+            debug!(shard, ?step, "keeping the replica until the others have fetched its archive and its files");
+            // That can take hours. Meanwhile uploads must count the present voters.
+            report(inner, &meta, Some(shard), &view.voters).await;
             return Members::Voters;
         }
         match take(group, step).await {

@@ -90,9 +90,9 @@ pub(super) async fn start(
     }
     let waits = |why| health.waits(why);
     let cluster = Cluster::start_telling(cluster_settings, services, Box::new(on_replica), &waits).await?;
+    storage::guard_removals(&cluster, archives.clone(), files_service.clone());
     let files = Files::start(settings, bucket, &cluster, &metrics).map_err(ClusterError::Failed)?;
     files_service.open(&files);
-    storage::guard_removals(&cluster, archives.clone(), files.clone());
     space::watch(settings, &cluster, &archives, &metrics, probes.clock_gaps());
     standing.open(cluster.raft());
     vital::spawn("the probes of the other nodes", probes.clone().run(cluster.clone()));
