@@ -11,7 +11,7 @@ use rustix::process::Signal;
 
 use crate::common::peer::{MUC, SECRET, last};
 use crate::common::sites::{ALLOWS_LOOPBACK, Site, World};
-use crate::common::{CONCLAVE, DevServer, RawClient};
+use crate::common::{CONCLAVE, DevServer, RawClient, Reach};
 
 const ROOM: &str = "hall@conference.a.example";
 /// The publish options of Conversations, and of Monal.
@@ -160,7 +160,7 @@ fn a_sleeping_phone_keeps_its_seat_when_its_node_is_killed() {
         ("CONCLAVE_COMPONENTS_FILE", file.to_str().unwrap()),
         ("CONCLAVE_DETACH_GRACE_MS", "6000"),
     ];
-    let dev = DevServer::start_in(dir, 3, &settings).dev;
+    let dev = &DevServer::start_in(dir, 3, &settings).dev;
     let gateway = within(STEP_LIMIT, "a gateway", || {
         dev.status(1)?["nodes"].as_array()?.iter().position(|node| node["figures"]["gateway"]["is_taking_over"] == false)
     });
