@@ -100,6 +100,16 @@ pub const PLANTED: &[Planted] = &[
         proofs: &[simulated("a_node_that_is_taken_for_dead_by_mistake_goes_on_without_a_gap", 0, "I15"), judged(Nicks, 7, "I15")],
     },
     Planted {
+        name: "fast-invalidation-lost",
+        what: "A FAST token stays valid after its client has invalidated it.",
+        proofs: &[Proof::Test { promise: "I32", command: "--test quick an_invalidated_token" }],
+    },
+    Planted {
+        name: "fast-salt-ignored",
+        what: "FAST tokens outlive a password change.",
+        proofs: &[Proof::Test { promise: "I32", command: "--test quick a_token_holds_only" }],
+    },
+    Planted {
         name: "floor-ahead",
         what: "A shard is told to forget requests that a client may send again at another node.",
         proofs: &[

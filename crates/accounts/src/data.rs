@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use conclave_xmpp::{BareJid, Encoded, Fragment, Jid};
 
+use crate::fast::TokenSlots;
 use crate::features::archive::Preferences;
 use crate::features::last_activity::LastActivity;
 use crate::features::pep::{Item, NodeConfig};
@@ -27,6 +28,8 @@ pub struct AccountData {
     pub blocked: SharedMap<Jid, ()>,
     /// The apps that want pushes.
     pub pushes: SharedMap<PushTarget, PushRegistration>,
+    /// The FAST tokens, by client. Since feature level 12.
+    pub fast_tokens: SharedMap<Arc<str>, TokenSlots>,
     /// The PEP nodes, by name.
     pub nodes: SharedMap<Arc<str>, NodeConfig>,
     /// The PEP items and the private XML, by node and id.
@@ -57,6 +60,8 @@ pub enum DataChange {
     Blocked(Jid, Option<()>),
     /// Since feature level 12.
     Push(PushTarget, Option<PushRegistration>),
+    /// Since feature level 12.
+    FastTokens(Arc<str>, Option<TokenSlots>),
     /// Removing a node also removes its items and subscribers.
     Node(Arc<str>, Option<NodeConfig>),
     Item((Arc<str>, Arc<str>), Option<Item>),
@@ -78,6 +83,7 @@ impl AccountData {
             DataChange::Request(jid, request) => self.requests.set(&jid, request),
             DataChange::Blocked(jid, blocked) => self.blocked.set(&jid, blocked),
             DataChange::Push(target, registration) => self.pushes.set(&target, registration),
+            DataChange::FastTokens(agent, slots) => self.fast_tokens.set(&agent, slots),
             DataChange::Node(name, config) => {
                 self.nodes.set(&name, config);
                 if config.is_none() {
@@ -107,6 +113,7 @@ impl AccountData {
             requests,
             blocked,
             pushes,
+            fast_tokens,
             nodes,
             items,
             subscribers,
@@ -122,6 +129,7 @@ impl AccountData {
         all.extend(self.requests.changes_to(requests).map(|(jid, request)| DataChange::Request(jid, request)));
         all.extend(self.blocked.changes_to(blocked).map(|(jid, blocked)| DataChange::Blocked(jid, blocked)));
         all.extend(self.pushes.changes_to(pushes).map(|(target, registration)| DataChange::Push(target, registration)));
+        all.extend(self.fast_tokens.changes_to(fast_tokens).map(|(agent, slots)| DataChange::FastTokens(agent, slots)));
         all.extend(self.nodes.changes_to(nodes).map(|(name, config)| DataChange::Node(name, config)));
         all.extend(self.items.changes_to(items).map(|(key, item)| DataChange::Item(key, item)));
         all.extend(self.subscribers.changes_to(subscribers).map(|(key, jid)| DataChange::Subscriber(key, jid)));

@@ -197,7 +197,8 @@ impl BoundSessions {
     /// Whether an account of this shard exists. A bound session proves that, even if the directory has not heard of it yet.
     pub fn exists(&self, account: &BareJid, directory: &dyn AccountDirectory) -> bool {
         let is_listed = directory.generation_of(account).is_some_and(|generation| !self.has_ended(account, generation));
-        is_listed || (self.of(account).next().is_some() && !directory.is_being_deleted(account))
+        // A guest has a session, but no account that could store a message or a request.
+        is_listed || (self.of(account).next().is_some() && !account.has_guest_name() && !directory.is_being_deleted(account))
     }
 
     /// Whether this shard has logged the deletion of the account with this generation.

@@ -11,6 +11,7 @@ pub mod byte_rate;
 pub mod credentials;
 mod data;
 mod decision;
+pub mod fast;
 pub mod features;
 pub mod files;
 mod inbound;

@@ -7,7 +7,7 @@ pub fn own(iq: &Iq) -> Result<Option<Element>, StanzaError> {
     let query = iq.payload().ok_or_else(|| StanzaError::new(Condition::BadRequest))?;
     match (iq.kind, query.name(), query.namespace()) {
         (IqKind::Get, "query", ns::ROSTER) => Ok(Some(Element::new("query", ns::ROSTER))),
-        (IqKind::Get, "query", ns::DISCO_INFO) if query.attribute("node").is_none() => Ok(Some(info())),
+        (IqKind::Get, "query", ns::DISCO_INFO) if query.attribute("node").is_none() => Ok(Some(info("registered"))),
         (IqKind::Get, "query", ns::DISCO_ITEMS) if query.attribute("node").is_none() => {
             Ok(Some(Element::new("query", ns::DISCO_ITEMS)))
         }
@@ -26,8 +26,9 @@ pub fn items_of_another(iq: &Iq) -> Option<Element> {
     Some(Element::new("query", ns::DISCO_ITEMS).with_some("node", query.attribute("node")))
 }
 
-fn info() -> Element {
-    let identity = Element::new("identity", ns::DISCO_INFO).with("category", "account").with("type", "registered");
+/// The disco#info of an account without features. `kind` is the type of its identity.
+pub fn info(kind: &str) -> Element {
+    let identity = Element::new("identity", ns::DISCO_INFO).with("category", "account").with("type", kind);
     let features = [ns::DISCO_INFO, ns::DISCO_ITEMS, ns::PING];
     let feature = |var| Element::new("feature", ns::DISCO_INFO).with("var", var);
     Element::new("query", ns::DISCO_INFO).with_child(identity).with_children(features.map(feature))

@@ -15,6 +15,10 @@ switch::bugs! {
         BookmarksShared = "bookmarks-shared",
         /// Planted bug: a session that moves to another node or incarnation loses its carbons.
         CarbonsForgotten = "carbons-forgotten",
+        /// Planted bug: a FAST token stays valid after its client has invalidated it.
+        FastInvalidationLost = "fast-invalidation-lost",
+        /// Planted bug: FAST tokens outlive a password change.
+        FastSaltIgnored = "fast-salt-ignored",
         /// Planted bug: a sender's stanza id in the name of the receiver's archive is passed on.
         ForgedIdKept = "forged-id-kept",
         /// Planted bug: a file is shown inline with any type that its uploader gave.

@@ -16,6 +16,7 @@ mod deleted_accounts;
 mod detached_sessions;
 mod directory;
 mod endings;
+mod fast_tokens;
 mod files;
 mod full_disk;
 mod grace;
@@ -396,6 +397,7 @@ impl Home {
                 let unconfirmed = self.unconfirmed(shard, Some(&only[..]).filter(|only| !only.is_empty()));
                 self.tell(asking, Verdict::Unconfirmed(unconfirmed), out);
             }
+            RequestKind::FastTokens(request) => self.ask_tokens(shard, request, asking, context, out),
             RequestKind::Resume(resume) => self.resume(shard, *resume, asking, out),
             RequestKind::EdgeEnds => self.edge_ends(shard, asking, out),
             RequestKind::Unreadable => self.tell(asking, Verdict::Unreadable, out),

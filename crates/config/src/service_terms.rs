@@ -73,6 +73,7 @@ pub fn check_in_cluster(name: &str, text: &str, service: &ServiceSettings, featu
     let since_level = match (name, text) {
         ("room_defaults" | "files_url", "") => 0,
         ("files_url", _) => conclave_xmpp::upload::SINCE_LEVEL,
+        ("guests", "true") | ("sasl_mechanisms", _) => Service::GUESTS_SINCE_LEVEL,
         ("room_defaults", _) | ("room_lock_seconds_max", "0") => RoomDefaults::SINCE_LEVEL,
         ("accounts", "host") | ("room_creation", "world") => crate::gateway::SINCE_LEVEL,
         _ => 0,
@@ -87,7 +88,8 @@ pub fn check_in_cluster(name: &str, text: &str, service: &ServiceSettings, featu
         return Ok(());
     }
     let Limits { occupants_per_room_max, history_max, archive_days, .. } = ServiceTerms::read(service, service).0.limits;
-    let limited = Service { occupants_max: occupants_per_room_max, history_max, archive_days, ..Service::default() };
+    let limited =
+        Service { occupants_max: occupants_per_room_max, history_max, archive_days, feature_level, ..Service::default() };
     let words: Vec<String> = text.split_whitespace().map(str::to_owned).collect();
     RoomDefaults::parse(&words, &limited).map(drop).map_err(|why| format!("`{name}` exceeds a limit of the service: {why}"))
 }

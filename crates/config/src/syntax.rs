@@ -4,6 +4,7 @@ use std::net::{Ipv6Addr, SocketAddr};
 
 use conclave_muc::{RoomDefaults, Service};
 use conclave_xmpp::BareJid;
+use conclave_xmpp::sasl::Mechanism;
 use tracing::level_filters::LevelFilter;
 
 use crate::Network;
@@ -98,6 +99,13 @@ pub(super) fn log_filter(text: &str) -> Parsed<String> {
 /// The limits apply when a room is created.
 pub(super) fn room_defaults(list: &[String]) -> Parsed<RoomDefaults> {
     RoomDefaults::parse(list, &Service::default()).map_err(|why| why.to_string())
+}
+
+pub(super) fn mechanisms(names: &[String]) -> Parsed<Vec<Mechanism>> {
+    let named = |name: &String| {
+        Mechanism::selectable().find(|known| known.as_str() == name).ok_or_else(|| format!("{name:?} is unknown"))
+    };
+    if names.is_empty() { Err("nobody could log in".to_owned()) } else { names.iter().map(named).collect() }
 }
 
 /// Parses the URL of a web chat client, which must contain `{room}`. The empty string means that there is no such client.

@@ -18,7 +18,7 @@ use std::sync::LazyLock;
 
 use conclave_muc::RoomDefaults;
 use conclave_xmpp::external_services::IceServer;
-use conclave_xmpp::sasl::{ITERATIONS_DEFAULT, ITERATIONS_MIN};
+use conclave_xmpp::sasl::{ITERATIONS_DEFAULT, ITERATIONS_MIN, Mechanism};
 use conclave_xmpp::{BareJid, Contacts};
 
 use crate::complaint::ValueSource;
@@ -26,8 +26,8 @@ use crate::files::{bucket_word, files_url};
 use crate::key::{Key, Scope};
 use crate::parser::{accounts, choice, list, number, optional, path, switch, text, text_or_blank, whole_list};
 use crate::syntax::{
-    address, domain, host_and_port, ldap_url, log_filter, network, one_address, origin, parent_domain, room_defaults, seed,
-    web_chat, websocket_url, word,
+    address, domain, host_and_port, ldap_url, log_filter, mechanisms, network, one_address, origin, parent_domain, room_defaults,
+    seed, web_chat, websocket_url, word,
 };
 use crate::{
     AccountsAt, AdminsInRooms, C2S_PORT, CertificateFiles, DIRECTORY_DEFAULT, Entering, LogFormat, Network, PlainWithoutTls,
@@ -248,6 +248,15 @@ settings! {
     pub token_client_secret_file: Option<PathBuf> = None, optional(path("a file with the secret in one line")), Node, Logins;
     /// Who may invite new users from a client (XEP-0401): admins or users [default: admins]
     pub who_invites: WhoMay = WhoMay::Admins, choice(&[("admins", WhoMay::Admins), ("users", WhoMay::Anyone)]), Service, Logins;
+    /// The SASL mechanisms that clients may use. OAUTHBEARER is offered only by a node that accepts tokens. A node with LDAP
+    /// always offers PLAIN and no SCRAM [default: all mechanisms]
+    pub sasl_mechanisms: Vec<Mechanism> = Mechanism::selectable().collect(),
+        whole_list(mechanisms, |all| all.iter().map(|one| one.as_str().to_owned()).collect(),
+            "a list of one or more of SCRAM-SHA-256-PLUS, SCRAM-SHA-1-PLUS, SCRAM-SHA-256, SCRAM-SHA-1, PLAIN and OAUTHBEARER"),
+        Service, Logins;
+    /// Whether anybody may log in as a guest, without an account (XEP-0175). Guests enter only the rooms that admit them. Turning
+    /// this off ends their sessions
+    pub guests: bool = false, switch(), Service, Logins;
     /// The service admins. They may create rooms even if others may not, and manage all rooms [default: none]
     pub admins: Vec<BareJid> = vec![], accounts("a list of accounts, such as \"admin@example.org\""), Service, Permissions;
     /// The rights of `admins` in every room: those of owners, or only those of anyone. A change does not affect the roles of
@@ -393,6 +402,8 @@ settings! {
     password_changes_per_minute: u32 = 3, number(0..=1_000_000, "changes per minute; 0 for no limit"), Node, Rates;
     /// Rate of failed logins, from one address or for one account, above which the node delays or refuses further attempts.
     login_failures_per_minute: u32 = 10, number(0..=1_000_000, "failures per minute; 0 for no limit"), Node, Rates;
+    /// Maximum rate of new guest sessions from one address, and their burst. Resuming a session does not count.
+    guest_logins_per_minute: u32 = 10, number(0..=1_000_000, "logins per minute; 0 for no limit"), Node, Rates;
     /// How long stanzas may wait for the host, a component or another server that confirms nothing. After it, that peer's users
     /// lose their seats, and messages to them bounce.
     remote_patience_seconds: u32 = 60, number(1..=3_600, "seconds"), Node, Remote;

@@ -37,17 +37,23 @@ pub fn session_table(limits: &Limits, node: u32, metrics: Arc<Metrics>) -> Sessi
     SessionTable::new(outbound, node, metrics)
 }
 
-/// Ends the sessions of deleted accounts as soon as this node learns of the deletion.
+/// Ends the sessions of deleted accounts as soon as this node learns of the deletion, and those of guests when `guests` is off.
 pub async fn end_deleted(node: Arc<Node>) {
     let (mut meta, mut terms) = (node.cluster.meta(), node.hub.terms.clone());
     loop {
         let sessions = &node.sessions;
-        let cause = if node.hub.service().domains.has_accounts { EndCause::AccountDeleted } else { EndCause::ByAdministrator };
         for account in sessions.accounts() {
             // The account may have been deleted and re-created since the last check, so compare generations. Read the sessions
             // before the generation. In the other order, a new account's session could be checked against the old generation and
             // wrongly ended.
             let (handles, generation) = (sessions.of(&account), look_up(&node, &account).map(|account| account.generation));
+            let service = node.hub.service();
+            let is_guest = generation.is_none() && service.is_guest(&account);
+            if is_guest && service.has_guests() {
+                continue;
+            }
+            let cause =
+                if service.domains.has_accounts && !is_guest { EndCause::AccountDeleted } else { EndCause::ByAdministrator };
             handles
                 .iter()
                 .filter(|handle| Some(handle.generation) != generation && !handle.is_of_gateway())
@@ -125,6 +131,8 @@ pub fn terms(
         rooms_max: limits.rooms_per_session_max,
         pace: Pace::of(limits),
         look_up: Arc::new(move |account| look_up(&of_node, account)),
+        meta_applied: node.cluster.meta_applied(),
+        outside: node.outside.clone(),
         registrar: registrar(node),
         logins: logins(node),
         parking,
@@ -139,7 +147,7 @@ fn registrar(node: &Node) -> Arc<Registrar> {
 }
 
 fn logins(node: &Node) -> Arc<Logins> {
-    Arc::new(Logins::new(node.settings.limits.login_failures_per_minute, node.metrics.clone()))
+    Arc::new(Logins::new(&node.settings.limits, node.metrics.clone()))
 }
 
 fn stream_settings(node: &Node, tls: TlsPolicy, plain_without_tls: bool) -> StreamSettings {

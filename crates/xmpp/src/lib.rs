@@ -10,6 +10,7 @@ pub mod backlog;
 pub mod caps;
 pub mod chat_states;
 pub mod client_state;
+pub mod commands;
 pub mod component;
 pub mod contacts;
 pub mod data_form;

@@ -29,10 +29,21 @@ pub(crate) fn h(count: u64) -> String {
     (count as u32).to_string()
 }
 
-/// A session's resumption token. It cannot be guessed, and is useless without a login to the account.
+/// The length of a resumption token without a guest's name.
+const TOKEN_DIGITS: usize = 48;
+
+/// A session's resumption token. It cannot be guessed, and is useless without a login to the account. A guest cannot log in
+/// under the same name again, so its token ends in that name.
 pub fn token(secret: &[u8; 32], account: &BareJid, session: u64) -> String {
     let proof = keyed_hash(secret, &format!("{session} {account}"));
-    session.to_be_bytes().iter().chain(&proof[..16]).map(|byte| format!("{byte:02x}")).collect()
+    let digits: String = session.to_be_bytes().iter().chain(&proof[..16]).map(|byte| format!("{byte:02x}")).collect();
+    digits + account.local().filter(|_| account.has_guest_name()).unwrap_or_default()
+}
+
+/// The guest that a token names. Only [`session_of`] proves that the token is that guest's.
+pub fn guest_of(token: &str, domain: &str) -> Option<BareJid> {
+    let named = BareJid::parse(&format!("{}@{domain}", token.get(TOKEN_DIGITS..)?)).ok()?;
+    named.has_guest_name().then_some(named)
 }
 
 /// The session id in a token; `None` if the token was not issued for this account.

@@ -209,6 +209,10 @@ namespaces! {
     SM = "urn:xmpp:sm:3";
     /// XEP-0388: SASL2, a login with inline steps.
     SASL2 = "urn:xmpp:sasl:2";
+    /// XEP-0484: logins with a token that the server has issued.
+    FAST = "urn:xmpp:fast:0";
+    /// XEP-0445: presenting an invitation before a registration.
+    PREAUTH = "urn:xmpp:pars:0";
     /// XEP-0386: resource binding inside a SASL2 login.
     BIND2 = "urn:xmpp:bind:0";
 }

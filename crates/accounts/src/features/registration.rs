@@ -1,4 +1,4 @@
-//! In-band registration (XEP-0077) for a user who is logged in: a new password, or the end of the account. Nobody can register.
+//! In-band registration (XEP-0077) for a user who is logged in: a new password, or the end of the account.
 
 use conclave_xmpp::{BareJid, Condition, Element, IqKind, StanzaError, ns};
 
@@ -13,6 +13,8 @@ pub enum Registration {
     Password(String),
     /// Delete the account (§3.2).
     Remove,
+    /// Answer this [request about invitations](super::invitation::request).
+    Invitation(Element),
 }
 
 /// Omits the password, so that it never reaches a log.
@@ -22,6 +24,7 @@ impl std::fmt::Debug for Registration {
             Registration::Show(_) => "Show",
             Registration::Password(_) => "Password",
             Registration::Remove => "Remove",
+            Registration::Invitation(_) => "Invitation",
         })
     }
 }

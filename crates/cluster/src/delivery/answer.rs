@@ -1,6 +1,7 @@
 //! Answers to requests. The home answers every request once, in a frame, after all effects of the request.
 
 use conclave_accounts::BoundSession;
+use conclave_accounts::fast::TokenSlots;
 use conclave_accounts::features::export::ExportPage;
 use conclave_accounts::files::FileRecord;
 use conclave_muc::{Letter, Listing, RoomPage};
@@ -56,6 +57,8 @@ pub enum Verdict {
     /// The request is for the vCard of an occupant, and this is the occupant's account. The requester's node must fetch the vCard
     /// from the account, without revealing this JID to the client.
     AskAccount(BareJid),
+    /// The FAST tokens of a client, and the shard clock in milliseconds.
+    FastTokens(Box<TokenSlots>, u64),
     /// The home has refused to change the account's data. The client may retry.
     Declined,
     /// Letters that the room sends because of the request. The requester's node must deliver them.

@@ -1,5 +1,6 @@
 //! Requests of sessions, which an edge passes on to a home.
 
+use conclave_accounts::fast::TokenRequest;
 use conclave_accounts::features::export::ExportCursor;
 use conclave_accounts::features::offline::Untaken;
 use conclave_accounts::features::push::PushRequest;
@@ -63,6 +64,8 @@ pub enum RequestKind {
     /// Replaces the vCard of the session's account; `None` deletes it. The sending node has validated the vCard. Used only at
     /// feature levels 4 to 7.
     SetVCard(Option<Fragment>),
+    /// Reads or replaces the FAST tokens of a client that logs in. Since feature level 12.
+    FastTokens(Box<TokenRequest>),
     /// Moves the session to the requesting node. Since feature level 5.
     Resume(Resume),
     /// Reads or changes the record of a file. Since feature level 12.
@@ -141,6 +144,7 @@ impl RequestKind {
             | RequestKind::Account(_)
             | RequestKind::VCardOf(_)
             | RequestKind::SetVCard(_)
+            | RequestKind::FastTokens(_)
             | RequestKind::Resume(_)
             | RequestKind::File(..)
             | RequestKind::Envelopes(..)

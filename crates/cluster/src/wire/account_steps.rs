@@ -1,5 +1,6 @@
 //! The steps of decisions about accounts as bytes (`proto/account_steps.proto`). The generated types never leave `wire`.
 
+pub(super) mod fast_tokens;
 mod records;
 
 use std::collections::BTreeMap;

@@ -306,6 +306,7 @@ fn encode_request(request: &Request) -> proto::Request {
         }
         RequestKind::RemoteSessions(after) => To::RemoteSessions(after.as_ref().map(ToString::to_string).unwrap_or_default()),
         RequestKind::VCardOf(account) => To::VcardOf(account.to_string()),
+        RequestKind::FastTokens(request) => To::FastTokens(account_steps::fast_tokens::encode_request(request)),
         RequestKind::SetVCard(vcard) => To::SetVcard(card(vcard.as_ref())),
         RequestKind::RoomPage(query) => To::RoomPage(listings::encode_query(query)),
         // No edge sends `Unreadable`; only the decoder produces it. The value here is just a placeholder.
@@ -387,6 +388,7 @@ fn decode_kind(kind: proto::request::Ask, session: &Session) -> Decoded<RequestK
         From::RemoteSessions(after) => RequestKind::RemoteSessions(FullJid::from_stored(&after)),
         From::VcardOf(account) => RequestKind::VCardOf(BareJid::from_stored(&account)),
         From::SetVcard(card) => RequestKind::SetVCard(card.xml.as_deref().map(Fragment::from_stored)),
+        From::FastTokens(request) => RequestKind::FastTokens(account_steps::fast_tokens::decode_request(request)?),
         From::RoomPage(query) => RequestKind::RoomPage(listings::decode_query(query)?),
         From::Rooms(room) => RequestKind::Rooms((!room.is_empty()).then(|| BareJid::from_stored(&room))),
         From::RoomsOf(account) => RequestKind::Search(Search::Of(BareJid::from_stored(&account))),

@@ -12,7 +12,7 @@ use conclave_muc::{ClockTime, Listing, ListingDetails, Origin, RoomOrder, RoomPa
 use conclave_xmpp::result_set::{PageAnchor, PageRequest};
 use conclave_xmpp::{Attachment, FullJid, Jid, Session, Stanza, Timestamp};
 
-use crate::samples::{bare, changes, changes_of_level_3, changes_of_level_4, changes_of_level_6, session};
+use crate::samples::{bare, changes, changes_of_level_3, changes_of_level_4, changes_of_level_6, changes_of_level_12, session};
 
 pub fn entry(change: ShardChange) -> ShardEntry {
     ShardEntry {
@@ -40,7 +40,13 @@ fn entries_survive_their_encoding() {
         presence: iq.map(Into::into),
     };
 
-    for change in changes().into_iter().chain(changes_of_level_3()).chain(changes_of_level_4()).chain(changes_of_level_6()) {
+    for change in changes()
+        .into_iter()
+        .chain(changes_of_level_3())
+        .chain(changes_of_level_4())
+        .chain(changes_of_level_6())
+        .chain(changes_of_level_12())
+    {
         for origin in [None, Some(origin(None)), Some(origin(Some("id")))] {
             let entry = entry(ShardChange::Room { room: bare("r@c"), origin, change: change.clone() });
             assert_eq!(decode(&encode(&entry, FEATURE_LEVEL)).as_ref(), Ok(&entry));

@@ -12,6 +12,7 @@ mod contract;
 mod deleted_accounts;
 mod derived;
 mod endings;
+mod fast_tokens;
 mod files;
 mod full_disk;
 mod gateway;

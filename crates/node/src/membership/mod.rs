@@ -139,6 +139,11 @@ impl Cluster {
         self.0.me.subscribe()
     }
 
+    /// How many entries of meta's log this node has applied.
+    pub fn meta_applied(&self) -> watch::Receiver<u64> {
+        self.0.applied.clone()
+    }
+
     /// The state of meta that this node has applied so far.
     pub fn meta(&self) -> watch::Receiver<Arc<Meta>> {
         self.0.meta.clone()

@@ -2,6 +2,7 @@
 //! node's client-facing side of a shard.
 
 mod creators;
+mod fast_tokens;
 mod pushes;
 mod remote;
 

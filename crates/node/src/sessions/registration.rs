@@ -1,5 +1,7 @@
 //! A user changes its password or deletes its account (XEP-0077).
 
+mod invitations;
+
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -59,6 +61,7 @@ impl Registrar {
             return Err(StanzaError::new(Condition::NotAuthorized).text("your account was deleted"));
         }
         match request {
+            Registration::Invitation(asked) => return self.run_command(asker, &asked).await.map(Some),
             Registration::Show(payload) => return Ok(Some(payload)),
             Registration::Remove => _ = self.accounts.delete(account.as_str()).await.map_err(refusal)?,
             Registration::Password(password) => {

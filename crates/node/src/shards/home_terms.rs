@@ -91,6 +91,8 @@ impl HomeTerms {
             foreigners_create: terms.room_creation == RoomCreation::World,
             admins,
             admins_own_rooms: admins_in_rooms == AdminsInRooms::Owners,
+            guests: terms.guests,
+            sasl_mechanisms: terms.sasl_mechanisms,
             creation_restricted: terms.room_creation == RoomCreation::Admins,
             persistence_restricted: terms.persistent_rooms == WhoMay::Admins,
             publicity_restricted: terms.public_rooms == WhoMay::Admins,

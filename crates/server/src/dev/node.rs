@@ -16,7 +16,7 @@ use crate::admin::NodeStatus;
 use crate::cli::args::DevArgs;
 
 /// The limits that `conclave dev` turns off. Tests would hit them, because they send fast, from few accounts and one address.
-const UNLIMITED: [&str; 8] = [
+const UNLIMITED: [&str; 9] = [
     "session_stanzas_per_second",
     "room_messages_per_second",
     "connections_per_address_max",
@@ -24,6 +24,7 @@ const UNLIMITED: [&str; 8] = [
     "account_bytes_per_minute",
     "account_memory_bytes_max",
     "login_failures_per_minute",
+    "guest_logins_per_minute",
     "password_changes_per_minute",
 ];
 

@@ -126,6 +126,13 @@ pub fn join(room: &str, nick: &str) -> String {
     format!("<presence to='{room}@conference.localhost/{nick}'><x xmlns='http://jabber.org/protocol/muc'/></presence>")
 }
 
+/// The text after the first `from`, up to the next `to`.
+#[track_caller]
+pub fn between(text: &str, from: &str, to: &str) -> String {
+    let found = text.split_once(from).and_then(|(_, rest)| rest.split_once(to));
+    found.unwrap_or_else(|| panic!("no {from}…{to} in: {text}")).0.to_owned()
+}
+
 /// A client that sends and reads plain bytes.
 pub struct RawClient {
     pub tcp: TcpStream,

@@ -1,6 +1,8 @@
 //! What the server offers and accepts at a login.
 
-use crate::common::{DevServer, HEADER, RawClient};
+use conclave_testkit::within;
+
+use crate::common::{CONCLAVE, DevServer, HEADER, LIMIT, RawClient};
 use crate::tls::Secure;
 
 const PHONE: &str = "0b6e1c52-77aa-4d0e-8f19-3c2d9a41e6b7";
@@ -73,4 +75,22 @@ fn the_features_announce_the_limits_of_the_settings() {
     client
         .until("<limits xmlns='urn:xmpp:stream-limits:0'><max-bytes>100000</max-bytes><idle-seconds>77</idle-seconds></limits>");
     client.ask(&format!("<message><body>{}", "x".repeat(100_000)), "<stanza-too-big xmlns='urn:xmpp:errors'/></stream:error>");
+}
+
+#[test]
+fn the_operator_chooses_the_mechanisms_while_the_node_runs() {
+    let server = DevServer::start();
+    let set = |value| CONCLAVE.run(&server.dev.node_dir(1), &["settings", "set", "sasl_mechanisms", value]);
+    for (value, complaint) in [("", "nobody could log in"), ("DIGEST-MD5", "is unknown")] {
+        let said = set(value).stderr;
+        assert!(said.contains(complaint), "{said}");
+    }
+    set("SCRAM-SHA-1").success();
+    within(LIMIT, "one mechanism", || {
+        server
+            .connect()
+            .ask(&HEADER, "</mechanisms>")
+            .ends_with("sasl'><mechanism>SCRAM-SHA-1</mechanism></mechanisms>")
+            .then_some(())
+    });
 }

@@ -314,12 +314,12 @@ impl Secure {
     }
 
     /// The channel binding data (RFC 9266 §2).
-    fn exported(&mut self) -> Vec<u8> {
+    pub fn exported(&mut self) -> Vec<u8> {
         self.tls.conn.export_keying_material(vec![0; 32], b"EXPORTER-Channel-Binding", Some(&[])).unwrap()
     }
 
     /// The certificate that the server has shown.
-    fn certificate(&self) -> &[u8] {
+    pub fn certificate(&self) -> &[u8] {
         &self.tls.conn.peer_certificates().unwrap()[0]
     }
 

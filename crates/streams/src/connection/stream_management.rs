@@ -148,7 +148,7 @@ impl Connection {
     }
 
     async fn resume(&mut self, token: &str, has: u32) -> Result<(), StreamError> {
-        let Some(account) = &self.account else { return Ok(()) };
+        let Some(account) = &self.resuming_account(token) else { return Ok(()) };
         let (io, stream, actions) = (&mut self.io, &mut self.stream, &mut self.actions);
         // Keeps reading, to notice a disconnect. The stream machine buffers whatever the client sends meanwhile.
         let is_gone = async { while read(io, stream, actions).await.is_ok_and(|read| read > 0) && actions.is_empty() {} };
@@ -202,6 +202,7 @@ impl Connection {
                     session.outflow.push(handle.outbound(), self.stream.framing().element(management::REQUEST.to_vec()).into());
                 }
                 (self.session, self.meter, self.managed) = (Some(session), meter, Some(managed));
+                self.note_session();
                 handle.touch();
                 Ok((handle.session.jid.clone(), begun))
             }

@@ -13,7 +13,7 @@ use conclave_xmpp::{BareJid, Encoded, Fragment, Jid, StanzaName, Timestamp};
 
 use super::proto::record::Value;
 use super::proto::{Kind, Nothing};
-use super::{jids, proto, texts};
+use super::{fast_tokens, jids, proto, texts};
 use crate::wire::{Decoded, Undecodable};
 
 /// The position of each value is its number in the stored format.
@@ -46,6 +46,9 @@ pub(super) fn encode_record(change: &DataChange) -> proto::Record {
             record(Kind::Blocked, "", jid.as_str(), blocked.map(|()| Value::Present(Nothing {})))
         }
         DataChange::Push((service, node), push) => record(Kind::Push, node, service.as_str(), push.clone().map(encode_push)),
+        DataChange::FastTokens(agent, slots) => {
+            record(Kind::FastTokens, "", agent, slots.map(fast_tokens::encode).map(Value::FastTokens))
+        }
         DataChange::Node(node, config) => record(Kind::Node, node, "", config.map(encode_config)),
         DataChange::Item((node, id), item) => record(Kind::Item, node, id, item.as_ref().map(encode_item)),
         DataChange::Subscriber((node, account), jid) => {
@@ -85,6 +88,7 @@ pub(super) fn decode_record(record: proto::Record) -> Decoded<DataChange> {
         Kind::Request => DataChange::Request(bare(), value!(Presence).map(|rest| Encoded { name: StanzaName::Presence, rest })),
         Kind::Blocked => DataChange::Blocked(Jid::from_stored(&name), value!(Present).map(drop)),
         Kind::Push => DataChange::Push((Jid::from_stored(&name), node.into()), value!(Push).map(decode_push)),
+        Kind::FastTokens => DataChange::FastTokens(name.into(), value!(FastTokens).map(fast_tokens::decode).transpose()?),
         Kind::Node => DataChange::Node(node.into(), value!(Config).map(decode_config).transpose()?),
         Kind::Item => DataChange::Item((node.into(), name.into()), value!(Item).map(decode_item).transpose()?),
         Kind::Subscriber => DataChange::Subscriber((node.into(), bare()), value!(Text).as_deref().map(Jid::from_stored)),

@@ -5,6 +5,7 @@ use conclave_xmpp::{BareJid, Encoded, Fragment, FullJid, Nick, StanzaName, Times
 use super::{Decoded, accounts, card, letters, listings, proto, read_session, session};
 use crate::delivery::answer::{Answer, BoundAt, FoundRoom, RoomLine, Verdict};
 use crate::gateway::takeover::{RemotePage, RemoteSeat};
+use crate::wire::account_steps::fast_tokens;
 use crate::wire::file_records;
 use crate::wire::journal::{decode_stanza, encode_stanza};
 
@@ -25,6 +26,9 @@ pub(super) fn encode_answer(answer: &Answer) -> proto::Answer {
         Verdict::VCard(vcard) => Some(To::Vcard(card(vcard.as_ref()))),
         Verdict::AskAccount(account) => Some(To::AskAccount(account.to_string())),
         Verdict::Letters(all) => Some(To::Letters(proto::Letters { letters: all.iter().map(letters::encode).collect() })),
+        Verdict::FastTokens(slots, clock_ms) => {
+            Some(To::FastTokens(proto::FastTokens { slots: Some(fast_tokens::encode(**slots)), clock_ms: *clock_ms }))
+        }
         Verdict::Declined => Some(To::Declined(proto::Nothing {})),
         Verdict::CaughtUp { upto, stanzas } => {
             Some(To::CaughtUp(proto::CaughtUp { upto: *upto, stanzas: stanzas.iter().map(encode_stanza).collect() }))
@@ -80,6 +84,8 @@ pub(super) fn decode_answer(answer: proto::Answer) -> Answer {
         Some(From::Letters(all)) => {
             all.letters.into_iter().map(letters::decode).collect::<Option<_>>().map_or(Verdict::Unreadable, Verdict::Letters)
         }
+        Some(From::FastTokens(proto::FastTokens { slots, clock_ms })) => fast_tokens::decode(slots.unwrap_or_default())
+            .map_or(Verdict::Unreadable, |slots| Verdict::FastTokens(Box::new(slots), clock_ms)),
         Some(From::Declined(_)) => Verdict::Declined,
         Some(From::CaughtUp(proto::CaughtUp { upto, stanzas })) => {
             let stanzas = stanzas.into_iter().map(decode_stanza).collect::<Decoded<_>>();

@@ -49,6 +49,7 @@ pub(crate) fn encode_config(config: &RoomConfig) -> proto::RoomConfig {
         logs: config.logs.clone(),
         shows_occupants: config.shows_occupants,
         slow_mode_seconds: config.slow_mode_seconds,
+        guests: config.guests.map(|guests| role(guests).into()),
     }
 }
 
@@ -94,6 +95,7 @@ pub(crate) fn decode_config(config: proto::RoomConfig) -> Decoded<RoomConfig> {
         logs: config.logs,
         shows_occupants: config.shows_occupants,
         slow_mode_seconds: config.slow_mode_seconds,
+        guests: config.guests.map(read_role).transpose()?,
     })
 }
 

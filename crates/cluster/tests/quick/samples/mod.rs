@@ -243,6 +243,12 @@ pub fn changes_of_level_4() -> Vec<Change> {
     changes.into_iter().chain(changes_of_tokens()).chain(changes_of_looks()).collect()
 }
 
+/// Changes that no home decides below feature level 12.
+pub fn changes_of_level_12() -> Vec<Change> {
+    let config = Box::new(RoomConfig { guests: Some(Role::Visitor), ..config() });
+    vec![Change::Configure(Configuration { config, removed: Vec::new(), roles: Vec::new(), ranks: None })]
+}
+
 /// Changes that no home decides below feature level 6.
 pub fn changes_of_level_6() -> Vec<Change> {
     let item = Item::Affiliation {

@@ -30,7 +30,8 @@ pub(super) async fn bind(hub: &Hub, handle: &Arc<SessionHandle>, options: BindOp
     }
     let before = hub.rebindings.0.load(Ordering::SeqCst);
     handle.standing().asked = true;
-    let options = (hub.service().feature_level >= features::SINCE_LEVEL && !handle.is_of_gateway()).then_some(options);
+    let has_account = !handle.is_of_gateway() && !hub.service().is_guest(&session.jid);
+    let options = (hub.service().feature_level >= features::SINCE_LEVEL && has_account).then_some(options);
     handle.set_account_features(options.is_some());
     // The attachment is a placeholder, which the home fills in.
     let ask = RequestKind::Session(SessionRequest::Bind { session, attachment: Default::default(), options });

@@ -10,10 +10,12 @@ use std::sync::{Arc, Mutex, OnceLock, Weak};
 use conclave_accounts::byte_rate::{self, ByteRate, Excess};
 use conclave_cluster::ledger::Ledger;
 use conclave_muc::Budgets;
+use conclave_xmpp::sasl::LoginSource;
 use conclave_xmpp::{BareJid, Stanza};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 
 use super::handle::{EndCause, SessionHandle};
+use super::table::SessionTable;
 use crate::locks::Locked;
 use crate::shards::home_terms::HomeTerms;
 use crate::telemetry::metrics::{Metrics, Refused};
@@ -70,13 +72,21 @@ impl BudgetTable {
         let _ = self.node.terms.set((terms, ledger));
     }
 
+    /// Gives a session the budget of its account. A guest gets one from [`SessionTable::charge_to_address`].
     pub fn add(&self, handle: &Arc<SessionHandle>) {
+        let jid = &handle.session.jid;
+        if !(jid.has_guest_name() && self.node.terms.get().is_some_and(|(terms, _)| terms.borrow().service.is_guest(jid))) {
+            self.add_to(jid.to_bare(), handle);
+        }
+    }
+
+    fn add_to(&self, account: BareJid, handle: &Arc<SessionHandle>) {
         let (accounts, sweep_at) = &mut *self.accounts.locked();
         if accounts.len() >= *sweep_at {
             accounts.retain(|_, budget| Arc::strong_count(budget) > 1 || !budget.is_rested());
             *sweep_at = (accounts.len() * 2).max(SWEEP_MIN);
         }
-        let budget = accounts.entry(handle.session.jid.to_bare()).or_insert_with_key(|account| {
+        let budget = accounts.entry(account).or_insert_with_key(|account| {
             let (account, node, replies) = (account.clone(), self.node.clone(), Arc::new(Semaphore::new(PERMITS as usize)));
             Arc::new(Budget { account, node, rate: Mutex::default(), sessions: Mutex::default(), replies })
         });
@@ -84,6 +94,17 @@ impl BudgetTable {
         sessions.retain(|session| session.strong_count() > 0);
         sessions.push(Arc::downgrade(handle));
         handle.budget.get_or_init(|| budget.clone());
+    }
+}
+
+impl SessionTable {
+    /// Makes a guest share one budget with the other guests of its address. A new name costs a guest nothing, so a budget for
+    /// each would limit nothing. Does nothing for a session that has a budget.
+    pub fn charge_to_address(&self, handle: &Arc<SessionHandle>, source: LoginSource) {
+        if handle.budget.get().is_none() {
+            // No account has a space in its name.
+            self.budgets.add_to(BareJid::from_stored(&format!("guests of {source}@{}", handle.session.jid.domain())), handle);
+        }
     }
 }
 

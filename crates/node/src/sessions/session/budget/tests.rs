@@ -87,3 +87,15 @@ async fn an_account_without_sessions_is_forgotten_only_when_its_bytes_are_paid_f
     assert!(table.budgets.accounts.locked().0.len() <= SWEEP_MIN);
     assert!(!passes());
 }
+
+#[tokio::test]
+async fn the_guests_of_an_address_share_one_budget() {
+    let table = table();
+    let guests = [(1, "2001:db8::1"), (2, "2001:db8::2"), (3, "192.0.2.1")].map(|(name, address)| {
+        let handle = table.begin(&BareJid::of_guest(&[name; 16], "h"), 0, "r").unwrap();
+        table.charge_to_address(&handle, LoginSource::of(address.parse().unwrap()));
+        handle
+    });
+    guests.iter().zip([700, 500, 900]).for_each(|(handle, kib)| fill(handle, kib));
+    assert_eq!(guests.map(|handle| handle.is_ended()), [true, false, false]);
+}
