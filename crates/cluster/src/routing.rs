@@ -2,6 +2,7 @@
 
 mod accounts;
 mod domain;
+mod guests;
 #[cfg(test)]
 mod tests;
 mod uploads;
@@ -85,9 +86,12 @@ pub enum Destination {
 /// Routes one stanza.
 pub fn route(origin: StanzaOrigin, stanza: Stanza, context: &RoutingContext) -> Destination {
     let StanzaOrigin::Client(sender) = origin;
+    if let Some(reply) = guests::intercept(sender, &stanza, context) {
+        return reply;
+    }
     if context.has_account_features {
         if let Stanza::Iq(iq) = &stanza
-            && let Some(destination) = accounts::registration(sender, iq, context)
+            && let Some(destination) = accounts::registration(sender, iq, context).or_else(|| accounts::invitation(iq, context))
         {
             return destination;
         }

@@ -5,7 +5,7 @@ mod defaults;
 use conclave_xmpp::{BareJid, DataForm, Field, FieldKind, FormError, FormKind, ns};
 
 use crate::features::{
-    capacity, configure, disco, history, members_only, mention, password, presence, private_message, register, retention,
+    capacity, configure, disco, guests, history, members_only, mention, password, presence, private_message, register, retention,
     room_info, slow_mode, subject,
 };
 use crate::request::Service;
@@ -69,6 +69,8 @@ pub struct RoomConfig {
     pub shows_occupants: bool,
     /// The seconds that a user must wait between two messages (XEP-0500); 0 disables slow mode. Since feature level 4.
     pub slow_mode_seconds: u32,
+    /// The highest role with which guests enter; `None` if they may not. Since feature level 12.
+    pub guests: Option<Role>,
 }
 
 /// Who may send private messages in a room (§16.5.3, `muc#roomconfig_allowpm`).
@@ -144,6 +146,7 @@ impl Default for RoomConfig {
             logs: String::new(),
             shows_occupants: false,
             slow_mode_seconds: 0,
+            guests: None,
         }
     }
 }
@@ -190,6 +193,7 @@ pub const FIELDS: &[ConfigField] = &[
     disco::OCCUPANTS,
     room_info::CONTACTS,
     room_info::LOGS,
+    guests::FIELD,
 ];
 
 /// Fields that the room accepts but omits from its form. `ALLOW_MEMBER_INVITES` is an alias of another field, so showing both

@@ -106,6 +106,10 @@ pub struct Service {
     pub admins: Vec<conclave_xmpp::BareJid>,
     /// Whether the service admins have owner rights in every room.
     pub admins_own_rooms: bool,
+    /// The setting `guests`. See [`Service::has_guests`].
+    pub guests: bool,
+    /// The SASL mechanisms that the operator allows.
+    pub sasl_mechanisms: Vec<conclave_xmpp::Mechanism>,
     /// Whether only service admins may create rooms.
     pub creation_restricted: bool,
     /// Whether only service admins may make rooms persistent.
@@ -155,6 +159,8 @@ impl Default for Service {
             foreigners_create: false,
             admins: Vec::new(),
             admins_own_rooms: true,
+            guests: false,
+            sasl_mechanisms: conclave_xmpp::Mechanism::selectable().collect(),
             creation_restricted: false,
             persistence_restricted: false,
             publicity_restricted: false,

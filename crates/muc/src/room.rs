@@ -17,7 +17,7 @@ use crate::features::iq_relay::RelayedIq;
 use crate::features::room_tombstone::RoomTombstone;
 use crate::features::{
     admin, announcement, archive, audit, avatar, by_service, commands, configure, create, decline, destroy, detached_sessions,
-    disco, hats, history, invite_token, inviters, iq_relay, join, leave, message, nickname, non_groupchat, presence,
+    disco, guests, hats, history, invite_token, inviters, iq_relay, join, leave, message, nickname, non_groupchat, presence,
     private_message, probe, register, retraction, subject, timed, versions,
 };
 use crate::letter::Letter;
@@ -127,6 +127,7 @@ impl Room {
         let of_the_service = self.is_asked_by_its_service(request).then(|| context.of_the_service(request));
         let context = of_the_service.as_ref().unwrap_or(context);
         self.check_not_gone(request, context)?;
+        guests::check(self, request, &context.service)?;
         match &request.what {
             RequestBody::Gone { presence } => Ok(leave::gone(self, request, presence, None)),
             RequestBody::Stanza(Stanza::Presence(presence)) => self.decide_presence(presence, request, context),

@@ -212,7 +212,10 @@ impl Existing {
 
     /// The record that determines an account's affiliation: its own, or else that of its domain.
     pub(crate) fn affiliate_of(&self, jid: &BareJid) -> Option<&Arc<Affiliate>> {
-        self.affiliates.get(jid).or_else(|| self.affiliates.get(&BareJid::parse(jid.domain()).ok()?))
+        // The membership of a domain is meant for its accounts, not for its guests.
+        let applies =
+            |domain: &&Arc<Affiliate>| domain.affiliation == Affiliation::Outcast || self.config.guest_role(jid).is_none();
+        self.affiliates.get(jid).or_else(|| self.affiliates.get(&BareJid::parse(jid.domain()).ok()?).filter(applies))
     }
 
     /// Stores the affiliation of an account and updates the reserved nicks. The affiliation `None` deletes the account's record.

@@ -5,6 +5,7 @@ mod backpressure;
 mod binding;
 mod close;
 pub(crate) mod handshake;
+mod login;
 mod refusals;
 pub mod silence;
 mod stream_management;
@@ -80,6 +81,7 @@ async fn served(tcp: TcpStream, client: RemoteEnd, terms: Arc<Terms>) -> io::Res
         terms,
         account: None,
         generation: 0,
+        checked: None,
         session: None,
         managed: None,
         meter,
@@ -104,6 +106,8 @@ struct Connection {
     account: Option<BareJid>,
     /// The generation of the account that the client has logged in to.
     generation: u64,
+    /// `None` again once the client has a session.
+    checked: Option<Box<login::Checked>>,
     session: Option<OpenSession>,
     /// `None` until the client enables stream management or resumes a session.
     managed: Option<Box<Managed>>,
@@ -296,12 +300,12 @@ impl Connection {
                 Action::Broken => self.farewell = SessionEnd::Lost,
                 Action::StartTls => return Ok(ControlFlow::Break(Stop::Done(Done::StartTls))),
                 Action::LookUp { account } => self.look_up(&account),
-                Action::Admit(attempt) => {
-                    if let Err(error) = Box::pin(self.admit(attempt)).await {
+                Action::Admit(_) | Action::Verify(_) | Action::IssueToken(_) | Action::Enrol(_) => {
+                    if let Err(error) = Box::pin(self.answer_login(action)).await {
                         return Ok(ControlFlow::Break(Stop::End(error)));
                     }
                 }
-                Action::Authenticated { account } => self.account = Some(account),
+                Action::Authenticated { account } => self.note_login(account),
                 Action::Bind { resource } => Box::pin(self.bind(&resource)).await,
                 Action::Stanza(stanza) => {
                     if let Some(error) = self.route(stanza).await? {

@@ -4,6 +4,9 @@
 //!  client bytes ──► received ─┐                    ┌─► Send        bytes for the client
 //!  TLS is up ─────► tls_established                ├─► StartTls    answered by tls_established
 //!  account store ─► credentials ──► Stream ────────┼─► LookUp      answered by credentials
+//!  directory ─────► verified  ─┤                   ├─► Verify      answered by verified
+//!  FAST tokens ───► issued    ─┤                   ├─► IssueToken  answered by issued
+//!  invitations ───► enrolled  ─┤                   ├─► Enrol       answered by enrolled
 //!  rate limiter ──► admitted  ─┤                   ├─► Admit       answered by admitted
 //!  the session ───► bound     ─┘                   ├─► Bind        answered by bound
 //!  server ends it ► fail, close                    ├─► Authenticated, Stanza
@@ -18,11 +21,14 @@
 mod action;
 mod authentication;
 mod bind;
+mod fast;
 pub(crate) mod features;
 pub(crate) mod header;
 mod inline;
 mod management;
 mod nonces;
+mod offer;
+mod registration;
 mod session;
 #[cfg(test)]
 mod tests;
@@ -36,22 +42,26 @@ use crate::element::Element;
 use crate::jid::{BareJid, FullJid};
 use crate::ns;
 use crate::parser::{Parser, ParserLimits, StreamHeader, XmlEvent};
-use crate::sasl::{ChannelBinding, Credentials, Exchange, Failure, SaslStep};
+use crate::sasl::{ChannelBinding, Credentials, Exchange, Failure, Hidden, SaslStep};
 use crate::stanza_error::StanzaError;
 use crate::stream_error::{StreamCondition, StreamError};
 use crate::web_socket::{Frames, Framing};
 pub use action::Action;
-use bind::PendingBind;
+pub use authentication::Accepted;
+use bind::PendingIq;
+pub use fast::{IssuedToken, TokenWish};
 use inline::Inline;
 pub use inline::Installation;
 pub use management::{Managing, count_too_high};
 use nonces::Nonces;
+pub use offer::Offer;
+pub use registration::Enrolment;
 
 /// The most input bytes that the stream buffers while it waits for the answer to an `Action`. This keeps an unauthenticated
 /// client from exhausting memory. It matters only if the caller keeps reading the socket during the wait.
 pub const WAITING_BYTES_MAX: usize = 64 * 1024;
 
-/// The login attempts allowed on one stream. RFC 6120 §6.4.5 allows 2 to 5, and clients may try each of our five mechanisms.
+/// The login attempts allowed on one stream. RFC 6120 §6.4.5 allows 2 to 5, and clients may try five password mechanisms.
 pub const SASL_TRIES_MAX: u8 = 5;
 
 /// The bind attempts allowed on one stream. RFC 6120 §7.7.3 allows 5 to 10.
@@ -129,6 +139,9 @@ enum Stage {
 enum Question {
     Tls,
     Credentials,
+    Verify,
+    Token,
+    Enrol,
     Admit,
     Bind,
     Resume,
@@ -144,6 +157,7 @@ struct Negotiation {
     /// The state of a SASL2 login (XEP-0388); `None` unless one is in progress.
     inline: Option<Box<Inline>>,
     has_brake: bool,
+    offer: Offer,
     /// The `<c/>` of the server (XEP-0115 §6.3); `None` if the server has no rosters and no carbons.
     caps: Option<Element>,
     /// The result of the password check, withheld from the client until [`Stream::admitted`] is called.
@@ -153,7 +167,13 @@ struct Negotiation {
     from: Option<BareJid>,
     /// The authenticated account.
     account: Option<BareJid>,
-    bind: Option<PendingBind>,
+    /// Whether `account` is the name that the server gave a guest.
+    is_guest: bool,
+    /// The token of the invitation that the server has accepted on this stream.
+    invitation: Option<Hidden>,
+    /// The request of [`Action::Enrol`], and the value of `invitation` if it succeeds.
+    enrolling: Option<(PendingIq, Option<Hidden>)>,
+    bind: Option<PendingIq>,
     failed_binds: u8,
 }
 
@@ -167,11 +187,15 @@ impl Stream {
             exchange: None,
             inline: None,
             has_brake: false,
+            offer: Offer::default(),
             caps: None,
             withheld: None,
             failed_logins: 0,
             from: None,
             account: None,
+            is_guest: false,
+            invitation: None,
+            enrolling: None,
             bind: None,
             failed_binds: 0,
         };
@@ -199,7 +223,7 @@ impl Stream {
     }
 
     fn caps(&self) -> Option<&Element> {
-        self.negotiation.as_ref()?.caps.as_ref()
+        self.negotiation.as_ref()?.caps.as_ref().filter(|_| !self.is_guest())
     }
 
     /// Announces that the server pings a session after `seconds` of silence (XEP-0478).
@@ -237,7 +261,7 @@ impl Stream {
         let (Stage::Waiting(Question::Tls), Some(negotiation)) = (self.stage, &mut self.negotiation) else {
             return;
         };
-        negotiation.tls = Some(binding);
+        (negotiation.tls, negotiation.invitation) = (Some(binding), None);
         // RFC 6120 §5.4.3.3: discard all state from before TLS, including the parser.
         self.parser = Parser::new(self.settings.before_authentication);
         self.expect_header();
@@ -282,6 +306,11 @@ impl Stream {
         self.session.is_some() || self.account().is_some()
     }
 
+    /// Whether the client has logged in as a guest, and has no session yet.
+    pub fn is_guest(&self) -> bool {
+        self.negotiation.as_ref().is_some_and(|negotiation| negotiation.is_guest && negotiation.account.is_some())
+    }
+
     fn account(&self) -> Option<&BareJid> {
         self.negotiation.as_ref()?.account.as_ref()
     }
@@ -322,14 +351,15 @@ impl Stream {
     }
 
     fn open(&mut self, header: StreamHeader, out: &mut Vec<Action>) -> Done {
-        let greeting = header::check(&header, &self.settings.domain, self.account())?;
+        // A guest learns its name only when it binds.
+        let greeting = header::check(&header, &self.settings.domain, self.account().filter(|_| !self.is_guest()))?;
         self.lang = greeting.lang;
         let header = self.header(greeting.from.as_ref());
         let limits = self.limits_feature();
         let offered = match self.negotiation.as_deref_mut() {
-            Some(Negotiation { caps, account: None, tls, from, .. }) => {
-                *from = greeting.from;
-                features::before_login(&self.settings, tls.as_ref(), caps.is_some(), limits)
+            Some(negotiation @ Negotiation { account: None, .. }) => {
+                negotiation.from = greeting.from;
+                features::before_login(&self.settings, negotiation, limits)
             }
             _ => features::after_login(&self.settings, false, false, self.caps(), limits),
         };

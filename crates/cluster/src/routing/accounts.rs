@@ -2,7 +2,7 @@
 
 use conclave_accounts::AccountIq;
 use conclave_accounts::features::registration::Registration;
-use conclave_accounts::features::{self, caps, discovery, messages, push};
+use conclave_accounts::features::{self, caps, discovery, invitation, messages, push};
 use conclave_xmpp::{Condition, FullJid, Iq, IqKind, Stanza, StanzaError, ns};
 
 use super::{Destination, RoutingContext, to_own_account};
@@ -66,4 +66,11 @@ pub(super) fn registration(sender: &FullJid, iq: &Iq, context: &RoutingContext) 
         Ok(registration) => Destination::Registration(registration, Iq { payloads: Vec::new(), ..iq.clone() }),
         Err(error) => Destination::Reply(Stanza::Iq(iq.clone()).error_reply(&error)),
     })
+}
+
+/// Routes a request about the ad-hoc commands of the domain; `None` for any other IQ.
+pub(super) fn invitation(iq: &Iq, context: &RoutingContext) -> Option<Destination> {
+    let asked = invitation::request(iq).filter(|_| iq.head.to.as_ref().is_some_and(|to| context.domain == to))?;
+    ((context.service)().feature_level >= invitation::SINCE_LEVEL)
+        .then(|| Destination::Registration(Registration::Invitation(asked.clone()), Iq { payloads: Vec::new(), ..iq.clone() }))
 }

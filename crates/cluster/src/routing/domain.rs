@@ -75,11 +75,13 @@ fn info(service: &Service, has_account_features: bool) -> Element {
         false => Vec::from_iter((service.feature_level >= vcard::SINCE_LEVEL).then_some(ns::VCARD)),
     };
     let features = [ns::DISCO_INFO, ns::DISCO_ITEMS, ns::PING, ns::VERSION, ns::TIME].into_iter().chain(of_accounts);
+    let has_commands = has_account_features && service.feature_level >= features::invitation::SINCE_LEVEL;
     let feature = |var| Element::new("feature", ns::DISCO_INFO).with("var", var);
     Element::new("query", ns::DISCO_INFO)
         .with_child(identity)
         .with_children(features.map(feature))
         .with_children((has_account_features && !service.turn_urls.is_empty()).then(|| feature(ns::EXTERNAL_SERVICES)))
+        .with_children(has_commands.then(|| feature(ns::COMMANDS)))
         .with_children(service.contacts.to_element())
 }
 

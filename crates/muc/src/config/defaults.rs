@@ -76,6 +76,7 @@ impl RoomConfig {
             default_history: self.default_history.min(service.history_max),
             max_users: self.max_users.min(service.occupants_max),
             archive_days: self.archive_days.min(days_max),
+            guests: self.guests.filter(|_| service.feature_level >= Service::GUESTS_SINCE_LEVEL),
             ..self
         }
     }

@@ -4,6 +4,7 @@
 //! The service keeps no state between the steps of a command, so a client may send the form with its first request. A command
 //! becomes requests to rooms, and each room checks its request against its own state.
 
+use conclave_xmpp::commands::{ACTIONS, CommandStep, description, executing, status};
 use conclave_xmpp::{
     BareJid, Condition, DataForm, Element, Encoded, ErrorKind, Field, FieldKind, FormKind, Iq, IqKind, Stanza, StanzaError, ns,
 };
@@ -124,35 +125,23 @@ impl CommandCaller<'_> {
     }
 }
 
-fn description(kind: &str, name: &str) -> Vec<Element> {
-    let part = |name| Element::new(name, ns::DISCO_INFO);
-    let identity = part("identity").with("category", "automation").with("type", kind).with("name", name);
-    vec![identity, part("feature").with("var", ns::COMMANDS), part("feature").with("var", ns::DATA)]
-}
-
 impl Command {
     fn run(&self, iq: &Iq, asked: &Element, caller: &CommandCaller, fresh_id: &str) -> Result<CommandPlan, Refusal> {
-        let part = |name| Element::new(name, ns::COMMANDS);
         let id = given_session_id(asked)?.unwrap_or(fresh_id);
-        let status = |status| part("command").with("node", self.node).with("sessionid", id).with("status", status);
-        let (requests, said) = match (asked.attribute("action").unwrap_or("execute"), asked.child("x", ns::DATA)) {
-            ("cancel", _) => (Vec::new(), status("canceled")),
-            ("execute" | "complete" | "next", None) => {
+        let step = CommandStep::of(asked).map_err(|name| Refusal::bad_request(ACTIONS).specifically(name, ns::COMMANDS))?;
+        let (requests, said) = match step {
+            CommandStep::Cancel => (Vec::new(), status(self.node, id, "canceled")),
+            CommandStep::Begin => {
                 let form = DataForm {
                     title: Some(self.name.to_owned()),
                     fields: (self.fields)(),
                     ..DataForm::new(FormKind::Form, self.node)
                 };
-                let actions = part("actions").with("execute", "complete").with_child(part("complete"));
-                (Vec::new(), status("executing").with_children([actions, form.to_element()]))
+                (Vec::new(), executing(self.node, id, &form))
             }
-            ("execute" | "complete" | "next", Some(x)) => {
+            CommandStep::Submit(x) => {
                 let read = DataForm::submitted(x, self.node).map_err(Refusal::from).and_then(|form| (self.read)(&form, caller));
-                (read.map_err(|refusal| refusal.specifically("bad-payload", ns::COMMANDS))?, status("completed"))
-            }
-            (other, _) => {
-                let refusal = Refusal::bad_request("the action must be execute, complete or cancel");
-                return Err(refusal.specifically(if other == "prev" { "bad-action" } else { "malformed-action" }, ns::COMMANDS));
+                (read.map_err(|refusal| refusal.specifically("bad-payload", ns::COMMANDS))?, status(self.node, id, "completed"))
             }
         };
         Ok(CommandPlan { requests, result: iq.result(Some(&said)) })

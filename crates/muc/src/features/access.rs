@@ -2,6 +2,7 @@
 //! and forwarded mentions.
 
 use crate::affiliation::Affiliation;
+use crate::features::guests;
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomRequest};
 use crate::room::{Existing, Room};
@@ -13,11 +14,16 @@ pub(crate) enum Viewer {
     Admitted,
     /// A user who is neither an occupant nor a service admin, with its affiliation in the room.
     Outside(Affiliation),
+    /// A guest, if the room admits none.
+    Barred,
 }
 
 impl Viewer {
     pub(crate) fn of(room: &Room, existing: &Existing, request: &RoomRequest, context: &Context) -> Viewer {
         let jid = request.session.jid.to_bare();
+        if existing.config.bars(&jid, &context.service) {
+            return Viewer::Barred;
+        }
         let is_admitted = room.occupant_of(&request.session).is_some() || context.service.is_run_by(&jid);
         if is_admitted { Viewer::Admitted } else { Viewer::Outside(existing.affiliation(&jid)) }
     }
@@ -29,6 +35,7 @@ impl Viewer {
 /// see the password in the configuration form.
 pub(crate) fn check(existing: &Existing, viewer: Viewer) -> Result<(), Refusal> {
     match viewer {
+        Viewer::Barred => Err(guests::barred()),
         Viewer::Outside(Affiliation::Outcast) => Err(Refusal::forbidden("you are banned from this room")),
         Viewer::Outside(Affiliation::None) if existing.config.members_only => {
             Err(Refusal::forbidden("only members may read the archive of this room"))

@@ -77,7 +77,7 @@ pub(crate) fn with_consequences(
     after.set_affiliate(&jid, Affiliate { affiliation, nick: nick.clone(), reason: None, until: None });
     let role = |occupant: Arc<Occupant>| {
         let (old, new) = (existing.affiliation(&occupant.jid), after.affiliation(&occupant.jid));
-        let role = timed::role_of(existing, &occupant.jid, role_after(&after, occupant.role, old, new));
+        let role = timed::role_of(existing, &occupant.jid, role_after(&after, &occupant, old, new));
         // A change of affiliation never lowers the role of an admin of the service.
         let role = if service.is_run_by(&occupant.jid) { role.max(occupant.role) } else { role };
         (occupant.nick.clone(), role)
@@ -96,8 +96,8 @@ pub(crate) fn revocation(jid: &BareJid, reason: &str, roles: Vec<(Nick, Role)>) 
 
 /// The role after a change of affiliation (§5.1.2). A demotion resets the role to the new affiliation's default. A promotion
 /// never lowers the role. An unchanged affiliation keeps it.
-fn role_after(existing: &Existing, role: Role, old: Affiliation, new: Affiliation) -> Role {
-    let usual = existing.default_role(new);
+fn role_after(existing: &Existing, occupant: &Occupant, old: Affiliation, new: Affiliation) -> Role {
+    let (role, usual) = (occupant.role, existing.entry_role(&occupant.jid, new));
     match new.cmp(&old) {
         std::cmp::Ordering::Less => usual,
         std::cmp::Ordering::Equal => role,

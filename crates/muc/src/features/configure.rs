@@ -8,7 +8,7 @@ use crate::affiliation::Affiliation;
 use crate::change::{Change, Configuration, Destruction, Entry, Moderation};
 use crate::config::{ConfigField, PresenceBroadcast, RoomConfig, fully_named, show_boolean, text_of};
 use crate::effect::{Audience, Effect, SeatChange, What};
-use crate::features::{admin, audit, destroy, history, members_only, presence, rank_lists, role_change, room_tombstone};
+use crate::features::{admin, audit, destroy, guests, history, members_only, presence, rank_lists, role_change, room_tombstone};
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomIq, Service};
 use crate::role::Role;
@@ -151,7 +151,7 @@ fn with_consequences(room: &Room, config: RoomConfig, ranks: Option<Moderation>,
     ranks.iter().for_each(|ranks| drop(admin::apply(&mut room, ranks)));
     let existing = room.existing.as_deref();
     let removed = existing.map(|existing| members_only::strangers(existing, &config, &context.service)).unwrap_or_default();
-    let roles = existing.into_iter().flat_map(|existing| voices(existing, &config));
+    let roles = existing.into_iter().flat_map(|existing| voices(existing, &config).chain(guests::roles(existing, &config)));
     let roles = roles.filter(|(nick, _)| !removed.contains(nick)).collect();
     Configuration { config: Box::new(config), removed, roles, ranks }
 }
@@ -175,6 +175,7 @@ fn voices(existing: &Existing, config: &RoomConfig) -> impl Iterator<Item = (Nic
     let opens = existing.config.moderated && !config.moderated;
     let silent = existing.occupants.values().filter(move |occupant| opens && occupant.role == Role::Visitor);
     let silent = silent.filter(|occupant| !existing.muted.contains_key(&occupant.jid));
+    let silent = silent.filter(|occupant| config.guest_role(&occupant.jid) != Some(Role::Visitor));
     silent.map(|occupant| (occupant.nick.clone(), Role::Participant))
 }
 

@@ -20,6 +20,9 @@ use crate::room::{Existing, Outcome, Room};
 pub(crate) fn decide(room: &Room, stanza: &Presence, seat: Seat, asked: Nick, context: &Context) -> Result<Join, Refusal> {
     let service = &context.service;
     let creator = seat.session.jid.to_bare();
+    if service.is_guest(&creator) {
+        return Err(Refusal::not_allowed("§10.1.1: a guest may not create rooms").by(By::Service));
+    }
     if service.creation_restricted && !service.admins.contains(&creator) {
         return Err(Refusal::not_allowed("§10.1.1: only service admins may create rooms").by(By::Service));
     }

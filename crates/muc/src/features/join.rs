@@ -12,7 +12,8 @@ use crate::features::detached_sessions::{self, News};
 use crate::features::leave::Parting;
 use crate::features::versions::{Follows, NamedVersions};
 use crate::features::{
-    avatar, capacity, create, history, invite_token, leave, members_only, message, nickname, password, presence, subject, timed,
+    avatar, capacity, create, guests, history, invite_token, leave, members_only, message, nickname, password, presence, subject,
+    timed,
 };
 use crate::occupant::{Occupant, Seat};
 use crate::refusal::{By, Refusal};
@@ -35,10 +36,14 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, request: &RoomRequest, cont
     let Some(existing) = room.existing.as_deref() else {
         return create::decide(room, stanza, seat, asked, context).map(joined);
     };
+    if existing.config.bars(&jid, &context.service) {
+        return Err(guests::barred().at_the_door());
+    }
     let nick = nickname::admitted(existing, &jid, &asked);
     nickname::check_not_reserved(existing, &jid, &nick)?;
     let authority = existing.authority(&jid, &context.service);
-    let token = invite_token::given(existing, stanza, authority, context);
+    // A token makes a member, and each login of a guest would leave one behind.
+    let token = invite_token::given(existing, stanza, authority, context).filter(|_| !context.service.is_guest(&jid));
     if token.is_none() {
         // Check membership before the ban. A members-only room treats an outcast like any non-member, and the outcast learns of
         // the ban only when it tries to register (§7.10).
@@ -53,7 +58,7 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, request: &RoomRequest, cont
         Some(occupant) => occupant.role,
         None => {
             let affiliation = if token.is_some() { Affiliation::Member } else { authority };
-            timed::role_of(existing, &jid, existing.default_role(affiliation))
+            timed::role_of(existing, &jid, existing.entry_role(&jid, affiliation))
         }
     };
     let renamed = nickname::is_changed(stanza, &nick);

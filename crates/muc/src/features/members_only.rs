@@ -80,10 +80,12 @@ pub(crate) fn check(existing: &Existing, authority: Affiliation) -> Result<(), R
     Ok(())
 }
 
-/// §10.2: the occupants that must leave when the room becomes members-only.
+/// §10.2: the occupants that must leave when the room becomes members-only, or closes to guests.
 pub(crate) fn strangers(existing: &Existing, config: &RoomConfig, service: &Service) -> Vec<Nick> {
     let closes = config.members_only && !existing.config.members_only;
-    let stranger = |occupant: &&Arc<Occupant>| closes && existing.authority(&occupant.jid, service) == Affiliation::None;
+    let stranger = |occupant: &&Arc<Occupant>| {
+        config.bars(&occupant.jid, service) || (closes && existing.authority(&occupant.jid, service) == Affiliation::None)
+    };
     existing.occupants.values().filter(stranger).map(|occupant| occupant.nick.clone()).collect()
 }
 

@@ -9,6 +9,7 @@
 //! | §7.2 | entering: every admission check, in order | `join` |
 //! | §7.2.5 | passwords | `password` |
 //! | §7.2.6 | members only | `members_only` |
+//! | XEP-0175 | guests | `guests` |
 //! | §7.2.8, §7.6 | nicks | `nickname` |
 //! | §7.2.9 | full rooms | `capacity` |
 //! | §7.2.13-7.2.14 | history | `history` |
@@ -73,6 +74,7 @@ mod deleted_account;
 pub(crate) mod destroy;
 pub(crate) mod detached_sessions;
 pub(crate) mod disco;
+pub(crate) mod guests;
 pub(crate) mod hat_commands;
 pub(crate) mod hats;
 pub(crate) mod history;

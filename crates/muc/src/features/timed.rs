@@ -143,7 +143,7 @@ impl Room {
 /// voice by default.
 pub(crate) fn unmuted(existing: &Existing, jid: &BareJid) -> Change {
     let had_voice = existing.muted.get(jid).is_some_and(|muted| muted.had_voice);
-    let has_voice = had_voice || existing.default_role(existing.affiliation(jid)) > Role::Visitor;
+    let has_voice = had_voice || existing.entry_role(jid, existing.affiliation(jid)) > Role::Visitor;
     let silent = existing.occupants.values().filter(|occupant| occupant.jid == *jid && occupant.role == Role::Visitor);
     let heard = silent.filter(|_| has_voice).map(|occupant| occupant.nick.clone()).collect();
     Change::Unmute(Unmute { jid: jid.clone(), heard })

@@ -12,6 +12,7 @@ mod discovering;
 mod entering;
 mod finding_rooms;
 mod gone;
+mod guests;
 mod hats;
 mod invite_tokens;
 mod inviting;

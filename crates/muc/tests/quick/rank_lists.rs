@@ -57,7 +57,7 @@ fn the_form_shows_the_lists_and_may_come_back_as_it_is() {
     let shown = stage.play(form);
     let (_, lists) = shown.split_once("<field type='jid-multi' ").unwrap();
     expect![[r#"
-        label='Owners to list as public contacts' var='muc#roomconfig_contactjid'/><field type='text-single' label='URL of public logs' var='muc#roomconfig_logs'><value/></field><field type='jid-multi' label='Admins of the room' var='muc#roomconfig_roomadmins'><value>bob@h</value><value>cy@h</value></field><field type='jid-multi' label='Owners of the room' var='muc#roomconfig_roomowners'><value>owner@h</value></field></x></query></iq>
+        label='Owners to list as public contacts' var='muc#roomconfig_contactjid'/><field type='text-single' label='URL of public logs' var='muc#roomconfig_logs'><value/></field><field type='list-single' label='Guests without an account' var='muc#roomconfig_guests'><option label='May not enter'><value>none</value></option><option label='Enter as visitors'><value>visitors</value></option><option label='Enter as participants'><value>participants</value></option><value>none</value></field><field type='jid-multi' label='Admins of the room' var='muc#roomconfig_roomadmins'><value>bob@h</value><value>cy@h</value></field><field type='jid-multi' label='Owners of the room' var='muc#roomconfig_roomowners'><value>owner@h</value></field></x></query></iq>
     "#]].assert_eq(lists);
     let same = configure(&[(OWNERS, "owner@h"), (ADMINS, &values(&["cy@h", "bob@h"]))]);
     assert_eq!(stage.play(&same), "owner < <iq from='r@c' id='c' type='result'/>\n");

@@ -1,22 +1,48 @@
-//! A client logs in and binds a resource.
+//! A client that has logged in gets its session.
 
 use conclave_accounts::BindOptions;
 use conclave_node::sessions::session::binding::end_earlier;
 use conclave_node::sessions::session::handle::{EndCause, SessionHandle};
 use conclave_node::sessions::session::{NotBound, OpenSession};
-use conclave_xmpp::sasl::Attempt;
-use conclave_xmpp::stream_error::StreamError;
-use conclave_xmpp::{BareJid, FullJid, ns};
-use tokio::task::block_in_place;
-use tokio::time::Instant;
+use conclave_node::telemetry::metrics::Refused;
+use conclave_xmpp::sasl::LoginSource;
+use conclave_xmpp::{BareJid, FullJid, StanzaError, management, ns};
 use tracing::debug;
 
-use super::refusals::{resource_refused, shutting_down, why_not_bound};
+use super::refusals::{resource_refused, why_not_bound};
 use super::{Connection, Terms};
 
 impl Connection {
+    pub(super) fn note_login(&mut self, account: BareJid) {
+        if self.stream.is_guest() {
+            // An earlier attempt on this stream may have named an account.
+            self.note_checked(None, None);
+        }
+        self.account = Some(account);
+    }
+
+    /// The account whose session `token` may resume. A guest takes the name in the token only with that session.
+    pub(super) fn resuming_account(&self, token: &str) -> Option<BareJid> {
+        let own = self.account.clone()?;
+        let is_for_guest = |named: &BareJid| self.stream.is_guest() && (self.terms.look_up)(named).is_none();
+        management::guest_of(token, own.domain()).filter(is_for_guest).or(Some(own))
+    }
+
+    /// Completes the login once the connection has a new or a resumed session.
+    pub(super) fn note_session(&mut self) {
+        if let Some(session) = &self.session {
+            self.checked = None;
+            self.terms.hub.sessions.charge_to_address(session.handle(), LoginSource::of(self.client.peer()));
+        }
+    }
+
     pub(super) async fn bind(&mut self, resource: &str) {
         let Some(account) = self.account.clone() else { return };
+        if self.stream.is_guest() && !self.terms.logins.admit_guest(self.client) {
+            self.terms.hub.metrics.refused.count(Refused::Budget);
+            let refusal = StanzaError::wait("too many guests have logged in from this address; try again in a minute");
+            return self.answer(|stream, out| stream.bound(Err(refusal), out));
+        }
         let Terms { hub, parking, shutdown, .. } = &*self.terms;
 
         if let Some(installation) = self.stream.installation() {
@@ -55,6 +81,9 @@ impl Connection {
     /// Whether the account has been deleted since this login, or since `session` began. Compares generations, because a new
     /// account may have the same name by now.
     pub(super) fn is_deleted(&self, account: &BareJid, session: &SessionHandle) -> bool {
+        if self.stream.is_guest() {
+            return !self.terms.hub.service().has_guests();
+        }
         (self.terms.look_up)(account).is_none_or(|now| now.generation != self.generation || now.generation != session.generation)
     }
 
@@ -67,25 +96,7 @@ impl Connection {
             session.handle().end(EndCause::AccountDeleted);
         }
         self.session = Some(session);
+        self.note_session();
         jid
-    }
-
-    pub(super) fn look_up(&mut self, account: &BareJid) {
-        let found = (self.terms.look_up)(account);
-        self.generation = found.as_ref().map_or(0, |found| found.generation);
-        // `block_in_place`, because checking a PLAIN password derives keys, which takes milliseconds.
-        self.answer(|stream, out| block_in_place(|| stream.credentials(found.as_ref().map(|found| &*found.credentials), out)));
-    }
-
-    /// Waits out any delay against password guessing. The connection reads nothing meanwhile, so it does not notice a disconnect.
-    /// An attacker therefore cannot free a connection slot by hanging up.
-    pub(super) async fn admit(&mut self, attempt: Attempt) -> Result<(), StreamError> {
-        let (began, admitted) = (Instant::now(), self.terms.logins.admit(self.client, &attempt));
-        let is_admitted = self.terms.shutdown.run_until_cancelled(admitted).await.ok_or_else(shutting_down)?;
-        // The delay against password guessing does not count towards the login timeout. Otherwise a long delay could lock out the
-        // account's owner.
-        self.deadline += began.elapsed();
-        self.answer(|stream, out| stream.admitted(is_admitted, out));
-        Ok(())
     }
 }

@@ -44,6 +44,7 @@ pub(crate) async fn begin(tcp: TcpStream, deadline: Instant, terms: &Terms, out:
 
 fn configured(stream: Stream, terms: &Terms) -> Stream {
     let idle_seconds = terms.pings.and_then(|pings| pings.after.as_secs().try_into().ok());
+    let stream = stream.offering(super::login::offer(terms));
     stream.with_brake().idle_after(idle_seconds).with_account_features(routing::caps(&terms.hub.service()))
 }
 

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use conclave_accounts::Account;
 use conclave_config::{Network, WebSocket};
+use conclave_node::membership::outside_logins::OutsideLogins;
 use conclave_node::sessions::hub::Hub;
 use conclave_node::sessions::pace::Pace;
 use conclave_node::sessions::registration::Registrar;
@@ -49,6 +50,10 @@ pub struct Terms {
     pub rooms_max: usize,
     pub pace: Pace,
     pub look_up: LookUp,
+    /// How many of meta's entries `look_up` reflects.
+    pub meta_applied: watch::Receiver<u64>,
+    /// Verifies the logins of accounts that a directory or an issuer keeps.
+    pub outside: Arc<OutsideLogins>,
     pub registrar: Arc<Registrar>,
     /// Tracks login attempts in order to limit them. All listeners share it.
     pub logins: Arc<Logins>,

@@ -40,7 +40,7 @@ const FAMILIAR_FOR: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 /// A login attempt whose password was checked. The client does not know the result yet.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Attempt {
-    /// The account that the client tries to log in to. It need not exist. `None` if the user name is invalid.
+    /// The account that the client tries to log in to. It need not exist. `None` if the user name is invalid or missing.
     pub account: Option<BareJid>,
     /// Whether the account exists and the client's password is correct.
     pub is_right: bool,
@@ -69,28 +69,53 @@ impl Brake {
     /// Decides whether the client may learn the result of its login now. If so, counts the attempt and returns `Ok`. Otherwise
     /// returns a delay: wait that long, then call [`Brake::admit_delayed`].
     pub fn admit(&mut self, source: Option<LoginSource>, attempt: &Attempt, now: Duration) -> Result<(), Duration> {
-        let account = attempt.account.as_ref();
+        self.check(source, attempt.account.as_ref(), now).map(|()| self.count(source, attempt, now))
+    }
+
+    /// Whether a client that has waited out its delay may learn the result of its login. If so, the attempt is counted.
+    pub fn admit_delayed(&mut self, source: Option<LoginSource>, attempt: &Attempt, now: Duration) -> bool {
+        self.allows_delayed(source, attempt.account.as_ref(), now).then(|| self.count(source, attempt, now)).is_some()
+    }
+
+    /// Like [`Brake::admit`], for a login that a directory or an issuer has yet to check. The login counts as failed until
+    /// [`Brake::release`], so that parallel guesses do not all get through.
+    pub fn reserve(&mut self, source: Option<LoginSource>, account: Option<&BareJid>, now: Duration) -> Result<(), Duration> {
+        self.check(source, account, now).map(|()| self.change_held(source, account, Duration::saturating_add))
+    }
+
+    /// Like [`Brake::reserve`], for a client that has waited out its delay.
+    pub fn reserve_delayed(&mut self, source: Option<LoginSource>, account: Option<&BareJid>, now: Duration) -> bool {
+        self.allows_delayed(source, account, now).then(|| self.change_held(source, account, Duration::saturating_add)).is_some()
+    }
+
+    /// Ends a reservation. Call [`Brake::count`] first if the login has a result.
+    pub fn release(&mut self, source: Option<LoginSource>, account: Option<&BareJid>) {
+        self.change_held(source, account, Duration::saturating_sub);
+    }
+
+    fn change_held(&mut self, source: Option<LoginSource>, account: Option<&BareJid>, by: fn(Duration, Duration) -> Duration) {
+        if let Some(source) = source {
+            self.by_source.change_held(source, |held| by(held, self.interval));
+        }
+        self.by_account.change_held(account, |held| by(held, self.interval));
+        self.by_both.change_held((source, account), |held| by(held, SPARE_TRY_EVERY));
+    }
+
+    fn check(&self, source: Option<LoginSource>, account: Option<&BareJid>, now: Duration) -> Result<(), Duration> {
         let has_spare_try = self.has_spare_try(source, account, now);
         // An attack from other addresses must not delay a user who logs in from their usual address.
         let is_usual = has_spare_try && self.is_familiar(source, now);
         if self.source_is_below(MINUTE, source, now) && (is_usual || self.account_is_within_rate(account, now)) {
-            self.count(source, attempt, now);
             return Ok(());
         }
         Err(self.interval.min(DELAY_MAX) * if has_spare_try { 1 } else { DELAY_FACTOR })
     }
 
-    /// Whether a client that has waited out its delay may learn the result of its login. If so, the attempt is counted.
-    pub fn admit_delayed(&mut self, source: Option<LoginSource>, attempt: &Attempt, now: Duration) -> bool {
-        let account = attempt.account.as_ref();
-        let is_admitted = source.is_none_or(LoginSource::is_private)
+    fn allows_delayed(&self, source: Option<LoginSource>, account: Option<&BareJid>, now: Duration) -> bool {
+        source.is_none_or(LoginSource::is_private)
             || self.is_familiar(source, now)
             || (self.has_spare_try(source, account, now) && self.source_is_below(LEVEL_MAX, source, now))
-            || (self.source_is_below(MINUTE, source, now) && self.account_is_within_rate(account, now));
-        if is_admitted {
-            self.count(source, attempt, now);
-        }
-        is_admitted
+            || (self.source_is_below(MINUTE, source, now) && self.account_is_within_rate(account, now))
     }
 
     fn source_is_below(&self, level: Duration, source: Option<LoginSource>, now: Duration) -> bool {
@@ -98,7 +123,8 @@ impl Brake {
     }
 
     fn account_is_within_rate(&self, account: Option<&BareJid>, now: Duration) -> bool {
-        self.by_account.level(account, now) + self.interval <= MINUTE
+        // Tokens come without a name. One client's bad tokens must not delay those of all others.
+        account.is_none() || self.by_account.level(account, now) + self.interval <= MINUTE
     }
 
     fn has_spare_try(&self, source: Option<LoginSource>, account: Option<&BareJid>, now: Duration) -> bool {
@@ -111,7 +137,7 @@ impl Brake {
 
     /// Records a login attempt. A success does not clear earlier failures. Otherwise an attacker could reset the rate limit by
     /// logging in to their own account between guesses.
-    fn count(&mut self, source: Option<LoginSource>, attempt: &Attempt, now: Duration) {
+    pub fn count(&mut self, source: Option<LoginSource>, attempt: &Attempt, now: Duration) {
         if self.interval.is_zero() {
             return;
         }

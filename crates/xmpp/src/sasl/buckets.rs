@@ -14,12 +14,23 @@ pub struct Buckets {
     /// When each bucket will be empty, by the hash of its key. Colliding keys share a bucket, which merely fills sooner.
     empty_at: BTreeMap<u64, Duration>,
     emptiest_first: BTreeSet<(Duration, u64)>,
+    /// The amounts that do not drain. Each belongs to an open connection, which bounds their number.
+    held: BTreeMap<u64, Duration>,
 }
 
 impl Buckets {
     /// The level of the bucket for `key`, expressed as the time that the bucket needs to drain.
     pub fn level(&self, key: impl Hash, now: Duration) -> Duration {
-        self.empty_at.get(&hashed(key)).map_or(Duration::ZERO, |at| at.saturating_sub(now))
+        let key = hashed(key);
+        self.empty_at.get(&key).map_or(Duration::ZERO, |at| at.saturating_sub(now))
+            + self.held.get(&key).copied().unwrap_or_default()
+    }
+
+    /// Changes the part of a bucket's level that does not drain.
+    pub(super) fn change_held(&mut self, key: impl Hash, change: impl Fn(Duration) -> Duration) {
+        let key = hashed(key);
+        let held = change(self.held.remove(&key).unwrap_or_default());
+        self.held.extend((!held.is_zero()).then_some((key, held)));
     }
 
     /// Raises the level of the bucket for `key` by `amount`, but not above `max`.

@@ -17,6 +17,8 @@ pub struct Failure {
 pub enum FailureCondition {
     /// The client aborted the exchange.
     Aborted,
+    /// The FAST token is not valid, or no longer.
+    CredentialsExpired,
     /// The mechanism requires TLS.
     EncryptionRequired,
     /// The data is not canonical base64.
@@ -38,6 +40,7 @@ impl FailureCondition {
     pub fn as_str(self) -> &'static str {
         match self {
             FailureCondition::Aborted => "aborted",
+            FailureCondition::CredentialsExpired => "credentials-expired",
             FailureCondition::EncryptionRequired => "encryption-required",
             FailureCondition::IncorrectEncoding => "incorrect-encoding",
             FailureCondition::InvalidAuthzid => "invalid-authzid",
@@ -52,6 +55,11 @@ impl FailureCondition {
 impl Failure {
     /// The failure for both an unknown user name and a wrong password. It has no text, so a client cannot tell the two apart.
     pub(crate) const REJECTED: Failure = Failure { condition: FailureCondition::NotAuthorized, text: None };
+
+    pub(crate) const THROTTLED: Failure = Failure {
+        condition: FailureCondition::TemporaryAuthFailure,
+        text: Some("too many logins have failed from this address or for this account; try again in five minutes"),
+    };
 
     pub(crate) fn malformed(text: &'static str) -> Failure {
         Failure::new(FailureCondition::MalformedRequest, text)

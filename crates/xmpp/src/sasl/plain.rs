@@ -21,12 +21,9 @@ impl Plain {
         if !matches!(self, Plain::Start) {
             return Err(Failure::malformed("unexpected SASL response"));
         }
-        let message = std::str::from_utf8(data).map_err(|_| Failure::malformed("the message is not UTF-8"))?;
-        let (authzid, name, password) = parts(message)?;
-        let account = Account::named(name, domain)?;
-        account.check_authzid(authzid)?;
+        let (account, password) = parse(data, domain)?;
         let look_up = SaslStep::LookUp { account: account.jid().clone() };
-        *self = Plain::LookedUp { account, password: password.to_owned() };
+        *self = Plain::LookedUp { account, password };
         Ok(look_up)
     }
 
@@ -43,6 +40,15 @@ impl Plain {
             Err(Failure::REJECTED)
         }
     }
+}
+
+/// The account and the password in the client's message.
+pub(super) fn parse(data: &[u8], domain: &str) -> Result<(Account, String), Failure> {
+    let message = std::str::from_utf8(data).map_err(|_| Failure::malformed("the message is not UTF-8"))?;
+    let (authzid, name, password) = parts(message)?;
+    let account = Account::named(name, domain)?;
+    account.check_authzid(authzid)?;
+    Ok((account, password.to_owned()))
 }
 
 /// Splits a PLAIN message, `[authzid] NUL authcid NUL passwd`, into its three parts.

@@ -1,5 +1,6 @@
 //! Groups client IP addresses for per-address limits. All addresses in a group share one limit.
 
+use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 /// The NAT64 prefix 64:ff9b::/96, under which an IPv6 address embeds an IPv4 address (RFC 6052 §2.1).
@@ -26,6 +27,12 @@ impl LoginSource {
             IpAddr::V4(v4) => v4 == Ipv4Addr::LOCALHOST || v4.is_private() || v4.is_link_local(),
             IpAddr::V6(v6) => v6.is_loopback() || v6.is_unique_local() || v6.is_unicast_link_local(),
         }
+    }
+}
+
+impl fmt::Display for LoginSource {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
     }
 }
 

@@ -13,6 +13,7 @@ fn stored(salt: &str) -> Credentials {
 
 fn text(step: Result<SaslStep, Failure>) -> String {
     match step {
+        Ok(SaslStep::Verify(claim)) => format!("verify {claim:?}"),
         Ok(SaslStep::Challenge(data)) => String::from_utf8(data).unwrap(),
         Ok(SaslStep::LookUp { account }) => format!("look up {account}"),
         Ok(SaslStep::Success { account, additional }) => {

@@ -1,11 +1,11 @@
 //! The actions that a stream asks its connection to perform.
 
-use super::Managing;
 #[cfg(doc)]
 use super::Stream;
+use super::{Enrolment, Managing, TokenWish};
 use crate::encoded::Encoded;
 use crate::jid::BareJid;
-use crate::sasl::Attempt;
+use crate::sasl::{Attempt, Claim};
 use crate::stanza::Stanza;
 
 /// What the connection must do next. It must perform actions in order.
@@ -24,6 +24,12 @@ pub enum Action {
         /// The account that the client tries to log in to. It need not exist.
         account: BareJid,
     },
+    /// Verify the claim within the limits of the login rate limiter, then call [`Stream::verified`].
+    Verify(Box<Claim>),
+    /// The client has logged in without a FAST token, and asks for one. Store it, then call [`Stream::issued`].
+    IssueToken(TokenWish),
+    /// Check an invitation or create an account, then call [`Stream::enrolled`].
+    Enrol(Box<Enrolment>),
     /// Ask the login rate limiter for permission to tell the client the result of its login. Then call [`Stream::admitted`]. Only
     /// a stream made with [`Stream::with_brake`] emits this action.
     Admit(Attempt),

@@ -4,17 +4,23 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 
 use super::inline::{self, Inline};
-use super::{Action, Done, Question, SASL_TRIES_MAX, Stage, Stream, TlsPolicy, error, features, send};
+use super::{Action, Done, IssuedToken, Question, SASL_TRIES_MAX, Stage, Stream, TlsPolicy, error, send};
 use crate::element::Element;
 use crate::jid::BareJid;
 use crate::ns;
-use crate::sasl::{Credentials, Decoy, Exchange, Failure, FailureCondition, Mechanism, SaslStep};
+use crate::sasl::{Credentials, Decoy, Denial, Exchange, Failure, FailureCondition, Mechanism, SaslStep};
 use crate::stream_error::{StreamCondition, StreamError};
 
-const TOO_MANY_FAILURES: Failure = Failure {
-    condition: FailureCondition::TemporaryAuthFailure,
-    text: Some("too many logins have failed from this address or for this account; try again in five minutes"),
-};
+/// A claim that the caller has found true.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Accepted {
+    /// The authenticated account.
+    pub account: BareJid,
+    /// After a FAST login: the server's proof.
+    pub additional: Option<Vec<u8>>,
+    /// After a FAST login: the client's next token.
+    pub token: Option<IssuedToken>,
+}
 
 impl Stream {
     /// Makes the stream emit [`Action::Admit`] after each password check. The client learns the result only if the [login rate
@@ -31,9 +37,25 @@ impl Stream {
             && let Some(result) = self.negotiation.as_mut().and_then(|negotiation| negotiation.withheld.take())
         {
             self.stage = Stage::Elements;
-            let told = self.take_step(if is_admitted { result } else { Err(TOO_MANY_FAILURES) }, out);
+            let told = self.take_step(if is_admitted { result } else { Err(Failure::THROTTLED) }, out);
             self.go_on(told, out);
         }
+    }
+
+    /// Answers [`Action::Verify`].
+    pub fn verified(&mut self, result: Result<Accepted, Denial>, out: &mut Vec<Action>) {
+        let exchange = self.negotiation.as_mut().and_then(|negotiation| negotiation.exchange.as_mut());
+        let (Stage::Waiting(Question::Verify), Some(exchange)) = (self.stage, exchange) else { return };
+        let step = match result {
+            Ok(Accepted { account, additional, token }) => {
+                self.add_token(token);
+                Ok(SaslStep::Success { account, additional })
+            }
+            Err(denial) => exchange.denied(denial),
+        };
+        self.stage = Stage::Elements;
+        let told = self.take_step(step, out);
+        self.go_on(told, out);
     }
 
     /// Handles an element from an unauthenticated client.
@@ -43,8 +65,7 @@ impl Stream {
             ns::SASL2 if self.negotiation.as_ref().is_some_and(|negotiation| negotiation.tls.is_some()) => {
                 self.sasl(&element, out)
             }
-            // RFC 6120 §4.9.3.12: no stanzas before authentication.
-            ns::CLIENT => Err(error(StreamCondition::NotAuthorized, "log in first")),
+            ns::CLIENT => self.stanza_of_stranger(element, out),
             _ => Err(unknown(&element)),
         }
     }
@@ -91,9 +112,14 @@ impl Stream {
             Err(failure) => return self.failed(failure, out),
         };
         let Some(negotiation) = &mut self.negotiation else { return Ok(()) };
-        let binding = negotiation.tls.clone().unwrap_or_default();
-        let nonce = negotiation.nonces.make("scram");
-        negotiation.exchange = Some(Exchange::new(mechanism, &self.settings.domain, binding, nonce));
+        let binding = if mechanism.is_scram() { negotiation.scram_binding(&self.settings) } else { negotiation.tls.as_ref() };
+        let (binding, nonce) = (binding.cloned().unwrap_or_default(), negotiation.nonces.make("scram"));
+        let exchange = negotiation.exchange.insert(Exchange::new(mechanism, &self.settings.domain, binding, nonce));
+        if negotiation.offer.has_directory || negotiation.offer.has_issuer {
+            exchange.verify_outside(negotiation.offer.discovery_url.clone());
+        }
+        // XEP-0175 §4: an empty `<auth/>` of a guest succeeds at once.
+        let initial = initial.or_else(|| exchange.is_anonymous().then(Vec::new));
         let Some(initial) = initial else {
             // RFC 6120 §6.4.2: the client sends first in all our mechanisms, so ask for the initial response with an empty
             // challenge.
@@ -104,12 +130,14 @@ impl Stream {
     }
 
     fn chosen(&self, name: Option<&str>) -> Result<Mechanism, Failure> {
-        let tls = self.negotiation.as_ref().and_then(|negotiation| negotiation.tls.as_ref());
-        let mechanism = name.and_then(Mechanism::parse).ok_or(NOT_OFFERED)?;
-        if features::mechanisms(&self.settings, tls).contains(&mechanism) {
+        let negotiation = self.negotiation.as_ref().ok_or(NOT_OFFERED)?;
+        let fits_profile = |mechanism: &Mechanism| self.is_inline() || !matches!(mechanism, Mechanism::HashedToken(_));
+        let mechanism = name.and_then(Mechanism::parse).filter(fits_profile);
+        let mechanism = mechanism.filter(|mechanism| negotiation.offer.has(*mechanism)).ok_or(NOT_OFFERED)?;
+        if negotiation.allows(mechanism, &self.settings) {
             return Ok(mechanism);
         }
-        if tls.is_none() && self.settings.tls != TlsPolicy::Unavailable {
+        if negotiation.tls.is_none() && self.settings.tls != TlsPolicy::Unavailable {
             return Err(Failure { condition: FailureCondition::EncryptionRequired, text: Some("use STARTTLS first") });
         }
         Err(NOT_OFFERED)
@@ -139,6 +167,11 @@ impl Stream {
                 out.push(Action::LookUp { account });
                 Ok(())
             }
+            Ok(SaslStep::Verify(claim)) => {
+                self.stage = Stage::Waiting(Question::Verify);
+                out.push(Action::Verify(claim));
+                Ok(())
+            }
             Ok(SaslStep::Success { account, additional }) => {
                 self.logged_in(account, additional.map(|data| STANDARD.encode(data)), out)
             }
@@ -149,9 +182,12 @@ impl Stream {
     fn logged_in(&mut self, account: BareJid, additional: Option<String>, out: &mut Vec<Action>) -> Done {
         let Some(negotiation) = &mut self.negotiation else { return Ok(()) };
         let is_inline = negotiation.inline.is_some();
+        negotiation.is_guest = negotiation.exchange.as_ref().is_some_and(Exchange::is_anonymous);
+        // A login with a token has had its wish answered by `verified`.
+        let may_get_token = !negotiation.is_guest && !negotiation.exchange.as_ref().is_some_and(Exchange::is_fast);
         // XEP-0388 §2.3: with SASL2, the stream header's `from` must match the account. Classic SASL (RFC 6120) restarts the
         // stream, so there the check applies to the next header.
-        if is_inline && negotiation.from.as_ref().is_some_and(|from| *from != account) {
+        if is_inline && !negotiation.is_guest && negotiation.from.as_ref().is_some_and(|from| *from != account) {
             return self.failed(
                 Failure::new(FailureCondition::InvalidAuthzid, "the account does not match the from attribute of the stream"),
                 out,
@@ -159,9 +195,14 @@ impl Stream {
         }
         (negotiation.exchange, negotiation.account) = (None, Some(account.clone()));
         self.parser.set_limits(self.settings.authenticated);
-        if is_inline {
+        if let Some(inline) = self.inline() {
+            inline.outcomes.extend(additional.map(|data| Element::new("additional-data", ns::SASL2).with_text(&data)));
+            let wish = self.token_wish(&account).filter(|wish| may_get_token && wish.requested.is_some());
             out.push(Action::Authenticated { account });
-            return self.begin_inline(additional, out);
+            let Some(wish) = wish else { return self.begin_inline(out) };
+            self.stage = Stage::Waiting(Question::Token);
+            out.push(Action::IssueToken(wish));
+            return Ok(());
         }
         out.push(send(&Element::new("success", ns::SASL).with_text(&additional.unwrap_or_default())));
         if self.frames.is_none() {
@@ -180,6 +221,10 @@ impl Stream {
     /// RFC 6120 §6.4.5: the client may retry on the same stream a limited number of times.
     pub(super) fn failed(&mut self, failure: Failure, out: &mut Vec<Action>) -> Done {
         out.push(send(&if self.is_inline() { inline::failure(failure) } else { failure.to_element() }));
+        self.count_failed_login()
+    }
+
+    pub(super) fn count_failed_login(&mut self) -> Done {
         let Some(negotiation) = &mut self.negotiation else { return Ok(()) };
         (negotiation.exchange, negotiation.inline) = (None, None);
         negotiation.failed_logins += 1;

@@ -14,22 +14,22 @@ use crate::stream_error::StreamCondition;
 /// every stanza to the session, and in the session's presence in rooms.
 const RESOURCE: Limit = Limit::xml_bytes("a resource", 256);
 
-/// A bind request that is not answered yet.
-pub(super) struct PendingBind {
+/// An unanswered request of a client that has no session.
+pub(super) struct PendingIq {
     id: String,
     /// The request's `to`, which becomes the reply's `from`.
     to: Option<Jid>,
 }
 
-impl PendingBind {
-    fn of(iq: &Iq) -> PendingBind {
-        PendingBind { id: iq.head.id.as_deref().unwrap_or_default().to_owned(), to: iq.head.to.clone() }
+impl PendingIq {
+    pub fn of(iq: &Iq) -> PendingIq {
+        PendingIq { id: iq.head.id.as_deref().unwrap_or_default().to_owned(), to: iq.head.to.clone() }
     }
 
-    /// Builds the reply to the bind request. The reply has no `to`, because the client has no full JID yet.
-    fn answer(&self, kind: &str, content: Element) -> Action {
+    /// Builds the reply to the request. The reply has no `to`, because the client has no full JID yet.
+    pub fn answer(&self, kind: &str, content: impl Into<Option<Element>>) -> Action {
         let iq = Element::new("iq", ns::CLIENT).with_some("from", self.to.as_ref().map(Jid::as_str));
-        send(&iq.with("id", &self.id).with("type", kind).with_child(content))
+        send(&iq.with("id", &self.id).with("type", kind).with_children(content.into()))
     }
 }
 
@@ -55,7 +55,7 @@ impl Stream {
 
     fn bind(&mut self, account: &BareJid, iq: &Iq, out: &mut Vec<Action>) -> Done {
         let Some(negotiation) = &mut self.negotiation else { return Ok(()) };
-        let pending = negotiation.bind.insert(PendingBind::of(iq));
+        let pending = negotiation.bind.insert(PendingIq::of(iq));
         let resource = match wish(iq) {
             None => Ok(negotiation.nonces.make("resource")),
             Some(wish) => prepared(account, &wish),

@@ -1,9 +1,9 @@
 //! Builds `<stream:features/>`, which offers exactly the steps that the client may take next (RFC 6120 §4.3.2).
 
-use super::{StreamSettings, TlsPolicy, inline};
+use super::{Negotiation, StreamSettings, TlsPolicy, fast, inline, registration};
 use crate::element::Element;
 use crate::ns;
-use crate::sasl::{ChannelBinding, Mechanism};
+use crate::sasl::Mechanism;
 
 /// The features after login. A SASL2 login (XEP-0388) may already have bound a resource and enabled stream management.
 pub(super) fn after_login(
@@ -42,24 +42,9 @@ pub(crate) fn written(features: impl IntoIterator<Item = Element>) -> String {
     out + "</stream:features>"
 }
 
-/// The SASL mechanisms that a client may use on this stream, the strongest first.
-pub(super) fn mechanisms(settings: &StreamSettings, tls: Option<&ChannelBinding>) -> Vec<Mechanism> {
-    if tls.is_none() && settings.tls == TlsPolicy::Required {
-        return Vec::new();
-    }
-    let bindable = tls.is_some_and(ChannelBinding::is_offered);
-    let plain = tls.is_some() || settings.plain_without_tls;
-    let usable = |mechanism: &Mechanism| (bindable || !mechanism.is_plus()) && (plain || *mechanism != Mechanism::Plain);
-    Mechanism::ALL.into_iter().filter(usable).collect()
-}
-
-/// The features before login. `tls` is `None` on a plaintext stream.
-pub(super) fn before_login(
-    settings: &StreamSettings,
-    tls: Option<&ChannelBinding>,
-    offers_carbons: bool,
-    limits: Element,
-) -> String {
+/// The features before login.
+pub(super) fn before_login(settings: &StreamSettings, negotiation: &Negotiation, limits: Element) -> String {
+    let tls = negotiation.tls.as_ref();
     let mut features = Vec::new();
     if tls.is_none() && settings.tls != TlsPolicy::Unavailable {
         let starttls = Element::new("starttls", ns::TLS);
@@ -68,7 +53,8 @@ pub(super) fn before_login(
             _ => starttls,
         });
     }
-    let mechanisms = mechanisms(settings, tls);
+    let all = Mechanism::selectable().chain([Mechanism::Anonymous]);
+    let mechanisms: Vec<_> = all.filter(|mechanism| negotiation.allows(*mechanism, settings)).collect();
     if !mechanisms.is_empty() {
         let named = |mechanism: Mechanism| Element::new("mechanism", ns::SASL).with_text(mechanism.as_str());
         features.push(Element::new("mechanisms", ns::SASL).with_children(mechanisms.iter().copied().map(named)));
@@ -78,12 +64,16 @@ pub(super) fn before_login(
         features.push(inline::feature(
             mechanisms.iter().map(|mechanism| mechanism.as_str()),
             settings.offers_management,
-            offers_carbons,
+            negotiation.caps.is_some(),
+            fast::feature(settings, negotiation),
         ));
     }
-    if let Some(tls) = tls.filter(|tls| tls.is_offered()) {
+    if let Some(tls) = negotiation.scram_binding(settings) {
         let types = tls.types().map(|(name, _)| Element::new("channel-binding", ns::SASL_CHANNEL_BINDING).with("type", name));
         features.push(Element::new("sasl-channel-binding", ns::SASL_CHANNEL_BINDING).with_children(types));
+    }
+    if negotiation.takes_invitations(settings) {
+        features.extend(registration::features());
     }
     features.push(limits);
     written(features)

@@ -11,9 +11,9 @@ use crate::{keyed_hash, ns};
 
 /// An `<authenticate/>` that is not answered yet.
 pub(super) struct Inline {
-    request: Element,
+    pub request: Element,
     /// The results of the login's steps so far. They become the children of the SASL2 `<success/>`.
-    outcomes: Vec<Element>,
+    pub outcomes: Vec<Element>,
 }
 
 impl Inline {
@@ -26,15 +26,20 @@ impl Inline {
     }
 }
 
-/// Builds the SASL2 stream feature. It offers `mechanisms`, inline binding, and optionally stream management and carbons.
-pub(super) fn feature<'a>(mechanisms: impl Iterator<Item = &'a str>, offers_management: bool, offers_carbons: bool) -> Element {
+/// Builds the SASL2 stream feature. It offers `mechanisms`, inline binding, and optionally XEP-0198, carbons and FAST.
+pub(super) fn feature<'a>(
+    mechanisms: impl Iterator<Item = &'a str>,
+    offers_management: bool,
+    offers_carbons: bool,
+    fast: Option<Element>,
+) -> Element {
     let with_binding =
         [ns::CSI].into_iter().chain(offers_management.then_some(ns::SM)).chain(offers_carbons.then_some(ns::CARBONS));
     let with_binding = with_binding.map(|var| Element::new("feature", ns::BIND2).with("var", var));
     let bind = Element::new("bind", ns::BIND2).with_child(Element::new("inline", ns::BIND2).with_children(with_binding));
     let inline = Element::new("inline", ns::SASL2).with_children(offers_management.then(|| Element::new("sm", ns::SM)));
     let mechanisms = mechanisms.map(|name| Element::new("mechanism", ns::SASL2).with_text(name));
-    Element::new("authentication", ns::SASL2).with_children(mechanisms).with_child(inline.with_child(bind))
+    Element::new("authentication", ns::SASL2).with_children(mechanisms).with_child(inline.with_child(bind).with_children(fast))
 }
 
 /// The `<failure/>` in the format of XEP-0388 §2.6.2.
@@ -49,10 +54,9 @@ impl Stream {
         self.negotiation.as_ref().is_some_and(|negotiation| negotiation.inline.is_some())
     }
 
-    /// After SASL2 authentication, starts any requested resumption or bind. `additional` is the final SASL message, in base64.
-    pub(super) fn begin_inline(&mut self, additional: Option<String>, out: &mut Vec<Action>) -> Done {
+    /// After SASL2 authentication, starts any requested resumption or bind.
+    pub(super) fn begin_inline(&mut self, out: &mut Vec<Action>) -> Done {
         let Some(inline) = self.inline() else { return Ok(()) };
-        inline.outcomes.extend(additional.map(|data| Element::new("additional-data", ns::SASL2).with_text(&data)));
         let Some(resume) = inline.request.child("resume", ns::SM) else { return self.bind_inline(out) };
         out.push(Action::Manage(Managing::resume(resume)?));
         self.stage = Stage::Waiting(Question::Resume);
@@ -75,9 +79,13 @@ impl Stream {
     /// Identifies the client installation during [`Action::Bind`]. `None` if the client sent no `<user-agent/>` id. The caller
     /// must end earlier sessions of the same installation (XEP-0386 §3.2).
     pub fn installation(&self) -> Option<Installation> {
+        self.installation_of(self.account()?)
+    }
+
+    pub(super) fn installation_of(&self, account: &BareJid) -> Option<Installation> {
         let agent = self.negotiation.as_ref()?.inline.as_ref()?.request.child("user-agent", ns::SASL2)?;
         let id = agent.attribute("id").filter(|id| !id.is_empty())?;
-        Some(Installation::of(&self.settings.decoy_secret, self.account()?, id))
+        Some(Installation::of(&self.settings.decoy_secret, account, id))
     }
 
     /// The client's `<bind/>` during [`Action::Bind`]; `None` unless it uses Bind2.
@@ -147,7 +155,7 @@ impl Stream {
         self.negotiation.take_if(|_| self.session.is_some());
     }
 
-    fn inline(&mut self) -> Option<&mut Inline> {
+    pub(super) fn inline(&mut self) -> Option<&mut Inline> {
         self.negotiation.as_mut()?.inline.as_deref_mut()
     }
 }
@@ -167,7 +175,7 @@ impl Installation {
     }
 
     /// The resource for this client installation, without the client's `<tag/>` as a prefix.
-    fn into_resource(self) -> String {
+    pub(super) fn into_resource(self) -> String {
         self.0
     }
 

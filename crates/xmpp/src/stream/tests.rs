@@ -8,6 +8,10 @@
 //! B: NAME | taken      the session that was bound
 //! R: NAME | gone       the session that was resumed
 //! E: TOKEN             stream management is enabled
+//! O: WORDS             what the server offers: directory, issuer, guests, fast, invitations, or the mechanisms
+//! V: yes | no | later  the answer to a claim
+//! I: TOKEN | none      the FAST token that was issued
+//! N: yes | no          the answer to an enrolment
 //! X: fail | close      we end the stream
 //! ```
 //!
@@ -26,6 +30,7 @@ mod headers;
 mod inline;
 mod limits;
 mod login;
+mod offers;
 mod order;
 mod stanzas;
 mod web;
@@ -139,6 +144,7 @@ fn step(stream: &mut Stream, line: &str, piece: usize, out: &mut Vec<Action>) {
         ("R: ", "gone") => stream.resumed("t", Err(Some(3)), out),
         ("R: ", resource) => stream.resumed("t", Ok((FullJid::parse(&format!("user@localhost/{resource}")).unwrap(), 3)), out),
         ("E: ", token) => stream.enabled(crate::management::enabled(Some((token, 300))), out),
+        ("O: " | "V: " | "I: " | "N: ", _) => offers::step(stream, who, what, out),
         ("X: ", "close") => stream.close(out),
         ("X: ", "fail") => stream.fail(error(StreamCondition::SystemShutdown, "bye"), out),
         _ => panic!("the script says {line:?}"),

@@ -130,3 +130,23 @@ fn the_brake_ends_after_the_guessing_and_can_be_turned_off() {
     let mut node = Node(Brake::new(0), Duration::ZERO);
     assert_eq!((node.guess(1000, always(GUESSER), always("romeo")), node.1), (1000, Duration::ZERO));
 }
+
+#[test]
+fn logins_that_are_being_checked_count_until_they_are_released() {
+    let (Node(mut brake, now), source) = (node(), GUESSER.parse().ok().map(LoginSource::of));
+    let ann = attempt("ann", false).account;
+    for _ in 0..2 {
+        assert_eq!((0..100).filter(|_| brake.reserve(source, ann.as_ref(), now).is_ok()).count(), 10);
+        assert!(!brake.reserve_delayed(source, ann.as_ref(), now + LEVEL_MAX));
+        assert!(brake.reserve(source, None, now).is_err() && brake.reserve(None, ann.as_ref(), now).is_err());
+        (0..10).for_each(|_| brake.release(source, ann.as_ref()));
+    }
+}
+
+#[test]
+fn bad_tokens_without_a_name_delay_only_their_own_address() {
+    let (Node(mut brake, now), [guesser, home]) =
+        (node(), [GUESSER, HOME].map(|address| address.parse().ok().map(LoginSource::of)));
+    (0..100).for_each(|_| brake.count(guesser, &Attempt { account: None, is_right: false }, now));
+    assert_eq!([guesser, home].map(|source| brake.reserve(source, None, now).is_ok()), [false, true]);
+}

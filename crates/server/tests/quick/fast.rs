@@ -1,0 +1,111 @@
+//! Logins with FAST tokens (XEP-0484). The client is written here, so that the server's own code does not judge itself.
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use conclave_testkit::{Execute, send_signal, within};
+use hmac::{Hmac, KeyInit, Mac};
+use rustix::process::Signal;
+use sha2::{Digest, Sha256};
+
+use crate::common::{CONCLAVE, DevServer, LIMIT, between};
+use crate::tls::Secure;
+
+const NONE: &str = "HT-SHA-256-NONE";
+const FAST: &str = "<fast xmlns='urn:xmpp:fast:0'/>";
+const EXPIRED: &str = "credentials-expired";
+const LATER: &str = "temporary-auth-failure";
+
+/// The content of `<success/>`, or the condition of `<failure/>`.
+type Outcome = Result<String, String>;
+
+fn connect(server: &DevServer, node: usize) -> Secure {
+    let mut client = Secure::direct_at(server, &server.dev.address(node, "c2s_tls").to_string());
+    client.header();
+    client
+}
+
+fn authenticate(mut client: Secure, mechanism: &str, data: &[u8], more: &str) -> Outcome {
+    let content = format!("<initial-response>{}</initial-response><user-agent id='phone'/>{more}", STANDARD.encode(data));
+    let request = format!("<authenticate xmlns='urn:xmpp:sasl:2' mechanism='{mechanism}'>{content}</authenticate>");
+    match client.ask(&request, ">").starts_with("<success") {
+        true => Ok(client.until("</success>")),
+        false => Err(between(&client.until("</failure>"), "<", " ")),
+    }
+}
+
+fn request(mechanism: &str) -> String {
+    format!("<request-token xmlns='urn:xmpp:fast:0' mechanism='{mechanism}'/>")
+}
+
+fn token_in(outcome: Outcome) -> String {
+    between(&outcome.unwrap(), " token='", "'")
+}
+
+fn issue(server: &DevServer, mechanism: &str) -> String {
+    token_in(authenticate(connect(server, 0), "PLAIN", b"\0user\0password", &request(mechanism)))
+}
+
+/// Also checks the server's proof.
+fn log_in(mut client: Secure, mechanism: &str, token: &str, more: &str) -> Outcome {
+    let bound_to = match mechanism {
+        "HT-SHA-256-EXPR" => client.exported(),
+        "HT-SHA-256-ENDP" => Sha256::digest(client.certificate()).to_vec(),
+        _ => Vec::new(),
+    };
+    let key = Hmac::<Sha256>::new_from_slice(token.as_bytes()).unwrap();
+    let hashed = |side: &str| key.clone().chain_update(side).chain_update(&bound_to).finalize().into_bytes();
+    let success = authenticate(client, mechanism, &[&b"user\0"[..], &hashed("Initiator")].concat(), more)?;
+    assert_eq!(between(&success, "<additional-data>", "<"), STANDARD.encode(hashed("Responder")));
+    Ok(success)
+}
+
+#[test]
+fn a_token_works_with_its_own_mechanism_until_the_password_changes() {
+    let server = DevServer::start_with(&[("CONCLAVE_LOG", "debug")]);
+    let mut token = String::new();
+    for (own, other) in [("HT-SHA-256-EXPR", NONE), ("HT-SHA-256-ENDP", NONE), (NONE, "HT-SHA-256-EXPR")] {
+        token = issue(&server, own);
+        assert_eq!(log_in(connect(&server, 0), other, &token, FAST), Err(EXPIRED.into()));
+        let success = log_in(connect(&server, 0), own, &token, &format!("{FAST}<bind xmlns='urn:xmpp:bind:0'/>")).unwrap();
+        assert!(success.contains("<bound") && !success.contains("<token"), "{success}");
+    }
+    CONCLAVE.at(&server.dev.node_dir(1), &["user", "passwd", "user"]).env("CONCLAVE_PASSWORD", "new").execute().success();
+    assert_eq!(log_in(connect(&server, 0), NONE, &token, FAST), Err(EXPIRED.into()));
+    assert!(server.metrics().contains("\nconclave_login_failures_total 4\n"));
+    assert!(!server.dev.said().contains(&token));
+}
+
+#[test]
+fn guessed_passwords_do_not_delay_a_token() {
+    let server = DevServer::start_with(&[("CONCLAVE_LOGIN_FAILURES_PER_MINUTE", "1")]);
+    let token = issue(&server, NONE);
+    authenticate(connect(&server, 0), "PLAIN", b"\0user\0guess", "").unwrap_err();
+    log_in(connect(&server, 0), NONE, &token, FAST).unwrap();
+    assert!(!server.dev.said().contains("login delayed"));
+}
+
+#[test]
+fn a_lost_renewal_and_a_crash_cost_no_token_and_an_invalidation_holds_at_all_nodes() {
+    let server = DevServer::start_in(tempfile::tempdir().unwrap(), 3, &[]);
+    let at = |node, token: &str, more: &str| {
+        within(LIMIT, "a decision", || {
+            Some(log_in(connect(&server, node), NONE, token, more)).filter(|said| *said != Err(LATER.into()))
+        })
+    };
+    let (first, renewal) = (issue(&server, NONE), request(NONE) + FAST);
+    // The node crashes, and the client never stores this token.
+    let lost = token_in(at(0, &first, &renewal));
+    send_signal(server.dev.process_of(0), Signal::KILL);
+    let second = token_in(at(1, &first, &renewal));
+    assert_eq!(at(2, &lost, FAST), Err(EXPIRED.into()));
+    at(2, &second, FAST).unwrap();
+    assert_eq!(at(1, &first, FAST), Err(EXPIRED.into()));
+
+    let last = token_in(at(1, &second, &(request(NONE) + "<fast xmlns='urn:xmpp:fast:0' invalidate='true'/>")));
+    assert_eq!([1, 2].map(|node| at(node, &second, FAST).unwrap_err()), [EXPIRED; 2]);
+
+    let client = connect(&server, 2);
+    send_signal(server.dev.process_of(1), Signal::KILL);
+    assert_eq!(log_in(client, NONE, &last, FAST), Err(LATER.into()), "without a majority, the client must keep its token");
+    send_signal(server.dev.process_of(2), Signal::KILL);
+}

@@ -1,0 +1,77 @@
+//! Clients invite people (XEP-0401), who then create their accounts (XEP-0445).
+
+use conclave_testkit::within;
+
+use crate::common::account::request;
+use crate::common::{DevServer, LIMIT, RawClient, between};
+
+fn command(inviter: &mut RawClient, name: &str, form: &str) -> String {
+    let command = format!("<command xmlns='http://jabber.org/protocol/commands' node='urn:xmpp:invite#{name}'>{form}</command>");
+    inviter.ask(&format!("<iq type='set' id='c' to='localhost'>{command}</iq>"), "</iq>")
+}
+
+/// A client at `node` that has presented the token, and got the `expected` answer.
+#[track_caller]
+fn present(server: &DevServer, node: usize, token: &str, expected: &str) -> RawClient {
+    let mut client = RawClient::after(server.dev.address(node, "c2s"), 1, "nobody", "unbound");
+    client.ask(&format!("<iq type='set' id='p'><preauth xmlns='urn:xmpp:pars:0' token='{token}'/></iq>"), expected);
+    client
+}
+
+fn register(name: &str) -> String {
+    format!(
+        "<iq type='set' id='r'><query xmlns='jabber:iq:register'><username>{name}</username><password>password</password></query></iq>"
+    )
+}
+
+#[test]
+fn one_invitation_at_two_nodes_makes_one_account_which_is_a_contact_of_its_inviter() {
+    let server = DevServer::start_in(tempfile::tempdir().unwrap(), 3, &[("CONCLAVE_WHO_INVITES", "users")]);
+    let mut inviter = server.bind("user", "desk");
+    let token = between(&command(&mut inviter, "invite", ""), "xmpp:user@localhost?roster;preauth=", ";ibr=y");
+    let mut rivals = [(1, "ann"), (2, "bob")].map(|(node, name)| (node, name, present(&server, node, &token, "type='result'/>")));
+    rivals.iter_mut().for_each(|(_, name, client)| client.send(&register(name)));
+    let mut answers = rivals.map(|(node, name, mut client)| (client.until("/>"), node, name));
+    answers.sort();
+    let [(refusal, _, loser), (result, node, winner)] = answers;
+    assert!(refusal.contains("item-not-found") && result.contains("type='result'"), "{refusal} {result}");
+    assert!(!server.dev.user(&["list"]).contains(loser));
+    (0..3).for_each(|node| drop(present(&server, node, &token, "item-not-found")));
+
+    for mut client in [inviter, RawClient::after(server.dev.address(node, "c2s"), 4, winner, "phone")] {
+        within(LIMIT, "a contact", || {
+            request(&mut client, "get", "<query xmlns='jabber:iq:roster'/>").contains("subscription='both'").then_some(())
+        });
+    }
+}
+
+#[test]
+fn a_refused_name_does_not_use_the_invitation_and_only_a_bad_token_is_a_failed_login() {
+    let server = DevServer::start();
+    let mut admin = server.bind("admin", "desk");
+    let mut invite = |name| {
+        let form = format!("<x xmlns='jabber:x:data' type='submit'><field var='username'><value>{name}</value></field></x>");
+        command(&mut admin, "create-account", &form)
+    };
+    assert!(invite("user").contains("<conflict"));
+    let for_ann = between(&invite("Ann"), "xmpp:ann@localhost?register;preauth=", "<");
+    let for_anybody = between(&invite(""), "xmpp:localhost?register;preauth=", "<");
+    let guest = &*format!("guest-{:032}", 0);
+    for (token, rows) in [
+        (
+            for_anybody,
+            &[("user", "<conflict"), ("ann", "<conflict"), ("a b", "<not-acceptable"), (guest, "error"), ("bob", "result")][..],
+        ),
+        (for_ann, &[("eve", "<not-acceptable"), ("ann", "result")]),
+    ] {
+        let mut client = present(&server, 0, &token, "type='result'/>");
+        for (name, expected) in rows {
+            client.ask(&register(name), "id='r'");
+            client.until(expected);
+        }
+    }
+    let roster = request(&mut server.bind("ann", "phone"), "get", "<query xmlns='jabber:iq:roster'/>");
+    assert!(!roster.contains("<item"), "{roster}");
+    present(&server, 0, "guess", "item-not-found");
+    assert!(server.metrics().contains("\nconclave_login_failures_total 1\n"));
+}
