@@ -63,6 +63,10 @@ impl Registrar {
         match request {
             Registration::Invitation(asked) => return self.run_command(asker, &asked).await.map(Some),
             Registration::Show(payload) => return Ok(Some(payload)),
+            // The next login would create the account again, without its bans.
+            Registration::Remove if self.accounts.get(&account).is_some_and(|now| now.source.is_outside()) => {
+                return Err(StanzaError::new(Condition::NotAllowed).text("only an operator can delete this account"));
+            }
             Registration::Remove => _ = self.accounts.delete(account.as_str()).await.map_err(refusal)?,
             Registration::Password(password) => {
                 self.count_change(&account)?;
