@@ -35,6 +35,8 @@ pub(crate) struct Discovery {
 #[derive(Clone)]
 struct Cache {
     keys: Arc<[Key]>,
+    /// The ids of the previous keys, and the id that caused the last fetch. None of them names a key that is newer than `keys`.
+    settled: Vec<String>,
     next_fetch: Instant,
     /// Why the last fetch failed.
     failure: Option<String>,
@@ -45,20 +47,28 @@ impl Discovery {
         let mut url = http::secure_url("token_issuer", issuer)
             .map_err(|what| format!("{what}; without discovery, set `token_key_file` or `token_secret_file`"))?;
         url.set_path(&format!("{}/.well-known/openid-configuration", url.path().trim_end_matches('/')));
-        let cache = watch::Sender::new(Cache { keys: Arc::new([]), next_fetch: Instant::now(), failure: None });
+        let cache =
+            watch::Sender::new(Cache { keys: Arc::new([]), settled: Vec::new(), next_fetch: Instant::now(), failure: None });
         Ok(Discovery { issuer: issuer.to_owned(), url, client, cache, next_search: Mutex::new(Instant::now()) })
     }
 
-    /// The claims of a JWT, if the issuer has signed it. Fails if its key is unknown and the issuer cannot be asked.
+    /// The claims of a JWT, if the issuer has signed it. Fails if its key is unknown and the issuer cannot be asked now.
     pub async fn signed_claims(&self, header: &Header, token: &str) -> Result<Option<Value>, String> {
         let known = self.keys().await?;
         let claims = keys::signed_claims(&known, header, token);
         if claims.is_some() || header.kid.is_some() && known.iter().any(|key| key.id == header.kid) {
             return Ok(claims);
         }
-        self.search().await;
-        let Cache { keys, failure, .. } = self.cache.borrow().clone();
-        failure.map_or_else(|| Ok(keys::signed_claims(&keys, header, token)), Err)
+        self.search(header).await;
+        let Cache { keys, settled, failure, .. } = self.cache.borrow().clone();
+        match (keys::signed_claims(&keys, header, token), failure) {
+            (None, Some(cause)) => Err(cause),
+            // A refusal would count against the users of a new key, if another token has caused this minute's fetch.
+            (None, None) if header.kid.as_ref().is_some_and(|id| !settled.contains(id)) => {
+                Err(format!("a token names an unknown key, and the node has asked the issuer within the last {PAUSE:?}"))
+            }
+            (claims, _) => Ok(claims),
+        }
     }
 
     pub async fn keys(&self) -> Result<Arc<[Key]>, String> {
@@ -66,26 +76,29 @@ impl Discovery {
         if is_due() {
             let _fetching = self.next_search.lock().await;
             if is_due() {
-                self.refresh().await;
+                self.refresh(None).await;
             }
         }
         let Cache { keys, failure, .. } = self.cache.borrow().clone();
         failure.filter(|_| keys.is_empty()).map_or(Ok(keys), Err)
     }
 
-    async fn search(&self) {
+    async fn search(&self, header: &Header) {
         let mut next = self.next_search.lock().await;
         if *next <= Instant::now() {
             *next = Instant::now() + PAUSE;
-            self.refresh().await;
+            self.refresh(header.kid.clone()).await;
         }
     }
 
-    async fn refresh(&self) {
+    async fn refresh(&self, wanted: Option<String>) {
         let late = |_| Err(format!("{} or its `jwks_uri` did not answer in {CALLS_MAX:?}", self.url));
         let (fetched, now) = (timeout(CALLS_MAX, self.fetch()).await.unwrap_or_else(late), Instant::now());
         self.cache.send_modify(|cache| match fetched {
-            Ok(keys) => *cache = Cache { keys: keys.into(), next_fetch: now + FRESH_FOR, failure: None },
+            Ok(keys) => {
+                let settled = cache.keys.iter().filter_map(|key| key.id.clone()).chain(wanted).collect();
+                *cache = Cache { keys: keys.into(), settled, next_fetch: now + FRESH_FOR, failure: None };
+            }
             Err(cause) if cache.keys.is_empty() => (cache.next_fetch, cache.failure) = (now + PAUSE_WITHOUT_KEYS, Some(cause)),
             Err(cause) => {
                 warn!("cannot fetch the keys of `token_issuer`: {cause}. The node keeps using the previous keys");

@@ -5,6 +5,7 @@ mod entry;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
 
 use conclave_config::{Settings, read_secret};
 use conclave_xmpp::BareJid;
@@ -12,7 +13,7 @@ use futures_util::FutureExt;
 use ldap3::{Ldap, LdapConnAsync, LdapConnSettings, LdapError, LdapResult, Scope, SearchEntry, SearchOptions, SearchResult};
 use reqwest::Url;
 use rustls::ClientConfig;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use crate::LoginError;
 use crate::gate::{CALLS_MAX, Gate};
@@ -71,51 +72,31 @@ impl Directory {
                 let found = self.connect(url).await?.search(&self.base, Scope::Base, "(objectClass=*)", ["1.1"]).await;
                 found.and_then(SearchResult::success).map_err(failed("cannot search `ldap_base`"))
             };
-            let found = self.guarded(url, search).await;
+            let found = guarded(url, CALLS_MAX, search).await;
             findings.push(found.map(|_| format!("{url} lets the node search `ldap_base`")).map_err(|error| error.to_string()));
         }
         findings
     }
 
+    /// Each server gets a share of the time for its search. Only one gets the password, because each wrong bind counts towards the
+    /// directory's lockout.
     async fn ask_any(&self, account: &BareJid, password: &str) -> Result<String, LoginError> {
-        let (first, mut failures) = (self.preferred.load(Ordering::Relaxed), Vec::new());
-        for (index, url) in self.urls.iter().enumerate().cycle().skip(first).take(self.urls.len()) {
-            match self.guarded(url, self.ask(url, account, password)).await {
-                Err(LoginError::TryLater(cause)) => failures.push(cause),
-                verdict => {
-                    self.preferred.store(index, Ordering::Relaxed);
-                    return verdict;
+        let (first, count, began) = (self.preferred.load(Ordering::Relaxed), self.urls.len(), Instant::now());
+        let mut failures = Vec::new();
+        for (index, url) in self.urls.iter().enumerate().cycle().skip(first).take(count) {
+            let verdict = match guarded(url, CALLS_MAX / count as u32, self.find(url, account)).await {
+                Err(LoginError::TryLater(cause)) => {
+                    failures.push(cause);
+                    continue;
                 }
-            }
+                Err(refusal) => Err(refusal),
+                Ok(found) => guarded(url, CALLS_MAX.saturating_sub(began.elapsed()), found.bind(password)).await,
+            };
+            let has_failed = matches!(verdict, Err(LoginError::TryLater(_)));
+            self.preferred.store((index + usize::from(has_failed)) % count, Ordering::Relaxed);
+            return verdict;
         }
         Err(LoginError::TryLater(failures.join("; ")))
-    }
-
-    /// Gives one server its share of the time, and names it in a failure. `ldap3` panics on a malformed response.
-    async fn guarded<T>(&self, url: &Url, calls: impl Future<Output = Result<T, LoginError>>) -> Result<T, LoginError> {
-        let share = CALLS_MAX / self.urls.len() as u32;
-        let cause = match timeout(share, AssertUnwindSafe(calls).catch_unwind()).await {
-            Ok(Ok(Err(LoginError::TryLater(cause)))) => cause,
-            Ok(Ok(verdict)) => return verdict,
-            Ok(Err(_)) => "its response is not valid LDAP".to_owned(),
-            Err(_) => format!("timed out after {share:.1?}"),
-        };
-        Err(LoginError::TryLater(format!("{url}: {cause}")))
-    }
-
-    async fn ask(&self, url: &Url, account: &BareJid, password: &str) -> Result<String, LoginError> {
-        let mut ldap = self.connect(url).await?;
-        let entry = self.find(&mut ldap, account).await?;
-        let subject = self.query.subject(&entry, account).map_err(LoginError::Refused)?;
-        let bound = ldap.simple_bind(&entry.dn, password).await.and_then(LdapResult::success);
-        // The verdict stands even if the server has closed the connection.
-        let _ = ldap.unbind().await;
-        match bound {
-            Err(LdapError::LdapResult { result }) if REFUSALS.contains(&result.rc) => {
-                Err(LoginError::Refused(format!("the directory refuses the bind as {:?}: {result}", entry.dn)))
-            }
-            bound => bound.map(|_| subject).map_err(failed("cannot bind as the user")),
-        }
     }
 
     async fn connect(&self, url: &Url) -> Result<Ldap, LoginError> {
@@ -132,16 +113,50 @@ impl Directory {
         Ok(ldap)
     }
 
-    async fn find(&self, ldap: &mut Ldap, account: &BareJid) -> Result<SearchEntry, LoginError> {
+    async fn find(&self, url: &Url, account: &BareJid) -> Result<Found, LoginError> {
+        let mut ldap = self.connect(url).await?;
         let (filter, unsearched) = (self.query.filter(account.local().unwrap_or_default()), failed("cannot search `ldap_base`"));
-        let ldap = ldap.with_search_options(SearchOptions::new().sizelimit(2));
+        ldap.with_search_options(SearchOptions::new().sizelimit(2));
         let found = ldap.search(&self.base, Scope::Subtree, &filter, self.query.attributes()).await.map_err(&unsearched)?;
         if found.0.len() > 1 || found.1.rc == SIZE_LIMIT_EXCEEDED {
             return Err(LoginError::Refused(format!("several entries match {filter}; narrow `ldap_base` or `ldap_filter`")));
         }
         let entry = found.success().map_err(unsearched)?.0.pop();
-        entry.map(SearchEntry::construct).ok_or_else(|| LoginError::Refused(format!("no entry matches {filter}")))
+        let entry = SearchEntry::construct(entry.ok_or_else(|| LoginError::Refused(format!("no entry matches {filter}")))?);
+        Ok(Found { ldap, subject: self.query.subject(&entry, account).map_err(LoginError::Refused)?, dn: entry.dn })
     }
+}
+
+/// A user's entry, and the connection that has found it.
+struct Found {
+    ldap: Ldap,
+    dn: String,
+    subject: String,
+}
+
+impl Found {
+    async fn bind(mut self, password: &str) -> Result<String, LoginError> {
+        let bound = self.ldap.simple_bind(&self.dn, password).await.and_then(LdapResult::success);
+        // The verdict stands even if the server has closed the connection.
+        let _ = self.ldap.unbind().await;
+        match bound {
+            Err(LdapError::LdapResult { result }) if REFUSALS.contains(&result.rc) => {
+                Err(LoginError::Refused(format!("the directory refuses the bind as {:?}: {result}", self.dn)))
+            }
+            bound => bound.map(|_| self.subject).map_err(failed("cannot bind as the user")),
+        }
+    }
+}
+
+/// Limits the time of the calls to one server, and names it in a failure. `ldap3` panics on a malformed response.
+async fn guarded<T>(url: &Url, limit: Duration, calls: impl Future<Output = Result<T, LoginError>>) -> Result<T, LoginError> {
+    let cause = match timeout(limit, AssertUnwindSafe(calls).catch_unwind()).await {
+        Ok(Ok(Err(LoginError::TryLater(cause)))) => cause,
+        Ok(Ok(verdict)) => return verdict,
+        Ok(Err(_)) => "its response is not valid LDAP".to_owned(),
+        Err(_) => format!("timed out after {limit:.1?}"),
+    };
+    Err(LoginError::TryLater(format!("{url}: {cause}")))
 }
 
 fn service(settings: &Settings) -> Result<Option<(String, LiveFile<String>)>, String> {

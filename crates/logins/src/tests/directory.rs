@@ -78,7 +78,7 @@ async fn a_fault_of_the_directory_is_no_verdict_on_the_password() {
 }
 
 #[tokio::test]
-async fn a_silent_server_delays_only_the_first_login() {
+async fn a_silent_server_delays_one_login_and_only_one_server_gets_a_password() {
     let [silent, second] = [(); 2].map(|()| MockDirectory::start(person("ann", "1")));
     silent.state().fault = Some(Fault::Silent);
     let directory = directory(&format!("ldap_urls = ['{}', '{}']\nldap_base = 'dc=test'", silent.url, second.url));
@@ -91,4 +91,9 @@ async fn a_silent_server_delays_only_the_first_login() {
     assert_verdict(tokio::join!(log_in(&directory, "secret"), time_passes).0, "ok");
     assert_verdict(log_in(&directory, "wrong").await, "refused");
     assert_eq!(silent.state().connections, 1);
+
+    (silent.state().fault, second.state().fault) = (None, Some(Fault::Busy));
+    assert_verdict(log_in(&directory, "wrong").await, "later: cannot bind as the user");
+    assert_verdict(log_in(&directory, "secret").await, "ok");
+    assert_eq!(silent.state().passwords, ["secret"]);
 }

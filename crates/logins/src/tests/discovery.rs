@@ -20,7 +20,7 @@ async fn unknown_keys_cause_one_fetch_a_minute_and_a_withdrawn_key_ends_within_a
     assert_verdict(log_in(&second).await, "ok");
     assert_verdict(log_in(&first).await, "refused: no key");
     mock.publish(&third);
-    assert_verdict(log_in(&third).await, "refused: no key");
+    assert_verdict(log_in(&third).await, "later: unknown key");
     assert_eq!(mock.requests_with("GET /keys"), 2);
     skip(60).await;
     assert_verdict(log_in(&third).await, "ok");

@@ -99,7 +99,7 @@ impl OutsideLogins {
             Proof::Password { account, password } => match self.judge(account, password) {
                 Some(Judge::Issuer) => Box::pin(self.by_token(Some(account), password)).await,
                 Some(Judge::Directory(directory)) => Box::pin(self.by_directory(directory, account, password)).await,
-                None => return self.by_stored_password(account, password).await,
+                None => self.by_stored_password(account, password).await,
             },
         };
         verdict.inspect_err(|error| self.note(error))
@@ -116,8 +116,13 @@ impl OutsideLogins {
 
     async fn by_stored_password(&self, jid: &BareJid, password: &str) -> Result<Verified, LoginError> {
         let account = self.accounts.with_password(jid.clone(), password).await;
-        let account = account.ok_or_else(|| LoginError::refused("wrong password, or no such account"))?;
-        Ok(Verified { jid: jid.clone(), account, valid_for: None })
+        let reason = || match self.accounts.get(jid).map(|account| account.source) {
+            None => "there is no such account, and no source of this node takes this kind of password".to_owned(),
+            Some(Source::Password) => format!("the source of {jid} is its stored password, which does not match"),
+            Some(Source::Ldap(_)) => format!("the source of {jid} is LDAP, which needs `ldap_urls` and takes no JWT"),
+            Some(Source::Token(_)) => format!("the source of {jid} is tokens, which needs `token_issuer` and takes no password"),
+        };
+        Ok(Verified { jid: jid.clone(), account: account.ok_or_else(reason).map_err(LoginError::Refused)?, valid_for: None })
     }
 
     async fn by_directory(&self, directory: &Directory, jid: &BareJid, password: &str) -> Result<Verified, LoginError> {

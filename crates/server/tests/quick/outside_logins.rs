@@ -18,7 +18,7 @@ fn claims(name: &str, sub: &str) -> Value {
 fn with_key_file() -> (tempfile::TempDir, Site, TokenKey) {
     let (dir, key) = (tempfile::tempdir().unwrap(), TokenKey::generate("1"));
     std::fs::write(dir.path().join("keys.pem"), key.pair.public_key_pem()).unwrap();
-    let site = Site::start(dir.path(), KEY_FILE);
+    let site = Site::start(dir.path(), &format!("{KEY_FILE}\nusers_delete_accounts = true"));
     (dir, site, key)
 }
 
@@ -67,6 +67,7 @@ fn an_account_belongs_to_its_subject_until_the_operator_changes_that() {
     let mut ann = site.session("ann", &key.sign(&claims("Ann@localhost", "1")));
     let change = "<query xmlns='jabber:iq:register'><username>ann</username><password>password</password></query>";
     ann.ask(&format!("<iq type='set' id='p'>{change}</iq>"), "<not-allowed ");
+    ann.ask("<iq type='set' id='r'><query xmlns='jabber:iq:register'><remove/></query></iq>", "only an operator can delete");
     assert!(site.user("passwd ann").failure().contains("another source verifies the logins"));
     assert_eq!([log_in("ann", "2"), site.plain("ann", "password")], [REFUSED; 2]);
     assert_eq!(site.user("source ann").success(), "ann@localhost: token, subject 1 of app\n");
@@ -102,6 +103,7 @@ fn each_secret_goes_only_to_its_own_source() {
     directory.state().entries = vec![person("local", "2")];
     assert_eq!([site.plain("local", "secret"), site.plain("cat", "secret")], [REFUSED; 2]);
     assert_eq!(directory.state().passwords, ["secret"]);
+    site.node.await_said("the source of local@localhost is its stored password");
     assert_eq!([issuer.requests_with("token=secret"), issuer.requests_with("token=opaque")], [0, 1]);
 
     directory.state().fault = Some(Fault::Closes);
