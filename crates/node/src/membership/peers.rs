@@ -25,6 +25,8 @@ pub(super) async fn follow(inner: Arc<Inner>) {
     let (mut meta, mut told) = (inner.meta.clone(), inner.told.subscribe());
     let mut gone: BTreeMap<u32, (String, Instant)> = BTreeMap::new();
     let mut known = inner.identity.record.peers.clone();
+    // The content of `node.json`. It lacks the peers that this node hears of before meta lists it.
+    let mut stored = known.clone();
     loop {
         let register = meta.borrow_and_update().clone();
         let told_now = told.borrow_and_update().clone();
@@ -34,7 +36,8 @@ pub(super) async fn follow(inner: Arc<Inner>) {
             let until = Instant::now() + FAREWELL;
             let left = known.iter().filter(|(node, _)| !nodes.contains_key(node));
             left.for_each(|(node, address)| drop(gone.insert(*node, (address.clone(), until))));
-            remember(&inner, &known, &nodes).await;
+            remember(&inner, &stored, &nodes).await;
+            stored.clone_from(&nodes);
             known = nodes;
         } else {
             // The local replica of meta does not list this node yet. Until it does, keep the peers from the join token, and add

@@ -75,6 +75,11 @@ fn a_node_confirms_its_own_removal() {
 fn a_restarted_node_without_a_majority_says_what_it_waits_for() {
     let machines = Machines::new(3);
     let [(first, one), (second, two), third] = healthy(&machines);
+    // A node stores the addresses of its peers in the background.
+    within(LIMIT, "both peers in node.json", || {
+        let record: Value = serde_json::from_slice(&std::fs::read(first.dir.join("identity/node.json")).unwrap()).unwrap();
+        [two, third.1].iter().all(|peer| record["peers"][peer.to_string()].is_string()).then_some(())
+    });
     drop((first, second, third));
     let mut first = machines.start(0);
     first.await_said("waiting for a majority");
