@@ -14,6 +14,7 @@ pub(crate) mod evidence;
 mod history;
 pub mod journal;
 pub mod linearizability;
+mod phone_event;
 pub mod report;
 mod run_dir;
 pub mod silence;
@@ -36,6 +37,7 @@ pub use act::{Act, ActResult};
 pub use committed::{Committed, CommittedMessage};
 pub use history::{Event, FaultLine, FaultStage, History, HistoryError, HistoryLine, Phase, ResumeOutcome, by_session};
 pub use journal::{Deed, FinalReplica, LoggedEntry, NewRank};
+pub use phone_event::{Admission, PhoneEvent};
 pub use run_dir::{Finding, NoRun, Run, RunPlan, Sample, write_lines};
 pub(crate) use verdict::Findings;
 pub use verdict::{Breach, InvariantVerdict};
@@ -92,6 +94,9 @@ pub(crate) const PROMISES: &[Promise] = &[
     promise("I27", "contacts converge", i27_contacts_converge::check).without_journal(),
     promise("I28", "account data", i28_account_data::check).without_journal(),
     promise("I29", "no leak", i29_no_leak::check).without_journal(),
+    promise("I30", "files", i30_files::check).without_journal(),
+    promise("I31", "sleeping phones", i31_sleeping_phones::check).without_journal(),
+    promise("I32", "spent tokens", i32_spent_tokens::check).without_journal(),
 ];
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -26,6 +26,11 @@ impl ProcessCluster {
     /// environment.
     pub fn start(program: &str, nodes: u32, settings: &[(&str, &str)]) -> ProcessCluster {
         let ground = settings.iter().fold(Ground::new(program, nodes), |ground, (name, value)| ground.with(name, value));
+        ProcessCluster::on(ground)
+    }
+
+    /// As [`ProcessCluster::start`], for any ground.
+    pub fn on(ground: Ground) -> ProcessCluster {
         ProcessCluster { arena: must(Arena::start(ground)) }
     }
 

@@ -13,6 +13,7 @@ use super::ground::Base;
 use super::net::Net;
 use super::place::{NodeSite, free_address};
 use super::program::Program;
+use super::side_ports::SidePorts;
 use super::wait::{START_LIMIT, within};
 use super::{Arena, Ground, Node};
 use crate::traffic::ACCOUNTS;
@@ -25,7 +26,11 @@ impl Arena {
         let other = ground.other.map(|path| Program { path, settings: ground.settings.clone() });
         let program = Program { path: ground.program, settings: ground.settings };
         let (nodes, doors, deaths) = (Mutex::default(), Doors::default(), Mutex::default());
-        let arena = Arena { nodes, net: Net::new(dir.path())?, program, other, doors, deaths, said, dir };
+        let has_side_ports = ground.has_side_ports;
+        if has_side_ports {
+            SidePorts::prepare(dir.path())?;
+        }
+        let arena = Arena { nodes, net: Net::new(dir.path())?, program, other, doors, has_side_ports, deaths, said, dir };
         // The library of the tests founds clusters of several nodes as the newest program does. A released program must do that
         // itself, so its first node begins alone and invites the others.
         let founders = if arena.other.is_some() { 1 } else { ground.nodes };
@@ -42,7 +47,9 @@ impl Arena {
 
     /// Gives a node its settings and its fronts.
     pub(super) fn place(&self, node: u32, place: NodeSite) -> Result<(), String> {
-        place.write_settings()?;
+        let side_ports = self.has_side_ports.then(|| SidePorts::new(node));
+        place.write_settings(&side_ports.map(|ports| ports.settings(self.dir())).unwrap_or_default())?;
+        side_ports.into_iter().for_each(|ports| self.doors.add_side_ports(ports));
         self.net.stand_before(node, place.peers.found_at, place.peers.behind);
         let entrance: Arc<ClientProxy> = Arc::default();
         let entered = entrance.clone();

@@ -45,6 +45,7 @@ mod program;
 mod queries;
 mod relay;
 pub mod runner;
+pub mod side_ports;
 mod sockets;
 #[cfg(test)]
 mod trial;
@@ -80,6 +81,7 @@ pub struct Ground {
     nodes: u32,
     settings: Vec<(String, String)>,
     said: Option<PathBuf>,
+    has_side_ports: bool,
 }
 
 /// The processes of a cluster, behind their fronts. All of them end when this is dropped.
@@ -90,6 +92,7 @@ pub struct Arena {
     program: Program,
     other: Option<Program>,
     doors: Doors,
+    has_side_ports: bool,
     deaths: Mutex<Vec<Death>>,
     said: PathBuf,
     dir: TempDir,
@@ -123,7 +126,7 @@ pub struct Death {
 impl Ground {
     /// A cluster with this number of nodes, from 1 to 9, which run this program.
     pub fn new(program: &str, nodes: u32) -> Ground {
-        Ground { program: program.to_owned(), other: None, nodes, settings: Vec::new(), said: None }
+        Ground { program: program.to_owned(), other: None, nodes, settings: Vec::new(), said: None, has_side_ports: false }
     }
 
     /// Also has this program. The first program founds the cluster, and nodes can change their program later; see
@@ -136,6 +139,12 @@ impl Ground {
     /// Sets a variable in the environment of all nodes: a setting, or a planted bug.
     pub fn with(mut self, name: &str, value: &str) -> Ground {
         self.settings.push((name.to_owned(), value.to_owned()));
+        self
+    }
+
+    /// Gives each node a certificate and [`side_ports`].
+    pub fn with_side_ports(mut self) -> Ground {
+        self.has_side_ports = true;
         self
     }
 

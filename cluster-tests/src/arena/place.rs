@@ -35,12 +35,12 @@ impl NodeSite {
         NodeSite { dir, peers, clients: Front { found_at: free_address(), behind: free_address() } }
     }
 
-    /// Writes the settings of the node: its own, and those that all nodes have.
-    pub fn write_settings(&self) -> Result<(), String> {
+    /// Writes the settings of the node: its own, `more` lines, and those that all nodes have.
+    pub fn write_settings(&self, more: &str) -> Result<(), String> {
         let (dir, c2s, listen, found_at) = (&self.dir, self.clients.behind, self.peers.behind, self.peers.found_at);
         let own = format!("dir = {dir:?}\nc2s = [\"{c2s}\"]\npeer_listen = \"{listen}\"\npeer_advertise = \"{found_at}\"\n");
         let path = settings_file(dir);
-        let written = std::fs::create_dir_all(dir).and_then(|()| std::fs::write(&path, own + OF_ALL));
+        let written = std::fs::create_dir_all(dir).and_then(|()| std::fs::write(&path, own + more + OF_ALL));
         written.map_err(|error| format!("{}: {error}", path.display()))
     }
 }

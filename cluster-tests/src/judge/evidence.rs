@@ -16,7 +16,8 @@ mod whois;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::judge::{
-    Act, ActResult, Committed, CommittedMessage, Deed, Event, FaultLine, Findings, HistoryLine, LoggedEntry, Phase, Run,
+    Act, ActResult, Committed, CommittedMessage, Deed, Event, FaultLine, Findings, HistoryLine, LoggedEntry, Phase, PhoneEvent,
+    Run,
 };
 
 pub(crate) use accounts::{Accounts, Call, DeviceSession, FinalArchive, Life};
@@ -49,6 +50,8 @@ pub(crate) struct Evidence<'a> {
     /// When the machine was late.
     pub stalls: Stalls,
     pub accounts: Accounts<'a>,
+    /// The lines of the traffic `phones`, in the order of time.
+    pub phones: Vec<(&'a HistoryLine, &'a PhoneEvent)>,
 }
 
 /// A request of a session.
@@ -99,7 +102,7 @@ impl<'a> Evidence<'a> {
         let faults = faults(run);
         let troubles = trouble::troubles(&faults);
         let (naps, stalls, accounts) = (Naps::of(run), Stalls::of(run), Accounts::of(run));
-        Evidence { run, rooms, asked, orders, phases, faults, troubles, naps, stalls, accounts }
+        Evidence { run, rooms, asked, orders, phases, faults, troubles, naps, stalls, accounts, phones: phones(run) }
     }
 
     /// When a phase began; none if the run never reached it.
@@ -226,6 +229,11 @@ fn faults(run: &Run) -> Vec<(&HistoryLine, &FaultLine)> {
         _ => None,
     });
     faults.collect()
+}
+
+fn phones(run: &Run) -> Vec<(&HistoryLine, &PhoneEvent)> {
+    let lines = run.history.lines.iter();
+    lines.filter_map(|line| if let Event::Phone(event) = &line.event { Some((line, event)) } else { None }).collect()
 }
 
 /// The shards that have replicas but no entry in the journal. The journal must be incomplete then, because the home of every

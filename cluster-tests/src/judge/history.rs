@@ -5,7 +5,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use crate::judge::{AccountEvent, Act, ActResult};
+use crate::judge::{AccountEvent, Act, ActResult, PhoneEvent};
 
 /// One thing that one session did or saw.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -121,6 +121,8 @@ pub enum Event {
     Fault(FaultLine),
     /// An event of the traffic `contacts`. The line names no room.
     Account(AccountEvent),
+    /// An event of the traffic `phones`. The line names no room.
+    Phone(PhoneEvent),
 }
 
 /// What came of a client's wish to go on with its session.

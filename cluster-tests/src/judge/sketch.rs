@@ -11,6 +11,7 @@
 //! ```
 
 mod accounts;
+mod phones;
 
 use std::collections::BTreeMap;
 
@@ -61,15 +62,16 @@ fn words(text: &str) -> Vec<&str> {
 }
 
 fn line(at: u64, words: &[&str]) -> HistoryLine {
-    HistoryLine { at, session: words[0].to_owned(), node: 1, room: ROOM.to_owned(), event: event(&words[1..]) }
+    HistoryLine { at, session: words[0].to_owned(), node: 1, room: ROOM.to_owned(), event: event(at, &words[1..]) }
 }
 
-fn event(words: &[&str]) -> Event {
+fn event(time: u64, words: &[&str]) -> Event {
     let word = |at: usize| words.get(at).map(|word| (*word).to_owned());
     let must = |at: usize| word(at).expect("an argument");
     let done = |answer: ActResult| Event::Ok { send: must(1), answer };
     match words[0] {
         "." => Event::Account(accounts::event(&words[1..])),
+        "*" => Event::Phone(phones::event(time, &words[1..])),
         "joined" => Event::Joined,
         "left" => Event::Left { why: must(1) },
         "invoke" => Event::say(&must(1)),

@@ -13,12 +13,12 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
-use tokio_rustls::rustls::crypto::ring;
+use tokio_rustls::rustls::RootCertStore;
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
-use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
 use super::namespace::HOST;
 use crate::arena::flow::lock;
+use crate::arena::side_ports;
 
 /// How long a pod may take to accept a connection.
 const ACCEPT_MAX: Duration = Duration::from_secs(3);
@@ -70,12 +70,7 @@ impl ClientService {
     }
 
     fn connector(&self) -> std::io::Result<TlsConnector> {
-        let config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
-            .with_safe_default_protocol_versions()
-            .map_err(std::io::Error::other)?
-            .with_root_certificates(lock(&self.trusted).clone())
-            .with_no_client_auth();
-        Ok(TlsConnector::from(Arc::new(config)))
+        side_ports::connector(lock(&self.trusted).clone()).map_err(std::io::Error::other)
     }
 
     async fn connect(&self, pod: Ipv4Addr, port: u16) -> std::io::Result<TlsStream<TcpStream>> {

@@ -28,6 +28,7 @@ pub mod kind;
 mod look;
 pub(crate) mod payload;
 mod person;
+pub mod phones;
 pub mod profile;
 pub mod recorder;
 mod requests;

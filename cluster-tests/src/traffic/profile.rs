@@ -30,10 +30,12 @@ pub enum Profile {
     BusyReaders,
     /// A little talk in rooms, to which a run adds the devices of [`contacts`](super::contacts).
     Contacts,
+    /// A little talk in rooms, to which a run adds the apps of [`phones`](super::phones).
+    Phones,
 }
 
 impl Profile {
-    pub const ALL: [Profile; 12] = [
+    pub const ALL: [Profile; 13] = [
         Profile::Chat,
         Profile::Churn,
         Profile::Moderation,
@@ -46,7 +48,11 @@ impl Profile {
         Profile::Mixed,
         Profile::BusyReaders,
         Profile::Contacts,
+        Profile::Phones,
     ];
+
+    /// The profiles from which a seed chooses. A longer list would give every known seed another traffic.
+    pub const BY_SEED: &[Profile] = Profile::ALL.split_at(12).0;
 
     /// The name in plans.
     pub fn name(self) -> &'static str {
@@ -63,6 +69,7 @@ impl Profile {
             Profile::Mixed => "mixed",
             Profile::BusyReaders => "busy_readers",
             Profile::Contacts => "contacts",
+            Profile::Phones => "phones",
         }
     }
 
@@ -85,6 +92,7 @@ impl Profile {
             Profile::SlowReaders => &["I1", "I2", "I3", "I4", "I5", "I7", "I8", "I13", "I21", "I23"],
             Profile::BusyReaders => &["I1", "I2", "I3", "I4", "I5", "I7", "I8", "I13", "I21", "I24"],
             Profile::Contacts => &["I1", "I3", "I21", "I25", "I26", "I27", "I28", "I29"],
+            Profile::Phones => &["I1", "I3", "I21", "I30", "I31", "I32"],
             Profile::ReconnectStorm => &["I1", "I2", "I3", "I4", "I5", "I7", "I8", "I13", "I14", "I15", "I21"],
             Profile::Whispers => &["I1", "I3", "I4", "I5", "I13", "I16", "I19", "I21"],
             Profile::Mixed => {
@@ -99,6 +107,8 @@ impl Profile {
             // The pages of one burst are more stanzas than this. A run that filled queues of the usual size would record
             // hundreds of megabytes.
             Profile::BusyReaders => &[("CONCLAVE_OUTBOUND_QUEUE_STANZAS_MAX", "1100")],
+            // The apps try spent tokens on purpose, from the address of all clients.
+            Profile::Phones => &[("CONCLAVE_LOGIN_FAILURES_PER_MINUTE", "0")],
             _ => &[],
         }
     }
@@ -121,7 +131,7 @@ impl Profile {
             Profile::Presence => Cast::new(12, Steady, &[("mood1", Presence), ("mood2", Presence)]),
             Profile::SlowReaders => Cast::new(12, Sleepy, &[("slow1", Talk), ("slow2", Talk), ("slow3", Presence)]),
             Profile::BusyReaders => Cast::new(8, Greedy, &[("busy1", Talk), ("busy2", Talk)]),
-            Profile::Contacts => Cast::new(8, Steady, &[("aside1", Talk), ("aside2", Talk)]),
+            Profile::Contacts | Profile::Phones => Cast::new(8, Steady, &[("aside1", Talk), ("aside2", Talk)]),
             Profile::ReconnectStorm => Cast::new(18, Stormy, &[("storm1", Talk), ("storm2", Talk), ("storm3", Talk)]),
             Profile::Whispers => Cast::new(10, Steady, &[("masks1", Whispers), ("masks2", Whispers)]),
             Profile::Mixed => {

@@ -3,6 +3,7 @@
 
 mod accounts;
 mod order;
+mod phones;
 mod programs;
 mod regressions;
 mod row;
@@ -36,6 +37,7 @@ use crate::arena::faults::{Class, Injector, Schedule};
 use crate::arena::{Arena, Ground};
 use crate::judge::journal::reader;
 use crate::judge::{Act, ActResult, Event, Finding, Judgement, Phase, Run, RunPlan, report, write_lines};
+use crate::traffic::phones::SINCE_LEVEL as PHONES_LEVEL;
 use crate::traffic::recorder::Recorder;
 use crate::traffic::{Manner, Profile, Traffic};
 
@@ -54,6 +56,9 @@ const RATE_OF_UPGRADES: u32 = 120;
 
 /// The same for the rooms of the traffic `contacts`. Its devices make most of the load, but I20 needs messages in rooms.
 const RATE_BESIDE_CONTACTS: u32 = 25;
+
+/// The same for the traffic `phones`, which is light so that more runs fit side by side.
+const RATE_BESIDE_PHONES: u32 = 15;
 
 /// How many messages a room keeps: all of a run.
 const HISTORY_MAX: u32 = 10_000;
@@ -123,7 +128,6 @@ pub(crate) fn run(
     let recorder = Recorder::to(&dir.join("history.jsonl")).map_err(io)?;
     let arena = Arc::new(Arena::start(ground(order, programs, &dir)?)?);
     let level = if order.needs_two_versions() { upgrade::status(&arena)?.feature_level } else { FEATURE_LEVEL };
-    let has_archives = level >= conclave_muc::archive::SINCE_LEVEL;
     let plan = serde_json::to_string_pretty(&plan(order, programs, level)?).map_err(|error| error.to_string())?;
     fs::write(dir.join("plan.json"), plan).map_err(io)?;
     let sampling = {
@@ -133,7 +137,7 @@ pub(crate) fn run(
     let stalls = Stalls::begin(recorder.clone(), arena.dir()).map_err(io)?;
     let runtime = Runtime::new().map_err(io)?;
     let mut findings = Vec::new();
-    let lived = runtime.block_on(live(order, has_archives, &arena, &recorder, &mut findings));
+    let lived = runtime.block_on(live(order, level, &arena, &recorder, &mut findings));
     findings.extend(lived.err());
     // Some tasks of clients may still wait for something. Nothing comes any more.
     runtime.shutdown_timeout(Duration::from_secs(1));
@@ -157,7 +161,7 @@ pub(crate) fn run(
 /// Plays all phases. An error ends the run early.
 async fn live(
     order: &Order,
-    has_archives: bool,
+    level: u32,
     arena: &Arc<Arena>,
     recorder: &Recorder,
     findings: &mut Vec<String>,
@@ -168,11 +172,14 @@ async fn live(
         phase.send_replace(next);
     };
     enter(Phase::Setting);
+    let has_archives = level >= conclave_muc::archive::SINCE_LEVEL;
     let (resumes, kept) = (order.resumes(), Some(HISTORY_MAX as usize));
     let manner = Manner { profile: order.traffic, seed: order.seed, rate: rate(order), kept, has_archives, resumes };
     let traffic = Traffic::begin(manner, arena.doors(), recorder.clone(), phase.subscribe());
     traffic.arrived(ARRIVED_MAX).await?;
     let mut devices = Devices::begin(order, arena, recorder, phase.subscribe()).await?;
+    let has_phones = order.traffic == Profile::Phones && level >= PHONES_LEVEL;
+    let phones = if has_phones { Some(phones::begin(order.seed, arena, recorder, phase.subscribe()).await?) } else { None };
 
     enter(Phase::Safety);
     let (ordered, on, recorded, rooms) = (order.clone(), arena.clone(), recorder.clone(), traffic.rooms());
@@ -188,6 +195,9 @@ async fn live(
     enter(Phase::Liveness);
     let least = tokio::time::sleep(PROVING_MIN);
     findings.extend(traffic.proved(PROVED_MAX).await.err());
+    if let Some(phones) = phones {
+        findings.extend(phones.finished(phones::FINISHED_MAX).await.err());
+    }
     least.await;
 
     enter(Phase::Looking);
@@ -217,6 +227,7 @@ fn rate(order: &Order) -> u32 {
     match order.traffic {
         _ if order.upgrades > 0 => RATE_OF_UPGRADES,
         Profile::Contacts => RATE_BESIDE_CONTACTS,
+        Profile::Phones => RATE_BESIDE_PHONES,
         _ => RATE,
     }
 }
@@ -236,6 +247,7 @@ fn ground(order: &Order, programs: &Programs, said: &Path) -> Result<Ground, Str
         .with("CONCLAVE_ADMINS_IN_ROOMS", "anyone")
         .with("CONCLAVE_LOG_ENTRIES_KEPT", &LOG_ENTRIES_KEPT.to_string());
     let ground = order.traffic.settings().iter().fold(ground, |ground, (name, value)| ground.with(name, value));
+    let ground = if order.traffic == Profile::Phones { ground.with_side_ports() } else { ground };
     Ok(match &order.planted {
         Some(bug) => ground.with("CONCLAVE_PLANTED", bug),
         None => ground,
@@ -263,6 +275,7 @@ fn level_of(promise: &str) -> u32 {
     match promise {
         "I8" => conclave_muc::archive::SINCE_LEVEL,
         "I26" | "I27" | "I28" | "I29" => conclave_accounts::features::SINCE_LEVEL,
+        "I30" | "I31" | "I32" => PHONES_LEVEL,
         _ => 0,
     }
 }

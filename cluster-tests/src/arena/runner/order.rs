@@ -53,7 +53,7 @@ impl Order {
     /// versions of the program are left out if there is only one, and then every seed keeps the faults that it has always had.
     pub fn choosing(seed: u64, two_versions: bool) -> Order {
         let mut dice = Dice::new(seed);
-        let profiles = Profile::ALL;
+        let profiles = Profile::BY_SEED;
         let classes: Vec<Class> = Class::ALL.into_iter().filter(|class| two_versions || !class.needs_two_versions()).collect();
         let turn = |of: usize| usize::try_from(seed % of as u64).unwrap_or_default();
         let mut faults = vec![classes[turn(classes.len())]];
@@ -127,6 +127,11 @@ impl std::fmt::Display for Order {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn seeds_keep_their_traffic() {
+        assert_eq!([11, 12, 100].map(|seed| Order::of(seed).traffic), [Profile::Contacts, Profile::Chat, Profile::SlowReaders]);
+    }
 
     #[test]
     fn a_change_of_version_is_chosen_only_if_there_are_two() {

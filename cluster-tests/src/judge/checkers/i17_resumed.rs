@@ -21,10 +21,10 @@ const IN_TIME: u64 = 3_000_000;
 const ANSWERED_WITHIN: u64 = 20_000_000;
 
 /// A fault counts for this many microseconds after its end: the nodes reconnect, and a new standby gets the journal.
-const AFTERMATH: u64 = 3_000_000;
+pub(super) const AFTERMATH: u64 = 3_000_000;
 
 /// These take one node, or hinder only clients. Every session survives one of them at a time.
-const SURVIVED: [&str; 7] =
+pub(super) const SURVIVED: [&str; 7] =
     ["kill_home", "kill_follower", "drain", "sigterm", "client_resets", "client_half_open", "client_slow"];
 
 pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::judge::evidence::Evidence;
-use crate::judge::{Breach, Findings, InvariantVerdict, Sample};
+use crate::judge::{Breach, Findings, InvariantVerdict, PhoneEvent, Sample};
 
 /// The bound for the memory of a node, in bytes. Runs with a dozen clients and four nodes take up to 93 MiB. The rest is for the
 /// queues of all clients of a node when they are full, which is 4 MiB each, for the history of rooms in longer runs, and for half
@@ -32,7 +32,8 @@ const MIB: u64 = 1024 * 1024;
 /// Checks every sample.
 pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
     let run = evidence.run;
-    let disk = DISK_MAX + DISK_OF_OPERATION * evidence.asked.len() as u64;
+    let uploads = evidence.phones.iter().map(|(_, event)| if let PhoneEvent::Put { bytes, .. } = event { *bytes } else { 0 });
+    let disk = DISK_MAX + DISK_OF_OPERATION * evidence.asked.len() as u64 + uploads.sum::<u64>();
     let mut nodes: BTreeMap<u32, Vec<&Sample>> = BTreeMap::new();
     run.samples.iter().for_each(|sample| nodes.entry(sample.node).or_default().push(sample));
     let of_node = |(node, samples): (&u32, &Vec<&Sample>)| {

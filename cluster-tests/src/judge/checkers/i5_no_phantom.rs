@@ -2,7 +2,7 @@
 //! shown the message as it was sent.
 
 use crate::judge::evidence::{Asked, Evidence, Room, full};
-use crate::judge::{Act, Breach, Deed, Event, Findings, HistoryLine, InvariantVerdict, LoggedEntry};
+use crate::judge::{Act, Breach, Deed, Event, Findings, HistoryLine, InvariantVerdict, LoggedEntry, PhoneEvent};
 use crate::traffic::payload::{RETRACTION, payload};
 
 /// Checks every message of the journal, and every message that a session was shown.
@@ -19,6 +19,7 @@ fn entries(evidence: &Evidence<'_>, room: &Room<'_>) -> Findings {
         findings.checked += 1;
         let asked = send.and_then(|send| evidence.asked.get(send));
         let wrong = match asked {
+            None if is_to_a_phone(evidence, room, send) => None,
             None => Some(format!("nobody asked for {}", send.unwrap_or("a message without an id"))),
             Some(asked) => wrong(room, entry, asked),
         };
@@ -26,6 +27,12 @@ fn entries(evidence: &Evidence<'_>, room: &Room<'_>) -> Findings {
         findings.breaches.extend(wrong.map(|what| Breach::new(what, &proof).with(&[entry])));
     }
     findings
+}
+
+/// Whether the friend of a sleeping phone has sent this message to this room.
+fn is_to_a_phone(evidence: &Evidence<'_>, room: &Room<'_>, name: Option<&str>) -> bool {
+    let mut events = evidence.phones.iter();
+    events.any(|(_, event)| matches!(event, PhoneEvent::Written { send, to } if name == Some(send) && to == room.jid))
 }
 
 /// The name of the send that a message has; the outer `None` means that the deed is no message.

@@ -2,7 +2,7 @@
 //!
 //! Most checkers compare what sessions were shown (`evidence`) with the journal. If the order of two things is not known, a
 //! checker accepts every possible order. I9, I11 and I12 search for an order that explains everything. I20 and I23 use only times
-//! and sizes. I25 to I29 compare what devices sent with what they and the others were shown.
+//! and sizes. I25 to I32 compare what devices sent with what they and the others were shown.
 
 pub(crate) mod i10_ban;
 pub mod i11_nick;
@@ -25,6 +25,9 @@ pub(crate) mod i27_contacts_converge;
 pub(crate) mod i28_account_data;
 pub(crate) mod i29_no_leak;
 pub mod i2_gap_free;
+pub(crate) mod i30_files;
+pub(crate) mod i31_sleeping_phones;
+pub(crate) mod i32_spent_tokens;
 pub mod i3_durable;
 pub mod i4_at_most_once;
 pub(crate) mod i5_no_phantom;

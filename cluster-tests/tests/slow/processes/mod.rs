@@ -20,6 +20,7 @@ mod stall;
 mod talk;
 mod thousand;
 mod traffic;
+mod uploads;
 mod weather;
 
 use std::path::{Path, PathBuf};

@@ -43,7 +43,7 @@ async fn of_every_profile_works_while_nothing_is_broken() {
     let cluster = three(&[HISTORY_MAX, ("CONCLAVE_ADMINS_IN_ROOMS", "anyone")]);
     let seed = number("CONCLAVE_SEED").unwrap_or(SEED);
     let only = std::env::var("CONCLAVE_TRAFFIC").map(|name| Profile::parse(&name).unwrap());
-    let profiles = only.map_or(Profile::ALL.to_vec(), |only| vec![only]);
+    let profiles = only.map_or(Profile::BY_SEED.to_vec(), |only| vec![only]);
     let mut failed = Vec::new();
     for profile in profiles {
         let path = Path::new(env!("CARGO_TARGET_TMPDIR")).join(format!("traffic-{}.jsonl", profile.name()));
