@@ -41,6 +41,10 @@ class Cluster:
             balancer.target = self.address(SURVIVORS[number % len(SURVIVORS)], kind)
         os.kill(self.nodes[DOOMED_NODE]["pid"], signal.SIGKILL)
 
+    def set(self, key: str, value: str) -> None:
+        command = [str(self.program), "settings", "--dir", str(self.directory / f"node{DOOMED_NODE}"), "set", key, value]
+        subprocess.check_output(command, timeout=PATIENCE)
+
     def user_command(self, verb: str, user: str, password: str) -> subprocess.CompletedProcess[str]:
         command = [str(self.program), "user", "--dir", str(self.directory / f"node{SURVIVORS[0]}"), verb, user]
         environment = os.environ | {"CONCLAVE_PASSWORD": password}

@@ -57,7 +57,9 @@ class Converse(Client):
         self.browser = playwright().chromium.launch_persistent_context(
             device.home,
             executable_path=shutil.which("chromium"),
-            args=["--disable-gpu", "--disable-quic", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"],
+            args=["--disable-gpu", "--disable-quic", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost"],
+            # Chromium does not read the system's CAs, and uploads use HTTPS.
+            ignore_https_errors=True,
             viewport={"width": WIDTH, "height": HEIGHT},
             reduced_motion="reduce",
         )
@@ -182,6 +184,12 @@ class Converse(Client):
     def decrypted(self, jid: str) -> list[str]:
         messages = self.page.locator(f"[jid='{jid}'] .chat-msg[data-encrypted=true] .chat-msg__text")
         return [text.strip() for text in messages.all_text_contents()]
+
+    def send_file(self, file: Path) -> None:
+        self.page.locator("converse-muc input.fileupload").set_input_files(file)
+
+    def has_reflected_file(self, room: str) -> bool:
+        return bool(self.read("state.chatboxes.get(jid).messages.some(sent => sent.oob_url && sent[`stanza_id ${jid}`])", room))
 
     def set_avatar(self, picture: Path) -> None:
         self.visible(".show-profile").click()

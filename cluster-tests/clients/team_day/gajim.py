@@ -164,6 +164,16 @@ class Gajim(GtkClient):
             WHERE jid = ? AND json_extract(additional_data, '$.encrypted.name') = 'OMEMO'"""
         return query(self.data / "logs.db", statement, jid)
 
+    def send_file(self, file: Path) -> None:
+        """Acts like a file that is dropped on the open chat."""
+        until(f"{self} offers uploads", lambda: self.window_action("Describe", "s", "send-file-httpupload")[0])
+        self.window_action("Activate", "sava{sv}", "send-file", [("as", [file.as_uri()])], {})
+        self.push("Send Files")
+
+    def has_reflected_file(self, room: str) -> bool:
+        statement = "SELECT stanza_id FROM logs JOIN jids USING (jid_id) WHERE jid = ? AND message LIKE '%/files/%'"
+        return any(query(self.data / "logs.db", statement, room))
+
     def set_avatar(self, picture: Path) -> None:
         self.activate(f"{ACCOUNT}-profile", ("s", ACCOUNT))
         dialog = self.window("Profile")

@@ -23,18 +23,12 @@ PASSWORD = "password"
 ERROR = re.compile(r"(?im)^.*(?:error|fail|could ?n.t|cannot|unable|not encrypted|not support|you left).*$")
 
 
-class Team:
+class Devices:
+    """Creates accounts with their clients, and takes screenshots."""
+
     def __init__(self, cluster: Cluster, homes: Path, results: Path, cleanup: ExitStack) -> None:
         self.cluster, self.homes, self.results, self.cleanup = cluster, homes, results, cleanup
-        self.rooms: defaultdict[Client, list[str]] = defaultdict(list)
-        self.message_numbers = count(1)
         self.step = "00-start"
-        # Gajim precedes Converse, which needs direct invitations.
-        self.members: list[Client] = [self.account(kind, DOOMED_NODE) for kind in (Gajim, Converse, Dino)]
-        self.members.append(self.account(Profanity, SURVIVORS[0]))
-        # Besides playing its own part, slixmpp tells the steps who is online, and what a room announces.
-        self.witness = self.account(Slixmpp, SURVIVORS[1])
-        self.members.append(self.witness)
 
     def device(self, name: str, user: str, port: int, cleanup: ExitStack) -> Device:
         (self.homes / name).mkdir(mode=0o700)
@@ -44,6 +38,24 @@ class Team:
         user = user or kind.__name__.lower()
         self.cluster.add_user(user, PASSWORD)
         return kind(self.device(user, user, self.cluster.entrance(node, kind), self.cleanup))
+
+    def photograph(self, client: Client) -> Path:
+        path = self.results / f"{self.step}-{client}.png"
+        client.screenshot(path)
+        return path
+
+
+class Team(Devices):
+    def __init__(self, cluster: Cluster, homes: Path, results: Path, cleanup: ExitStack) -> None:
+        super().__init__(cluster, homes, results, cleanup)
+        self.rooms: defaultdict[Client, list[str]] = defaultdict(list)
+        self.message_numbers = count(1)
+        # Gajim precedes Converse, which needs direct invitations.
+        self.members: list[Client] = [self.account(kind, DOOMED_NODE) for kind in (Gajim, Converse, Dino)]
+        self.members.append(self.account(Profanity, SURVIVORS[0]))
+        # Besides playing its own part, slixmpp tells the steps who is online, and what a room announces.
+        self.witness = self.account(Slixmpp, SURVIVORS[1])
+        self.members.append(self.witness)
 
     @contextmanager
     def second_device(self, first: Client) -> Iterator[Client]:
@@ -85,9 +97,6 @@ class Team:
         text = self.say(speaker, jid)
         for reader, chat in chats.items():
             await_text(reader, chat, text)
-
-    def photograph(self, client: Client) -> None:
-        client.screenshot(self.results / f"{self.step}-{client}.png")
 
 
 def await_text(reader: Client, chat: str, text: str) -> None:
