@@ -23,11 +23,12 @@ fn coturn_relays_for_an_account_while_the_secrets_are_equal() {
         "-n -L 127.0.0.1 -E 127.0.0.1 -p {port} -r localhost -l stdout -b db --pidfile pid --no-cli --no-tls --no-dtls --no-udp \
          --allow-loopback-peers --use-auth-secret --static-auth-secret shared"
     );
-    let started = Command::new("turnserver").args(flags.split(' ')).current_dir(&dir).stdout(Stdio::null()).spawn();
+    let started =
+        Command::new("turnserver").args(flags.split(' ')).current_dir(&dir).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
     let _coturn = Coturn(started.expect("install coturn"));
     within(STEP_LIMIT, "coturn", || TcpStream::connect(("127.0.0.1", port)).ok());
 
-    let (file, urls) = (dir.path().join("secret"), format!("stun:127.0.0.1:{port} turn:127.0.0.1:{port}?transport=tcp"));
+    let (file, urls) = (dir.path().join("secret"), format!("stun:127.0.0.1:{port},turn:127.0.0.1:{port}?transport=tcp"));
     std::fs::write(&file, "\u{feff}shared\r\n").unwrap();
     let server = DevServer::start_with(&[("CONCLAVE_TURN_URLS", &urls), ("CONCLAVE_TURN_SECRET_FILE", file.to_str().unwrap())]);
     let mut desk = server.bind("user", "desk");

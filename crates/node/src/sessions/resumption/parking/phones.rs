@@ -10,7 +10,7 @@ use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::journal::push_watch::PushWatch;
 use conclave_xmpp::urgency::Urgency;
 use tokio::sync::oneshot::error::TryRecvError;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::sleep_until;
 
 use super::Parking;
 use crate::locks::Locked;
@@ -43,22 +43,21 @@ impl Parking {
                 else {
                     return false;
                 };
-                let since = self.holders.locked().get(id).and_then(|(_, since)| *since);
-                phone.ask_if_due(&self.hub, &handle, since.is_some(), now);
-                parked.extend(since.map(|since| (since, handle.outbound().memory().0, handle)));
+                let is_parked = self.holders.locked().get(id).is_some_and(|(_, since)| since.is_some());
+                phone.ask_if_due(&self.hub, &handle, is_parked, now);
+                parked.extend(is_parked.then(|| (handle.outbound().memory().0, handle)));
                 true
             });
             self.limit_memory(parked);
         }
     }
 
-    /// `parked` has when each session was parked, and the bytes of its queue.
-    fn limit_memory(&self, mut parked: Vec<(Instant, u64, Arc<SessionHandle>)>) {
-        let mut excess = parked.iter().map(|(_, bytes, _)| bytes).sum::<u64>().saturating_sub(self.bytes_max);
-        parked.retain(|(_, bytes, _)| excess > 0 && *bytes > 0);
-        parked.sort_unstable_by_key(|(since, ..)| std::cmp::Reverse(*since));
+    /// Ends the sessions with the most bytes in their queues. Ending the oldest would let a few accounts end all others.
+    fn limit_memory(&self, mut parked: Vec<(u64, Arc<SessionHandle>)>) {
+        let Some(mut excess) = parked.iter().map(|(bytes, _)| bytes).sum::<u64>().checked_sub(self.bytes_max) else { return };
+        parked.sort_unstable_by_key(|(bytes, _)| *bytes);
         while excess > 0
-            && let Some((_, bytes, handle)) = parked.pop()
+            && let Some((bytes, handle)) = parked.pop()
         {
             handle.end(EndCause::SlowReader);
             excess = excess.saturating_sub(bytes);
