@@ -75,5 +75,7 @@ fn may_change_profile(step: &AccountStep) -> Option<&BareJid> {
 
 fn put_profile(bound: &BoundSession, profile: Profile, frame: &mut Frame) {
     frame.concern(bound.attachment);
+    // One entry can bind a session and then change the profile.
+    frame.direct.retain(|direct| !matches!(direct, Direct::Profile(session, _) if *session == bound.session));
     frame.direct.insert(0, Direct::Profile(bound.session.clone(), profile));
 }

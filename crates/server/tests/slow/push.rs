@@ -82,7 +82,9 @@ fn each_state_of_a_session_gets_its_push(site: &Site, mut service: PushService) 
     let chat = |name: &str, content: &str| format!("<message type='chat' to='{name}@a.example'>{content}</message>");
     let text = "<body>private</body>";
 
-    let (token, _) = phone(&service, "parked");
+    // This app replaces its own earlier session.
+    let _replaced = phone(&service, "parked");
+    let token = service.register(&mut log_in("parked", 4), "parked");
     desk.send(&chat("parked", "<displayed xmlns='urn:xmpp:chat-markers:0' id='1'/>"));
 
     close(phone(&service, "revoked").1);
