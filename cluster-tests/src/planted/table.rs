@@ -110,6 +110,21 @@ pub const PLANTED: &[Planted] = &[
         proofs: &[Proof::Test { promise: "I32", command: "--test quick a_token_holds_only" }],
     },
     Planted {
+        name: "file-runs-as-page",
+        what: "A file is shown inline with any type that its uploader gave.",
+        proofs: &[Proof::Test { promise: "no upload runs as a page", command: "--test quick no_upload_is_presented" }],
+    },
+    Planted {
+        name: "file-swept-early",
+        what: "A lagging replica deletes the files whose slots it has yet to apply.",
+        proofs: &[Proof::Test { promise: "I30", command: "--test quick a_lagging_replica_keeps" }],
+    },
+    Planted {
+        name: "file-uncopied",
+        what: "An uploaded file stays only on the node that took it.",
+        proofs: &[Proof::Test { promise: "I30", command: "--test slow a_file_survives_its_node_only" }],
+    },
+    Planted {
         name: "floor-ahead",
         what: "A shard is told to forget requests that a client may send again at another node.",
         proofs: &[
@@ -225,6 +240,16 @@ pub const PLANTED: &[Planted] = &[
         proofs: &[run("busy_readers", &["client_resets"], 1, &["I24"])],
     },
     Planted {
+        name: "parked-phones-get-no-push",
+        what: "The home ignores a node that asks for a push to a sleeping session.",
+        proofs: &[Proof::Test { promise: "I31", command: "--test quick pushes_pause_and" }],
+    },
+    Planted {
+        name: "phones-die-with-their-node",
+        what: "The standby does not take over the sessions with push of a dead node.",
+        proofs: &[run("phones", &["kill_home"], 1, &["I31"])],
+    },
+    Planted {
         name: "probe-overtaken",
         what: "The answer to a probe says \"available\" after the occupant has left.",
         proofs: &[Proof::Test { promise: "I14", command: "--test quick a_probe" }],
@@ -266,6 +291,11 @@ pub const PLANTED: &[Planted] = &[
         name: "ring-too-short",
         what: "Replicas keep four frames, and do not say that the others are gone.",
         proofs: &[simulated("an_edge_that_missed_frames_for_good_is_told_so", 0, "I2"), judged(Chat, 0, "I2")],
+    },
+    Planted {
+        name: "sleepers-forgotten",
+        what: "A busy shard forgets the requests of a session that is parked for hours after a move.",
+        proofs: &[Proof::Test { promise: "I17", command: "--test quick a_message_that_a_phone_resends" }],
     },
     Planted {
         name: "snapshot-without-occupancy",

@@ -41,11 +41,14 @@ pub const PASSWORD_CHANGER: &str = "jo";
 /// Accounts of the people in the rooms, which upload through another session.
 const UPLOADERS: [&str; 2] = ["user", "user2"];
 
+/// The number of actors: those above, two with tokens, and one with invitations.
+pub(super) const APPS: usize = SLEEPERS.len() + UPLOADERS.len() + 3;
+
 /// How long one exchange with a node may take. A node answers after 4.5 s if no home does.
 const PATIENCE: Duration = Duration::from_secs(6);
 
 /// The pause after a failed attempt.
-const RETRY_AFTER: Duration = Duration::from_millis(300);
+const RETRY_AFTER: Duration = Duration::from_millis(500);
 
 /// The error says why an attempt has failed. During faults, any attempt may.
 type Attempt<T> = Result<T, Box<dyn std::error::Error + Send + Sync>>;
@@ -92,8 +95,8 @@ impl Phones {
     /// Waits until each actor has done its part once, so that every run tests every invariant.
     pub async fn arrived(&self, limit: Duration) -> Result<(), String> {
         let mut arrived = self.shared.arrived.subscribe();
-        let waited = timeout(limit, arrived.wait_for(|arrived| arrived.len() == self.actors.len())).await.map(drop);
-        waited.map_err(|_| format!("of {} apps, only {:?} work after {limit:?}", self.actors.len(), *arrived.borrow()))
+        let waited = timeout(limit, arrived.wait_for(|arrived| arrived.len() == APPS)).await.map(drop);
+        waited.map_err(|_| format!("of {APPS} apps, only {:?} work after {limit:?}", *arrived.borrow()))
     }
 
     /// Waits for the last checks. The phase must be liveness.

@@ -107,8 +107,8 @@ impl Profile {
             // The pages of one burst are more stanzas than this. A run that filled queues of the usual size would record
             // hundreds of megabytes.
             Profile::BusyReaders => &[("CONCLAVE_OUTBOUND_QUEUE_STANZAS_MAX", "1100")],
-            // The apps try spent tokens on purpose, from the address of all clients.
-            Profile::Phones => &[("CONCLAVE_LOGIN_FAILURES_PER_MINUTE", "0")],
+            // The apps try spent tokens on purpose, from the address of all clients. Each idle shard costs processor time.
+            Profile::Phones => &[("CONCLAVE_LOGIN_FAILURES_PER_MINUTE", "0"), ("CONCLAVE_SHARDS", "3")],
             _ => &[],
         }
     }
@@ -131,7 +131,8 @@ impl Profile {
             Profile::Presence => Cast::new(12, Steady, &[("mood1", Presence), ("mood2", Presence)]),
             Profile::SlowReaders => Cast::new(12, Sleepy, &[("slow1", Talk), ("slow2", Talk), ("slow3", Presence)]),
             Profile::BusyReaders => Cast::new(8, Greedy, &[("busy1", Talk), ("busy2", Talk)]),
-            Profile::Contacts | Profile::Phones => Cast::new(8, Steady, &[("aside1", Talk), ("aside2", Talk)]),
+            Profile::Phones => Cast::new(3, Steady, &[("aside1", Talk), ("aside2", Talk)]),
+            Profile::Contacts => Cast::new(8, Steady, &[("aside1", Talk), ("aside2", Talk)]),
             Profile::ReconnectStorm => Cast::new(18, Stormy, &[("storm1", Talk), ("storm2", Talk), ("storm3", Talk)]),
             Profile::Whispers => Cast::new(10, Steady, &[("masks1", Whispers), ("masks2", Whispers)]),
             Profile::Mixed => {
@@ -180,7 +181,8 @@ mod tests {
             let cast = profile.cast();
             let rooms = cast.rooms.iter().filter(|room| room.kind != TrafficKind::Fresh).count();
             assert!((2..=8).contains(&rooms), "{profile:?} has {rooms} rooms");
-            assert!((8..=24).contains(&cast.parts.len()), "{profile:?} has {} people", cast.parts.len());
+            let phones = if profile == Profile::Phones { crate::traffic::phones::APPS } else { 0 };
+            assert!((8..=24).contains(&(cast.parts.len() + phones)), "{profile:?} has {} people", cast.parts.len());
             assert!(!profile.promises().is_empty(), "{profile:?} is there for nothing");
         }
         let error = Profile::parse("noise").expect_err("there is none");

@@ -95,6 +95,21 @@ fn pulse_trusted() {
     found_by_runs("pulse-trusted");
 }
 
+/// The traffic is light and one kill is enough, so the runs with and without the bug are short, and play side by side.
+#[test]
+fn phones_die_with_their_node() {
+    let _turn = MACHINE.write();
+    let run = |seed: u64, more: &[&str]| {
+        chaos(&[&["--seed", &seed.to_string(), "--traffic", "phones", "--faults", "kill_home", "--seconds", "1"], more].concat())
+    };
+    let finds = |seed| run(seed, &["--planted", "phones-die-with-their-node"]).broken.contains("I31");
+    std::thread::scope(|scope| {
+        scope.spawn(|| assert!((1..=RUNS).any(finds), "no run finds I31 broken"));
+        let whole = run(1, &[]);
+        assert!(whole.passes, "without the bug: {whole:?}");
+    });
+}
+
 /// No run logs a hundred thousand entries while a client is away.
 #[test]
 fn repeats_forgotten() {

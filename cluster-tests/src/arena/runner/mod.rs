@@ -58,7 +58,7 @@ const RATE_OF_UPGRADES: u32 = 120;
 const RATE_BESIDE_CONTACTS: u32 = 25;
 
 /// The same for the traffic `phones`, which is light so that more runs fit side by side.
-const RATE_BESIDE_PHONES: u32 = 15;
+const RATE_BESIDE_PHONES: u32 = 4;
 
 /// How many messages a room keeps: all of a run.
 const HISTORY_MAX: u32 = 10_000;

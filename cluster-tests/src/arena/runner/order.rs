@@ -91,7 +91,11 @@ impl Order {
     /// The invariants that the run must put to the test. The traffic tests some of them under all faults, and a class of faults
     /// tests some if it comes alone.
     pub fn promises(&self) -> Vec<&'static str> {
-        let of_fault = if let [only] = self.faults[..] { only.promises() } else { &[] };
+        let of_fault = match self.faults[..] {
+            // Beside the phones, talk is too rare to be sure to meet a fault.
+            [only] if self.traffic != Profile::Phones => only.promises(),
+            _ => &[],
+        };
         self.traffic
             .promises()
             .iter()

@@ -14,7 +14,7 @@ const SIZES: [usize; 6] = [1, 700, 4096, 9000, 30_000, 300_000];
 /// The content repeats after this many bytes. It is a prime, so no two pieces of a file are equal.
 const PERIOD: usize = 1021;
 
-const PAUSE_MS_MAX: u64 = 1200;
+const PAUSE_MS_MAX: u64 = 2500;
 
 struct File {
     name: String,

@@ -15,7 +15,7 @@ use crate::traffic::client::{SERVER, error_of};
 const COMMAND: &str = "urn:xmpp:invite#create-account";
 
 /// Each round derives the keys of several passwords.
-const PAUSE_MS_MAX: u64 = 6000;
+const PAUSE_MS_MAX: u64 = 9000;
 
 /// One use of an invitation. `invitation` is its index in [`Inviter::tokens`].
 struct Use {

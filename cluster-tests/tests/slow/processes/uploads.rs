@@ -2,11 +2,11 @@
 
 use std::time::{Duration, Instant};
 
-use cluster_tests::ProcessCluster;
 use cluster_tests::arena::Ground;
 use cluster_tests::arena::side_ports::SidePorts;
 use cluster_tests::arena::wait::LIMIT;
 use cluster_tests::traffic::phones::http::{FILES_URL, Slot, UPLOAD_SERVICE};
+use cluster_tests::{ClusterClient, ProcessCluster};
 use futures_util::future::join_all;
 use tokio::runtime::Runtime;
 use tokio::time::timeout;
@@ -28,7 +28,7 @@ const REFLECTED_WITHIN: Duration = Duration::from_secs(3);
 #[test]
 fn uploads_at_full_speed_cause_no_election() {
     let _turn = MACHINE.write();
-    let cluster = ProcessCluster::on(Ground::new(PROGRAM, 3).with_side_ports().with("CONCLAVE_FILES_URL", FILES_URL));
+    let cluster = ProcessCluster::on(ground());
     Runtime::new().unwrap().block_on(async {
         let mut talker = cluster.client(1, "user7", "talk").await;
         talker.create("beside", "talker", &[]).await;
@@ -48,6 +48,23 @@ fn uploads_at_full_speed_cause_no_election() {
     });
 }
 
+#[cfg(debug_assertions)]
+#[tokio::test]
+async fn a_file_survives_its_node_only_by_its_copies() {
+    for (ground, survives) in [(ground(), true), (ground().with("CONCLAVE_PLANTED", "file-uncopied"), false)] {
+        let cluster = ProcessCluster::on(ground);
+        let slot = put(&mut cluster.client(2, "user", "camera").await, cluster.doors().side_ports()[0], b"picture").await;
+        cluster.kill(1);
+        for node in cluster.doors().side_ports() {
+            assert_eq!(slot.get(node.web).await.unwrap().body == b"picture", survives, "at node {}", node.node);
+        }
+    }
+}
+
+fn ground() -> Ground {
+    Ground::new(PROGRAM, 3).with_side_ports().with("CONCLAVE_FILES_URL", FILES_URL)
+}
+
 /// The leaders of all groups, and how often a home has begun to serve. The count also shows a home that was elected again.
 fn leadership(cluster: &ProcessCluster) -> (Vec<Option<u32>>, usize) {
     let groups = cluster.await_status(1, "all leaders", |status| status.are_leaders_heard()).groups;
@@ -61,9 +78,14 @@ async fn upload(cluster: &ProcessCluster, node: SidePorts, account: &str) -> usi
     let mut client = cluster.client(node.node, account, "camera").await;
     let (content, start, mut files) = (vec![7; FILE_BYTES], Instant::now(), 0);
     while start.elapsed() < LOAD {
-        let slot = Slot::of(&client.ask(UPLOAD_SERVICE, "get", &Slot::request("large.png", FILE_BYTES)).await).unwrap();
-        assert_eq!(timeout(LIMIT, slot.put(node.web, &content)).await.unwrap().unwrap().status, 201);
+        put(&mut client, node, &content).await;
         files += 1;
     }
     files
+}
+
+async fn put(client: &mut ClusterClient, node: SidePorts, content: &[u8]) -> Slot {
+    let slot = Slot::of(&client.ask(UPLOAD_SERVICE, "get", &Slot::request("photo.png", content.len())).await).unwrap();
+    assert_eq!(timeout(LIMIT, slot.put(node.web, content)).await.unwrap().unwrap().status, 201);
+    slot
 }
