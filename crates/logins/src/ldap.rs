@@ -69,8 +69,15 @@ impl Directory {
         let mut findings = Vec::new();
         for url in &self.urls {
             let search = async {
-                let found = self.connect(url).await?.search(&self.base, Scope::Base, "(objectClass=*)", ["1.1"]).await;
-                found.and_then(SearchResult::success).map_err(failed("cannot search `ldap_base`"))
+                let (mut ldap, filter, unsearched) =
+                    (self.connect(url).await?, self.query.everybody(), failed("cannot search `ldap_base`"));
+                ldap.with_search_options(SearchOptions::new().sizelimit(1));
+                let found = ldap.search(&self.base, Scope::Subtree, &filter, ["1.1"]).await.map_err(&unsearched)?;
+                if !found.0.is_empty() {
+                    return Ok(());
+                }
+                found.success().map_err(unsearched)?;
+                Err(LoginError::TryLater(format!("no entry matches {filter}; check `ldap_name_attribute` and `ldap_filter`")))
             };
             let found = guarded(url, CALLS_MAX, search).await;
             findings.push(found.map(|_| format!("{url} lets the node search `ldap_base`")).map_err(|error| error.to_string()));

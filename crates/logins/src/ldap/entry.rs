@@ -33,6 +33,10 @@ impl Query {
         format!("(&({}={}){})", self.attribute, ldap_escape(name), self.condition)
     }
 
+    pub fn everybody(&self) -> String {
+        format!("(&({}=*){})", self.attribute, self.condition)
+    }
+
     pub fn attributes(&self) -> Vec<&str> {
         vec![&self.attribute, UUID, GUID]
     }

@@ -113,6 +113,7 @@ fn only_the_right_password_of_one_matching_entry_logs_in() {
     Authority::generate().issue(other.path(), "localhost", Issued::Valid);
     for (flag, value, finding) in [
         ("--ldap-base", "o=test", "lets the node search `ldap_base`"),
+        ("--ldap-name-attribute", "uidd", "no entry matches"),
         ("--ldap-base", "o=other", "cannot search `ldap_base`: rc=32 (noSuchObject)"),
         ("--ldap-bind-dn", "cn=99,o=test", "cannot bind as `ldap_bind_dn`: rc=49"),
         ("--ldap-ca-file", other.path().join("ca.pem").to_str().unwrap(), "invalid peer certificate"),
