@@ -444,7 +444,8 @@ fn mechanisms(features: &str) -> Vec<&str> {
         list.split("<mechanism>").skip(1).map(|rest| rest.split('<').next().unwrap()).collect()
     }
     let Some((classic, second)) = features.split_once("<authentication xmlns='urn:xmpp:sasl:2'>") else { return names(features) };
-    assert_eq!(names(classic), names(second));
+    // Those of FAST follow among the inline features.
+    assert_eq!(names(classic), names(second.split("<inline>").next().unwrap()));
     names(classic)
 }
 
