@@ -1,6 +1,7 @@
 //! Records what nodes of a released version have stored, for `crates/server/tests/slow/released.rs`.
 
 use std::fs;
+use std::net::SocketAddr;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
@@ -12,6 +13,7 @@ use tokio::runtime::Runtime;
 use super::build::{succeed, workspace};
 use crate::arena::wait::{START_LIMIT, within};
 use crate::traffic::client::{ClusterClient, SERVICE, is_subject};
+use crate::traffic::phones::http::{Slot, UPLOAD_SERVICE};
 
 const ARCHIVES: &str = "crates/server/tests/released";
 
@@ -35,19 +37,22 @@ pub(super) fn record(commit: &str, program: &Path) -> Result<(), String> {
 fn fill(program: &Path, nodes: u32, dir: &Path) -> Result<(), String> {
     let mut command = Command::new(program);
     command.args(["dev", "--port", "0", "--nodes", &nodes.to_string(), "--dir"]).arg(dir);
-    // The archived message must not expire.
-    command.env("CONCLAVE_ARCHIVE_DAYS", "0");
+    // The archived message and the file must not expire.
+    command.env("CONCLAVE_ARCHIVE_DAYS", "0").env("CONCLAVE_FILES_DAYS", "0");
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
     let mut dev = command.spawn().map_err(|error| format!("{}: {error}", program.display()))?;
     let door = within(START_LIMIT, "the addresses of the nodes", || {
         let text = fs::read_to_string(dir.join("nodes.json")).map_err(|error| error.to_string())?;
         let nodes: serde_json::Value = serde_json::from_str(&text).map_err(|error| error.to_string())?;
-        nodes[0]["c2s"].as_str().map(str::to_owned).ok_or_else(|| "the first node has no address".to_owned())
+        let web = nodes[0]["websocket"].as_str().and_then(|url| url.split('/').nth(2)?.parse::<SocketAddr>().ok());
+        nodes[0]["c2s"].as_str().map(str::to_owned).zip(web).ok_or_else(|| "the first node has no address".to_owned())
     });
-    let furnished = door.and_then(|door| {
-        Runtime::new().map_err(|error| error.to_string())?.block_on(furnish(&door));
-        let mut backup = Command::new(program);
-        succeed(backup.args(["backup", "create"]).arg(dir.with_extension("backup")).arg("--dir").arg(dir.join("node1")))
+    let furnished = door.and_then(|(door, web)| {
+        Runtime::new().map_err(|error| error.to_string())?.block_on(furnish(&door, web));
+        let run = |words: &[&str]| succeed(Command::new(program).args(words).arg("--dir").arg(dir.join("node1")));
+        run(&["user", "source", "clerk", "ldap", "--subject", "4711"])?;
+        run(&["user", "invite", "reader"])?;
+        run(&["backup", "create", "--files", &dir.with_extension("backup").to_string_lossy()])
     });
     let ended = end(&mut dev);
     furnished.and(ended)?;
@@ -65,7 +70,7 @@ fn end(dev: &mut Child) -> Result<(), String> {
     })
 }
 
-async fn furnish(door: &str) {
+async fn furnish(door: &str, web: SocketAddr) {
     let mut owner = ClusterClient::must_open(door, "user", "desk").await;
     owner.enter(ROOM, "Ada").await;
     let fields = [
@@ -94,6 +99,10 @@ async fn furnish(door: &str) {
     owner.ask(&room, "set", &format!("<vCard xmlns='vcard-temp'>{photo}</vCard>")).await;
     owner.ask("user@localhost", "set", &format!("<vCard xmlns='vcard-temp'><FN>Ada of the Library</FN>{photo}</vCard>")).await;
     super::accounts::furnish(&mut owner, &mut member).await;
+    let slot = Slot::of(&owner.ask(UPLOAD_SERVICE, "get", &Slot::request("page.png", PICTURE.len())).await).expect("a slot");
+    assert_eq!(slot.put(web, PICTURE.as_bytes()).await.expect("the node takes files").status, 201);
+    let note = format!("<query xmlns='jabber:iq:private'><file xmlns='urn:example:file' path='{}'/></query>", slot.get_path);
+    owner.ask("user@localhost", "set", &note).await;
     owner.close().await;
     member.close().await;
 }

@@ -25,7 +25,7 @@ const DIGEST_PROGRAM: &str = concat!(
     r#"
 fn main() -> std::io::Result<()> {
     std::env::set_current_dir(std::env::args_os().nth(1).unwrap_or_default())?;
-    for log in ["scenarios", "killed"] {
+    for log in ["scenarios", "killed", "phones"] {
         std::fs::write(format!("{log}.digest"), digest(&std::fs::read(format!("{log}.entries"))?))?;
     }
     std::fs::write("level", conclave_cluster::meta::FEATURE_LEVEL.to_string())
@@ -49,7 +49,8 @@ const SEED: u64 = 1;
 pub(super) fn record(commit: &str, program: &Path) -> Result<(), String> {
     let (source, dir) = (source(commit)?, tempfile::tempdir().map_err(|error| error.to_string())?);
     write(&dir.path().join("scenarios.entries"), &of_scenarios(program)?)?;
-    write(&dir.path().join("killed.entries"), &of_killed_homes(program)?)?;
+    write(&dir.path().join("killed.entries"), &of_killed_homes(program, Profile::Mixed)?)?;
+    write(&dir.path().join("phones.entries"), &of_killed_homes(program, Profile::Phones)?)?;
     write(&source.join("crates/cluster/src/bin/digest.rs"), DIGEST_PROGRAM.as_bytes())?;
     succeed(cargo_in(&source).args(["run", "--locked", "--package", "conclave-cluster", "--bin", "digest"]).arg(dir.path()))?;
     for proto in files_in(&source.join("proto")) {
@@ -75,11 +76,11 @@ fn of_scenarios(program: &Path) -> Result<Vec<u8>, String> {
     entries_of(&arena)
 }
 
-/// All shards of three nodes with every kind of traffic, while homes are killed and frozen.
-fn of_killed_homes(program: &Path) -> Result<Vec<u8>, String> {
+/// All shards of three nodes with this traffic, while homes are killed and frozen.
+fn of_killed_homes(program: &Path, traffic: Profile) -> Result<Vec<u8>, String> {
     let dir = tempfile::tempdir().map_err(|error| error.to_string())?;
     let faults = vec![Class::KillHome, Class::Freeze];
-    let order = Order { traffic: Profile::Mixed, faults, nodes: 3, safety: TROUBLED, ..Order::of(SEED) };
+    let order = Order { traffic, faults, nodes: 3, safety: TROUBLED, ..Order::of(SEED) };
     let mut entries = Vec::new();
     run(&order, &Programs::only(program), dir.path(), |arena| {
         entries = entries_of(arena)?;

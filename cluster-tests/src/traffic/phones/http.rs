@@ -23,7 +23,7 @@ pub struct Slot {
     put_path: String,
     /// Whole lines.
     put_headers: String,
-    get_path: String,
+    pub get_path: String,
 }
 
 pub struct Response {

@@ -6,6 +6,7 @@ mod digest;
 use std::fs;
 use std::path::Path;
 
+use conclave_accounts::features::push;
 use conclave_testkit::fixtures::{Fixture, unpack_all};
 pub use digest::entries;
 
@@ -18,7 +19,8 @@ pub fn releases() -> impl Iterator<Item = Fixture> {
 fn entries_of_earlier_levels_make_the_records_that_they_made_then() {
     let mut applied = 0;
     for release in releases() {
-        for name in ["scenarios", "killed"] {
+        let level: u32 = fs::read_to_string(release.path().join("level")).unwrap().trim().parse().unwrap();
+        for name in ["scenarios", "killed"].into_iter().chain((level >= push::SINCE_LEVEL).then_some("phones")) {
             let log = release.path().join(name);
             let then = fs::read_to_string(log.with_extension("digest")).unwrap();
             let now = digest::digest(&fs::read(log.with_extension("entries")).unwrap());

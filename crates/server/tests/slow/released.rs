@@ -5,14 +5,19 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use conclave_testkit::fixtures::{files_in, unpack_all};
-use conclave_testkit::{Execute, Serving, WITHOUT_TLS};
+use conclave_testkit::{Execute, Serving, WITHOUT_TLS, net};
 
+use crate::common::files::web;
+use crate::common::peer::last;
 use crate::common::{CONCLAVE, DevServer, RawClient, Reach};
 
 /// These releases were recorded without a vCard, pictures and an archive that never expires.
 const WITHOUT_MEDIA: [&str; 4] = ["017f495", "6f18778", "1e0c760", "f96fe42"];
 /// These later ones had no rosters, PEP or archives of accounts yet.
 const WITHOUT_ACCOUNTS: [&str; 5] = ["835eb63", "9743c4d", "2a893e6", "6bf13b2", "24f8572"];
+
+/// These later ones had no uploaded files or outside accounts yet.
+const WITHOUT_FILES: [&str; 2] = ["c5933f7", "6d9da96"];
 
 const PICTURE: &str = "iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAIAAACQd1PeAAAADElEQVR42mM4Y2wMAAMBATP6P6i/AAAAAElFTkSuQmCC";
 
@@ -21,13 +26,19 @@ const PICTURE: &str = "iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAIAAACQd1PeAAAADElEQVR42
 fn what_released_versions_have_stored_still_opens() {
     let (mut opened, mut restored) = (0, 0);
     for release in unpack_all(&Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/released")) {
-        let check = |c2s: SocketAddr| {
+        let check = |c2s: SocketAddr, web: SocketAddr, node: &Path| {
+            let commit = release.commit.as_str();
             check_room(c2s);
-            if !WITHOUT_MEDIA.contains(&release.commit.as_str()) {
-                check_media(c2s);
-                if !WITHOUT_ACCOUNTS.contains(&release.commit.as_str()) {
-                    check_accounts(c2s);
-                }
+            if WITHOUT_MEDIA.contains(&commit) {
+                return;
+            }
+            check_media(c2s);
+            if WITHOUT_ACCOUNTS.contains(&commit) {
+                return;
+            }
+            check_accounts(c2s);
+            if !WITHOUT_FILES.contains(&commit) {
+                check_file_and_source(c2s, web, node);
             }
         };
         for path in files_in(release.path()) {
@@ -37,11 +48,11 @@ fn what_released_versions_have_stored_still_opens() {
             if path.is_dir() {
                 fs::rename(&path, dir.path()).unwrap();
                 let server = DevServer::start_in(dir, name.rsplit_once("nodes").unwrap().1.parse().unwrap(), &[]);
-                check(server.c2s);
+                check(server.c2s, server.web(1), &server.dev.node_dir(1));
                 opened += 1;
             } else {
                 let node = restore(&path, dir.path());
-                check(node.status().addresses.c2s[0]);
+                check(node.status().addresses.c2s[0], web(&node), &node.dir);
                 restored += 1;
             }
         }
@@ -51,7 +62,7 @@ fn what_released_versions_have_stored_still_opens() {
 
 fn restore(backup: &Path, dir: &Path) -> Serving {
     CONCLAVE.command(&["backup", "restore"]).arg(backup).arg("--dir").arg(dir.join("data")).execute().success();
-    CONCLAVE.serve(dir, WITHOUT_TLS)
+    CONCLAVE.serve(dir, &format!("websocket = ['127.0.0.1:0']\n{WITHOUT_TLS}"))
 }
 
 fn check_media(c2s: SocketAddr) {
@@ -91,6 +102,14 @@ fn check_accounts(c2s: SocketAddr) {
         pubsub("<publish node='urn:example:notes'><item><entry xmlns='urn:example:notes'>Another</entry></item></publish>");
     ada.send(&format!("<iq type='set' id='note'>{note}</iq>"));
     bruno.until("Another");
+}
+
+fn check_file_and_source(c2s: SocketAddr, web: SocketAddr, node: &Path) {
+    let query = "<iq type='get' id='file'><query xmlns='jabber:iq:private'><file xmlns='urn:example:file'/></query></iq>";
+    let note = RawClient::after(c2s, 4, "user", "files").ask(query, "</iq>");
+    let response = net::get(web, last(&note, "path"), None);
+    assert!(response.ends_with(PICTURE), "{response}");
+    assert!(CONCLAVE.run(node, &["user", "source", "clerk"]).success().contains("4711"));
 }
 
 fn check_room(c2s: SocketAddr) {
