@@ -10,7 +10,7 @@ use std::time::Duration;
 use conclave_config::{Settings, read_secret};
 use conclave_xmpp::BareJid;
 use futures_util::FutureExt;
-use ldap3::{Ldap, LdapConnAsync, LdapConnSettings, LdapError, LdapResult, Scope, SearchEntry, SearchOptions, SearchResult};
+use ldap3::{Ldap, LdapConnAsync, LdapConnSettings, LdapError, LdapResult, Scope, SearchEntry, SearchOptions};
 use reqwest::Url;
 use rustls::ClientConfig;
 use tokio::time::{Instant, timeout};

@@ -42,9 +42,7 @@ impl Urgency {
         };
         // Most stanzas of a room are presences and markers. Parsing each for every phone would be slow.
         let hints: &[&str] = match (self, name) {
-            (Urgency::Message, Some(StanzaName::Message)) => {
-                &["<body", "<subject", "<invite", ns::ENCRYPTION, ns::CONFERENCE, ns::MENTIONS]
-            }
+            (Urgency::Message, Some(StanzaName::Message)) => &["<body", "<invite", ns::ENCRYPTION, ns::CONFERENCE, ns::MENTIONS],
             (Urgency::Message, Some(StanzaName::Presence)) => &["'subscribe'", "'332'", "'333'"],
             (Urgency::Call, Some(StanzaName::Message)) => &[ns::CALLS],
             _ => return false,
@@ -72,6 +70,8 @@ fn of_payload(payload: &Element) -> Option<Urgency> {
         }
         ("x", ns::MUC_USER) => payload.child("invite", ns::MUC_USER).map(|_| Urgency::Message),
         ("x", ns::CONFERENCE) | ("mentions", ns::MENTIONS) => Some(Urgency::Message),
+        // Each join ends with the subject, which is no news.
+        ("subject", ns::CLIENT) => None,
         _ => talk::is_text(payload).then_some(Urgency::Message),
     }
 }
@@ -96,6 +96,7 @@ mod tests {
             (removal("<status code='110'/>"), Some(Message)),
             (removal(""), None),
             (message("groupchat", "<body>hi</body>"), Some(Message)),
+            (message("groupchat", "<subject>old</subject>"), None),
             (message("headline", "<body>news</body>"), None),
             (message("error", "<body>hi</body><error type='cancel'/>"), None),
             (element("encryption", ns::ENCRYPTION, ""), Some(Message)),
