@@ -72,7 +72,7 @@ impl Index {
 impl Store {
     /// Lists the blobs in `dir`, and deletes the drafts of an earlier process. The first draft creates the directory.
     pub fn open(dir: PathBuf, space: impl Fn() -> Space + Send + Sync + 'static) -> io::Result<Arc<Store>> {
-        if_present(fs::remove_dir_all(dir.join(DRAFTS)))?;
+        entries(&dir.join(DRAFTS))?.iter().try_for_each(fs::remove_file)?;
         let mut index = Index::default();
         for shard in entries(&dir)?.iter().filter(|path| path.is_dir()) {
             for path in entries(shard)? {
@@ -184,6 +184,8 @@ pub(crate) fn read_piece(file: &File, offset: u64, end: u64) -> io::Result<Bytes
 
 /// Syncs the directories of a shard, of the store and of the node. A power loss could otherwise take a new name in any of them.
 pub(crate) fn sync_directories(shard: &Path) -> io::Result<()> {
+    // A rename is durable only when both of its directories are synced.
+    if_present(File::open(shard.with_file_name(DRAFTS)))?.iter().try_for_each(File::sync_all)?;
     shard.ancestors().take(3).try_for_each(|dir| File::open(dir)?.sync_all())
 }
 

@@ -56,7 +56,7 @@ async fn a_restart_keeps_the_blobs_and_deletes_the_drafts() {
     std::mem::forget(begin(&store, 6).await);
     let store = open(dir.path(), 99, 99);
     assert_eq!(store.read(blob, 3..99).await.unwrap(), "ture");
-    assert_eq!((store.bytes(), dir.path().join("files/drafts").exists()), (7, false));
+    assert_eq!((store.bytes(), fs::read_dir(dir.path().join("files/drafts")).unwrap().count()), (7, 0));
 }
 
 #[tokio::test]
