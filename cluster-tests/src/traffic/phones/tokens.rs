@@ -1,11 +1,14 @@
 //! Apps that get FAST tokens (XEP-0484), end them, and try them again.
 
+use std::time::Duration;
+
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use conclave_xmpp::{Element, ns};
 use futures_util::future::join_all;
 use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha256;
+use tokio::time::sleep;
 
 use super::xml_stream::TlsXmlStream;
 use super::{Actor, Attempt};
@@ -18,6 +21,9 @@ const MECHANISM: &str = "HT-SHA-256-NONE";
 
 /// TLS handshakes are costly in a debug build.
 const PAUSE_MS_MAX: u64 = 5000;
+
+/// All nodes must know a new password this long after the last fault. A slow sync that has begun outlasts its fault.
+const LEARNING_MAX: Duration = Duration::from_secs(4);
 
 struct Token {
     /// Each token has its own user agent, whose id also names it in the history.
@@ -42,6 +48,7 @@ pub(super) async fn play_password_changes(mut actor: Actor) {
         let round = change_password(&mut actor).await.map(|token| ended.push(token));
         actor.rest(round, 2 * PAUSE_MS_MAX).await;
     }
+    sleep(LEARNING_MAX).await;
     present_everywhere(&actor, &ended).await;
 }
 
