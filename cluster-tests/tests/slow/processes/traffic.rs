@@ -37,8 +37,14 @@ const RULES: [&str; 8] = [
     "cancel gone",
 ];
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn of_every_profile_works_while_nothing_is_broken() {
+#[test]
+fn of_every_profile_works_while_nothing_is_broken() {
+    // Beside the uploads or the simulation, a small machine is too slow for this traffic.
+    let _turn = crate::MACHINE.write();
+    tokio::runtime::Runtime::new().unwrap().block_on(play_every_profile());
+}
+
+async fn play_every_profile() {
     // The admin of the service is one of the talkers, and must be judged by the same rules as the others.
     let cluster = three(&[HISTORY_MAX, ("CONCLAVE_ADMINS_IN_ROOMS", "anyone")]);
     let seed = number("CONCLAVE_SEED").unwrap_or(SEED);
