@@ -13,7 +13,7 @@ use tokio::runtime::Runtime;
 use super::build::{succeed, workspace};
 use crate::arena::wait::{START_LIMIT, within};
 use crate::traffic::client::{ClusterClient, SERVICE, is_subject};
-use crate::traffic::phones::http::{Slot, UPLOAD_SERVICE};
+use crate::traffic::phones::http::{FILES_URL, Slot, UPLOAD_SERVICE};
 
 const ARCHIVES: &str = "crates/server/tests/released";
 
@@ -39,6 +39,7 @@ fn fill(program: &Path, nodes: u32, dir: &Path) -> Result<(), String> {
     command.args(["dev", "--port", "0", "--nodes", &nodes.to_string(), "--dir"]).arg(dir);
     // The archived message and the file must not expire.
     command.env("CONCLAVE_ARCHIVE_DAYS", "0").env("CONCLAVE_FILES_DAYS", "0");
+    command.env("CONCLAVE_FILES_URL", FILES_URL);
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
     let mut dev = command.spawn().map_err(|error| format!("{}: {error}", program.display()))?;
     let door = within(START_LIMIT, "the addresses of the nodes", || {
