@@ -12,7 +12,7 @@ use crate::traffic::person::TICK;
 /// The friend waits up to this long, which is more than the grace period, and than the time for which the phone asks to be parked.
 pub(super) const DELAY_MS_MAX: u64 = 9000;
 
-/// Writes in the room, or directly if there is none. Never returns.
+/// Sends groupchat messages, or direct messages if no room is given. Never returns.
 pub(super) async fn write_once(friend: &mut Actor, phone: &Actor, room: Option<&str>) {
     sleep(Duration::from_millis(friend.dice.below(DELAY_MS_MAX))).await;
     while let failed @ Err(_) = write(friend, phone, room).await {

@@ -12,7 +12,7 @@ use crate::judge::{Phase, PhoneEvent};
 use crate::traffic::cast::bare;
 use crate::traffic::client::{SERVICE, error_of};
 
-/// The phone logs out instead of parking its session once in so many sleeps.
+/// One in this many sleeps begins with a logout instead of a parked session.
 const LOGOUT_EVERY: u32 = 5;
 
 const PERSISTENT: &str = "<x xmlns='jabber:x:data' type='submit'><field var='FORM_TYPE'>\

@@ -35,7 +35,7 @@ pub type PushTarget = (Jid, Arc<str>);
 /// An app that wants pushes. Times are those of the shard clock.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct PushRegistration {
-    /// The form with the publish options, which the service gets with each push; empty if there is none.
+    /// The form with the publish options, which the service gets with each push; empty if the app sent no form.
     pub options: Fragment,
     /// The id of the session that enabled push; `None` if its client has closed the stream.
     pub session: Option<u64>,
