@@ -128,15 +128,9 @@ impl Files {
         self.failures.note(format!("could not {what}: {cause}"), |text, times| warn!(name: "file_failed", times, "{text}"));
     }
 
-    /// The voters of a shard, as far as meta knows them.
-    pub(crate) fn voters(&self, shard: u16) -> Vec<u32> {
-        let placement = self.cluster.meta().borrow().placement(shard).cloned();
-        placement.map(|at| if at.voters.is_empty() { at.target } else { at.voters }).unwrap_or_default()
-    }
-
-    /// The voters in the order in which to ask them: this node first, and those without a connection last.
+    /// The present and future voters in the order in which to ask them: this node first, and those without a connection last.
     fn sources(&self, shard: u16) -> Vec<u32> {
-        let (mut voters, peers) = (self.voters(shard), self.cluster.raft().peers());
+        let (mut voters, peers) = (Vec::from_iter(self.quorum(shard).nodes()), self.cluster.raft().peers());
         let is_connected = |node| peers.iter().any(|peer| peer.node == raft_id(node) && peer.state == PeerState::Connected);
         voters.sort_by_key(|node| (*node != self.me, !is_connected(*node)));
         voters

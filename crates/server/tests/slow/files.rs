@@ -7,7 +7,11 @@ use std::time::Duration;
 
 use conclave_node::loopback::{free_port, own_host};
 use conclave_preload::{Disk, LimitedVolume, Orders};
-use conclave_testkit::{STEP_LIMIT, poll, within};
+use conclave_server::admin::AdminRequest;
+use conclave_server::admin::client::AdminClient;
+use conclave_server::admin::operations::cluster::RemoveNode;
+use conclave_testkit::{STEP_LIMIT, Serving, poll, within};
+use rustix::process::Signal;
 
 use crate::common::files::{Response, bytes, on_disk, serve, uploader, web};
 use crate::common::{Bystanders, CONCLAVE, DevServer};
@@ -38,6 +42,14 @@ fn block_drafts(node: &Path) {
 
 fn unblock_drafts(node: &Path) {
     fs::remove_file(node.join("files/drafts")).unwrap();
+}
+
+fn serve_on_faulty_disk(root: &Path, settings: &str, orders: &Orders) -> (Serving, Disk) {
+    fs::create_dir(root.join("data")).unwrap();
+    let (disk, mut command) = (Disk::new(&root.join("data"), &root.join("journal")).unwrap(), Command::new("conclave"));
+    disk.preload(&mut command, orders).unwrap();
+    let variables = Vec::from_iter(command.get_envs().filter_map(|(name, value)| name.to_str().zip(value?.to_str())));
+    (serve(root, settings, &variables), disk)
 }
 
 /// Uploads 100 MiB at a node, downloads them there, and checks the peak memory of all nodes.
@@ -119,15 +131,39 @@ fn a_node_leaves_only_when_the_others_have_its_files() {
 }
 
 #[test]
+fn an_upload_during_a_move_needs_a_majority_of_the_future_voters() {
+    let server = cluster(4);
+    let (new, dir) = (without_replica(&server), |node| server.dev.node_dir(node));
+    let [leaving, staying, failing] = Vec::from_iter((1..=4).filter(|node| *node != new))[..] else { unreachable!() };
+    [failing, new].into_iter().for_each(|node| block_drafts(&dir(node)));
+    let (mut client, web) = (server.bind("user", "files"), server.web(staying));
+    // The move cannot end while only one future voter has this file.
+    client.upload(web, b"before");
+    let slot = client.slot(6, "").unwrap();
+    AdminClient::connect(&dir(staying)).unwrap().obtain(&AdminRequest::Remove(RemoveNode { node: leaving as u32 })).unwrap();
+    within(STEP_LIMIT, "the move", || (server.dev.status(staying)?["groups"][1]["learners"][0] == new).then_some(()));
+    slot.put(web, b"during").is(503, "");
+    unblock_drafts(&dir(new));
+    slot.put(web, b"during").is(201, "");
+    assert!(on_disk(&dir(new)).iter().any(|copy| fs::read(copy).is_ok_and(|bytes| bytes == b"during")));
+}
+
+#[test]
+fn a_power_loss_takes_no_acknowledged_file() {
+    let root = tempfile::tempdir().unwrap();
+    let (mut node, disk) = serve_on_faulty_disk(root.path(), "", &Orders::default());
+    let slot = uploader(&node).upload(web(&node), b"picture");
+    node.end(Signal::KILL);
+    disk.lose_power(None).unwrap();
+    slot.get(web(&serve(root.path(), "", &[]))).has(b"picture");
+}
+
+#[test]
 fn files_stop_long_before_talk_does_and_a_failed_write_ends_no_process() {
     let root = tempfile::tempdir().unwrap();
-    fs::create_dir(root.path().join("data")).unwrap();
-    let disk = Disk::new(&root.path().join("data"), &root.path().join("journal")).unwrap();
+
     let orders = |taken: u64| Orders { volume: Some(LimitedVolume { size: 200 << 20, taken: taken << 20 }), ..Orders::default() };
-    let mut command = Command::new("conclave");
-    disk.preload(&mut command, &orders(0)).unwrap();
-    let variables = Vec::from_iter(command.get_envs().filter_map(|(name, value)| name.to_str().zip(value?.to_str())));
-    let node = serve(root.path(), "[limits]\ndisk_reserve_bytes = 30000000", &variables);
+    let (node, disk) = serve_on_faulty_disk(root.path(), "[limits]\ndisk_reserve_bytes = 30000000", &orders(0));
     let (mut client, web, picture) = (uploader(&node), web(&node), bytes(MIB));
     let [half, slot] = [100 * MIB, MIB].map(|size| client.slot(size, "").unwrap());
     let under_way = half.begin_put(web, 100 * MIB);

@@ -96,16 +96,16 @@ impl TakenSlot<'_> {
         let content = FileContent { hash: blob.hash, is_in_bucket: false };
         draft.keep().await.map_err(|cause| self.failed(&cause))?;
         loop {
-            let voters = files.voters(self.shard);
-            if let Err(cause) = files.spread(blob, &voters, self.permit.clone()).await {
+            let quorum = files.quorum(self.shard);
+            if let Err(cause) = files.spread(blob, &quorum, self.permit.clone()).await {
                 // The replicas delete the blob as soon as the slot has ended, or has got other bytes.
                 let stage = self.ask(FileAction::Find).await?;
                 let is_refused = ![FileStage::Slot, FileStage::Stored(content)].contains(&stage);
                 return if is_refused { Ok(stage) } else { Err(self.failed(&cause)) };
             }
             let stage = self.ask(FileAction::Store(content)).await?;
-            // A voter that has left meanwhile has not waited for this file.
-            if stage != FileStage::Stored(content) || voters == files.voters(self.shard) {
+            // A move that has begun meanwhile may not wait for this file.
+            if stage != FileStage::Stored(content) || quorum == files.quorum(self.shard) {
                 return Ok(stage);
             }
         }

@@ -1,35 +1,57 @@
 //! Keeps each file on a majority of its shard's voters.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
 use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_accounts::files::CopyFate;
 use conclave_files::{Blob, Draft};
-use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
+use futures_util::{StreamExt, TryFutureExt};
 use tokio::time::{sleep, timeout};
 
 use super::peers::NAMES_MAX;
-use super::{Download, Files, blob_on_disk};
+use super::{Download, Files};
 use crate::locks::Locked;
 use crate::planted::{self, Bug};
 
 /// How long the last voter may go on copying once a majority has the file. After that, its repair takes over.
 const STRAGGLER_MAX: Duration = Duration::from_secs(10);
 
+/// The voters of a shard, and its voters after the move that is under way. As in joint consensus, a new file needs a majority of
+/// both.
+#[derive(PartialEq, Eq)]
+pub(crate) struct Quorum([Vec<u32>; 2]);
+
+impl Quorum {
+    pub(super) fn nodes(&self) -> BTreeSet<u32> {
+        self.0.iter().flatten().copied().collect()
+    }
+
+    fn is_met_by(&self, holders: &[u32]) -> bool {
+        self.0.iter().all(|voters| voters.iter().filter(|node| holders.contains(node)).count() > voters.len() / 2)
+    }
+}
+
 impl Files {
-    /// Has `voters` fetch a blob from this node. Returns when a majority has synced it. `held` is dropped after the last call.
-    pub(crate) async fn spread(self: &Arc<Self>, blob: Blob, voters: &[u32], held: impl Send + 'static) -> io::Result<()> {
+    /// The quorum of a shard, as far as meta knows it.
+    pub(crate) fn quorum(&self, shard: u16) -> Quorum {
+        let at = self.cluster.meta().borrow().placement(shard).cloned().unwrap_or_default();
+        Quorum([if at.voters.is_empty() { at.target.clone() } else { at.voters }, at.target])
+    }
+
+    /// Has the replicas fetch a blob from this node. Returns when a quorum has synced it. `held` is dropped after the last call.
+    pub(crate) async fn spread(self: &Arc<Self>, blob: Blob, quorum: &Quorum, held: impl Send + 'static) -> io::Result<()> {
         if planted::is(Bug::FileUncopied) {
             return Ok(());
         }
-        let mut calls: FuturesUnordered<_> = voters.iter().map(|node| self.clone().fetch_at(*node, blob)).collect();
-        let (mut needed, mut failure) = (voters.len() / 2 + 1, io::Error::other("the shard has no replicas"));
-        while needed > 0 {
+        let fetch = |node| self.clone().fetch_at(node, blob).map_ok(move |()| node);
+        let mut calls: FuturesUnordered<_> = quorum.nodes().into_iter().map(fetch).collect();
+        let (mut holders, mut failure) = (Vec::new(), io::Error::other("the shard has no replicas"));
+        while !quorum.is_met_by(&holders) {
             match calls.next().await {
-                Some(Ok(())) => needed -= 1,
+                Some(Ok(node)) => holders.push(node),
                 Some(Err(cause)) if failure.kind() != ErrorKind::StorageFull => failure = cause,
                 Some(Err(_)) => {}
                 None => return Err(failure),
@@ -64,8 +86,9 @@ impl Files {
     /// Whether a majority of `staying` has each of the shard's files that this node has.
     pub(super) async fn is_dispensable(&self, shard: u16, staying: &[u32]) -> bool {
         let Some(state) = self.replicas.locked().get(&shard).cloned() else { return false };
-        let named = state.records.iter().filter_map(|(_, record)| blob_on_disk(shard, record));
-        let blobs: Vec<Blob> = named.filter(|blob| self.store.has(blob)).collect();
+        // The blobs of open slots count too: this replica may be the last to learn that their uploads were acknowledged.
+        let mut blobs = self.store.blobs(shard);
+        blobs.retain(|blob| self.store.has(blob) && state.fate(blob) != CopyFate::Garbage);
         for blobs in blobs.chunks(NAMES_MAX) {
             let mut copies = BTreeMap::<Blob, usize>::new();
             for node in staying {

@@ -65,7 +65,7 @@ impl Files {
                 continue;
             }
             if self.store.has(&blob) {
-                self.spread(blob, &self.voters(shard), ()).await?;
+                self.spread(blob, &self.quorum(shard), ()).await?;
             }
             if is_idle(&blob) {
                 self.remove(blob).await;
