@@ -184,70 +184,38 @@ impl NodeFigures {
 
 impl From<NodeFigures> for wire::Figures {
     fn from(figures: NodeFigures) -> wire::Figures {
-        let NodeFigures {
-            began_ms,
-            sessions,
-            rooms,
-            disk_free,
-            disk_size,
-            disk_reserve,
-            files_missing,
-            files_lost,
-            certificate_end,
-            installed,
-            alarms,
-            gateway,
-        } = figures;
-        let alarms = alarms.into_iter().collect();
-        let gateway = gateway.map(|GatewayStatus { is_taking_over, warnings }| wire::Gateway { is_taking_over, warnings });
         wire::Figures {
-            began_ms,
-            sessions,
-            rooms,
-            disk_free,
-            disk_size,
-            disk_reserve,
-            files_missing,
-            files_lost,
-            certificate_end,
-            installed,
-            alarms,
-            gateway,
+            began_ms: figures.began_ms,
+            sessions: figures.sessions,
+            rooms: figures.rooms,
+            disk_free: figures.disk_free,
+            disk_size: figures.disk_size,
+            disk_reserve: figures.disk_reserve,
+            files_missing: figures.files_missing,
+            files_lost: figures.files_lost,
+            certificate_end: figures.certificate_end,
+            installed: figures.installed,
+            alarms: figures.alarms.into_iter().collect(),
+            gateway: figures.gateway.map(|GatewayStatus { is_taking_over, warnings }| wire::Gateway { is_taking_over, warnings }),
         }
     }
 }
 
 impl From<wire::Figures> for NodeFigures {
     fn from(figures: wire::Figures) -> NodeFigures {
-        let wire::Figures {
-            began_ms,
-            sessions,
-            rooms,
-            disk_free,
-            disk_size,
-            disk_reserve,
-            files_missing,
-            files_lost,
-            certificate_end,
-            installed,
-            alarms,
-            gateway,
-        } = figures;
-        let alarms = alarms.into_iter().collect();
-        let gateway = gateway.map(|wire::Gateway { is_taking_over, warnings }| GatewayStatus { is_taking_over, warnings });
         NodeFigures {
-            began_ms,
-            sessions,
-            rooms,
-            disk_free,
-            disk_size,
-            disk_reserve,
-            files_missing,
-            files_lost,
-            certificate_end,
-            installed,
-            alarms,
-            gateway,
+            began_ms: figures.began_ms,
+            sessions: figures.sessions,
+            rooms: figures.rooms,
+            disk_free: figures.disk_free,
+            disk_size: figures.disk_size,
+            disk_reserve: figures.disk_reserve,
+            files_missing: figures.files_missing,
+            files_lost: figures.files_lost,
+            certificate_end: figures.certificate_end,
+            installed: figures.installed,
+            alarms: figures.alarms.into_iter().collect(),
+            gateway: figures.gateway.map(|wire::Gateway { is_taking_over, warnings }| GatewayStatus { is_taking_over, warnings }),
         }
     }
 }
