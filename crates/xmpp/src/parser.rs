@@ -12,6 +12,7 @@
 
 mod buffer;
 mod characters;
+mod document;
 mod fault;
 mod header;
 mod namespaces;
@@ -32,6 +33,7 @@ use crate::element::Element;
 use crate::stream_error::{StreamCondition, StreamError};
 use buffer::Buffer;
 use characters::blanks_len;
+pub use document::{Document, DocumentError};
 use fault::Fault;
 use namespaces::Namespaces;
 use open_elements::OpenElements;

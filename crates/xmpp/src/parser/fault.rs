@@ -48,6 +48,10 @@ impl Fault {
         self
     }
 
+    pub fn into_text(self) -> String {
+        self.what.into_owned()
+    }
+
     pub fn into_error(self, item: &str) -> StreamError {
         let text = match self.at {
             Some(at) => format!("byte {} of the {item}: {}", at + 1, self.what),

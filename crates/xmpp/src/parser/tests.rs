@@ -1,5 +1,6 @@
 //! What is common to the tests of the parser.
 
+mod document;
 mod expat;
 mod headers;
 mod limits;

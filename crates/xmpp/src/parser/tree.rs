@@ -60,7 +60,9 @@ impl Tree<'_> {
             }
             Event::Text(text) => self.text(&text.xml10_content())?,
             Event::CData(section) => self.text(&section.xml10_content())?,
-            Event::GeneralRef(reference) => self.reference(&reference)?,
+            Event::GeneralRef(reference) => {
+                self.text(resolve(&reference).ok_or_else(|| unreadable(0))?.encode_utf8(&mut [0; 4]))?
+            }
             Event::Decl(_) | Event::PI(_) | Event::DocType(_) | Event::Comment(_) | Event::Eof => return Err(unreadable(0)),
         }
         Ok(None)
@@ -93,17 +95,15 @@ impl Tree<'_> {
         self.open.last_mut().ok_or_else(|| unreadable(0))?.push_text(text);
         Ok(())
     }
+}
 
-    fn reference(&mut self, reference: &BytesRef<'_>) -> Result<(), Fault> {
-        match reference.resolve_char_ref() {
-            Ok(Some(c)) => self.text(c.encode_utf8(&mut [0; 4])),
-            _ => self.text(resolve_xml_entity(reference).ok_or_else(|| unreadable(0))?),
-        }
-    }
+/// The character that a reference stands for. Only the entities that XML predefines exist.
+pub(super) fn resolve(reference: &BytesRef<'_>) -> Option<char> {
+    reference.resolve_char_ref().ok()?.or_else(|| resolve_xml_entity(reference)?.chars().next())
 }
 
 /// Builds the element of a start tag, and opens its namespace scope.
-fn element(tag: &BytesStart<'_>, namespaces: &mut Namespaces) -> Result<Element, Fault> {
+pub(super) fn element(tag: &BytesStart<'_>, namespaces: &mut Namespaces) -> Result<Element, Fault> {
     namespaces.enter();
     // Read the declarations first, because they also apply to attributes that precede them.
     if tag.attributes_raw().contains("xmlns") {
