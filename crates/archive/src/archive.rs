@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, RwLock};
 
 use crate::disk::{self, File};
+use crate::imported::{IMPORTED, SEGMENT_FRACTION};
 use crate::index::live::Live;
 use crate::index::stored::Stored;
 use crate::reader::ArchiveReader;
@@ -51,6 +52,7 @@ pub(crate) struct Tail {
     pub file: File,
     /// The segment's length, which is the offset at which the next record is written.
     pub bytes: u64,
+    /// The day of the newest record.
     pub day: u64,
 }
 
@@ -105,13 +107,16 @@ impl Archive {
     /// Whether the open segment must be closed before the record with the header `head` is appended.
     fn ends_before(&self, head: &RecordHeader) -> bool {
         let (Some(tail), Some(last)) = (&self.tail, self.last) else { return false };
-        let is_full = tail.bytes + head.whole_bytes() > self.segment_bytes_max;
+        let is_imported = head.part >= IMPORTED;
+        let is_full = tail.bytes + head.whole_bytes() > self.segment_bytes_max / if is_imported { SEGMENT_FRACTION } else { 1 };
+        // An import would otherwise make a file for each day of each room.
+        let is_other_day = !is_imported && day_of(head.time_ms) != tail.day;
         // Start a new segment after a gap in this replica's records. A segment must be identical on all replicas, so it cannot
         // contain the gap.
         let is_after_gap = self.missing().is_some_and(|missing| last.0 < missing && missing < head.index);
         // Never split the records of one log entry. A segment is named after its first log index, so a split could give two
         // segments the same name.
-        last.0 < head.index && (is_full || is_after_gap || day_of(head.time_ms) != tail.day)
+        last.0 < head.index && (is_full || is_after_gap || is_other_day)
     }
 
     fn begin(&mut self, head: &RecordHeader, body: &[u8]) -> io::Result<()> {
@@ -185,6 +190,7 @@ impl Tail {
         self.file.write(&[&head_bytes[..], body].concat(), self.bytes)?;
         self.segment.add(self.bytes, head, &head_bytes);
         self.bytes += head.whole_bytes();
+        self.day = self.day.max(day_of(head.time_ms));
         Ok(())
     }
 }

@@ -19,7 +19,7 @@ pub struct RecordExtent {
 impl ArchiveReader {
     /// Finds the newest `max` records of `owner`, a room or an account. Records from before `start_ms` are excluded.
     ///
-    /// The search assumes ascending timestamps. It tolerates segments dated after `now_ms`, which a wrong clock can produce.
+    /// The search assumes that the owner's timestamps ascend. It tolerates segments dated after `now_ms`, which a wrong clock can produce.
     pub fn extent(&self, owner: u64, (start_ms, now_ms): (u64, u64), max: u64) -> Result<RecordExtent, Damage> {
         let is_whole = self.missing().is_none();
         let extent = self.read(|view| extent(view, owner, (start_ms, now_ms), max))?;
@@ -29,10 +29,16 @@ impl ArchiveReader {
 
 fn extent(view: &SegmentsSnapshot, owner: u64, (start_ms, now_ms): (u64, u64), max: u64) -> io::Result<RecordExtent> {
     let (mut after, mut count) = (None, view.count(owner));
-    for segment in &view.segments {
+    // An import puts old records after the young ones of other owners.
+    let last_old =
+        view.segments.iter().rposition(|segment| segment.summary().is_some_and(|summary| summary.oldest_ms < start_ms));
+    for (at, segment) in view.segments.iter().enumerate() {
         let Some(summary) = segment.summary() else { continue };
         if count <= max && (start_ms..=now_ms).contains(&summary.oldest_ms) {
-            break;
+            if Some(at) > last_old || segment.count(owner)? > 0 {
+                break;
+            }
+            continue;
         }
         segment.with_run(owner, |run| {
             let too_many = u32::try_from(count.saturating_sub(max)).unwrap_or(u32::MAX).min(run.length());

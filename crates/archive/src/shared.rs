@@ -19,6 +19,8 @@ pub struct SharedArchive {
     damaged: Mutex<BTreeMap<PathBuf, Damage>>,
     pub missing: RwLock<Option<Arc<Missing>>>,
     forgotten: AtomicU64,
+    /// The segment in which the last search for an imported record ended.
+    pub last_found: AtomicU64,
 }
 
 /// All segments at one moment, the oldest first.

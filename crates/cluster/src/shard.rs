@@ -254,7 +254,7 @@ impl Shard {
         let mut room = known.unwrap_or_else(|| Room::absent(jid.clone())).knowing(self.sessions.generations());
         self.dirty.room(jid, &room);
         let occupants = room.occupant_count();
-        let is_talk = matches!(entry.change, Change::Message(_) | Change::Private(_));
+        let is_talk = matches!(entry.change, Change::Message(_) | Change::Private(_) | Change::Import(_));
         let before = (!is_talk).then(|| room.clone());
         let effects = match &entry.change {
             // The session was resumed on another node. That node's edge does not know the seat yet, so send it the seat's whole

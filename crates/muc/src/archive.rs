@@ -13,6 +13,7 @@ pub use conclave_xmpp::archive::{
 use conclave_xmpp::{BareJid, Element, Encoded, Iq, ns};
 
 pub use crate::features::archive::SINCE_LEVEL;
+use crate::moving;
 use crate::render::occupant_id;
 pub use crate::stanza_id::place_of;
 pub use kept::{Archived, ArchivedMessage, Sender, Tombstone};
@@ -112,7 +113,12 @@ fn write_message(query: &Query, kept: &ArchivedMessage, out: &mut String) {
     forwarded.write_start(out, ns::FORWARD);
     out.push_str(message.content.as_str());
     message.occupant_id.iter().for_each(|id| occupant_id(id).write(out, ns::CLIENT));
-    shown(query, kept).iter().for_each(|sender| sender.to_element().write(out, ns::CLIENT));
+    if let Some(sender) = shown(query, kept) {
+        // An import must not reveal the senders from the time when the room was anonymous.
+        let is_export = query.iq.head.from.as_ref().is_some_and(|asker| asker.to_bare().as_str() == query.room.domain());
+        let anonymous = (is_export && query.is_non_anonymous && !sender.shown).then(|| Element::new("anonymous", moving::NS));
+        sender.to_element().with_children(anonymous).write(out, ns::CLIENT);
+    }
     out.push_str("</message>");
 }
 

@@ -13,8 +13,10 @@ use crate::clock::ClockTime;
 use crate::config::RoomConfig;
 use crate::features::avatar::VCard;
 use crate::features::versions::NamedVersions;
+use crate::moving::ImportedMessage;
 use crate::occupant::Seat;
 use crate::role::Role;
+use crate::state::Subject;
 pub use hats::{Execution, HatChange, HatStep};
 pub use moderation::{Actor, Item, Moderation, Mute, Unmute};
 
@@ -86,6 +88,10 @@ pub enum Change {
     /// Deletes the history messages from before this time, because the service's retention period has passed. Since feature level
     /// 6.
     TrimHistory(Timestamp),
+    /// The archive gets a message of another server. Since feature level 13.
+    Import(ImportedMessage),
+    /// The room gets the subject that it had on another server. Since feature level 13.
+    ImportSubject(Option<Subject>),
     /// §8.1: an occupant sets the subject.
     Subject {
         /// The message that sets the subject.
@@ -343,6 +349,8 @@ pub struct WholeRoom {
     pub items: Vec<Item>,
     /// Whether the room records its creation time. False in entries from before feature level 4.
     pub notes_time: bool,
+    /// Whether an import creates the room. Since feature level 13.
+    pub is_imported: bool,
 }
 
 /// A groupchat message from the room itself.

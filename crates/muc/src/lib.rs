@@ -29,6 +29,7 @@ pub mod effect;
 mod features;
 pub mod letter;
 pub mod listing;
+pub mod moving;
 pub mod occupant;
 mod past_seats;
 mod percent;

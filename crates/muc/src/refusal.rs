@@ -160,19 +160,24 @@ impl Refusal {
 
     /// The stanza error that the sender gets.
     pub fn to_error(&self, room: &BareJid) -> StanzaError {
-        // Strip the section number: it is for readers of the code and the log, not for users.
-        let text = match self.text.split_once(": ") {
-            Some((paragraph, text)) if paragraph.starts_with('§') => text,
-            _ => self.text.as_ref(),
-        };
         let (code, address, repeated) = (self.code, self.address.clone(), self.repeated.clone());
         let detail = self.specific.map(|(name, namespace)| Box::new(Element::new(name, namespace)));
-        let error = StanzaError::new(self.condition).kind(self.kind).text(text);
+        let error = StanzaError::new(self.condition).kind(self.kind).text(self.to_string());
         let error = StanzaError { code, address, repeated, detail, ..error };
         match self.by {
             By::Addressee => error,
             By::Room => error.by(room.as_str()),
             By::Service => error.by(room.domain()),
+        }
+    }
+}
+
+/// The text without its section number, which is for readers of the code and the log.
+impl std::fmt::Display for Refusal {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match self.text.split_once(": ") {
+            Some((paragraph, text)) if paragraph.starts_with('§') => f.write_str(text),
+            _ => f.write_str(&self.text),
         }
     }
 }

@@ -81,6 +81,11 @@ pub struct Context {
 }
 
 impl Context {
+    /// The context of a room that no home holds, such as one in a dry run.
+    pub fn outside_a_cluster(service: std::sync::Arc<Service>, now: Timestamp) -> Context {
+        Context { now, clock: ClockTime::default(), service, rooms_full: false, disk_full: false }
+    }
+
     /// Refuses the request if the cluster's feature level is below `since`, because older nodes could not read the resulting log
     /// entry.
     pub(crate) fn check_level(&self, since: u32) -> Result<(), Refusal> {

@@ -17,8 +17,8 @@ use crate::features::iq_relay::RelayedIq;
 use crate::features::room_tombstone::RoomTombstone;
 use crate::features::{
     admin, announcement, archive, audit, avatar, by_service, commands, configure, create, decline, destroy, detached_sessions,
-    disco, guests, hats, history, invite_token, inviters, iq_relay, join, leave, message, nickname, non_groupchat, presence,
-    private_message, probe, register, retraction, subject, timed, versions,
+    disco, guests, hats, history, import, invite_token, inviters, iq_relay, join, leave, message, nickname, non_groupchat,
+    presence, private_message, probe, register, retraction, subject, timed, versions,
 };
 use crate::letter::Letter;
 use crate::occupant::{Detached, Occupant, Seat};
@@ -46,6 +46,13 @@ pub type Generations = RedBlackTreeMapSync<BareJid, u64>;
 pub enum Outcome {
     /// Log this change. Its effects are sent when it is committed.
     Log(Change),
+    /// Log each change as an entry without an origin, so that the room decides a retry again. Reply when all are committed.
+    LogEach {
+        /// The changes, in order.
+        changes: Vec<Change>,
+        /// The stanza for the requesting session.
+        reply: Encoded,
+    },
     /// Send these stanzas without logging anything. They must follow the effects of all changes that were proposed earlier.
     Send(Vec<Effect>),
     /// Send a voice request to the moderators, unless its sender has exceeded the rate limit.
@@ -207,7 +214,7 @@ impl Room {
     pub fn apply(&mut self, entry: &Entry) -> Vec<Effect> {
         // Keep the old state, because versioning needs it to see how presences and affiliations have changed. Skip the copy for
         // messages: they are frequent, and change neither list.
-        let is_talk = matches!(entry.change, Change::Message(_) | Change::Private(_));
+        let is_talk = matches!(entry.change, Change::Message(_) | Change::Private(_) | Change::Import(_));
         let before = self.existing.as_ref().filter(|existing| !is_talk && existing.versions.is_some()).cloned();
         self.existing.iter_mut().for_each(|existing| existing.index.changed = Default::default());
         let mut effects = self.apply_change(entry);
@@ -240,6 +247,8 @@ impl Room {
             Change::Message(said) => message::apply(self, said, entry),
             Change::Retract(retraction) => retraction::apply(self, retraction, entry),
             Change::TrimHistory(before) => history::apply_trim(self, *before),
+            Change::Import(message) => import::apply(self, message, entry),
+            Change::ImportSubject(subject) => import::apply_subject(self, subject, entry),
             Change::Announce(announcement) => announcement::apply(self, announcement, entry),
             Change::Subject { said, text } => subject::apply(self, said, text, entry),
             Change::Private(private) => private_message::apply(self, private),

@@ -4,12 +4,17 @@
 
 use std::collections::BTreeMap;
 
-use conclave_xmpp::{BareJid, DataForm, Element, Field, FieldKind, FormKind, Head, Iq, IqKind, Jid, Stanza, Timestamp, ns};
+use conclave_xmpp::{
+    Attachment, BareJid, DataForm, Element, Field, FieldKind, FormKind, Head, Iq, IqKind, Jid, Nick, Session, Stanza, Timestamp,
+    ns,
+};
 
 use crate::change::Destruction;
 use crate::config::short_name;
 pub use crate::features::admin::REASON;
 pub use crate::features::announcement::ID as SAY_ID;
+use crate::moving::BATCH_MESSAGES_MAX;
+use crate::{Context, Outcome, Refusal, RequestBody, Room, RoomRequest};
 
 /// The XML namespace of the requests that only the MUC service itself sends to rooms. They never leave the cluster.
 pub const NS: &str = "urn:conclave:service:1";
@@ -27,6 +32,27 @@ pub enum ServiceRequest {
         /// Accounts and domains, each with the affiliation that it gets.
         affiliations: Vec<(BareJid, String)>,
     },
+    /// Create a room without affiliations, which takes imported messages until its first live one.
+    BeginImport(RoomOptions),
+    /// Append messages of another server to the archive.
+    Import {
+        /// The stanza id of the message before these; empty if they are the first.
+        after: String,
+        /// Whether the room was non-anonymous.
+        shows_jids: bool,
+        /// The `<result/>` elements of XEP-0313.
+        results: Vec<Element>,
+    },
+    /// Take the subject from this `<message/>` of another server, or remove it.
+    ImportSubject(Option<Element>),
+    /// Return the room's [`crate::moving::RoomHead`] and its [`crate::moving::ImportMark`].
+    ReadHead,
+    /// Return the first page of the archive, or the page after this stanza id.
+    ReadArchive(Option<String>),
+    /// Set several affiliations, given as `<item/>` elements of §9.
+    SetItems(Vec<Element>),
+    /// Replace the vCard.
+    SetVCard(Element),
     /// Return the configuration form.
     ReadOptions,
     /// Set the given fields of the room's configuration.
@@ -98,6 +124,13 @@ impl ServiceRequest {
         Stanza::Iq(Iq { head, kind, payloads: vec![payload] })
     }
 
+    /// Has a room decide the request outside any cluster, such as a room from a backup.
+    pub fn decided_by(&self, room: &Room, context: &Context) -> Result<Outcome, Refusal> {
+        let jid = BareJid::from_stored(room.jid().domain()).with_nick(&Nick::from_stored("administration"));
+        let (session, what) = (Session { jid, id: 0 }, RequestBody::Stanza(self.stanza(room.jid())));
+        room.decide(&RoomRequest { session, attachment: Attachment(0), number: 0, floor: 0, what, revisions: None }, context)
+    }
+
     fn payload(&self) -> (IqKind, Element) {
         let own = |name| Element::new(name, NS);
         let owner = || Element::new("query", ns::MUC_OWNER);
@@ -107,6 +140,25 @@ impl ServiceRequest {
                 let items = affiliations.iter().map(|(jid, affiliation)| affiliation_item(jid, affiliation));
                 (IqKind::Set, own("create").with_child(form(options)).with_children(items))
             }
+            ServiceRequest::BeginImport(options) => (IqKind::Set, own("begin-import").with_child(form(options))),
+            ServiceRequest::Import { after, shows_jids, results } => {
+                let import = own("import").with("after", after).with_some("shows-jids", shows_jids.then_some("true"));
+                (IqKind::Set, import.with_children(results.iter().cloned()))
+            }
+            ServiceRequest::ImportSubject(stanza) => (IqKind::Set, own("import-subject").with_children(stanza.clone())),
+            ServiceRequest::ReadHead => (IqKind::Get, own("head")),
+            ServiceRequest::ReadArchive(after) => {
+                let text = |name, text: &str| Element::new(name, ns::RSM).with_text(text);
+                let set = Element::new("set", ns::RSM).with_child(text("max", &BATCH_MESSAGES_MAX.to_string()));
+                (
+                    IqKind::Set,
+                    Element::new("query", ns::MAM).with_child(set.with_children(after.as_ref().map(|id| text("after", id)))),
+                )
+            }
+            ServiceRequest::SetItems(items) => {
+                (IqKind::Set, Element::new("query", ns::MUC_ADMIN).with_children(items.iter().cloned()))
+            }
+            ServiceRequest::SetVCard(vcard) => (IqKind::Set, vcard.clone()),
             ServiceRequest::ReadOptions => (IqKind::Get, owner()),
             ServiceRequest::Configure(options) => (IqKind::Set, owner().with_child(form(options))),
             ServiceRequest::ListAffiliations => (IqKind::Get, own("affiliations")),

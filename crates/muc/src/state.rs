@@ -18,6 +18,7 @@ use crate::features::inviters::Remembered;
 use crate::features::slow_mode::SlowedSender;
 use crate::features::timed::Muted;
 use crate::features::versions::Versions;
+use crate::moving::ImportMark;
 use crate::occupant::Occupant;
 use crate::request::Context;
 use crate::role::Role;
@@ -52,6 +53,8 @@ pub struct RoomState {
     pub used: Option<Timestamp>,
     /// The id of the room's archive: the log index of the first archived message. `None` if nothing was archived yet.
     pub archive: Option<u64>,
+    /// How far an import has come; `None` unless the room may take imported messages.
+    pub imported: Option<ImportMark>,
     /// The invite tokens, the oldest first (XEP-0488).
     pub invite_tokens: Arc<Vec<InviteToken>>,
     /// The mediated invitations that occupants have sent. The room keeps them to route a decline to the inviter (§7.8.2).
@@ -76,7 +79,7 @@ pub struct RoomState {
 }
 
 /// The current subject.
-#[derive(Clone, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Subject {
     /// The message that set the subject. The room sends it to each user who joins.
     pub message: Arc<GroupchatMessage>,
@@ -101,6 +104,7 @@ impl Room {
             announced: existing.announced.clone(),
             used: existing.used,
             archive: existing.archive,
+            imported: existing.imported.clone(),
             invite_tokens: existing.invite_tokens.clone(),
             invitations: existing.invitations.clone(),
             created: existing.created,
@@ -135,6 +139,7 @@ impl From<RoomState> for Room {
             announced: state.announced,
             used: state.used,
             archive: state.archive,
+            imported: state.imported,
             invite_tokens: state.invite_tokens,
             invitations: state.invitations,
             created: state.created,
@@ -181,6 +186,8 @@ pub(crate) struct Existing {
     pub used: Option<Timestamp>,
     /// The id of the room's archive: the log index of the first archived message. `None` if nothing was archived yet.
     pub archive: Option<u64>,
+    /// How far an import has come; `None` unless the room may take imported messages.
+    pub imported: Option<ImportMark>,
     /// The invite tokens, the oldest first (XEP-0488).
     pub invite_tokens: Arc<Vec<InviteToken>>,
     /// The mediated invitations that occupants have sent. The room keeps them to route a decline to the inviter (§7.8.2).

@@ -37,6 +37,9 @@ pub use protocol::{AdminRequest, AdminResponse, NodeStatus, SettingLine};
 /// The size limit of a request on the admin socket.
 pub const LINE_BYTES_MAX: usize = 64 * 1024;
 
+/// The size limit of a request whose name begins with `import_`. It can hold all affiliations of a room, or all data of an account.
+pub const IMPORT_BYTES_MAX: usize = 16 * 1024 * 1024;
+
 /// The size limit of a response on the admin socket, large enough for the status of a cluster with 1024 shards.
 pub const ANSWER_BYTES_MAX: usize = 1024 * 1024;
 

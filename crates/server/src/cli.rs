@@ -10,6 +10,7 @@ pub(crate) mod first_line;
 pub mod generate;
 pub mod health;
 pub(crate) mod listing;
+pub mod moving;
 pub mod program;
 pub mod room;
 pub mod session;

@@ -6,6 +6,8 @@ mod page;
 mod request;
 mod source;
 
+use std::collections::BTreeMap;
+
 use crate::{BareJid, Condition, Element, Encoded, Fragment, Iq, Stanza, StanzaError, StanzaName, StanzaWriter, Timestamp, ns};
 pub use account_message::AccountMessage;
 use page::Found;
@@ -139,10 +141,9 @@ fn bound<S: MessageSource>(
     id: &str,
     source: &Retained<S>,
 ) -> Result<Option<u64>, S::Damage> {
-    let Some(place) = place_of(id) else { return Ok(None) };
-    if !selection.issued.iter().any(|issued| issued == id) {
-        return Ok(named(id, source)?.map(|kept| kept.index()));
-    }
+    let Some(place) = place_of(id).filter(|_| selection.issued.iter().any(|issued| issued == id)) else {
+        return Ok(places(&[id], source)?.pop_first().map(|(_, place)| place));
+    };
     // Check that no message after `place` has expired. Messages expire oldest first, so finding one at or before `place` proves
     // it. So does finding the archive's very first message, whose index is the archive's id.
     let (_, archive) = query.archive();
@@ -152,9 +153,19 @@ fn bound<S: MessageSource>(
     Ok(is_whole.then_some(place))
 }
 
-fn named<S: MessageSource>(id: &str, source: &Retained<S>) -> Result<Option<S::Record>, S::Damage> {
-    let kept = place_of(id).map(|index| source.at(index)).transpose()?.flatten();
-    Ok(kept.filter(|kept| kept.stanza_id() == id))
+/// The log indexes of the visible messages with these ids. An imported id can look as if it named an index.
+fn places<S: MessageSource>(ids: &[&str], source: &Retained<S>) -> Result<BTreeMap<String, u64>, S::Damage> {
+    let (mut places, mut others) = (BTreeMap::new(), Vec::new());
+    for id in ids {
+        match place_of(id).map(|index| source.at(index)).transpose()?.flatten().filter(|kept| kept.stanza_id() == *id) {
+            Some(kept) => _ = places.insert((*id).to_owned(), kept.index()),
+            None => others.push(*id),
+        }
+    }
+    if !others.is_empty() {
+        places.extend(source.all.imported(&others)?.into_iter().filter(|(_, place)| Some(*place) > source.extent.after));
+    }
+    Ok(places)
 }
 
 fn unknown(id: &str) -> StanzaError {
@@ -168,15 +179,16 @@ fn by_ids<'a, Q: ArchiveQuery, S: MessageSource<Record = Q::Record>>(
     wanted: &Wanted,
     source: &Retained<S>,
 ) -> Searched<Found<'a, Q>, S> {
-    let mut ids: Vec<_> = selection.ids.iter().map(|id| (place_of(id), id)).collect();
+    let places = places(&Vec::from_iter(selection.ids.iter().map(String::as_str)), source)?;
+    let mut ids: Vec<_> = selection.ids.iter().map(|id| (places.get(id), id)).collect();
     ids.sort_unstable();
     ids.dedup();
     if wanted.newest {
         ids.reverse();
     }
     let (mut found, mut count, mut has_all) = (Found::nothing(query, selection), 0, true);
-    for (_, id) in ids {
-        let Some(kept) = named(id, source)? else { return Ok(Err(unknown(id))) };
+    for (place, id) in ids {
+        let Some(kept) = place.map(|place| source.at(*place)).transpose()?.flatten() else { return Ok(Err(unknown(id))) };
         if wanted.takes(&kept) && query.matches(selection, &kept) {
             count += 1;
             has_all = has_all && found.add(&kept);

@@ -40,6 +40,11 @@ impl Stanza {
     }
 }
 
+/// Parses elements that follow each other, with the namespaces of a client's stream in scope.
+pub fn elements(text: &[u8]) -> Result<Vec<Element>, NoStanza> {
+    Ok(element(&[b"<all>", text, b"</all>"].concat())?.into_children().collect())
+}
+
 /// Parses one element, with the namespaces of a client's stream in scope.
 pub fn element(text: &[u8]) -> Result<Element, NoStanza> {
     let mut parser = Parser::new(LIMITS);

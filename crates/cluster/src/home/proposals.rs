@@ -45,7 +45,7 @@ impl Home {
         out: &mut Vec<HomeOutput>,
     ) -> bool {
         let request = origin.as_ref().map(|origin| (origin.session.id, origin.number));
-        let change = log::as_logged(change, self.settings.feature_level);
+        let change = log::as_logged(change, room, self.settings.feature_level);
         let proposed = self.propose(ShardChange::Room { room: room.clone(), origin, change: change.clone() }, request, out);
         if proposed {
             self.ahead.change_room(shard, room, &change, self.time);

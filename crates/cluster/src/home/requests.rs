@@ -99,6 +99,13 @@ impl Home {
         let Asking { request, at } = asking;
         match outcome {
             Outcome::Log(change) => self.log_room(shard, room, change, stanza, asking, out),
+            Outcome::LogEach { changes, reply } => {
+                if changes.into_iter().all(|change| self.change_room(shard, room, None, change, out)) {
+                    self.answer(room, vec![Effect::answer(&request.session, reply)], asking, out);
+                } else {
+                    self.refuse_size(room, stanza, asking, out);
+                }
+            }
             Outcome::AskModerators { by, effects } => match self.voice_pace.count(&by, context.now) {
                 Ok(()) => self.answer(room, effects, asking, out),
                 Err(error) => self.refuse_pace(room, stanza, asking, &error, out),

@@ -98,6 +98,7 @@ impl Difference {
                 && before.occupant_key == after.occupant_key
                 && before.used == after.used
                 && before.archive == after.archive
+                && before.imported == after.imported
                 && before.created == after.created
                 && before.creator == after.creator
                 && before.announced == after.announced
@@ -219,7 +220,8 @@ fn differing<'a, K: Ord, V: 'a>(
     }
 }
 
-fn prefix(room: &BareJid) -> Vec<u8> {
+/// The beginning of the keys of a room.
+pub fn prefix(room: &BareJid) -> Vec<u8> {
     [ROOM, named(room.as_str()).as_bytes(), b"\0"].concat()
 }
 

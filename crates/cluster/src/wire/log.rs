@@ -82,11 +82,11 @@ pub fn encode(entry: &ShardEntry, level: u32) -> Vec<u8> {
 }
 
 /// Returns `change` as replicas will decode it from the log at feature level `level`. Fields of higher levels are dropped.
-pub(crate) fn as_logged(change: Change, level: u32) -> Change {
+pub(crate) fn as_logged(change: Change, room: &BareJid, level: u32) -> Change {
     if level >= FEATURE_LEVEL {
         return change;
     }
-    decode_change(encode_change(&change, level)).unwrap_or(change)
+    decode_change(encode_change(&change, level), room).unwrap_or(change)
 }
 
 /// Reads an entry from the log.
@@ -113,7 +113,10 @@ pub fn decode(bytes: &[u8]) -> Decoded<ShardEntry> {
         },
         From::Account(steps) => ShardChange::Account { origin, steps: account_steps::decode(&steps)? },
         From::Session(change) => ShardChange::Session { origin, change: sessions::decode_change(&change)? },
-        change => ShardChange::Room { room: BareJid::from_stored(&entry.room), origin, change: decode_change(change)? },
+        change => {
+            let room = BareJid::from_stored(&entry.room);
+            ShardChange::Room { change: decode_change(change, &room)?, room, origin }
+        }
     };
     let proto::Entry { time_ms, clock_ms, epoch, number, acknowledged, notes_use, archives, resumes, tombstone_delay_ms, .. } =
         entry;

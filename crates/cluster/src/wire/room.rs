@@ -2,6 +2,7 @@
 
 use conclave_muc::change::{InviteToken, Invited};
 use conclave_muc::effect::GroupchatMessage as Said;
+use conclave_muc::moving::ImportMark;
 use conclave_muc::versions::{
     AffiliationVersions, Follows, ListVersion, PresenceChange, PresenceVersions, Reaffiliated, Versions,
 };
@@ -31,6 +32,7 @@ pub(crate) fn encode_head(state: &RoomState) -> Vec<u8> {
         announced: state.announced.iter().map(ToString::to_string).collect(),
         used_ms: state.used.map(|used| used.0),
         archive: state.archive,
+        imported: state.imported.as_ref().map(|mark| proto::ImportMark { last: mark.last.to_string(), time_ms: mark.time.0 }),
         invite_tokens: state.invite_tokens.iter().map(|token| encode_token(token).encode_to_vec()).collect(),
         created_ms: state.created.map(|created| created.0),
         creator: state.creator.as_ref().map(BareJid::to_string),
@@ -53,6 +55,7 @@ pub(crate) fn decode_head(bytes: &[u8]) -> Decoded<RoomState> {
         announced: head.announced.into_iter().map(Into::into).collect(),
         used: head.used_ms.map(Timestamp),
         archive: head.archive,
+        imported: head.imported.map(|mark| ImportMark { last: mark.last.into(), time: Timestamp(mark.time_ms) }),
         invite_tokens: head.invite_tokens.iter().map(|token| read_token(token)).collect::<Decoded<Vec<_>>>()?.into(),
         created: head.created_ms.map(Timestamp),
         creator: head.creator.as_deref().map(BareJid::from_stored),

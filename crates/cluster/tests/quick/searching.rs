@@ -64,7 +64,13 @@ fn a_room_without_a_time_counts_as_used_when_a_home_of_level_3_begins() {
     let mut logged = Logged::default();
     logged.activate(0, false);
     let config = RoomConfig { persistent: true, ..RoomConfig::default() };
-    let whole = Change::Create(Box::new(WholeRoom { config, occupant_key: [1; 32], items: Vec::new(), notes_time: false }));
+    let whole = Change::Create(Box::new(WholeRoom {
+        config,
+        occupant_key: [1; 32],
+        items: Vec::new(),
+        notes_time: false,
+        is_imported: false,
+    }));
     logged.apply(1, false, ShardChange::Room { room: bare("r@c"), origin: None, change: whole });
     logged.shard.changes();
     logged.activate(2, false);

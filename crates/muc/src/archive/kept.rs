@@ -15,6 +15,8 @@ use crate::role::Role;
 pub enum Archived {
     /// A message is added to the archive.
     Kept(ArchivedMessage),
+    /// A message of another server is added. Its stanza id does not name its log index.
+    Imported(ArchivedMessage),
     /// A message is added to the archive of an account. A shard keeps these in the same files as those of its rooms.
     OfAccount(Box<AccountMessage>),
     /// A retracted message is wiped from the archive, and a placeholder replaces it.
@@ -76,6 +78,7 @@ impl Archived {
     pub fn archive(&self) -> u64 {
         match self {
             Archived::Kept(ArchivedMessage { archive, .. })
+            | Archived::Imported(ArchivedMessage { archive, .. })
             | Archived::Retracted(Tombstone { archive, .. })
             | Archived::Ended { archive, .. } => *archive,
             Archived::OfAccount(message) => message.archive,
@@ -86,6 +89,7 @@ impl Archived {
     pub fn index(&self) -> u64 {
         match self {
             Archived::Kept(ArchivedMessage { index, .. })
+            | Archived::Imported(ArchivedMessage { index, .. })
             | Archived::Retracted(Tombstone { index, .. })
             | Archived::Ended { index, .. } => *index,
             Archived::OfAccount(message) => message.index,
@@ -95,7 +99,7 @@ impl Archived {
     /// Applies the change to an in-memory list of rooms' messages.
     pub fn apply_to(self, messages: &mut Vec<ArchivedMessage>) {
         match self {
-            Archived::Kept(kept) => messages.push(kept),
+            Archived::Kept(kept) | Archived::Imported(kept) => messages.push(kept),
             Archived::OfAccount(_) => {}
             Archived::Retracted(Tombstone { archive, message, .. }) => {
                 let is_meant =

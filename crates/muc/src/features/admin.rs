@@ -17,7 +17,8 @@ use crate::room::{Existing, Outcome, Room};
 use crate::status::StatusCode;
 
 /// The maximum number of `<item/>` elements in an admin request. They must all fit into one log entry.
-const ITEMS: Limit = Limit::items("the request", 200, "items");
+pub(crate) const ITEMS_MAX: usize = 200;
+const ITEMS: Limit = Limit::items("the request", ITEMS_MAX, "items");
 /// How many items of one admin request may concern the same occupant. Each item is costly: it broadcasts the occupant's presence,
 /// and may resend all other presences to the occupant. A legitimate request needs at most three: role, account affiliation and
 /// domain affiliation.

@@ -175,16 +175,18 @@ pub(crate) fn list(existing: &Existing, asker: &Asker, affiliation: Affiliation)
     if !may_read(&existing.config, asker.authority, asker.role(), affiliation) {
         return Err(Refusal::forbidden("§9: you are not allowed to read this list"));
     }
-    let item = |(jid, affiliate): (&BareJid, &Arc<Affiliate>)| {
-        let reason = affiliate.reason.as_deref().map(|reason| Element::new("reason", ns::MUC_ADMIN).with_text(reason));
-        Element::new("item", ns::MUC_ADMIN)
-            .with("affiliation", affiliation.as_str())
-            .with("jid", jid.as_str())
-            .with_some("nick", affiliate.nick.as_ref().map(Nick::as_str))
-            .with_children(reason)
-            .with_children(affiliate.until.map(|until| timed::element(until.shown)))
-    };
-    Ok(existing.affiliates.iter().filter(|(_, affiliate)| affiliate.affiliation == affiliation).map(item).collect())
+    let of_list = existing.affiliates.iter().filter(|(_, affiliate)| affiliate.affiliation == affiliation);
+    Ok(of_list.map(|(jid, affiliate)| listed(jid, affiliate)).collect())
+}
+
+pub(crate) fn listed(jid: &BareJid, affiliate: &Affiliate) -> Element {
+    let reason = affiliate.reason.as_deref().map(|reason| Element::new("reason", ns::MUC_ADMIN).with_text(reason));
+    Element::new("item", ns::MUC_ADMIN)
+        .with("affiliation", affiliate.affiliation.as_str())
+        .with("jid", jid.as_str())
+        .with_some("nick", affiliate.nick.as_ref().map(Nick::as_str))
+        .with_children(reason)
+        .with_children(affiliate.until.map(|until| timed::element(until.shown)))
 }
 
 /// Applies an affiliation change. The room announces it with the presences of the affected occupants, or with a message if there

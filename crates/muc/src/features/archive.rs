@@ -9,6 +9,7 @@ use crate::change::{Change, Entry};
 use crate::effect::{Audience, Effect, What};
 use crate::features::access::{self, Viewer};
 use crate::features::{retention, retraction};
+use crate::moving::ImportedMessage;
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomIq};
 use crate::role::Role;
@@ -71,6 +72,8 @@ fn is_archived(change: &Change) -> bool {
 impl Existing {
     /// Starts the archive if `entry` is the first one to be archived. The entry's index becomes the archive's id.
     pub(crate) fn note_archive(&mut self, entry: &Entry) {
+        // Imported messages must precede all others.
+        self.imported.take_if(|_| is_archived(&entry.change));
         if entry.archives && self.config.archiving && self.archive.is_none() && is_archived(&entry.change) {
             self.archive = Some(entry.index);
         }
@@ -88,6 +91,10 @@ impl Room {
         let (archive, tombstones) = (self.archive(), retraction::tombstones(self, entry));
         let effects = self.apply(entry);
         archived.extend(self.kept(entry, &effects).map(Archived::Kept));
+        if let (Change::Import(ImportedMessage { message, sender }), Some(archive)) = (&entry.change, self.archive()) {
+            let (message, sender) = (message.clone(), sender.clone());
+            archived.push(Archived::Imported(ArchivedMessage { archive, index: entry.index, message, sender }));
+        }
         archived.extend(tombstones.into_iter().map(Archived::Retracted));
         let ended = archive.filter(|_| self.is_absent() && self.archive_to_inherit(entry.time).is_none());
         archived.extend(ended.map(|archive| Archived::Ended { archive, index: entry.index, time: entry.time }));

@@ -4,7 +4,7 @@
 use conclave_xmpp::{Element, Iq, ns};
 
 use crate::affiliation::Affiliation;
-use crate::features::{affiliation_change, announcement, create, idle, invitation, role_change};
+use crate::features::{affiliation_change, announcement, create, idle, import, invitation, role_change};
 use crate::refusal::Refusal;
 use crate::request::{Context, RoomIq, RoomRequest};
 use crate::role::Role;
@@ -20,13 +20,20 @@ pub(crate) fn decide(
     request: &RoomRequest,
     context: &Context,
 ) -> Result<Outcome, Refusal> {
-    if asked.name() == "create" {
+    if matches!(asked.name(), "head" | "begin-import") {
+        context.check_level(crate::moving::SINCE_LEVEL)?;
+        import::check_no_kept_archive(room, context)?;
+    }
+    if matches!(asked.name(), "create" | "begin-import") {
         return create::decide_whole(room, asked, request, context);
     }
     let existing = room.visible_to(&request.session, context)?;
     let iq = &RoomIq { room, existing, stanza: iq, payload: asked, request, context };
     match asked.name() {
         "affiliations" | "occupants" => Ok(iq.result(Some(&Element::new("query", ns::MUC_ADMIN).with_children(list(iq)?)))),
+        "head" => Ok(import::head(iq)),
+        "import" => import::decide_messages(iq),
+        "import-subject" => import::decide_subject(iq),
         "say" => announcement::decide(iq),
         "invite" => invitation::decide(iq),
         "destroy" => idle::destroy(room, asked, context),

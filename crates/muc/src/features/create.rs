@@ -103,13 +103,15 @@ pub(crate) fn decide_whole(room: &Room, asked: &Element, request: &RoomRequest, 
     let asker = admin::asker(&draft, existing, request, service);
     let actor = Actor { nick: None, jid: request.session.jid.clone() };
     let items = admin::decide_items(&draft, &asker, actor, &items)?.items;
-    Ok(Outcome::Log(Change::Create(Box::new(WholeRoom { config, occupant_key, items, notes_time: true }))))
+    let is_imported = asked.name() == "begin-import";
+    Ok(Outcome::Log(Change::Create(Box::new(WholeRoom { config, occupant_key, items, notes_time: true, is_imported }))))
 }
 
 /// Creates a room with its configuration and affiliations. Returns no effects, because the room has no occupants to notify.
 pub(crate) fn apply_whole(room: &mut Room, whole: &WholeRoom, entry: &Entry) -> Vec<Effect> {
     let created = whole.notes_time.then_some(entry.time);
-    room.existing = Some(Box::new(Existing { created, ..empty(&whole.config, whole.occupant_key) }));
+    let imported = whole.is_imported.then(Default::default);
+    room.existing = Some(Box::new(Existing { created, imported, ..empty(&whole.config, whole.occupant_key) }));
     admin::apply(room, &Moderation { actor: None, items: whole.items.clone(), is_noted: false });
     Vec::new()
 }

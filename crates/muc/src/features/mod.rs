@@ -42,6 +42,7 @@
 //! | none | messages of the room itself | `announcement` |
 //! | XEP-0249 | invitations of the room itself | `invitation` |
 //! | none | idle rooms | `idle` |
+//! | none | the archive and the subject of another server | `import` |
 //! | §10.1 | creating a room | `create` |
 //! | §10.1.2-10.2 | configuration | `configure` |
 //! | §10.1.3, §10.2 | the lists of owners and admins in the form | `rank_lists` |
@@ -79,6 +80,7 @@ pub(crate) mod hat_commands;
 pub(crate) mod hats;
 pub(crate) mod history;
 pub(crate) mod idle;
+pub(crate) mod import;
 pub(crate) mod invitation;
 pub(crate) mod invite_token;
 pub(crate) mod inviters;

@@ -88,6 +88,10 @@ impl MessageSource for Counting<'_> {
         self.0.at(index)
     }
 
+    fn imported(&self, _: &[&str]) -> Result<std::collections::BTreeMap<String, u64>, Self::Damage> {
+        Ok([].into())
+    }
+
     fn extent(&self, retention: Retention) -> Result<Extent, Infallible> {
         self.0.extent(retention)
     }

@@ -176,10 +176,7 @@ impl Archives {
 
     /// Answers an archive query. Fails if the archive cannot be read.
     pub async fn answer(&self, shard: u16, query: Query) -> Result<Vec<Encoded>, StanzaError> {
-        self.read(shard, &self.reading, move |reader| {
-            answer(&query, &Source { reader, owner: Room(&query.room), archive: query.archive })
-        })
-        .await
+        self.read(shard, &self.reading, move |reader| answer_from(reader, &query)).await
     }
 
     /// Reads from the archive of an account. Fails if the archive cannot be read.
@@ -234,6 +231,10 @@ impl Archives {
         // Sending cannot fail, because the writer thread runs until the last `Archives` handle is dropped.
         let _ = self.jobs.send(job);
     }
+}
+
+pub(super) fn answer_from(reader: ArchiveReader, query: &Query) -> Result<Vec<Encoded>, Unreadable> {
+    answer(query, &Source { reader, owner: Room(&query.room), archive: query.archive })
 }
 
 /// A guard that aborts the process if the archive writer thread panics. Otherwise checkpoints would wait for it forever.

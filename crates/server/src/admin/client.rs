@@ -83,7 +83,11 @@ impl AdminClient {
         line.push('\n');
         self.stream.get_mut().write_all(line.as_bytes())?;
         line.clear();
-        let bytes_max = if let AdminRequest::UserExport(_) = ask { UserExport::ANSWER_BYTES_MAX } else { ANSWER_BYTES_MAX };
+        let bytes_max = if let AdminRequest::UserExport(_) | AdminRequest::ExportRoom(_) = ask {
+            UserExport::ANSWER_BYTES_MAX
+        } else {
+            ANSWER_BYTES_MAX
+        };
         self.stream.by_ref().take(bytes_max as u64).read_line(&mut line)?;
         if line.ends_with('\n') { Ok(line) } else { Err(io::ErrorKind::UnexpectedEof.into()) }
     }

@@ -16,7 +16,7 @@ use tokio::time::timeout;
 use tracing::{debug, info, warn};
 
 use super::operations::accounts::UserExport;
-use super::{ANSWER_BYTES_MAX, AdminRequest, AdminResponse, LINE_BYTES_MAX, Reason, backup};
+use super::{ANSWER_BYTES_MAX, AdminRequest, AdminResponse, IMPORT_BYTES_MAX, LINE_BYTES_MAX, Reason, backup};
 use crate::cli::terminal;
 
 /// How many admin connections are served at once; others wait. This bounds CPU use, because a request with a password spends
@@ -133,11 +133,15 @@ async fn converse(stream: UnixStream, node: &Node) -> io::Result<()> {
 pub(super) async fn read_line(from: &mut (impl AsyncBufRead + Unpin)) -> io::Result<Option<Vec<u8>>> {
     let mut line = Vec::new();
     from.take(LINE_BYTES_MAX as u64 + 1).read_until(b'\n', &mut line).await?;
+    let bytes_max = if line.starts_with(br#"{"ask":"import_"#) { IMPORT_BYTES_MAX } else { LINE_BYTES_MAX };
+    if !line.ends_with(b"\n") {
+        from.take((bytes_max + 1 - line.len()) as u64).read_until(b'\n', &mut line).await?;
+    }
     match line.pop() {
         None => Ok(None),
         Some(b'\n') => Ok(Some(line)),
-        Some(_) if line.len() >= LINE_BYTES_MAX => {
-            Err(io::Error::new(io::ErrorKind::InvalidData, format!("a line is longer than {LINE_BYTES_MAX} bytes")))
+        Some(_) if line.len() >= bytes_max => {
+            Err(io::Error::new(io::ErrorKind::InvalidData, format!("a line is longer than {bytes_max} bytes")))
         }
         Some(_) => Err(io::ErrorKind::UnexpectedEof.into()),
     }

@@ -13,6 +13,7 @@ pub mod files;
 pub mod logins;
 pub mod messages;
 pub mod occupants;
+pub mod room_moves;
 pub mod rooms;
 pub mod sessions;
 pub mod settings;

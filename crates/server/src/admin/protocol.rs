@@ -10,7 +10,8 @@ use super::operations::files::FileDelete;
 use super::operations::sessions::SessionLine;
 use super::operations::tokens::TokenLine;
 use super::operations::{
-    accounts, affiliations, cluster, in_time, logins, messages, occupants, rooms, sessions, settings, tokens, undrain, upkeep,
+    accounts, affiliations, cluster, in_time, logins, messages, occupants, room_moves, rooms, sessions, settings, tokens,
+    undrain, upkeep,
 };
 use super::rooms::{
     AffiliationLine, IdleRoomLine, ModerationLine, OccupantLine, OptionLine, RoomRow, RoomShown, Rooms, UserRoomLine,
@@ -75,6 +76,10 @@ pub enum AdminRequest {
     TokenList,
     TokenDel(tokens::TokenDel),
     RoomDestroy(rooms::RoomDestroy),
+    ImportTerms,
+    ImportRoom(room_moves::ImportRoom),
+    ImportMessages(room_moves::ImportMessages),
+    ExportRoom(room_moves::ExportRoom),
 }
 
 /// A response on the admin socket. `account` and `room` are bare JIDs. In paged lists, `more` is true if another page follows.
@@ -142,7 +147,11 @@ pub enum AdminResponse {
     Source(logins::SourceShown),
     /// A new invitation to create an account. Only this response reveals its token.
     Invitation(logins::InvitationMade),
-    /// A piece of an account's export, and the name of the next page.
+    /// The response to `ImportTerms`.
+    ImportTerms(room_moves::ImportTerms),
+    /// The response to `ImportRoom`.
+    RoomImport(room_moves::RoomImport),
+    /// A piece of the export of an account or a room, and the name of the next page.
     Exported { xml: String, next: Option<String> },
     /// A page of sessions, sorted by JID.
     Sessions { sessions: Vec<SessionLine>, more: bool },
@@ -254,6 +263,10 @@ impl AdminRequest {
             Self::TokenAdd(request) => request.run(target.node()).await,
             Self::TokenList => Ok(tokens::list(target.node())),
             Self::TokenDel(request) => request.run(target.node()).await,
+            Self::ImportTerms => room_moves::terms(target.node()).await,
+            Self::ImportRoom(request) => request.run(target.node()).await,
+            Self::ImportMessages(request) => request.run(target.node()).await,
+            Self::ExportRoom(request) => request.run(target.node()).await,
             Self::RoomDestroy(request) => request.run(target.rooms()).await,
         }
     }
@@ -284,6 +297,10 @@ impl AdminRequest {
             Self::RoomSay(say) => format!("send a message to the room {}", say.room),
             Self::RoomInvite(invite) => format!("invite {} into the room {}", invite.jid, invite.room),
             Self::RoomDestroy(destroy) => format!("destroy the room {}", destroy.room),
+            Self::ImportRoom(import) if import.step == room_moves::ImportStep::Finish => {
+                format!("import the room {}", import.room)
+            }
+            Self::ExportRoom(export) if export.page.is_none() => format!("export the room {}", export.room),
             Self::SessionEnd(end) => format!("close the sessions of {}", end.jid),
             Self::TokenAdd(add) => format!("add the token {:?} for {}", add.name, add.may.join(", ")),
             Self::TokenDel(delete) => format!("delete the token {:?}", delete.name),

@@ -4,14 +4,20 @@
 //! of a room owner, and accept some additional requests from it alone.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_muc::service_request::ServiceRequest;
 use conclave_node::sessions::hub::Hub;
 use conclave_node::sessions::session::proxy_requests::ask_as;
-use conclave_xmpp::{BareJid, Condition, Element, Head, Jid, Message, MessageKind, Stanza, StanzaError, ns};
+use conclave_xmpp::{BareJid, Condition, Element, Head, Jid, Message, MessageKind, Stanza, StanzaError, ns, stanza_text};
+use tokio::time::{Instant, sleep};
 
 use super::{AdminError, Reason};
+
+/// How long a request is retried. That allows for an election, and stays within the command's timeout.
+const RETRIES_MAX: Duration = Duration::from_secs(15);
+const RETRY_PAUSE: Duration = Duration::from_millis(250);
 
 /// Why a room operation failed.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -58,20 +64,34 @@ impl NotDone {
 
 /// Sends a request to the home of a room. Returns the response once the request is committed.
 pub async fn ask(hub: &Arc<Hub>, room: &BareJid, request: &ServiceRequest) -> Result<Option<Element>, NotDone> {
-    let answer =
-        exchange(hub, &hub.service_domain, room, request.stanza(room), |stanza| RequestKind::Room(room.clone(), stanza)).await?;
-    let unread = || {
-        NotDone::Unknown(
-            "the room's home sent no valid response; check whether the room exists with `conclave room show`".to_owned(),
-        )
-    };
-    match Stanza::from_text(&answer) {
-        Ok(Stanza::Iq(answer)) => match refusal(&answer.payloads, room) {
-            None => Ok(answer.payloads.into_iter().next()),
-            Some(refusal) => Err(refusal),
-        },
-        _ => Err(unread()),
+    let ask = |stanza| RequestKind::Room(room.clone(), stanza);
+    Ok(payloads(&exchange(hub, &hub.service_domain, room, request.stanza(room), ask).await?, room)?.into_iter().next())
+}
+
+/// Sends a request that holds only parsed XML, and may be repeated. Retries while the home is unreachable or says `wait`. Returns
+/// the payloads of all stanzas of the response.
+pub async fn ask_with_retries(hub: &Arc<Hub>, room: &BareJid, request: &ServiceRequest) -> Result<Vec<Element>, NotDone> {
+    let deadline = Instant::now() + RETRIES_MAX;
+    loop {
+        let answer =
+            ask_as(hub, &hub.service_domain, hub.shard_of(room), RequestKind::Room(room.clone(), request.stanza(room))).await;
+        match payloads(&answer.map_err(|cause| NotDone::Unknown(cause.to_string()))?, room) {
+            Err(NotDone::Unknown(_) | NotDone::Refused { condition: Condition::ResourceConstraint, .. })
+                if Instant::now() < deadline =>
+            {
+                sleep(RETRY_PAUSE).await
+            }
+            done => return done,
+        }
     }
+}
+
+fn payloads(answer: &[u8], room: &BareJid) -> Result<Vec<Element>, NotDone> {
+    let stanzas = stanza_text::elements(answer).ok().filter(|stanzas| stanzas.last().is_some_and(|last| last.name() == "iq"));
+    let unread = "the room's home sent no valid response; check whether the room exists with `conclave room show`";
+    let stanzas = stanzas.ok_or_else(|| NotDone::Unknown(unread.to_owned()))?;
+    let payloads: Vec<Element> = stanzas.into_iter().flat_map(Element::into_children).collect();
+    refusal(&payloads, room).map_or(Ok(payloads), Err)
 }
 
 /// Sends an invitation to an account, in the name of the room. Returns whether any session of the account received it.

@@ -63,6 +63,10 @@ pub enum Command {
     Token(TokenArgs),
     /// Create and verify backups, and restore a backup into a new cluster.
     Backup(Backup),
+    /// Import the accounts, rooms and archives of another server, or of an export.
+    Import(super::moving::import::ImportArgs),
+    /// Write all accounts, rooms and archives to a folder that `import` reads.
+    Export(super::moving::export::ExportArgs),
     /// Show what uses the disk of this node. The node need not run.
     Disk(crate::cli::disk::DiskArgs),
     /// Reload the certificate of a running node, as SIGHUP does. Exits with 1 if the node refuses the new one.

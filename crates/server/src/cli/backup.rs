@@ -2,7 +2,8 @@
 
 mod check;
 mod create;
-mod output;
+mod extract;
+pub(super) mod output;
 mod restore;
 mod salvage;
 
@@ -57,6 +58,16 @@ pub enum BackupCommand {
         #[command(flatten)]
         node: WhichNode,
     },
+    /// Write some rooms of a backup, with their archives, to a folder that `conclave import` reads. Needs no node
+    Extract {
+        /// The backup file; - for standard input
+        file: PathBuf,
+        /// The output folder; created if it is missing
+        folder: PathBuf,
+        /// garden or garden@conference.example.org
+        #[arg(required = true, value_name = "ROOM")]
+        rooms: Vec<String>,
+    },
     /// Create a backup from the data directories of stopped nodes, after a majority of the nodes is permanently lost
     Salvage {
         /// Confirm that the most recent messages may be lost
@@ -76,6 +87,7 @@ pub enum BackupCommand {
 pub fn run(asked: &Backup, out: &mut impl Write) -> Result<(), CliError> {
     match &asked.command {
         BackupCommand::Create { file, files, node } => create::create(file, *files, node, out),
+        BackupCommand::Extract { file, folder, rooms } => extract::extract(file, folder, rooms, out),
         BackupCommand::Check { file } => check::check(file, out),
         BackupCommand::Restore { file, peer, node } => restore::restore(file, peer.clone(), &node.directory()?, out),
         BackupCommand::Salvage { accept_loss: _, without_shards, file, dirs } => {

@@ -16,7 +16,7 @@ use crate::admin::AdminRequest;
 use crate::admin::call::obey;
 use crate::cli::args::{Command, ConclaveArgs, Serve};
 use crate::cli::complaint::complain;
-use crate::cli::{backup, cluster, disk, file, generate, health, room, session, settings, token, user};
+use crate::cli::{backup, cluster, disk, file, generate, health, moving, room, session, settings, token, user};
 use crate::dev::{self, demo};
 use crate::run;
 
@@ -43,6 +43,8 @@ fn run_command(command: Command, out: &mut impl std::io::Write) -> Result<(), Bo
         Command::Session(asked) => session::run(&asked, out)?,
         Command::Token(asked) => token::run(&asked, out)?,
         Command::Backup(asked) => backup::run(&asked, out)?,
+        Command::Import(asked) => moving::import::run(&asked, out)?,
+        Command::Export(asked) => moving::export::run(&asked, out)?,
         Command::Disk(asked) => disk::run(&asked, out)?,
         Command::Reload { node } => obey(&node, &AdminRequest::Reload, out)?,
         Command::Log { request, node } => obey(&node, &AdminRequest::Log(request), out)?,

@@ -1,5 +1,6 @@
 //! How a query reads the messages of an archive.
 
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 
 use super::ArchiveRecord;
@@ -59,6 +60,9 @@ pub trait MessageSource {
     fn page(&self, wanted: &Wanted) -> Result<MessagePage<Self::Record>, Self::Damage>;
     /// The message with this log index.
     fn at(&self, index: u64) -> Result<Option<Self::Record>, Self::Damage>;
+    /// The log indexes of those messages with these stanza ids that came from another server.
+    fn imported(&self, ids: &[&str]) -> Result<BTreeMap<String, u64>, Self::Damage>;
+
     /// Where the messages visible under `retention` begin, and how many there are.
     fn extent(&self, retention: Retention) -> Result<Extent, Self::Damage>;
 }
@@ -82,6 +86,11 @@ impl<R: ArchiveRecord> MessageSource for InMemory<'_, R> {
 
     fn at(&self, index: u64) -> Result<Option<R>, Infallible> {
         Ok(self.0.iter().find(|kept| kept.index() == index).cloned())
+    }
+
+    fn imported(&self, ids: &[&str]) -> Result<BTreeMap<String, u64>, Infallible> {
+        let found = self.0.iter().filter(|kept| ids.contains(&kept.stanza_id()));
+        Ok(found.map(|kept| (kept.stanza_id().to_owned(), kept.index())).collect())
     }
 
     fn extent(&self, retention: Retention) -> Result<Extent, Infallible> {

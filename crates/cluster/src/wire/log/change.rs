@@ -1,6 +1,8 @@
 //! The encoding of a room's changes in the log.
 
+use conclave_muc::archive::ArchivedMessage;
 use conclave_muc::change::{self, Change, Creation, HistoryWish};
+use conclave_muc::moving::{self, ImportedMessage};
 use conclave_muc::versions::{Follows, ListVersion, NamedVersions};
 use conclave_muc::{ClockTime, Seat};
 use conclave_xmpp::{Attachment, BareJid, Fragment, MessageKind, Nick, Timestamp};
@@ -12,6 +14,7 @@ use super::items::{
     encode_roles,
 };
 use super::{Decoded, full_jid, lacks, looks, proto, read_session, session};
+use crate::wire::{archive, room};
 
 pub(super) fn encode_change(change: &Change, level: u32) -> proto::entry::Change {
     use proto::entry::Change as To;
@@ -52,11 +55,20 @@ pub(super) fn encode_change(change: &Change, level: u32) -> proto::entry::Change
         }),
         // No check of `level` is needed: homes propose `TrimHistory` only from feature level 6 on.
         Change::TrimHistory(before) => To::TrimHistoryMs(before.0),
+        // No check of `level` is needed: only a room of feature level 13 or later takes imports.
+        Change::Import(ImportedMessage { message, sender }) => To::Import(archive::encode(&ArchivedMessage {
+            archive: 0,
+            index: 0,
+            message: message.clone(),
+            sender: sender.clone(),
+        })),
+        Change::ImportSubject(subject) => To::ImportSubject(subject.as_ref().map(room::encode_subject).unwrap_or_default()),
         Change::Create(whole) => To::Create(proto::WholeRoom {
             config: Some(encode_config(&whole.config)),
             occupant_key: whole.occupant_key.to_vec(),
             items: whole.items.iter().map(|item| encode_item(item, level)).collect(),
             notes_time: whole.notes_time && level >= 4,
+            is_imported: whole.is_imported && level >= moving::SINCE_LEVEL,
         }),
         Change::Subject { said, text } => {
             To::Subject(proto::Subject { said: Some(encode_said(said, level)), text: text.clone() })
@@ -105,7 +117,7 @@ pub(super) fn encode_change(change: &Change, level: u32) -> proto::entry::Change
     }
 }
 
-pub(super) fn decode_change(change: proto::entry::Change) -> Decoded<Change> {
+pub(super) fn decode_change(change: proto::entry::Change, jid: &BareJid) -> Decoded<Change> {
     use proto::entry::Change as From;
     Ok(match change {
         From::Join(join) => Change::Join(decode_join(join)?),
@@ -140,11 +152,18 @@ pub(super) fn decode_change(change: proto::entry::Change) -> Decoded<Change> {
             revisions: retraction.revisions.into_iter().map(decode_revision).collect(),
         }),
         From::TrimHistoryMs(before) => Change::TrimHistory(Timestamp(before)),
+        From::Import(bytes) => {
+            let ArchivedMessage { message, sender, .. } = archive::decode(&bytes, jid, 0, 0)?;
+            Change::Import(ImportedMessage { message, sender })
+        }
+        From::ImportSubject(bytes) if bytes.is_empty() => Change::ImportSubject(None),
+        From::ImportSubject(bytes) => Change::ImportSubject(Some(room::decode_subject(&bytes, jid)?)),
         From::Create(whole) => Change::Create(Box::new(change::WholeRoom {
             config: decode_config(whole.config.ok_or_else(|| lacks("a configuration"))?)?,
             occupant_key: whole.occupant_key.try_into().map_err(|_| lacks("a 32-byte key"))?,
             items: whole.items.into_iter().map(decode_item).collect::<Decoded<_>>()?,
             notes_time: whole.notes_time,
+            is_imported: whole.is_imported,
         })),
         From::Subject(subject) => {
             let said = decode_said(subject.said.ok_or_else(|| lacks("the message"))?);

@@ -208,6 +208,7 @@ pub fn changes_of_level_3() -> Vec<Change> {
         Change::Announce(Announcement { id: Some("7".into()), content: fragment("news") }),
         Change::Announce(Announcement { id: None, content: fragment("news") }),
         Change::Create(Box::new(WholeRoom {
+            is_imported: true,
             config: config(),
             occupant_key: [6; 32],
             items: vec![item(None), item(Some(nick("A")))],

@@ -207,6 +207,10 @@ impl Stage {
                 let Ok(revisions) = archive::look_up(&lookup, &InMemory(&self.kept));
                 self.judge(RoomRequest { revisions: Some(revisions), ..request });
             }
+            Ok(Outcome::LogEach { changes, reply }) => {
+                changes.into_iter().for_each(|change| self.happen(change));
+                self.write(&request.session.jid, &reply);
+            }
             Ok(Outcome::Nothing) => {}
             Err(refusal) => {
                 let RequestBody::Stanza(stanza) = &request.what else { panic!("only stanzas are refused") };

@@ -41,6 +41,8 @@ pub(crate) async fn ask_once_as(
     answered.map_err(|_| Unanswered::NodeEnds)?;
     // The session's queue now holds the whole reply: the home sends a request's stanzas before it reports the request as done.
     let mut sent = Vec::new();
-    session.outflow.batch(handle.outbound(), &handle.to, Framing::Stream).write(&mut sent).await?;
+    while session.outflow.is_ready(handle.outbound()) {
+        session.outflow.batch(handle.outbound(), &handle.to, Framing::Stream).write(&mut sent).await?;
+    }
     Ok(sent)
 }

@@ -73,7 +73,7 @@ impl OwnerNames {
 
 pub(super) fn of_changes(archived: &[Archived]) -> Vec<Named> {
     let named = |change: &Archived| match change {
-        Archived::Kept(kept) => Some((kept.archive, Some(Owner::Room(kept.message.room.clone())))),
+        Archived::Kept(kept) | Archived::Imported(kept) => Some((kept.archive, Some(Owner::Room(kept.message.room.clone())))),
         Archived::OfAccount(message) => Some((message.archive, Some(Owner::Account(message.account.clone())))),
         Archived::Ended { archive, .. } => Some((*archive, None)),
         Archived::Retracted(_) => None,

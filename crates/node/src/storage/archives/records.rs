@@ -1,6 +1,6 @@
 //! Converts archive changes to records. `proto/archive.proto` describes the record header of each kind.
 
-use conclave_archive::{NOBODY, Record};
+use conclave_archive::{NOBODY, Record, imported_part};
 use conclave_cluster::wire::archive::{decode, encode, encode_of_account};
 use conclave_muc::archive::{Archived, ArchivedMessage, Tombstone};
 use conclave_xmpp::BareJid;
@@ -20,16 +20,24 @@ pub(super) fn tombstones_of(index: u64) -> u64 {
 const ENDINGS: u64 = u64::MAX;
 
 /// Converts changes, given in log order, to records. `Record::part` numbers the records of one log entry from 0. If the entry has
-/// a message, that is always part 0.
+/// a message, that comes first. For an imported message, the numbers begin at the hash of its stanza id.
 pub(crate) fn records_of(archived: &[Archived]) -> Vec<Record> {
     let entries = archived.chunk_by(|one, next| one.index() == next.index());
-    entries.flat_map(|entry| entry.iter().zip(0..)).map(|(change, part)| Record { part, ..record_of(change) }).collect()
+    let first_part = |entry: &[Archived]| match entry {
+        [Archived::Imported(kept), ..] => imported_part(kept.stanza_id()),
+        _ => 0,
+    };
+    entries
+        .flat_map(|entry| entry.iter().zip(first_part(entry)..))
+        .map(|(change, part)| Record { part, ..record_of(change) })
+        .collect()
 }
 
 fn record_of(change: &Archived) -> Record {
     let wipe = Record { index: change.index(), id_hash: change.archive(), ..Record::default() };
     match change {
         Archived::Kept(kept) => message_record(kept.archive, kept, encode(kept)),
+        Archived::Imported(kept) => Record { kind: 0, id_hash: 0, ..message_record(kept.archive, kept, encode(kept)) },
         Archived::OfAccount(message) => message_record(message.archive, &**message, encode_of_account(message)),
         Archived::Retracted(Tombstone { archive, of, message, .. }) => {
             let body = encode(&ArchivedMessage { archive: *archive, index: *of, message: message.clone(), sender: None });

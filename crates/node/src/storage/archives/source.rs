@@ -1,6 +1,8 @@
 //! The archive of one room or account, as a query reads it.
 
-use conclave_archive::{ArchiveReader, Damage, Record, RecordQuery};
+use std::collections::BTreeMap;
+
+use conclave_archive::{ArchiveReader, Damage, Record, RecordQuery, imported_part};
 use conclave_cluster::wire::Undecodable;
 use conclave_cluster::wire::archive::{decode, decode_of_account};
 use conclave_muc::archive::{ArchivedMessage, Extent, MessagePage, MessageSource, Retention, Wanted};
@@ -34,7 +36,7 @@ pub(super) trait Decode {
 }
 
 #[derive(Debug, thiserror::Error)]
-pub(super) enum Unreadable {
+pub(crate) enum Unreadable {
     #[error("{0}")]
     File(Damage),
     #[error("{0}")]
@@ -120,8 +122,19 @@ where
     }
 
     fn at(&self, index: u64) -> Result<Option<Self::Record>, Unreadable> {
-        let record = self.reader.get(self.archive, index, 0).map_err(Unreadable::File)?;
-        record.map(|record| self.read(&record)).transpose()
+        let wanted = Wanted { after: index.checked_sub(1), before: index.checked_add(1), max: 1, ..Wanted::default() };
+        Ok(self.page(&wanted)?.messages.pop())
+    }
+
+    fn imported(&self, ids: &[&str]) -> Result<BTreeMap<String, u64>, Unreadable> {
+        let (parts, mut found) = (Vec::from_iter(ids.iter().copied().map(imported_part)), BTreeMap::new());
+        let note = |record: &Record| {
+            let message = self.read(record).ok().filter(|message| ids.contains(&message.stanza_id()));
+            found.extend(message.map(|message| (message.stanza_id().to_owned(), record.index)));
+            found.len() == ids.len()
+        };
+        self.reader.find_imported(self.archive, &parts, note).map_err(Unreadable::File)?;
+        Ok(found)
     }
 
     fn extent(&self, retention: Retention) -> Result<Extent, Unreadable> {

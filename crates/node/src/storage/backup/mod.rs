@@ -4,6 +4,7 @@
 //! writer, reader    the file, part by part; each part's checksum is verified first
 //! contents          what is in a backup, in numbers
 //! collection, files a backup of a running cluster, from the leaders of all groups
+//! rooms             single rooms from a backup
 //! salvage, replay   a backup from the directories of stopped nodes
 //! ```
 //!
@@ -14,6 +15,7 @@ mod contents;
 mod files;
 mod reader;
 mod replay;
+mod rooms;
 mod salvage;
 #[cfg(test)]
 mod tests;
@@ -28,6 +30,7 @@ pub use collection::collect;
 pub use conclave_archive::Record;
 pub use contents::{BackupHeader, Contents};
 pub use reader::{ArchiveChunk, BackupReader, BackupSection, FilePiece, GroupHeader};
+pub use rooms::{BackedUpRoom, read_rooms};
 pub use salvage::{SalvageError, salvage};
 pub use writer::Writer;
 

@@ -85,7 +85,8 @@ fn open(file: &Path) -> io::Result<To> {
     Ok(To::File(BufWriter::new(unfinished), path))
 }
 
-fn keep(file: BufWriter<NamedTempFile>, path: &Path) -> io::Result<()> {
+/// Syncs a temporary file, and renames it to `path`.
+pub(crate) fn keep(file: BufWriter<NamedTempFile>, path: &Path) -> io::Result<()> {
     let file = file.into_inner().map_err(io::IntoInnerError::into_error)?;
     file.as_file().sync_all()?;
     file.persist(path)?;

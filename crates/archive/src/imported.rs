@@ -1,0 +1,61 @@
+//! Records that come from another server, with their old times and their old keys.
+//!
+//! The `part` of such a record is a hash of its key. The index of a segment has the parts anyway, so the keys take no memory.
+
+use std::io;
+use std::sync::atomic::Ordering;
+
+use sha2::{Digest as _, Sha256};
+
+use crate::index::OwnerEntries;
+use crate::{ArchiveReader, Damage, Position, Record, RecordQuery};
+
+/// The lowest `part` of an imported record. No log entry has that many records.
+pub(crate) const IMPORTED: u32 = 1 << 31;
+
+/// Imported records fill only this fraction of a segment. That bounds the memory of the open segment's index, and the time of a
+/// search in one segment.
+pub(crate) const SEGMENT_FRACTION: u64 = 16;
+
+/// The `part` of the imported record with this key. It leaves room for further records of the same log entry. An owner's
+/// imported records must precede its others.
+pub fn imported_part(key: &str) -> u32 {
+    let hash = Sha256::digest(key);
+    IMPORTED | u32::from_be_bytes([hash[0], hash[1], hash[2], hash[3]]) >> 2
+}
+
+impl ArchiveReader {
+    /// Visits the imported records of `owner` that have one of these `parts`, until `visit` returns true. Two keys can have one
+    /// part.
+    pub fn find_imported(&self, owner: u64, parts: &[u32], mut visit: impl FnMut(&Record) -> bool) -> Result<(), Damage> {
+        let oldest = self.page(&RecordQuery { owner, max: 1, ..RecordQuery::default() })?.records.pop();
+        let Some(oldest) = oldest.filter(|oldest| oldest.part >= IMPORTED) else { return Ok(()) };
+        let view = self.shared.view();
+        let mut firsts: Vec<u64> =
+            view.segments.iter().filter(|segment| segment.last().0 >= oldest.index).map(|segment| segment.first).collect();
+        // A client that pages asks for a record near the last one.
+        let near = self.shared.last_found.load(Ordering::Relaxed);
+        firsts.sort_by_key(|first| first.abs_diff(near));
+        for first in firsts {
+            let found = self.read(|view| {
+                view.by_first(first).map(|segment| segment.with_run(owner, |run| matching(run, parts))).transpose()
+            })?;
+            for (index, part) in found.into_iter().flatten() {
+                if self.get(owner, index, part)?.is_some_and(|record| visit(&record)) {
+                    self.shared.last_found.store(first, Ordering::Relaxed);
+                    return Ok(());
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+fn matching(run: &mut dyn OwnerEntries, parts: &[u32]) -> io::Result<Vec<Position>> {
+    let mut found = Vec::new();
+    for at in 0..run.count_while(&|entry| entry.part >= IMPORTED)? {
+        let entry = run.entry(at)?;
+        found.extend(parts.contains(&entry.part).then(|| entry.position()));
+    }
+    Ok(found)
+}

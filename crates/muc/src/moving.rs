@@ -1,0 +1,123 @@
+//! A room as it moves between servers: what its file holds, and how that translates to the rules of Conclave.
+
+mod form;
+mod message;
+mod plan;
+
+use compact_str::CompactString;
+use conclave_xmpp::{BareJid, Element, Timestamp, ns, stanza_text};
+
+use crate::features::affiliation_change;
+use crate::request::Service;
+use crate::room::Room;
+pub use message::ImportedMessage;
+pub use plan::ImportPlan;
+
+/// The feature level from which rooms and accounts can be imported and exported.
+pub const SINCE_LEVEL: u32 = 13;
+
+/// The namespace of a room's file.
+pub const NS: &str = "urn:conclave:room:1";
+
+/// The maximum number of messages in one request. Each becomes a log entry, and live rooms need the home too.
+pub const BATCH_MESSAGES_MAX: usize = 200;
+
+/// All that a room's file holds before the archive.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct RoomHead {
+    /// The room's address.
+    pub jid: BareJid,
+    /// The configuration form: `<x xmlns='jabber:x:data'/>`.
+    pub form: Element,
+    /// The `<item/>` elements of the four affiliation lists.
+    pub items: Vec<Element>,
+    /// The `<vCard/>`.
+    pub vcard: Option<Element>,
+    /// The `<message/>` with the subject, as a joining occupant gets it.
+    pub subject: Option<Element>,
+}
+
+/// Marks a room that an import has created, until its first live message.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub struct ImportMark {
+    /// The stanza id of the last imported message; empty before the first.
+    pub last: CompactString,
+    /// The time of that message.
+    pub time: Timestamp,
+}
+
+/// The answer to [`crate::service_request::ServiceRequest::ReadArchive`].
+#[derive(Default)]
+pub struct ArchivePage {
+    /// The `<result/>` elements.
+    pub results: Vec<Element>,
+    /// The stanza id after which the next page begins; `None` on the last page.
+    pub next: Option<String>,
+}
+
+impl ArchivePage {
+    /// Reads the payloads of the answer's stanzas. `None` if they lack the end of a page.
+    pub fn read(payloads: impl Iterator<Item = Element>) -> Option<ArchivePage> {
+        let (results, rest): (Vec<_>, Vec<_>) = payloads.partition(|payload| payload.is("result", ns::MAM));
+        let is_last = rest.iter().find(|payload| payload.is("fin", ns::MAM))?.attribute("complete").is_some();
+        let next = results.last().filter(|_| !is_last).and_then(|last| last.attribute("id")).map(str::to_owned);
+        Some(ArchivePage { results, next })
+    }
+}
+
+impl RoomHead {
+    /// Sorts the elements of a room's file. The error says what is missing or unexpected.
+    pub fn of(jid: BareJid, elements: impl IntoIterator<Item = Element>) -> Result<RoomHead, String> {
+        let (mut form, mut items, mut vcard, mut subject) = (None, Vec::new(), None, None);
+        for element in elements {
+            match (element.name(), element.namespace()) {
+                ("x", ns::DATA) if form.is_none() => form = Some(element),
+                ("item", ns::MUC_ADMIN) => items.push(element),
+                ("vCard", ns::VCARD) if vcard.is_none() => vcard = Some(element),
+                ("message", ns::CLIENT) if subject.is_none() => subject = Some(element),
+                (name, namespace) => return Err(format!("<{name} xmlns='{namespace}'/> is unknown, or stands twice")),
+            }
+        }
+        Ok(RoomHead { jid, form: form.ok_or("the room's configuration form is missing")?, items, vcard, subject })
+    }
+
+    /// The elements, in the order of a file.
+    pub fn elements(&self) -> impl Iterator<Item = &Element> {
+        [&self.form].into_iter().chain(&self.items).chain(&self.vcard).chain(&self.subject)
+    }
+
+    /// One element with all the others as its children. It has the namespace of the items, which can be thousands.
+    pub fn to_element(&self) -> Element {
+        Element::new("query", ns::MUC_ADMIN).with_children(self.elements().cloned())
+    }
+}
+
+impl ImportMark {
+    /// Reads the mark in the answer to [`crate::service_request::ServiceRequest::ReadHead`].
+    pub fn read(answer: &Element) -> Option<ImportMark> {
+        Some(ImportMark { last: answer.attribute("imported")?.into(), time: Timestamp::parse(answer.attribute("time")?)? })
+    }
+
+    pub(crate) fn write(&self, answer: &mut Element) {
+        answer.set("imported", &self.last);
+        answer.set("time", &self.time.to_string());
+    }
+}
+
+impl Room {
+    /// The room without its archive, if it exists. The result does not depend on the settings of the service.
+    pub fn head(&self) -> Option<RoomHead> {
+        let existing = self.existing.as_deref()?;
+        Some(RoomHead {
+            jid: self.jid().clone(),
+            form: form::without_labels(existing.config.form(&Service::default())),
+            items: existing.affiliates.iter().map(|(jid, affiliate)| affiliation_change::listed(jid, affiliate)).collect(),
+            vcard: existing.vcard.as_ref().and_then(|vcard| stanza_text::element(vcard.content.as_str().as_bytes()).ok()),
+            subject: existing
+                .subject
+                .as_ref()
+                .filter(|subject| !subject.text.is_empty())
+                .and_then(|subject| message::of_subject(&subject.message)),
+        })
+    }
+}

@@ -1,0 +1,87 @@
+//! Translates the configuration form of another server.
+
+use conclave_xmpp::{DataForm, Element, Field, FormError, FormKind, ns};
+
+use crate::config::{RoomConfig, fully_named, short_name};
+use crate::request::Service;
+
+/// The names of ejabberd, and ours.
+const RENAMED: [(&str, &str); 3] =
+    [("mam", "enablearchiving"), ("public_list", "showoccupants"), ("allow_user_invites", "allowinvites")];
+
+/// Fields of ejabberd, each with a value that loses nothing, because Conclave behaves like that anyway.
+const NEUTRAL: [(&str, &str); 8] = [
+    ("allow_private_messages_from_visitors", "anyone"),
+    ("allow_query_users", "1"),
+    ("allow_subscription", "0"),
+    ("allow_visitor_nickchange", "1"),
+    ("allow_visitor_status", "1"),
+    ("allow_voice_requests", "1"),
+    ("captcha_protected", "0"),
+    ("enable_hats", "0"),
+];
+
+/// The fields that keep strangers out, silent, or ignorant of addresses.
+const PROTECTIVE: [&str; 7] =
+    ["membersonly", "passwordprotectedroom", "roomsecret", "whois", "moderatedroom", "members_by_default", "captcha_protected"];
+
+/// A form in the terms of Conclave.
+pub(super) struct Translation {
+    pub config: RoomConfig,
+    /// What was left out, and why.
+    pub losses: Vec<String>,
+    /// The same for the fields that protect the room.
+    pub dangers: Vec<String>,
+}
+
+/// A field that the form lacks gets the built-in default. The operator's defaults could open the room, for example to guests.
+pub(super) fn translate(form: &Element, service: &Service) -> Result<Translation, FormError> {
+    let mut fields = DataForm::parse(form)?.fields;
+    for field in &mut fields {
+        let name = short_name(&field.var);
+        field.var = RENAMED.iter().find(|(theirs, _)| *theirs == name).map_or(name, |(_, ours)| ours).to_owned();
+        field.values.retain(|value| !value.is_empty());
+    }
+    let mut take = |name| {
+        let at = fields.iter().position(|field| field.var == name && field.boolean().is_ok())?;
+        fields.remove(at).boolean().ok()
+    };
+    let [all_have_voice, allows_pm, has_password] =
+        ["members_by_default", "allow_private_messages", "passwordprotectedroom"].map(&mut take);
+    fields.retain(|field| field.var != "roomsecret" || has_password != Some(false));
+    let mut translation =
+        Translation { config: RoomConfig::default().within_limits(service), losses: Vec::new(), dangers: Vec::new() };
+    fields.into_iter().for_each(|field| translation.set(field, service));
+    let config = &mut translation.config;
+    config.moderated &= all_have_voice != Some(true);
+    config.persistent = true;
+    if allows_pm == Some(false) {
+        config.allow_pm = crate::config::AllowPm::Nobody;
+    }
+    if has_password == Some(true) && config.secret.is_none() {
+        translation.dangers.push("the room needs a password, but the form has no usable one".to_owned());
+    }
+    Ok(translation)
+}
+
+impl Translation {
+    fn set(&mut self, field: Field, service: &Service) {
+        let name = field.var.clone();
+        let is_neutral = field.value().is_ok_and(|value| value.is_empty() || NEUTRAL.contains(&(&name, value)));
+        let why = match fully_named(DataForm::new(FormKind::Submit, ns::MUC_ROOMCONFIG).field(field), service) {
+            Ok(form) => match self.config.with(&form, service) {
+                Ok(config) => return self.config = config,
+                Err(error) => format!("the option {}", short_name(&error.to_string())),
+            },
+            Err(_) if is_neutral => return,
+            Err(_) => format!("the option {name} has no equivalent"),
+        };
+        if PROTECTIVE.contains(&name.as_str()) { self.dangers.push(why) } else { self.losses.push(why) }
+    }
+}
+
+/// A form with nothing but names and values.
+pub(super) fn without_labels(form: DataForm) -> Element {
+    let fields = form.fields.into_iter().map(|Field { var, values, .. }| Field { var, values, ..Field::default() }).collect();
+    DataForm { fields, ..DataForm::new(FormKind::Submit, ns::MUC_ROOMCONFIG) }.to_element()
+}

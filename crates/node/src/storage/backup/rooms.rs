@@ -1,0 +1,79 @@
+//! Reads single rooms from a backup.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, Read};
+use std::path::Path;
+
+use conclave_archive::{Archive, ArchiveReader};
+use conclave_cluster::ShardMap;
+use conclave_cluster::shard::stored_room;
+use conclave_muc::moving::ArchivePage;
+use conclave_muc::service_request::ServiceRequest;
+use conclave_muc::{Context, Outcome, Room};
+use conclave_xmpp::{BareJid, Element, Timestamp, stanza_text};
+
+use super::{BackupError, BackupHeader, BackupReader, BackupSection, group_of, name_of};
+use crate::storage::archives::{answer_from, repeat_wipes};
+
+pub struct BackedUpRoom {
+    pub room: Room,
+    /// What the backup lacks of the archive of the room's shard.
+    pub lacks: Vec<String>,
+    archive: ArchiveReader,
+    context: Context,
+}
+
+/// Reads a whole backup, and returns those of the `wanted` rooms that it has. A shard's archive precedes its state, which says whose
+/// the messages are. So the archives of the wanted shards are restored below `scratch`.
+pub fn read_rooms(
+    (head, mut reader): (BackupHeader, BackupReader<impl Read>),
+    wanted: &BTreeSet<BareJid>,
+    scratch: &Path,
+) -> Result<Vec<BackedUpRoom>, BackupError> {
+    let unwritten =
+        |cause: io::Error| BackupError::Read(io::Error::other(format!("cannot write {}: {cause}", scratch.display())));
+    let context = Context::outside_a_cluster(Default::default(), Timestamp(head.time.saturating_mul(1000)));
+    let (mut shards, mut found) = (BTreeMap::new(), Vec::new());
+    for group in BTreeSet::from_iter(wanted.iter().map(|room| group_of(ShardMap::new(head.shards).shard_of(room)))) {
+        shards.insert(group, (Archive::open(&scratch.join(group.0.to_string())).map_err(unwritten)?, Vec::new()));
+    }
+    while let Some(section) = reader.next_section()? {
+        match section {
+            BackupSection::Archive(chunk) => {
+                let Some((archive, lacks)) = shards.get_mut(&chunk.group) else { continue };
+                chunk.records.iter().try_for_each(|record| archive.append(record)).map_err(unwritten)?;
+                lacks.extend(chunk.lacks);
+            }
+            BackupSection::Group(header) => {
+                let is_other = |key: &[u8]| !wanted.iter().any(|room| key.starts_with(&stored_room::prefix(room)));
+                let pairs = reader
+                    .pairs()
+                    .filter(|pair| !pair.as_ref().is_ok_and(|(key, _)| is_other(key)))
+                    .collect::<Result<Vec<_>, _>>()?;
+                let Some((mut archive, lacks)) = shards.remove(&header.group) else { continue };
+                repeat_wipes(&mut archive).map_err(unwritten)?;
+                let rooms = stored_room::read(pairs.iter().map(|(key, value)| (&key[..], &value[..])))
+                    .map_err(|cause| BackupError::Damaged { place: name_of(header.group), reason: cause.to_string() })?;
+                let backed_up =
+                    |room| BackedUpRoom { room, lacks: lacks.clone(), archive: archive.reader(), context: context.clone() };
+                found.extend(rooms.into_values().map(backed_up));
+            }
+            BackupSection::File(_) => {}
+        }
+    }
+    reader.close().map(|()| found)
+}
+
+impl BackedUpRoom {
+    /// The first page of the archive, or the page after a stanza id.
+    pub fn page(&self, after: Option<String>) -> Result<ArchivePage, String> {
+        // Only a room without an archive answers in another way.
+        let Ok(Outcome::Archive(query)) = ServiceRequest::ReadArchive(after).decided_by(&self.room, &self.context) else {
+            return Ok(ArchivePage::default());
+        };
+        let stanzas = answer_from(self.archive.clone(), &query).map_err(|cause| cause.to_string())?;
+        let stanzas = stanzas.iter().map(|stanza| stanza_text::element(&stanza.for_receiver(""))).collect::<Result<Vec<_>, _>>();
+        let page = stanzas.ok().and_then(|stanzas| ArchivePage::read(stanzas.into_iter().flat_map(Element::into_children)));
+        page.ok_or_else(|| "its archive cannot be read".to_owned())
+    }
+}

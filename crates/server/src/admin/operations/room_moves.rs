@@ -1,0 +1,204 @@
+//! The node's part of `conclave import` and `conclave export` for rooms. Every request may be repeated.
+
+use conclave_cluster::meta::REPLICAS;
+use conclave_config::ServiceTerms;
+use conclave_muc::Context;
+use conclave_muc::moving::{self, ArchivePage, ImportMark, ImportPlan, RoomHead};
+use conclave_muc::service_request::ServiceRequest;
+use conclave_node::{Node, ticks};
+use conclave_xmpp::{BareJid, Condition, Element, Fragment, stanza_text};
+use serde::{Deserialize, Serialize};
+use tokio::task::spawn_blocking;
+
+use super::in_time;
+use crate::admin::room_actions::{NotDone, ask_with_retries};
+use crate::admin::rooms::Rooms;
+use crate::admin::{AdminError, AdminResponse, AdminResult, Reason};
+
+/// The most remarks of one kind about one room, and the most characters of each. Together they fit into a response.
+const REMARKS_MAX: usize = 200;
+const REMARK_CHARS_MAX: usize = 400;
+
+/// What the cluster can take.
+#[derive(Serialize, Deserialize, PartialEq, Eq, Debug)]
+pub struct ImportTerms {
+    pub domain: String,
+    pub service_domain: String,
+    pub rooms_left: u64,
+    /// How many bytes of messages fit below `archive_bytes_max`, judged by this node. Null: there is no limit.
+    pub archive_bytes_left: Option<u64>,
+    pub archive_days: u32,
+    /// Messages before this time have expired, in milliseconds since 1970.
+    pub archives_since: u64,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ImportRoom {
+    pub room: String,
+    /// The XML of `RoomHead::to_element`.
+    pub head: String,
+    pub step: ImportStep,
+}
+
+#[derive(Clone, Copy, Serialize, Deserialize, PartialEq, Eq)]
+#[serde(rename_all = "snake_case")]
+pub enum ImportStep {
+    /// Changes nothing.
+    Check,
+    /// Makes the room ready for the messages.
+    Begin,
+    /// Makes the room equal to the head.
+    Finish,
+}
+
+/// How a room compared with its file before the step.
+#[derive(Serialize, Deserialize, PartialEq, Eq, Debug)]
+pub struct RoomImport {
+    pub is_new: bool,
+    pub differs: bool,
+    pub shows_jids: bool,
+    /// The stanza id of the last imported message; empty before the first.
+    pub last: String,
+    pub last_time: u64,
+    pub losses: Vec<String>,
+    /// Why the room stays closed.
+    pub dangers: Vec<String>,
+}
+
+/// The fields of `ServiceRequest::Import`, with the results as XML.
+#[derive(Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ImportMessages {
+    pub room: String,
+    pub after: String,
+    pub shows_jids: bool,
+    pub results: String,
+}
+
+/// Reads the head of a room, or a page of its archive.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ExportRoom {
+    pub room: String,
+    /// Null for the head. Otherwise the stanza id after which the page begins; empty for the first page.
+    pub page: Option<String>,
+}
+
+pub(crate) async fn terms(node: &Node) -> AdminResult {
+    let (service, meta) = (node.hub.service(), node.cluster.meta().borrow().clone());
+    if service.feature_level < moving::SINCE_LEVEL {
+        return Err(AdminError::unavailable(
+            "the cluster's feature level is too low for this; upgrade all nodes to this version, then run `conclave cluster upgrade`",
+        ));
+    }
+    let limits = ServiceTerms::read(meta.service(), &node.settings.of_the_service()).0.limits;
+    let left_here = limits.archive_bytes_max.saturating_sub(node.archives.disk_bytes());
+    let nodes = meta.nodes().len().max(REPLICAS) as u64;
+    Ok(AdminResponse::ImportTerms(ImportTerms {
+        domain: node.settings.domain.to_string(),
+        service_domain: node.settings.service_domain.to_string(),
+        rooms_left: limits.rooms_max.saturating_sub(in_time(node.list()).await?.len()) as u64,
+        archive_bytes_left: (limits.archive_bytes_max > 0).then_some(left_here * nodes / REPLICAS as u64),
+        archive_days: service.archive_days,
+        archives_since: service.archives_since(ticks::wall_clock()).unwrap_or_default().0,
+    }))
+}
+
+impl ImportRoom {
+    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+        let room = node.domains().room(&self.room)?;
+        let file = parse(&self.head)?.into_iter().flat_map(Element::into_children);
+        let file = RoomHead::of(room.clone(), file).map_err(AdminError::invalid)?;
+        let context = Context::outside_a_cluster(node.hub.service(), ticks::wall_clock());
+        // A room with thousands of affiliations takes a second.
+        let planned = spawn_blocking(move || ImportPlan::of(&file, &context).map(|plan| (plan, context))).await;
+        let (plan, context) =
+            planned.map_err(|cause| AdminError::unavailable(cause.to_string()))?.map_err(AdminError::invalid)?;
+        let present = read_imported(node, &room).await?;
+        let requests = present.as_ref().map(|(head, _)| plan.requests(head)).unwrap_or_default();
+        match (self.step, &present) {
+            (ImportStep::Check, _) => {}
+            (ImportStep::Begin, None) => create(node, &room, &plan).await?,
+            (ImportStep::Finish, None) => return Err(NotDone::NoRoom.refusal(&room)),
+            (ImportStep::Begin, Some((head, _))) if ImportPlan::is_closed(head, &context) => {}
+            // An earlier run has opened the room. The new messages may be meant for fewer readers, so its rules change first.
+            (ImportStep::Begin | ImportStep::Finish, Some(_)) => {
+                for request in &requests {
+                    ask(node, &room, request).await?;
+                }
+            }
+        }
+        let (is_new, mark) = (present.is_none(), present.map(|(_, mark)| mark).unwrap_or_default());
+        Ok(AdminResponse::RoomImport(RoomImport {
+            is_new,
+            differs: !requests.is_empty(),
+            shows_jids: plan.shows_jids(),
+            last: mark.last.into(),
+            last_time: mark.time.0,
+            losses: shortened(&plan.losses),
+            dangers: shortened(&plan.dangers),
+        }))
+    }
+}
+
+impl ImportMessages {
+    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+        let ImportMessages { room, after, shows_jids, results } = self;
+        let request = ServiceRequest::Import { after, shows_jids, results: parse(&results)? };
+        ask(node, &node.domains().room(&room)?, &request).await?;
+        Ok(AdminResponse::RoomChanged { room })
+    }
+}
+
+impl ExportRoom {
+    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+        let room = node.domains().room(&self.room)?;
+        let exported =
+            |elements: &[Element], next| AdminResponse::Exported { xml: Fragment::of(elements).as_str().to_owned(), next };
+        let Some(after) = self.page else { return Ok(exported(&ask(node, &room, &ServiceRequest::ReadHead).await?, None)) };
+        let request = ServiceRequest::ReadArchive(Some(after).filter(|after| !after.is_empty()));
+        let page = match ask_with_retries(&node.hub, &room, &request).await {
+            // The room has never archived a message.
+            Err(NotDone::Refused { condition: Condition::ServiceUnavailable, .. }) => Some(ArchivePage::default()),
+            answer => ArchivePage::read(answer.map_err(|why| why.refusal(&room))?.into_iter()),
+        };
+        let page = page.ok_or_else(|| AdminError::unavailable(format!("{room}: the home sent an incomplete page")))?;
+        Ok(exported(&page.results, page.next))
+    }
+}
+
+async fn ask(node: &Node, room: &BareJid, request: &ServiceRequest) -> Result<Vec<Element>, AdminError> {
+    ask_with_retries(&node.hub, room, request).await.map_err(|why| why.refusal(room))
+}
+
+async fn create(node: &Node, room: &BareJid, plan: &ImportPlan) -> Result<(), AdminError> {
+    match ask(node, room, &plan.creation()).await {
+        // A retry finds the room that the first attempt has created.
+        Err(AdminError { reason: Reason::Exists, .. }) => read_imported(node, room).await.map(drop),
+        created => created.map(drop),
+    }
+}
+
+/// `None` if there is no such room. Refuses a room that is in use.
+async fn read_imported(node: &Node, room: &BareJid) -> Result<Option<(RoomHead, ImportMark)>, AdminError> {
+    let answer = match ask(node, room, &ServiceRequest::ReadHead).await {
+        Err(AdminError { reason: Reason::Absent, .. }) => return Ok(None),
+        answer => answer?,
+    };
+    let text = "the room exists and is in use here; to replace it, run `conclave room destroy` first";
+    let mark =
+        answer.first().and_then(ImportMark::read).ok_or_else(|| AdminError { reason: Reason::Exists, text: text.to_owned() })?;
+    let head =
+        RoomHead::of(room.clone(), answer.into_iter().flat_map(Element::into_children)).map_err(AdminError::unavailable)?;
+    Ok(Some((head, mark)))
+}
+
+fn parse(xml: &str) -> Result<Vec<Element>, AdminError> {
+    stanza_text::elements(xml.as_bytes()).map_err(|fault| AdminError::invalid(format!("invalid XML: {}", fault.0)))
+}
+
+fn shortened(remarks: &[String]) -> Vec<String> {
+    let rest = (remarks.len() > REMARKS_MAX).then(|| format!("{} further options or affiliations", remarks.len() - REMARKS_MAX));
+    remarks.iter().take(REMARKS_MAX).map(|remark| format!("{remark:.REMARK_CHARS_MAX$}")).chain(rest).collect()
+}

@@ -1,0 +1,67 @@
+//! Moves a site in or out, through a folder: `accounts/` has files of XEP-0227, and `rooms/` one file for each room.
+
+pub mod export;
+mod folder;
+pub mod import;
+mod progress;
+pub(super) mod report;
+pub(super) mod room_file;
+mod room_import;
+
+use std::sync::Mutex;
+
+use conclave_node::locks::Locked;
+
+use crate::admin::call::{CliError, connect, obtain};
+use crate::admin::operations::room_moves::ImportTerms;
+use crate::admin::{AdminRequest, AdminResponse, Reason};
+use crate::cli::args::WhichNode;
+
+/// How many requests are under way. That is half of the connections of the admin socket, so other commands still work.
+const WORKERS: usize = 4;
+
+/// Why one file, room or account has failed.
+#[derive(Debug)]
+pub(super) enum Failure {
+    /// The others can still succeed.
+    Refused(String),
+    /// The others would fail too.
+    Fatal(CliError),
+}
+
+impl From<String> for Failure {
+    fn from(text: String) -> Failure {
+        Failure::Refused(text)
+    }
+}
+
+impl From<CliError> for Failure {
+    fn from(error: CliError) -> Failure {
+        Failure::Fatal(error)
+    }
+}
+
+fn ask(node: &WhichNode, request: &AdminRequest) -> Result<AdminResponse, Failure> {
+    match connect(node)?.ask(request).map_err(CliError::from)? {
+        AdminResponse::Refused { reason: Reason::Unavailable, text } => Err(CliError::Refused(text).into()),
+        AdminResponse::Refused { text, .. } => Err(text.into()),
+        response => Ok(response),
+    }
+}
+
+fn terms(node: &WhichNode) -> Result<ImportTerms, CliError> {
+    let AdminResponse::ImportTerms(terms) = obtain(node, &AdminRequest::ImportTerms)? else { return Err(CliError::strange()) };
+    Ok(terms)
+}
+
+/// Runs `work` for each job on [`WORKERS`] threads. After an error, no further job begins.
+fn in_parallel<T>(jobs: impl Iterator<Item = T> + Send, work: impl Fn(T) -> Result<(), CliError> + Sync) -> Result<(), CliError> {
+    let jobs = Mutex::new(Ok(jobs));
+    let next = || jobs.locked().as_mut().ok()?.next();
+    std::thread::scope(|scope| {
+        for _ in 0..WORKERS {
+            scope.spawn(|| std::iter::from_fn(next).try_for_each(&work).unwrap_or_else(|error| *jobs.locked() = Err(error)));
+        }
+    });
+    jobs.into_inner().unwrap_or_else(std::sync::PoisonError::into_inner).map(drop)
+}

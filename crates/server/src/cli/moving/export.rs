@@ -1,0 +1,69 @@
+//! `conclave export`.
+
+use std::io::Write;
+use std::path::PathBuf;
+
+use clap::Args;
+use conclave_muc::moving::{ArchivePage, RoomHead};
+use conclave_xmpp::{BareJid, Element, stanza_text};
+
+use super::folder::{ACCOUNTS, ROOMS, files_in};
+use super::report::{Fate, Kind, Remark, Report};
+use super::{Failure, ask, in_parallel, progress, room_file, terms};
+use crate::admin::call::CliError;
+use crate::admin::operations::room_moves::ExportRoom;
+use crate::admin::operations::rooms::RoomList;
+use crate::admin::rooms::RoomRow;
+use crate::admin::{AdminRequest, AdminResponse};
+use crate::cli::args::WhichNode;
+use crate::cli::listing;
+
+const HELP: &str = "The files hold password keys and private messages. Rooms and accounts are read one after the other, so an \
+export is not a snapshot; `conclave backup create` makes one.";
+
+#[derive(Args, Debug)]
+#[command(after_help = HELP)]
+pub struct ExportArgs {
+    /// A new or empty folder
+    folder: PathBuf,
+    #[command(flatten)]
+    node: WhichNode,
+}
+
+pub fn run(asked: &ExportArgs, out: &mut impl Write) -> Result<(), CliError> {
+    // The file of a deleted room or account would bring it back.
+    for dir in [ACCOUNTS, ROOMS].map(|part| asked.folder.join(part)) {
+        if !files_in(&dir)?.is_empty() {
+            return Err(CliError::Refused(format!("{} has files already; name a new folder", dir.display())));
+        }
+    }
+    terms(&asked.node)?;
+    let report = Report::default();
+    let ended = export_rooms(asked, &report);
+    report.print(ended, out)
+}
+
+fn export_rooms(asked: &ExportArgs, report: &Report) -> Result<(), CliError> {
+    let rooms: Vec<RoomRow> = listing::all(&asked.node, |after| AdminRequest::RoomList(RoomList { after }))?;
+    in_parallel(progress::bar("exporting rooms", rooms.len() as u64).wrap_iter(rooms.iter()), |row| {
+        if !row.persistent {
+            report.note(Remark::Loss, &row.room, "temporary rooms");
+        } else if let Some(messages) = report.settle(Kind::Rooms, &row.room, export_room(asked, &row.room))? {
+            report.count(Kind::Rooms, Fate::Written, 1);
+            report.count(Kind::Messages, Fate::Written, messages);
+        }
+        Ok(())
+    })
+}
+
+fn export_room(asked: &ExportArgs, room: &str) -> Result<u64, Failure> {
+    let read = |page| -> Result<_, Failure> {
+        let request = AdminRequest::ExportRoom(ExportRoom { room: room.to_owned(), page });
+        let AdminResponse::Exported { xml, next } = ask(&asked.node, &request)? else { return Err(CliError::strange().into()) };
+        Ok((stanza_text::elements(xml.as_bytes()).map_err(|fault| fault.0)?, next))
+    };
+    let head = RoomHead::of(BareJid::from_stored(room), read(None)?.0.into_iter().flat_map(Element::into_children))?;
+    room_file::write(&asked.folder, &head, |after| {
+        read(Some(after.unwrap_or_default())).map(|(results, next)| ArchivePage { results, next })
+    })
+}

@@ -1,0 +1,66 @@
+//! The files of a move. They hold passwords and private messages, so only their owner can read them.
+
+use std::fs::{self, DirBuilder, File};
+use std::io::{self, BufReader, BufWriter, ErrorKind, Write};
+use std::os::unix::fs::DirBuilderExt;
+use std::path::{Path, PathBuf};
+
+use conclave_xmpp::BareJid;
+use conclave_xmpp::parser::Document;
+use sha2::{Digest, Sha256};
+use tempfile::NamedTempFile;
+
+use crate::admin::call::CliError;
+
+pub(super) const ACCOUNTS: &str = "accounts";
+pub(super) const ROOMS: &str = "rooms";
+
+pub(super) type XmlFile = Document<BufReader<File>>;
+
+/// The file of a room or an account in `dir`. A JID can be too long for a file name, so a hash stands for it.
+pub(super) fn path_of(dir: &Path, jid: &BareJid) -> PathBuf {
+    let hint: String = jid.local().unwrap_or_default().chars().filter(char::is_ascii_alphanumeric).take(32).collect();
+    let hash: String = Sha256::digest(jid.as_str()).iter().take(16).map(|byte| format!("{byte:02x}")).collect();
+    dir.join(format!("{hint}_{hash}.xml"))
+}
+
+/// The entries of `dir`, sorted; none if it is missing. Hidden files and the backups of editors do not count.
+pub(super) fn files_in(dir: &Path) -> Result<Vec<PathBuf>, CliError> {
+    let mut paths: Vec<PathBuf> = match fs::read_dir(dir).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect()) {
+        Err(cause) if cause.kind() == ErrorKind::NotFound => Vec::new(),
+        listed => listed.map_err(|cause| CliError::Refused(format!("cannot list {}: {cause}", dir.display())))?,
+    };
+    paths.retain(|path| !matches!(path.file_name().unwrap_or_default().as_encoded_bytes(), [b'.', ..] | [.., b'~']));
+    paths.sort();
+    Ok(paths)
+}
+
+pub(super) fn open(path: &Path) -> Result<XmlFile, String> {
+    File::open(path).map(|file| Document::new(BufReader::new(file))).map_err(|cause| format!("cannot open the file: {cause}"))
+}
+
+/// A file that gets its name when it is complete. Until then, an earlier file of that name stays.
+pub(super) struct NewFile {
+    file: BufWriter<NamedTempFile>,
+    path: PathBuf,
+}
+
+impl NewFile {
+    /// Begins the file of a room or an account in `dir`, which is created if it is missing.
+    pub fn create(dir: &Path, jid: &BareJid) -> Result<NewFile, CliError> {
+        let file = DirBuilder::new().recursive(true).mode(0o700).create(dir).and_then(|()| NamedTempFile::new_in(dir));
+        Ok(NewFile { file: BufWriter::new(file.map_err(|cause| unwritten(dir, &cause))?), path: path_of(dir, jid) })
+    }
+
+    pub fn write(&mut self, text: &str) -> Result<(), CliError> {
+        self.file.write_all(text.as_bytes()).map_err(|cause| unwritten(&self.path, &cause))
+    }
+
+    pub fn keep(self) -> Result<(), CliError> {
+        crate::cli::backup::output::keep(self.file, &self.path).map_err(|cause| unwritten(&self.path, &cause))
+    }
+}
+
+fn unwritten(path: &Path, cause: &io::Error) -> CliError {
+    CliError::Refused(format!("cannot write {}: {cause}", path.display()))
+}

@@ -1,0 +1,51 @@
+//! `conclave import`. It checks all files before it writes anything; a dry run ends there.
+
+use std::io::Write;
+use std::path::PathBuf;
+
+use clap::Args;
+
+use super::folder::{ACCOUNTS, ROOMS, files_in};
+use super::report::Report;
+use super::{room_import, terms};
+use crate::admin::call::CliError;
+use crate::cli::args::WhichNode;
+
+const HELP: &str = "FOLDER/accounts has files of XEP-0227, from prosody-migrator or `ejabberdctl export_piefxis`. FOLDER/rooms \
+has the files of `conclave import fetch`. Run the command again to continue after an interruption, or to bring over what has \
+changed. Exits with 1 if anything is refused.";
+
+#[derive(Args, Debug)]
+#[command(after_help = HELP)]
+pub struct ImportArgs {
+    /// The folder with the files
+    folder: PathBuf,
+    /// Print the report, but change nothing
+    #[arg(long)]
+    dry_run: bool,
+    #[command(flatten)]
+    node: WhichNode,
+}
+
+pub fn run(asked: &ImportArgs, out: &mut impl Write) -> Result<(), CliError> {
+    let report = Report::default();
+    let ended = import(asked, &asked.folder, &report);
+    if asked.dry_run {
+        writeln!(out, "dry run: nothing was changed").map_err(CliError::Output)?;
+    }
+    report.print(ended, out)
+}
+
+fn import(asked: &ImportArgs, folder: &std::path::Path, report: &Report) -> Result<(), CliError> {
+    let (account_files, room_files) = (files_in(&folder.join(ACCOUNTS))?, files_in(&folder.join(ROOMS))?);
+    if account_files.is_empty() && room_files.is_empty() {
+        return Err(CliError::Refused(format!("{} has no files in {ACCOUNTS}/ or {ROOMS}/", folder.display())));
+    }
+    let terms = terms(&asked.node)?;
+    let rooms = room_import::check(&asked.node, &terms, &room_files, report)?;
+    if asked.dry_run {
+        rooms.count();
+        return Ok(());
+    }
+    rooms.import().map_err(|cause| CliError::Refused(format!("{cause}\nThe import has stopped. Run it again to continue")))
+}

@@ -1,0 +1,98 @@
+//! What a command has moved, and all that it has left out.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
+use std::io::Write;
+use std::sync::Mutex;
+
+use conclave_node::locks::Locked;
+
+use super::Failure;
+use crate::admin::call::CliError;
+use crate::cli::terminal;
+
+/// What is counted.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(in crate::cli) enum Kind {
+    Accounts,
+    Rooms,
+    Messages,
+}
+
+/// What has become of an account, a room or a message.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(in crate::cli) enum Fate {
+    Written,
+    New,
+    Changed,
+    Unchanged,
+    Skipped,
+    Refused,
+}
+
+/// The sections of a report, in their order.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(in crate::cli) enum Remark {
+    Warning,
+    /// Something has no equivalent here.
+    Loss,
+    /// Makes the exit status 1.
+    Refusal,
+}
+
+/// Threads can share a report, and its text does not depend on their timing.
+#[derive(Default)]
+pub(in crate::cli) struct Report {
+    counts: Mutex<BTreeMap<Kind, BTreeMap<Fate, u64>>>,
+    /// Each text, with the rooms, accounts or files that it concerns.
+    remarks: Mutex<BTreeMap<(Remark, String), BTreeSet<String>>>,
+}
+
+impl Report {
+    pub fn count(&self, kind: Kind, fate: Fate, count: u64) {
+        if count > 0 {
+            *self.counts.locked().entry(kind).or_default().entry(fate).or_default() += count;
+        }
+    }
+
+    /// Equal texts are printed once, so `text` should not name `subject`.
+    pub fn note(&self, remark: Remark, subject: impl Display, text: impl Into<String>) {
+        self.remarks.locked().entry((remark, text.into())).or_default().insert(subject.to_string());
+    }
+
+    /// Counts and names a refusal, and passes a fatal error on.
+    pub fn settle<T>(&self, kind: Kind, subject: impl Display, result: Result<T, Failure>) -> Result<Option<T>, CliError> {
+        match result {
+            Ok(done) => Ok(Some(done)),
+            Err(Failure::Refused(text)) => {
+                self.count(kind, Fate::Refused, 1);
+                self.note(Remark::Refusal, subject, text);
+                Ok(None)
+            }
+            Err(Failure::Fatal(error)) => Err(error),
+        }
+    }
+
+    /// Prints the report. Returns the error that has `ended` the command early, or one for the refusals.
+    pub fn print(self, ended: Result<(), CliError>, out: &mut impl Write) -> Result<(), CliError> {
+        let (remarks, mut lines) = (self.remarks.locked(), Vec::new());
+        for ((remark, text), subjects) in remarks.iter() {
+            lines.push(match remark {
+                Remark::Warning => format!("warning: {text}"),
+                Remark::Loss => format!("left out: {text}"),
+                Remark::Refusal => format!("refused: {text}"),
+            });
+            lines.extend(subjects.iter().map(|subject| format!("  {subject}")));
+        }
+        for (kind, fates) in self.counts.locked().iter() {
+            let fates: Vec<String> = fates.iter().map(|(fate, count)| format!("{count} {fate:?}")).collect();
+            lines.push(format!("{kind:?}: {}", fates.join(", ")).to_lowercase());
+        }
+        let printed = lines.iter().try_for_each(|line| out.write_all(terminal::line(line).as_bytes()));
+        ended.and(printed.map_err(CliError::Output))?;
+        if remarks.keys().any(|(remark, _)| *remark == Remark::Refusal) {
+            return Err(CliError::Refused("not everything was accepted; see the lines that begin with \"refused\"".to_owned()));
+        }
+        Ok(())
+    }
+}

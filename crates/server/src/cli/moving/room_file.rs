@@ -1,0 +1,103 @@
+//! The file of a room: `<room xmlns='urn:conclave:room:1' jid='…'>` with the head, and then the `<result/>` elements of the archive.
+
+use std::path::Path;
+
+use conclave_muc::moving::{ArchivePage, NS, RoomHead};
+use conclave_xmpp::parser::DocumentError;
+use conclave_xmpp::{BareJid, Element, ns};
+
+use super::Failure;
+use super::folder::{self, NewFile, ROOMS, XmlFile};
+use crate::admin::call::CliError;
+
+/// Reads the archive of a room's file.
+pub(super) struct RoomReader {
+    file: XmlFile,
+    /// The result that ended the head.
+    first: Option<Element>,
+}
+
+pub(super) struct RoomWriter(NewFile);
+
+impl RoomReader {
+    /// The errors of this type name the line, but not the file.
+    pub fn open(path: &Path) -> Result<(RoomHead, RoomReader), String> {
+        let mut reader = RoomReader { file: folder::open(path)?, first: None };
+        Ok((reader.head().map_err(|error| error.to_string())?, reader))
+    }
+
+    pub fn next_result(&mut self) -> Result<Option<Element>, String> {
+        match self.first.take().map_or_else(|| self.next_element(), |first| Ok(Some(first))) {
+            Ok(Some(other)) if !other.is("result", ns::MAM) => {
+                Err(self.here(format!("<{}/> stands among the messages", other.name())))
+            }
+            next => next.map_err(|error| error.to_string()),
+        }
+    }
+
+    /// Puts the present line before a text.
+    pub fn here(&self, what: String) -> String {
+        self.file.error(what).to_string()
+    }
+
+    fn head(&mut self) -> Result<RoomHead, DocumentError> {
+        let root = self.file.enter()?.filter(|root| root.is("room", NS));
+        let root = root.ok_or_else(|| self.file.error(format!("the root element is not <room xmlns='{NS}'>")))?;
+        let jid = root.attribute("jid").unwrap_or_default();
+        let jid = BareJid::parse(jid).map_err(|cause| self.file.error(format!("invalid address {jid:?}: {cause}")))?;
+        let mut elements = Vec::new();
+        while let Some(element) = self.next_element()? {
+            if element.is("result", ns::MAM) {
+                self.first = Some(element);
+                break;
+            }
+            elements.push(element);
+        }
+        RoomHead::of(jid, elements).map_err(|what| self.file.error(what))
+    }
+
+    fn next_element(&mut self) -> Result<Option<Element>, DocumentError> {
+        self.file.enter()?.map(|start| self.file.complete(start)).transpose()
+    }
+}
+
+impl RoomWriter {
+    /// Begins the file of a room below `folder`.
+    pub fn create(folder: &Path, head: &RoomHead) -> Result<RoomWriter, CliError> {
+        let mut start = String::from("<?xml version='1.0' encoding='UTF-8'?>\n");
+        Element::new("room", NS).with("jid", head.jid.as_str()).write_start(&mut start, "");
+        let mut writer = RoomWriter(NewFile::create(&folder.join(ROOMS), &head.jid)?);
+        writer.0.write(&start)?;
+        head.elements().try_for_each(|element| writer.push(element))?;
+        Ok(writer)
+    }
+
+    pub fn push(&mut self, element: &Element) -> Result<(), CliError> {
+        let mut line = String::from("\n");
+        element.write(&mut line, NS);
+        self.0.write(&line)
+    }
+
+    pub fn keep(mut self) -> Result<(), CliError> {
+        self.0.write("\n</room>\n")?;
+        self.0.keep()
+    }
+}
+
+/// Writes the file of one of Conclave's rooms. `page` reads the archive after a stanza id. Returns the number of messages.
+pub(in crate::cli) fn write(
+    folder: &Path,
+    head: &RoomHead,
+    page: impl Fn(Option<String>) -> Result<ArchivePage, Failure>,
+) -> Result<u64, Failure> {
+    let (mut writer, mut after, mut messages) = (RoomWriter::create(folder, head)?, None, 0);
+    loop {
+        let ArchivePage { results, next } = page(after)?;
+        results.iter().try_for_each(|result| writer.push(result))?;
+        (after, messages) = (next, messages + results.len() as u64);
+        if after.is_none() {
+            writer.keep()?;
+            return Ok(messages);
+        }
+    }
+}

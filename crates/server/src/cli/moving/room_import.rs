@@ -1,0 +1,231 @@
+//! Imports the files of rooms. Each is read twice: to check it whole, and to send it.
+
+use std::collections::{BTreeMap, HashSet};
+use std::path::{Path, PathBuf};
+use std::sync::Mutex;
+
+use conclave_muc::moving::{BATCH_MESSAGES_MAX, ImportedMessage, RoomHead};
+use conclave_node::locks::Locked;
+use conclave_xmpp::{BareJid, ns};
+use indicatif::ProgressBar;
+
+use super::report::{Fate, Kind, Remark, Report};
+use super::room_file::RoomReader;
+use super::{Failure, ask, in_parallel, progress};
+use crate::admin::call::CliError;
+use crate::admin::operations::room_moves::{ImportMessages, ImportRoom, ImportStep, ImportTerms, RoomImport};
+use crate::admin::{AdminRequest, AdminResponse, IMPORT_BYTES_MAX};
+use crate::cli::args::WhichNode;
+
+/// A batch is sent when it has this size, so that long messages do not fill the home's log.
+const BATCH_BYTES: usize = 256 * 1024;
+
+/// About what the archive stores for a message besides its content: ids, addresses, the record's header and its index row.
+const RECORD_BYTES: u64 = 256;
+
+/// The rooms that have passed the check.
+pub(super) struct CheckedRooms<'a> {
+    node: &'a WhichNode,
+    report: &'a Report,
+    rooms: Vec<CheckedRoom<'a>>,
+}
+
+struct CheckedRoom<'a> {
+    path: &'a Path,
+    jid: BareJid,
+    fate: Fate,
+    /// The stanza id of the last message that the room had.
+    last: String,
+    messages: NewMessages,
+}
+
+/// Which messages of a file the room lacks. Positions count the results of the file from 0.
+#[derive(Default)]
+struct NewMessages {
+    first: u64,
+    /// The refused and repeated ones, in order.
+    except: Vec<u64>,
+    count: u64,
+    bytes: u64,
+}
+
+/// Fails if the rooms together exceed a limit of the service.
+pub(super) fn check<'a>(
+    node: &'a WhichNode,
+    terms: &ImportTerms,
+    files: &'a [PathBuf],
+    report: &'a Report,
+) -> Result<CheckedRooms<'a>, CliError> {
+    let (bar, by_jid) = (progress::bar("checking rooms", files.len() as u64), Mutex::new(BTreeMap::<_, Vec<_>>::new()));
+    in_parallel(bar.wrap_iter(files.iter()), |path| {
+        let opened = RoomReader::open(path).map_err(Failure::from);
+        let Some((head, reader)) = report.settle(Kind::Rooms, path.display(), opened)? else { return Ok(()) };
+        let name = format!("{} ({})", head.jid, path.display());
+        let checked = report.settle(Kind::Rooms, name, check_room(node, terms, (path, &head, reader), report))?;
+        by_jid.locked().entry(head.jid).or_default().extend(checked);
+        Ok(())
+    })?;
+    let (single, double): (Vec<_>, Vec<_>) =
+        std::mem::take(&mut *by_jid.locked()).into_values().partition(|files| files.len() == 1);
+    for room in double.iter().flatten() {
+        report.settle::<()>(
+            Kind::Rooms,
+            room.path.display(),
+            Err(format!("several files hold {}; keep one", room.jid).into()),
+        )?;
+    }
+    let rooms: Vec<_> = single.into_iter().flatten().collect();
+    let new = rooms.iter().filter(|room| room.fate == Fate::New).count() as u64;
+    check_limit("rooms_max", new, terms.rooms_left)?;
+    check_limit(
+        "archive_bytes_max",
+        rooms.iter().map(|room| room.messages.bytes).sum(),
+        terms.archive_bytes_left.unwrap_or(u64::MAX),
+    )?;
+    Ok(CheckedRooms { node, report, rooms })
+}
+
+fn check_limit(setting: &str, needed: u64, left: u64) -> Result<(), CliError> {
+    match needed.saturating_sub(left) {
+        0 => Ok(()),
+        excess => Err(CliError::Refused(format!(
+            "nothing was imported, because the rooms would exceed `{setting}` by {excess}; raise it with `conclave settings set`"
+        ))),
+    }
+}
+
+fn check_room<'a>(
+    node: &WhichNode,
+    terms: &ImportTerms,
+    (path, head, reader): (&'a Path, &RoomHead, RoomReader),
+    report: &Report,
+) -> Result<CheckedRoom<'a>, Failure> {
+    if head.jid.domain() != terms.service_domain {
+        return Err(format!("the rooms of this cluster are at {}, and domains cannot be renamed", terms.service_domain).into());
+    }
+    let present = take_step(node, head, ImportStep::Check)?;
+    let messages = check_messages(&head.jid, reader, &present, terms, report)?;
+    present.losses.iter().for_each(|loss| report.note(Remark::Loss, &head.jid, loss));
+    for danger in &present.dangers {
+        report.note(Remark::Refusal, &head.jid, format!("{danger}. The room stays hidden and members-only"));
+    }
+    let fate = match present {
+        RoomImport { is_new: true, .. } => Fate::New,
+        RoomImport { differs: false, .. } if messages.count == 0 => Fate::Unchanged,
+        _ => Fate::Changed,
+    };
+    Ok(CheckedRoom { path, jid: head.jid.clone(), fate, last: present.last, messages })
+}
+
+/// The new messages follow the room's last one. If the file no longer has that, they are the ones after its time.
+fn check_messages(
+    room: &BareJid,
+    mut reader: RoomReader,
+    present: &RoomImport,
+    terms: &ImportTerms,
+    report: &Report,
+) -> Result<NewMessages, String> {
+    let (mut new, mut ids, mut time, mut expired) = (NewMessages::default(), HashSet::new(), 0, 0);
+    let mut is_after_last = present.last.is_empty();
+    for at in 0.. {
+        let Some(result) = reader.next_result()? else { break };
+        let message = match ImportedMessage::of_result(room, &result, false) {
+            Ok(ImportedMessage { message, .. }) if ids.insert(message.stanza_id.clone()) => message,
+            other => {
+                let why = other.err().map_or_else(|| "an earlier message has the same id".to_owned(), |why| why.to_string());
+                report.count(Kind::Messages, Fate::Refused, 1);
+                report.note(
+                    Remark::Refusal,
+                    format!("{room}, {}", reader.here(format!("id {:.64}", result.attribute("id").unwrap_or_default()))),
+                    why,
+                );
+                new.except.push(at);
+                continue;
+            }
+        };
+        time = message.time.0.max(time);
+        let is_last = message.stanza_id == present.last;
+        if is_last || time < terms.archives_since || (!is_after_last && time <= present.last_time) {
+            new = NewMessages { first: at + 1, ..NewMessages::default() };
+        } else {
+            new.count += 1;
+            new.bytes += RECORD_BYTES + message.content.as_str().len() as u64;
+        }
+        is_after_last |= is_last;
+        expired += u64::from(time < terms.archives_since);
+    }
+    report.count(Kind::Messages, Fate::Skipped, expired);
+    report.count(Kind::Messages, Fate::Unchanged, ids.len() as u64 - expired - new.count);
+    if expired > 0 {
+        let text = format!(
+            "messages older than {} days are skipped, and no later run adds them. To keep them, raise `archive_days` before the \
+             first import; 0 keeps all",
+            terms.archive_days
+        );
+        report.note(Remark::Warning, format!("{room}: {expired}"), text);
+    }
+    if !is_after_last {
+        report.note(
+            Remark::Warning,
+            room,
+            "the file lacks the last message of the earlier import; only later messages are added",
+        );
+    }
+    Ok(new)
+}
+
+fn take_step(node: &WhichNode, head: &RoomHead, step: ImportStep) -> Result<RoomImport, Failure> {
+    let request = ImportRoom { room: head.jid.to_string(), head: head.to_element().to_string(), step };
+    // JSON can double the size.
+    if request.head.len() >= IMPORT_BYTES_MAX / 2 {
+        return Err(format!("the room has more than {} bytes without its archive", IMPORT_BYTES_MAX / 2).into());
+    }
+    let AdminResponse::RoomImport(before) = ask(node, &AdminRequest::ImportRoom(request))? else {
+        return Err(CliError::strange().into());
+    };
+    Ok(before)
+}
+
+impl CheckedRooms<'_> {
+    /// Counts what [`CheckedRooms::import`] would do.
+    pub fn count(&self) {
+        for room in &self.rooms {
+            self.report.count(Kind::Rooms, room.fate, 1);
+            self.report.count(Kind::Messages, Fate::New, room.messages.count);
+        }
+    }
+
+    pub fn import(&self) -> Result<(), CliError> {
+        let bar = progress::bar("importing rooms and messages", self.rooms.iter().map(|room| room.messages.count + 1).sum());
+        in_parallel(self.rooms.iter(), |room| {
+            let imported = if room.fate == Fate::Unchanged { Ok(()) } else { self.import_room(room, &bar) };
+            bar.inc(1);
+            self.report.settle(Kind::Rooms, &room.jid, imported.map(|()| self.report.count(Kind::Rooms, room.fate, 1))).map(drop)
+        })
+    }
+
+    fn import_room(&self, room: &CheckedRoom, bar: &ProgressBar) -> Result<(), Failure> {
+        let (head, mut reader) = RoomReader::open(room.path)?;
+        let shows_jids = take_step(self.node, &head, ImportStep::Begin)?.shows_jids;
+        let (mut after, mut left, mut at) = (room.last.clone(), room.messages.count, 0);
+        while left > 0 {
+            let mut batch =
+                ImportMessages { room: room.jid.to_string(), after: after.clone(), shows_jids, results: String::new() };
+            let mut count = 0;
+            while count < left.min(BATCH_MESSAGES_MAX as u64) && batch.results.len() < BATCH_BYTES {
+                let result = reader.next_result()?.ok_or_else(|| "the file has changed during the import".to_owned())?;
+                if at >= room.messages.first && room.messages.except.binary_search(&at).is_err() {
+                    result.write(&mut batch.results, ns::CLIENT);
+                    result.attribute("id").unwrap_or_default().clone_into(&mut after);
+                    count += 1;
+                }
+                at += 1;
+            }
+            ask(self.node, &AdminRequest::ImportMessages(batch))?;
+            self.report.count(Kind::Messages, Fate::New, count);
+            bar.inc(count);
+            left -= count;
+        }
+        take_step(self.node, &head, ImportStep::Finish).map(drop)
+    }
+}
