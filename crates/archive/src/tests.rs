@@ -1,5 +1,6 @@
 mod copying;
 mod damage;
+mod imported;
 mod model;
 pub mod power;
 mod replicas;

@@ -161,11 +161,16 @@ impl MeasuredCluster {
         self.ask(&["cluster", "drain", &node.to_string()]).await.map(drop)
     }
 
-    /// Runs the program with these arguments and the directory of the first node. Returns its output.
-    async fn ask(&self, arguments: &[&str]) -> Result<Vec<u8>> {
+    /// The program with these arguments and the directory of the first node.
+    pub fn command(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(&self.program);
-        command.args(arguments).arg("--dir").arg(self.dir.path().join("node1"));
-        let output = command.stdin(Stdio::null()).kill_on_drop(true).output().await?;
+        command.args(arguments).arg("--dir").arg(self.dir.path().join("node1")).stdin(Stdio::null()).kill_on_drop(true);
+        command
+    }
+
+    /// Runs a command. Returns its output.
+    pub async fn ask(&self, arguments: &[&str]) -> Result<Vec<u8>> {
+        let output = self.command(arguments).output().await?;
         if !output.status.success() {
             return Err(format!("conclave {}: {}", arguments.join(" "), String::from_utf8_lossy(&output.stderr)).into());
         }

@@ -17,6 +17,7 @@ mod gap;
 mod growth;
 mod heard;
 mod idle;
+mod import;
 mod latency;
 mod login_cost;
 mod login_storm;
@@ -36,6 +37,7 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use cluster::Clusters;
 use gap::Ending;
+pub use import::write_rooms;
 
 type Result<T> = std::result::Result<T, Box<dyn Error + Send + Sync>>;
 
@@ -86,6 +88,13 @@ enum What {
         #[arg(long, value_delimiter = ',', value_name = "NUMBERS", default_value = "10000,100000")]
         sizes: Vec<NonZeroUsize>,
     },
+    /// The speed and the peak memory of `conclave import` on three nodes. The last size runs again, while the command and a home are
+    /// killed, and must give the same export
+    Import {
+        /// The numbers of messages in the 1,000 rooms, separated by commas
+        #[arg(long, value_delimiter = ',', value_name = "NUMBERS", default_value = "100000,1000000")]
+        sizes: Vec<usize>,
+    },
     /// Memory per idle session
     Idle,
     /// CPU time per delivery, 100 occupants, 10 senders with 4 messages in flight each: one node and three in turn
@@ -132,6 +141,7 @@ async fn measure(arguments: Arguments) -> Result<()> {
             What::Freezes => gap::measure(&clusters, Ending::Frozen, rounds(30)).await,
             What::Logins(logins) => logins.measure(&clusters, rounds(3)).await,
             What::Accounts { sizes } => account_memory::measure(&clusters, &sizes).await,
+            What::Import { sizes } => import::measure(&clusters, &sizes).await,
             What::Idle => idle::measure(&clusters, arguments.resumable).await,
             What::Chat => chat::measure(&clusters, arguments.resumable, rounds(5)).await,
             What::Against { other } => {

@@ -33,11 +33,20 @@ impl Processes {
 
     /// Resident memory of all, in KiB.
     pub fn resident(&self) -> Result<u64> {
+        self.memory("VmRSS:")
+    }
+
+    /// The sum of the peaks of resident memory, in KiB.
+    pub fn peak(&self) -> Result<u64> {
+        self.memory("VmHWM:")
+    }
+
+    fn memory(&self, field: &str) -> Result<u64> {
         let mut all = 0;
         for pid in &self.0 {
             let status = read(*pid, "status")?;
-            let line = status.lines().find(|line| line.starts_with("VmRSS:")).ok_or("no VmRSS")?;
-            all += line.split_whitespace().nth(1).ok_or("no value of VmRSS")?.parse::<u64>()?;
+            let line = status.lines().find(|line| line.starts_with(field)).ok_or("no size in /proc/PID/status")?;
+            all += line.split_whitespace().nth(1).ok_or("an empty size in /proc/PID/status")?.parse::<u64>()?;
         }
         Ok(all)
     }

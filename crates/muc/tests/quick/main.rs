@@ -14,6 +14,7 @@ mod finding_rooms;
 mod gone;
 mod guests;
 mod hats;
+mod importing;
 mod invite_tokens;
 mod inviting;
 mod large_archive;

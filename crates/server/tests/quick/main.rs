@@ -28,6 +28,7 @@ mod invited;
 mod logins;
 mod long_values;
 mod monitoring;
+mod moving_rooms;
 mod outside_logins;
 mod passwords;
 mod peer_listeners;

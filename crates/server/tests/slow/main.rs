@@ -18,6 +18,7 @@ mod files;
 mod full_disk;
 mod greedy;
 mod hostile;
+mod import;
 mod ldap;
 mod oidc;
 mod open_files;

@@ -275,6 +275,17 @@ pub fn changes_of_level_6() -> Vec<Change> {
     ]
 }
 
+/// Changes of an import.
+pub fn changes_of_level_13() -> Vec<Change> {
+    let result = "<result xmlns='urn:xmpp:mam:2' id='old'><forwarded xmlns='urn:xmpp:forward:0'>\
+        <delay xmlns='urn:xmpp:delay' stamp='2020-01-01T00:00:00Z'/><message xmlns='jabber:client' from='r@c/Ann' type='groupchat'>\
+        <subject>s</subject><x xmlns='http://jabber.org/protocol/muc#user'><item jid='ann@h/1'/></x></message></forwarded></result>";
+    let result = conclave_xmpp::stanza_text::element(result.as_bytes()).unwrap();
+    let imported = conclave_muc::moving::ImportedMessage::of_result(&bare("r@c"), &result, true).unwrap();
+    let subject = conclave_muc::Subject { message: imported.message.clone(), text: "s".into() };
+    vec![Change::Import(imported), Change::ImportSubject(Some(subject)), Change::ImportSubject(None)]
+}
+
 /// Changes of invite tokens.
 fn changes_of_tokens() -> Vec<Change> {
     let token = |left| InviteToken { token: "t".into(), creator: bare("a@h"), until: Timestamp(9), left };

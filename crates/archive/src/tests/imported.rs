@@ -1,0 +1,64 @@
+//! Records of another server.
+
+use super::*;
+use crate::imported::SEGMENT_FRACTION;
+use crate::imported_part;
+
+const TODAY_MS: u64 = 1000 * DAY_MS;
+
+fn live(index: u64) -> Record {
+    Record { index, time_ms: TODAY_MS, owner: 1, body: vec![1; 700], ..Record::default() }
+}
+
+/// One for each day.
+fn imported(index: u64) -> Record {
+    Record {
+        index,
+        part: imported_part(&index.to_string()),
+        time_ms: index * DAY_MS,
+        owner: 2,
+        body: vec![2; 40],
+        ..Record::default()
+    }
+}
+
+fn mixed(reopens: bool) -> (TempDir, Archive) {
+    let dir = temp_dir();
+    let open = || Archive::open_with(dir.path(), SEGMENT_FRACTION * SEGMENT_BYTES).unwrap();
+    let mut archive = open();
+    let of_today = Record { time_ms: TODAY_MS, ..imported(31) };
+    for record in [live(1)].into_iter().chain((2..=30).map(imported)).chain([of_today, live(32)]) {
+        archive.append(&record).and_then(|()| archive.sync()).unwrap();
+        archive = if reopens { open() } else { archive };
+    }
+    (dir, archive)
+}
+
+#[test]
+fn old_days_share_a_segment_whether_or_not_a_replica_restarts() {
+    let [steady, restarted] = [false, true].map(|reopens| mixed(reopens).1.reader().segments());
+    assert_eq!((steady.len(), &steady), (6, &restarted));
+}
+
+#[test]
+fn a_key_is_found_in_any_segment_but_only_for_its_owner() {
+    let (_dir, archive) = mixed(false);
+    for (owner, key, expected) in
+        [(2, "30", vec![30]), (2, "2", vec![2]), (2, "17", vec![17]), (2, "99", vec![]), (1, "2", vec![])]
+    {
+        let mut found = Vec::new();
+        let note = |record: &Record| {
+            found.push(record.index);
+            true
+        };
+        archive.reader().find_imported(owner, &[imported_part(key)], note).unwrap();
+        assert_eq!(found, expected, "{owner} {key}");
+    }
+}
+
+#[test]
+fn old_records_expire_although_young_ones_of_others_precede_them() {
+    let (_dir, archive) = mixed(false);
+    let extent = archive.reader().extent(2, (21 * DAY_MS, TODAY_MS), u64::MAX).unwrap();
+    assert_eq!((extent.after.map(|(index, _)| index), extent.count), (Some(20), Some(11)));
+}

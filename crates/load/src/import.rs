@@ -1,0 +1,123 @@
+//! The speed and the memory of `conclave import`, and its result after kills.
+
+use std::fs::{self, File};
+use std::io::{self, BufWriter, Write};
+use std::path::Path;
+use std::process::Stdio;
+use std::time::Duration;
+
+use conclave_xmpp::Timestamp;
+use rustix::process::Signal;
+use tempfile::TempDir;
+use tokio::process::Child;
+use tokio::time::{Instant, sleep};
+
+use crate::Result;
+use crate::cluster::{Clusters, MeasuredCluster};
+use crate::processes::Processes;
+
+const ROOMS: usize = 1000;
+const SETTINGS: [(&str, &str); 1] = [("CONCLAVE_ARCHIVE_DAYS", "0")];
+const LOOK_AGAIN: Duration = Duration::from_millis(250);
+
+/// Writes the rooms `room0`, `room1` and so on. The messages of each are spread over the years 2020 to 2022.
+pub fn write_rooms(folder: &Path, rooms: usize, messages_each: usize) -> io::Result<()> {
+    fs::create_dir_all(folder.join("rooms"))?;
+    for room in 0..rooms {
+        let (jid, mut file) =
+            (format!("room{room}@conference.localhost"), BufWriter::new(File::create(folder.join(format!("rooms/{room}.xml")))?));
+        writeln!(
+            file,
+            "<room xmlns='urn:conclave:room:1' jid='{jid}'><x xmlns='jabber:x:data' type='form'/>\
+             <item xmlns='http://jabber.org/protocol/muc#admin' jid='user@localhost' affiliation='owner'/>"
+        )?;
+        for number in 0..messages_each as u64 {
+            let time = Timestamp(1_580_000_000_000 + number * (90_000_000_000 / messages_each as u64));
+            writeln!(
+                file,
+                "<result xmlns='urn:xmpp:mam:2' id='old-{room}-{number}'><forwarded xmlns='urn:xmpp:forward:0'>\
+                 <delay xmlns='urn:xmpp:delay' stamp='{time}'/><message xmlns='jabber:client' from='{jid}/Romeo' id='{number:036}' \
+                 type='groupchat'><body>{number:0100}</body><x xmlns='http://jabber.org/protocol/muc#user'>\
+                 <item jid='user@localhost/desk'/></x></message></forwarded></result>"
+            )?;
+        }
+        writeln!(file, "</room>").and_then(|()| file.flush())?;
+    }
+    Ok(())
+}
+
+pub async fn measure(clusters: &Clusters, sizes: &[usize]) -> Result<()> {
+    for (at, size) in sizes.iter().enumerate() {
+        let (site, messages) = (tempfile::tempdir()?, size / ROOMS * ROOMS);
+        write_rooms(site.path(), ROOMS, size / ROOMS)?;
+        let cluster = clusters.start_with(3, &SETTINGS).await?;
+        let (start, nodes) = (Instant::now(), cluster.processes());
+        let command_kib = finish(begin(&cluster, site.path())?).await?;
+        println!(
+            "{messages} messages: {:.0} a second; {:.0} µs of the nodes' CPU time each; peak memory {} MiB in the command, {} MiB in a node",
+            messages as f64 / start.elapsed().as_secs_f64(),
+            nodes.seconds()? * 1e6 / messages as f64,
+            command_kib / 1024,
+            nodes.peak()? / 3 / 1024
+        );
+        if at + 1 == sizes.len() {
+            let undisturbed = export(cluster, messages).await?;
+            let disturbed = export(with_kills(clusters, site.path()).await?, messages).await?;
+            for file in fs::read_dir(undisturbed.path().join("rooms"))? {
+                let file = file?;
+                if fs::read(file.path())? != fs::read(disturbed.path().join("rooms").join(file.file_name()))? {
+                    return Err(format!("{} differs after the kills", file.file_name().display()).into());
+                }
+            }
+            println!("after a kill of the command and of a home, the export is the same");
+        } else {
+            cluster.end().await?;
+        }
+    }
+    Ok(())
+}
+
+async fn with_kills(clusters: &Clusters, site: &Path) -> Result<MeasuredCluster> {
+    let cluster = clusters.start_with(3, &SETTINGS).await?;
+    until_rooms(&cluster, begin(&cluster, site)?, ROOMS / 3).await?.kill().await?;
+    let command = until_rooms(&cluster, begin(&cluster, site)?, 2 * ROOMS / 3).await?;
+    // Each node is the home of a third of the rooms.
+    cluster.signal(2, Signal::KILL)?;
+    finish(command).await.map(|_| cluster)
+}
+
+fn begin(cluster: &MeasuredCluster, site: &Path) -> io::Result<Child> {
+    cluster.command(&["import"]).arg(site).stdout(Stdio::null()).spawn()
+}
+
+async fn until_rooms(cluster: &MeasuredCluster, mut command: Child, rooms: usize) -> Result<Child> {
+    while command.try_wait()?.is_none() {
+        if cluster.ask(&["room", "list"]).await?.iter().filter(|byte| **byte == b'@').count() >= rooms {
+            return Ok(command);
+        }
+        sleep(LOOK_AGAIN).await;
+    }
+    Err("the import ended before the kill".into())
+}
+
+/// Returns the command's peak memory in KiB.
+async fn finish(mut command: Child) -> Result<u64> {
+    let (process, mut peak) = (Processes(Vec::from_iter(command.id())), 0);
+    loop {
+        match command.try_wait()? {
+            Some(status) if status.success() => return Ok(peak),
+            Some(status) => return Err(format!("the import failed ({status})").into()),
+            None => peak = process.peak().unwrap_or(peak),
+        }
+        sleep(LOOK_AGAIN).await;
+    }
+}
+
+async fn export(cluster: MeasuredCluster, messages: usize) -> Result<TempDir> {
+    let folder = tempfile::tempdir()?;
+    let report = String::from_utf8(cluster.ask(&["export", &folder.path().to_string_lossy()]).await?)?;
+    if !report.contains(&format!("messages: {messages} written")) {
+        return Err(format!("the export lacks messages, or has too many: {report}").into());
+    }
+    cluster.end().await.map(|()| folder)
+}
