@@ -5,14 +5,17 @@
 mod resumption;
 
 use std::io;
+use std::net::IpAddr;
 
 use conclave_xmpp::parser::NAMESPACES_MAX;
 use conclave_xmpp::{Element, FullJid, Jid, Parser, ParserLimits, XmlEvent, ns};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout_at};
+use tokio_rustls::rustls::RootCertStore;
+use tokio_rustls::rustls::pki_types::ServerName;
 
-use crate::login;
+use crate::{login, tls};
 
 /// The parser's limits on what a server sends. They keep a test from exhausting memory, but are generous, so that the test and
 /// not the parser judges the server.
@@ -26,9 +29,15 @@ pub const LIMITS: ParserLimits = ParserLimits {
 
 const READ_BYTES: usize = 16 * 1024;
 
+/// TCP, with or without TLS.
+trait Socket: AsyncRead + AsyncWrite + Unpin + Send + Sync {}
+
+impl<S: AsyncRead + AsyncWrite + Unpin + Send + Sync> Socket for S {}
+
 /// A client that is logged in.
 pub struct Connection {
-    socket: TcpStream,
+    socket: Box<dyn Socket>,
+    has_tls: bool,
     parser: Parser,
     jid: FullJid,
     /// Whether the server has closed its stream or the connection.
@@ -58,8 +67,13 @@ pub enum ConnectionError {
     /// A deadline passed. The string names what the server should have done.
     #[error("the server did not {0} in time")]
     Late(&'static str),
-    #[error("the server does not offer SASL PLAIN without TLS; it offers: {offered}")]
+    #[error("the server offers no STARTTLS, and a password goes without TLS only to a loopback address")]
+    NoTls,
+    #[error("the TLS handshake failed: {0}")]
+    Tls(Box<dyn std::error::Error + Send + Sync>),
+    #[error("the server does not offer SASL PLAIN{}; it offers: {offered}", if *.has_tls { "" } else { " without TLS" })]
     NoPlain {
+        has_tls: bool,
         /// The mechanisms that the server offers.
         offered: String,
     },
@@ -88,31 +102,60 @@ pub enum ConnectionError {
 }
 
 impl Connection {
-    /// Logs in and binds the resource of the JID. `address` is host and port.
+    /// Logs in without TLS, and binds the resource of the JID. `address` is host and port.
     pub async fn open(address: &str, jid: FullJid, password: &str, deadline: Instant) -> Result<Connection, ConnectionError> {
         let mut connection = Connection::logged_in(address, jid, password, deadline).await?;
         connection.bind(deadline).await?;
         Ok(connection)
     }
 
+    /// Like [`Connection::open`], but with STARTTLS, which only a server on loopback may lack. The certificate must be one of
+    /// `roots`, or be issued by one for the JID's domain.
+    pub async fn open_securely(
+        address: &str,
+        jid: FullJid,
+        password: &str,
+        roots: RootCertStore,
+        deadline: Instant,
+    ) -> Result<Connection, ConnectionError> {
+        let (mut connection, server) = Connection::connect(address, jid, deadline).await?;
+        let mut features = connection.open_stream(deadline).await?;
+        if features.child("starttls", ns::TLS).is_some() {
+            connection = connection.start_tls(roots, deadline).await?;
+            features = connection.open_stream(deadline).await?;
+        } else if !server.to_canonical().is_loopback() {
+            return Err(ConnectionError::NoTls);
+        }
+        connection.log_in(&features, password, deadline).await?;
+        connection.bind(deadline).await.map(|()| connection)
+    }
+
     async fn logged_in(address: &str, jid: FullJid, password: &str, deadline: Instant) -> Result<Connection, ConnectionError> {
+        let (mut connection, _) = Connection::connect(address, jid, deadline).await?;
+        let features = connection.open_stream(deadline).await?;
+        connection.log_in(&features, password, deadline).await?;
+        Ok(connection)
+    }
+
+    /// Also returns the server's IP address.
+    async fn connect(address: &str, jid: FullJid, deadline: Instant) -> Result<(Connection, IpAddr), ConnectionError> {
         let unreachable = |source| ConnectionError::Unreachable { address: address.to_owned(), source };
         let socket = match timeout_at(deadline, TcpStream::connect(address)).await {
             Ok(connected) => connected.map_err(unreachable)?,
             Err(_) => return Err(unreachable(io::ErrorKind::TimedOut.into())),
         };
         socket.set_nodelay(true)?;
-        let mut connection = Connection {
-            socket,
+        let server = socket.peer_addr()?.ip();
+        let connection = Connection {
+            socket: Box::new(socket),
+            has_tls: false,
             parser: Parser::new(LIMITS),
             jid,
             closed: false,
             counts: None,
             unwritten: io::Cursor::default(),
         };
-        connection.log_in(password, deadline).await?;
-        connection.open_stream(deadline).await?;
-        Ok(connection)
+        Ok((connection, server))
     }
 
     /// The full JID that this connection has bound.
@@ -146,6 +189,8 @@ impl Connection {
             match timeout_at(deadline, self.socket.read(&mut bytes)).await {
                 Err(_) => return Ok(None),
                 Ok(Ok(0)) => break,
+                // TLS reports a connection that ends without its alert in this way.
+                Ok(Err(cause)) if cause.kind() == io::ErrorKind::UnexpectedEof => break,
                 Ok(read) => self.parser.push(&bytes[..read?]),
             }
         }
@@ -169,20 +214,34 @@ impl Connection {
         }
     }
 
-    async fn log_in(&mut self, password: &str, deadline: Instant) -> Result<(), ConnectionError> {
-        let features = self.open_stream(deadline).await?;
+    /// The next stream gets a new parser, so no bytes from before the handshake count (RFC 6120 §5.4.3.3).
+    async fn start_tls(mut self, roots: RootCertStore, deadline: Instant) -> Result<Connection, ConnectionError> {
+        self.send(&Element::new("starttls", ns::TLS), deadline).await?;
+        let answer = self.awaited("answer STARTTLS", deadline).await?;
+        if !answer.is("proceed", ns::TLS) {
+            return Err(ConnectionError::Refused { what: "STARTTLS", answer: answer.to_string() });
+        }
+        // A certificate has an internationalised name in Punycode (RFC 5280 §7.2).
+        let domain = idna::domain_to_ascii(self.jid.domain()).unwrap_or_default();
+        let domain = ServerName::try_from(domain).map_err(|cause| ConnectionError::Tls(cause.into()))?;
+        let handshake = tls::connector(roots).map_err(|cause| ConnectionError::Tls(cause.into()))?.connect(domain, self.socket);
+        let socket = timeout_at(deadline, handshake).await.map_err(|_| ConnectionError::Late("finish the TLS handshake"))?;
+        Ok(Connection { socket: Box::new(socket.map_err(|cause| ConnectionError::Tls(cause.into()))?), has_tls: true, ..self })
+    }
+
+    async fn log_in(&mut self, features: &Element, password: &str, deadline: Instant) -> Result<(), ConnectionError> {
         let offered: Vec<String> = features
             .child("mechanisms", ns::SASL)
             .map(|mechanisms| mechanisms.children().map(Element::text).collect())
             .unwrap_or_default();
         if !offered.iter().any(|mechanism| mechanism.trim() == "PLAIN") {
             let offered = if offered.is_empty() { "none".to_owned() } else { offered.join(", ") };
-            return Err(ConnectionError::NoPlain { offered });
+            return Err(ConnectionError::NoPlain { has_tls: self.has_tls, offered });
         }
         self.send(&login::auth(&self.jid, password), deadline).await?;
         let answer = self.awaited("answer the login", deadline).await?;
         match answer.is("success", ns::SASL) {
-            true => Ok(()),
+            true => self.open_stream(deadline).await.map(drop),
             false => Err(ConnectionError::Refused { what: "the login", answer: answer.to_string() }),
         }
     }
@@ -200,7 +259,7 @@ impl Connection {
         }
     }
 
-    /// Opens a stream, for the first time or after the login, and reads the features.
+    /// Opens a stream, for the first time or after STARTTLS or the login, and reads the features.
     async fn open_stream(&mut self, deadline: Instant) -> Result<Element, ConnectionError> {
         self.parser = Parser::new(LIMITS);
         self.write(&login::header(&self.jid), deadline).await?;
@@ -224,7 +283,11 @@ impl Connection {
 
     async fn write(&mut self, text: &str, deadline: Instant) -> Result<(), ConnectionError> {
         self.queue(text);
-        match timeout_at(deadline, self.socket.write_all_buf(&mut self.unwritten)).await {
+        let writing = async {
+            self.socket.write_all_buf(&mut self.unwritten).await?;
+            self.socket.flush().await
+        };
+        match timeout_at(deadline, writing).await {
             Ok(written) => Ok(written?),
             Err(_) => Err(ConnectionError::Late("read what was sent")),
         }

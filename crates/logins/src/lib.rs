@@ -23,6 +23,7 @@ use conclave_config::Settings;
 pub use claims::Bearer;
 pub use issuer::{Issuer, is_jwt};
 pub use ldap::Directory;
+pub use setup::authorities;
 
 /// The maximum length of a source's id for a person (OpenID Connect Core §2). Every node keeps it in memory.
 pub const SUBJECT_BYTES_MAX: usize = 255;

@@ -48,16 +48,21 @@ pub(crate) fn is_loopback(url: &Url) -> bool {
     host == "localhost" || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
 }
 
-/// A TLS client that trusts the CAs in `file`, or else the system's.
-pub(crate) fn tls(key: &str, file: Option<&Path>) -> Result<ClientConfig, String> {
+/// The CAs in `file`, or else the system's. An error names the setting or flag `key`.
+pub fn authorities(key: &str, file: Option<&Path>) -> Result<RootCertStore, String> {
     let mut roots = RootCertStore::empty();
     match file {
         Some(path) => add_authorities(path, &mut roots).map_err(|what| format!("`{key}`: {} {what}", path.display()))?,
         None => _ = roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs),
     }
+    Ok(roots)
+}
+
+/// A TLS client that trusts the CAs in `file`, or else the system's.
+pub(crate) fn tls(key: &str, file: Option<&Path>) -> Result<ClientConfig, String> {
     let builder = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
     let builder = builder.with_safe_default_protocol_versions().map_err(|cause| cause.to_string())?;
-    Ok(builder.with_root_certificates(roots).with_no_client_auth())
+    Ok(builder.with_root_certificates(authorities(key, file)?).with_no_client_auth())
 }
 
 fn add_authorities(path: &Path, roots: &mut RootCertStore) -> Result<(), String> {

@@ -1,6 +1,7 @@
 //! Moves a site in or out, through a folder: `accounts/` has files of XEP-0227, and `rooms/` one file for each room.
 
 pub mod export;
+mod fetch;
 mod folder;
 pub mod import;
 mod progress;

@@ -5,7 +5,7 @@ mod tests;
 
 use std::env::{self, VarError};
 use std::io::Write;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 
@@ -175,37 +175,40 @@ fn export(mut request: UserExport, node: &WhichNode, out: &mut impl Write) -> Re
 
 /// How many times the user must type a password. A new password is typed twice to catch typos, since it is not echoed.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Typed {
+pub(super) enum Typed {
     Once,
     Twice,
 }
 
 impl WithPassword {
     fn read(&self, typed: Typed) -> Result<UserPassword, CliError> {
-        Ok(UserPassword { name: self.name.clone(), password: self.password(typed).map_err(CliError::Refused)? })
+        Ok(UserPassword {
+            name: self.name.clone(),
+            password: password(self.password_file.as_deref(), typed).map_err(CliError::Refused)?,
+        })
     }
+}
 
-    /// Reads the password from the file, from the environment, or from the terminal.
-    fn password(&self, typed: Typed) -> Result<String, String> {
-        if let Some(path) = &self.password_file {
-            return first_line::read(path).map_err(|cause| format!("cannot read the password from {}: {cause}", path.display()));
-        }
-        match env::var(PASSWORD_VARIABLE) {
-            Ok(password) => return Ok(password),
-            Err(VarError::NotUnicode(_)) => return Err(format!("{PASSWORD_VARIABLE} is not UTF-8; set it in a UTF-8 locale")),
-            Err(VarError::NotPresent) => {}
-        }
-        let no_terminal = |cause| {
-            format!(
-                "cannot prompt for the password without a terminal ({cause}); use --password-file FILE (- for standard input) \
-                 or set {PASSWORD_VARIABLE}"
-            )
-        };
-        let ask = |prompt| rpassword::prompt_password(prompt).map_err(no_terminal);
-        let password = ask("Password: ")?;
-        if typed == Typed::Twice && ask("Repeat the password: ")? != password {
-            return Err("the passwords do not match; nothing was changed".to_owned());
-        }
-        Ok(password)
+/// Reads the password from the file, from the environment, or from the terminal.
+pub(super) fn password(file: Option<&Path>, typed: Typed) -> Result<String, String> {
+    if let Some(path) = file {
+        return first_line::read(path).map_err(|cause| format!("cannot read the password from {}: {cause}", path.display()));
     }
+    match env::var(PASSWORD_VARIABLE) {
+        Ok(password) => return Ok(password),
+        Err(VarError::NotUnicode(_)) => return Err(format!("{PASSWORD_VARIABLE} is not UTF-8; set it in a UTF-8 locale")),
+        Err(VarError::NotPresent) => {}
+    }
+    let no_terminal = |cause| {
+        format!(
+            "cannot prompt for the password without a terminal ({cause}); use --password-file FILE (- for standard input) \
+             or set {PASSWORD_VARIABLE}"
+        )
+    };
+    let ask = |prompt| rpassword::prompt_password(prompt).map_err(no_terminal);
+    let password = ask("Password: ")?;
+    if typed == Typed::Twice && ask("Repeat the password: ")? != password {
+        return Err("the passwords do not match; nothing was changed".to_owned());
+    }
+    Ok(password)
 }

@@ -20,6 +20,7 @@ mod ending;
 mod export;
 mod fast;
 mod federation;
+mod fetching;
 mod files;
 mod guessing;
 mod guests;

@@ -3,8 +3,9 @@
 use std::io::Write;
 use std::path::PathBuf;
 
-use clap::Args;
+use clap::{Args, Subcommand};
 
+use super::fetch::{self, FetchArgs};
 use super::folder::{ACCOUNTS, ROOMS, files_in};
 use super::report::Report;
 use super::{room_import, terms};
@@ -16,10 +17,13 @@ has the files of `conclave import fetch`. Run the command again to continue afte
 changed. Exits with 1 if anything is refused.";
 
 #[derive(Args, Debug)]
-#[command(after_help = HELP)]
+#[command(after_help = HELP, args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
 pub struct ImportArgs {
+    #[command(subcommand)]
+    command: Option<ImportCommand>,
     /// The folder with the files
-    folder: PathBuf,
+    #[arg(required = true)]
+    folder: Option<PathBuf>,
     /// Print the report, but change nothing
     #[arg(long)]
     dry_run: bool,
@@ -27,9 +31,18 @@ pub struct ImportArgs {
     node: WhichNode,
 }
 
+#[derive(Subcommand, Debug)]
+enum ImportCommand {
+    /// Read the rooms and archives of another server over XMPP, into a folder that `import` reads
+    Fetch(FetchArgs),
+}
+
 pub fn run(asked: &ImportArgs, out: &mut impl Write) -> Result<(), CliError> {
+    if let Some(ImportCommand::Fetch(asked)) = &asked.command {
+        return fetch::run(asked, out);
+    }
     let report = Report::default();
-    let ended = import(asked, &asked.folder, &report);
+    let ended = import(asked, &asked.folder.clone().unwrap_or_default(), &report);
     if asked.dry_run {
         writeln!(out, "dry run: nothing was changed").map_err(CliError::Output)?;
     }

@@ -1,0 +1,110 @@
+//! Copies a room's archive (XEP-0313) into its file, one message at a time.
+
+use std::collections::HashSet;
+use std::path::Path;
+
+use conclave_muc::moving::RoomHead;
+use conclave_xmpp::{BareJid, Condition, DataForm, Element, Field, FieldKind, FormKind, Timestamp, ns};
+
+use super::old_server::OldServer;
+use crate::admin::call::CliError;
+use crate::cli::moving::Failure;
+use crate::cli::moving::folder::{ROOMS, path_of};
+use crate::cli::moving::report::{Fate, Kind, Remark, Report};
+use crate::cli::moving::room_file::{RoomReader, RoomWriter};
+
+/// How many messages a query asks for. With file storage or Mnesia, the old server reads the whole archive for each page.
+const PAGE_MESSAGES: usize = 1000;
+
+pub(super) struct ArchiveCopy<'a> {
+    room: &'a BareJid,
+    writer: RoomWriter,
+    /// The id after which the next page begins. Without one, it begins at `second`.
+    after: Option<String>,
+    /// The latest time so far, in whole seconds, because Prosody compares no fractions.
+    second: Option<Timestamp>,
+    /// The messages of that second, which a query by time returns again.
+    known: HashSet<String>,
+    written: u64,
+    /// How many of the written messages come from the earlier file.
+    earlier: u64,
+}
+
+impl<'a> ArchiveCopy<'a> {
+    /// Begins a new file with the messages of the earlier one, which may have expired at the old server since.
+    pub fn begin(folder: &Path, head: &'a RoomHead) -> Result<ArchiveCopy<'a>, Failure> {
+        let (room, writer) = (&head.jid, RoomWriter::create(folder, head)?);
+        let mut copy = ArchiveCopy { room, writer, after: None, second: None, known: HashSet::new(), written: 0, earlier: 0 };
+        let path = path_of(&folder.join(ROOMS), room);
+        let unusable = |why| format!("cannot continue {}; delete it to fetch the whole room again: {why}", path.display());
+        if path.try_exists().unwrap_or(true) {
+            let (earlier, mut reader) = RoomReader::open(&path).map_err(unusable)?;
+            if earlier.jid != *room {
+                return Err(unusable(format!("it holds {}", earlier.jid)).into());
+            }
+            while let Some(result) = reader.next_result().map_err(unusable)? {
+                copy.push(&result)?;
+            }
+        }
+        Ok(ArchiveCopy { earlier: copy.written, ..copy })
+    }
+
+    /// Reads to the end of the archive. `show` gets the number of messages before each page.
+    pub fn extend(&mut self, server: &mut OldServer, report: &Report, show: impl Fn(u64)) -> Result<(), Failure> {
+        let mut written_at_expiry = None;
+        loop {
+            show(self.written);
+            let after = self.after.clone();
+            match server.search(self.room, self.query(), |result| self.push(result))? {
+                Ok(Some(fin)) if matches!(fin.attribute("complete"), Some("true" | "1")) => return Ok(()),
+                // This is how ejabberd answers when its database fails.
+                Ok(_) if self.after == after => return Err("the pages of the archive stop before its end".to_owned().into()),
+                Ok(_) => {}
+                Err(error) if error.condition == Condition::ItemNotFound && written_at_expiry != Some(self.written) => {
+                    (self.after, written_at_expiry) = (None, Some(self.written));
+                }
+                Err(error) if error.is_unsupported() && self.written == self.earlier => {
+                    report.note(Remark::Warning, self.room, "the old server offers no archive (XEP-0313) of the room");
+                    return Ok(());
+                }
+                Err(error) => return Err(error.failure("cannot read the archive")),
+            }
+        }
+    }
+
+    pub fn keep(self, report: &Report) -> Result<(), CliError> {
+        self.writer.keep()?;
+        report.count(Kind::Messages, Fate::New, self.written - self.earlier);
+        report.count(Kind::Messages, Fate::Unchanged, self.earlier);
+        Ok(())
+    }
+
+    fn query(&self) -> Element {
+        let start = self.second.filter(|_| self.after.is_none()).map(|start| {
+            DataForm::new(FormKind::Submit, ns::MAM)
+                .field(Field::new(FieldKind::TextSingle, "start", &start.to_string()))
+                .to_element()
+        });
+        let page = Element::new("set", ns::RSM)
+            .with_child(Element::new("max", ns::RSM).with_text(&PAGE_MESSAGES.to_string()))
+            .with_children(self.after.iter().map(|id| Element::new("after", ns::RSM).with_text(id)));
+        Element::new("query", ns::MAM).with_children(start).with_child(page)
+    }
+
+    /// A result without an id or a time is written too, so that the import names it.
+    fn push(&mut self, result: &Element) -> Result<(), CliError> {
+        let stamp = result.child("forwarded", ns::FORWARD).and_then(|inner| inner.child("delay", ns::DELAY)?.attribute("stamp"));
+        let second = stamp.and_then(Timestamp::parse).map(|time| time.minus(time.0 % 1000));
+        if second > self.second {
+            (self.second, self.known) = (second, HashSet::new());
+        }
+        if let Some(id) = result.attribute("id") {
+            self.after = Some(id.to_owned());
+            if second == self.second && !self.known.insert(id.to_owned()) {
+                return Ok(());
+            }
+        }
+        self.written += 1;
+        self.writer.push(result)
+    }
+}
