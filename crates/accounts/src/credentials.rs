@@ -25,6 +25,17 @@ pub struct Account {
     pub generation: u64,
     /// Only this source verifies the account's logins.
     pub source: Source,
+    /// Whether all logins are refused. Since feature level 13, like the next field.
+    pub is_suspended: bool,
+    /// Whether an import has set the credentials and the source, so that the next import may replace them.
+    pub is_imported: bool,
+}
+
+impl Account {
+    /// An account that is neither suspended nor imported.
+    pub fn new(credentials: Credentials, generation: u64, source: Source) -> Account {
+        Account { credentials: credentials.into(), generation, source, is_suspended: false, is_imported: false }
+    }
 }
 
 /// Who verifies the logins of an account. An outside source has a *subject*: its own lasting id for the person, so that a reused
@@ -70,6 +81,10 @@ pub enum AccountRequest {
     Admit(BareJid, Credentials, Source),
     /// Sets the source of an account. For an outside source, creates the account if needed.
     SetSource(BareJid, Credentials, Source),
+    /// Suspends an account, or ends its suspension.
+    SetSuspended(BareJid, bool),
+    /// Creates an account from a file, or updates an imported one. With `true`, it replaces any account.
+    Import(BareJid, Account, bool),
 }
 
 /// A decision about accounts, as stored in the log.
@@ -113,12 +128,19 @@ pub struct Secret(pub [u8; 32]);
 impl Accounts {
     /// Decides a request. A new account gets the generation `next`.
     pub fn decide(&self, request: &AccountRequest, next: u64) -> Result<AccountChange, AccountRefusal> {
-        use AccountRequest::{Add, Admit, Delete, SetPassword, SetSource};
-        let (Add(jid, _) | SetPassword(jid, _) | Delete(jid) | Admit(jid, ..) | SetSource(jid, ..)) = request;
+        use AccountRequest::{Add, Admit, Delete, Import, SetPassword, SetSource, SetSuspended};
+        let (Add(jid, _)
+        | SetPassword(jid, _)
+        | Delete(jid)
+        | Admit(jid, ..)
+        | SetSource(jid, ..)
+        | SetSuspended(jid, _)
+        | Import(jid, ..)) = request;
         let found = self.accounts.get(jid);
         let generation = found.map_or(next, |account| account.generation);
+        let is_suspended = found.is_some_and(|account| account.is_suspended);
         let put = |credentials: &Credentials, source: &Source| {
-            let account = Account { credentials: Arc::new(credentials.clone()), generation, source: source.clone() };
+            let account = Account { is_suspended, ..Account::new(credentials.clone(), generation, source.clone()) };
             Ok(AccountChange::Put(jid.clone(), account))
         };
         match (request, found) {
@@ -127,7 +149,17 @@ impl Accounts {
             // account.
             (Add(_, credentials), Some(account)) if *account.credentials == *credentials => put(credentials, &account.source),
             (Add(..), Some(_)) => Err(AccountRefusal::Exists(jid.clone())),
-            (SetPassword(..) | Delete(_) | SetSource(_, _, Source::Password), None) => Err(AccountRefusal::Absent(jid.clone())),
+            (Import(_, _, false), Some(account)) if !account.is_imported => Err(AccountRefusal::Exists(jid.clone())),
+            (Import(_, file, _), _) => {
+                let is_suspended = is_suspended || file.is_suspended;
+                Ok(AccountChange::Put(jid.clone(), Account { generation, is_suspended, is_imported: true, ..file.clone() }))
+            }
+            (&SetSuspended(_, is_suspended), Some(account)) => {
+                Ok(AccountChange::Put(jid.clone(), Account { is_suspended, ..account.clone() }))
+            }
+            (SetPassword(..) | Delete(_) | SetSuspended(..) | SetSource(_, _, Source::Password), None) => {
+                Err(AccountRefusal::Absent(jid.clone()))
+            }
             (SetPassword(_, credentials), Some(account)) if !account.source.is_outside() => put(credentials, &account.source),
             (Admit(_, _, source), Some(account)) if account.source.admits(source) => put(&account.credentials, source),
             (SetPassword(..) | Admit(..), Some(_)) => Err(AccountRefusal::OtherSource(jid.clone())),
@@ -247,7 +279,7 @@ mod tests {
     }
 
     fn account(text: &str, generation: u64) -> Account {
-        Account { credentials: password(text).into(), generation, source: Source::Password }
+        Account::new(password(text), generation, Source::Password)
     }
 
     fn with(accounts: &[&str]) -> Accounts {

@@ -21,7 +21,7 @@ const OUTBOX_BYTES_MAX: usize = 4 * 1024 * 1024;
 const OUTBOX_BYTES_HARD_MAX: usize = 2 * OUTBOX_BYTES_MAX;
 
 /// What a home knows of the accounts of all shards. It comes from meta, and may lag.
-pub trait AccountDirectory {
+pub trait AccountDirectory: Send + Sync {
     /// Whether another server or a component serves this address.
     fn is_remote(&self, jid: &Jid) -> bool;
     /// The shard of an account, or [`crate::remote::LANE`] if it is remote.

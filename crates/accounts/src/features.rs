@@ -9,6 +9,7 @@ pub(crate) mod carbons;
 mod deletion;
 pub mod discovery;
 pub mod export;
+pub mod import;
 pub mod invitation;
 pub mod last_activity;
 pub mod messages;

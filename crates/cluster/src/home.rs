@@ -5,6 +5,7 @@
 //! barrier has passed. Each room therefore has a single order of events.
 
 mod absent;
+mod account_imports;
 mod account_queries;
 mod ahead;
 mod archive_queries;

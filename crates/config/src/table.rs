@@ -18,7 +18,7 @@ use std::sync::LazyLock;
 
 use conclave_muc::RoomDefaults;
 use conclave_xmpp::external_services::IceServer;
-use conclave_xmpp::sasl::{ITERATIONS_DEFAULT, ITERATIONS_MIN, Mechanism};
+use conclave_xmpp::sasl::{ITERATIONS_DEFAULT, ITERATIONS_MAX, ITERATIONS_MIN, Mechanism};
 use conclave_xmpp::{BareJid, Contacts};
 
 use crate::complaint::ValueSource;
@@ -291,7 +291,7 @@ settings! {
             "a list of OPTION=VALUE entries as in `conclave room set`, such as \"persistentroom=1\""),
         Service, Rooms;
     /// The PBKDF2 iteration count for new passwords. A higher count makes stolen credentials harder to crack, and logins slower
-    pub password_iterations: u32 = ITERATIONS_DEFAULT, number(ITERATIONS_MIN.into()..=10_000_000, "iterations"), Node, Tls;
+    pub password_iterations: u32 = ITERATIONS_DEFAULT, number(ITERATIONS_MIN.into()..=ITERATIONS_MAX.into(), "iterations"), Node, Tls;
     /// The log level: off, error, warn, info, debug or trace, optionally followed by comma-separated TARGET=LEVEL pairs.
     /// Libraries log at debug and trace only if a pair names them [default: info]
     pub log: String = "info".to_owned(),

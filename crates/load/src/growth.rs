@@ -69,7 +69,7 @@ fn accounts() -> Result<()> {
     let put = |number: usize, credentials: &Credentials| {
         Result::Ok(MetaChange::Account(AccountChange::Put(
             BareJid::parse(&format!("u{number}@localhost"))?,
-            Account { credentials: credentials.clone().into(), generation: 0, source: Source::Password },
+            Account::new(credentials.clone(), 0, Source::Password),
         )))
     };
     for size in [10_000, 1_000_000] {

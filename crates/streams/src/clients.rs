@@ -37,7 +37,8 @@ pub fn session_table(limits: &Limits, node: u32, metrics: Arc<Metrics>) -> Sessi
     SessionTable::new(outbound, node, metrics)
 }
 
-/// Ends the sessions of deleted accounts as soon as this node learns of the deletion, and those of guests when `guests` is off.
+/// Ends the sessions of an account as soon as this node learns of its deletion or suspension, and those of guests when `guests`
+/// is off.
 pub async fn end_deleted(node: Arc<Node>) {
     let (mut meta, mut terms) = (node.cluster.meta(), node.hub.terms.clone());
     loop {
@@ -46,7 +47,11 @@ pub async fn end_deleted(node: Arc<Node>) {
             // The account may have been deleted and re-created since the last check, so compare generations. Read the sessions
             // before the generation. In the other order, a new account's session could be checked against the old generation and
             // wrongly ended.
-            let (handles, generation) = (sessions.of(&account), look_up(&node, &account).map(|account| account.generation));
+            let (handles, found) = (sessions.of(&account), look_up(&node, &account));
+            if found.as_ref().is_some_and(|found| found.is_suspended) {
+                handles.iter().filter(|handle| !handle.is_of_gateway()).for_each(|handle| handle.end(EndCause::AccountSuspended));
+            }
+            let generation = found.map(|found| found.generation);
             let service = node.hub.service();
             let is_guest = generation.is_none() && service.is_guest(&account);
             if is_guest && service.has_guests() {

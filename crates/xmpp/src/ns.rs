@@ -215,4 +215,8 @@ namespaces! {
     PREAUTH = "urn:xmpp:pars:0";
     /// XEP-0386: resource binding inside a SASL2 login.
     BIND2 = "urn:xmpp:bind:0";
+    /// XEP-0227: the portable import and export format.
+    PIE = "urn:xmpp:pie:0";
+    /// XEP-0227: SCRAM keys.
+    PIE_SCRAM = "urn:xmpp:pie:0#scram";
 }

@@ -15,6 +15,7 @@ mod hash;
 mod hashed_token;
 mod mechanism;
 mod plain;
+mod portable;
 mod scram;
 mod scram_message;
 mod source;
@@ -25,7 +26,9 @@ pub use brake::{Attempt, Brake};
 pub use buckets::Buckets;
 pub use channel_binding::ChannelBinding;
 pub use claim::{Claim, Denial, Hidden};
-pub use credentials::{Credentials, CredentialsError, Decoy, ITERATIONS_DEFAULT, ITERATIONS_MIN, SALT_BYTES, ScramKeys};
+pub use credentials::{
+    Credentials, CredentialsError, Decoy, ITERATIONS_DEFAULT, ITERATIONS_MAX, ITERATIONS_MIN, SALT_BYTES, ScramKeys,
+};
 pub use failure::{Failure, FailureCondition};
 pub use hashed_token::{TokenBinding, TokenProof};
 pub use mechanism::Mechanism;
@@ -136,6 +139,7 @@ impl Exchange {
     /// Continues the exchange after the claim of [`SaslStep::Verify`] was denied.
     pub fn denied(&mut self, denial: Denial) -> Result<SaslStep, Failure> {
         match (denial, &self.mechanism) {
+            (Denial::Suspended, _) => Err(Failure::SUSPENDED),
             (Denial::Throttled, _) => Err(Failure::THROTTLED),
             (Denial::TryLater, _) => {
                 Err(Failure::new(FailureCondition::TemporaryAuthFailure, "the login cannot be checked at the moment; try again"))

@@ -4,14 +4,14 @@
 use std::fmt;
 
 use conclave_xmpp::archive::{AccountMessage, MessageSource, Retention, Wanted};
+use conclave_xmpp::ns::PIE;
 use conclave_xmpp::{BareJid, Element, FormKind, ns};
 
 use super::pep::{self, NodeConfig};
 use super::{bookmarks, private_xml};
 use crate::{AccountData, Payloads};
 
-const PIE: &str = "urn:xmpp:pie:0";
-const PRIVACY: &str = "jabber:iq:privacy";
+pub(super) const PRIVACY: &str = "jabber:iq:privacy";
 
 /// A page of the archive ends once it has this many bytes, so that it does not delay the shard's other answers.
 const ARCHIVE_PAGE_BYTES: usize = 256 * 1024;

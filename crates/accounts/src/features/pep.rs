@@ -3,7 +3,7 @@
 
 mod config;
 pub(crate) mod events;
-mod nodes;
+pub(super) mod nodes;
 pub(super) mod publishing;
 pub(crate) mod subscribers;
 

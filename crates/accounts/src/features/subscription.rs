@@ -158,7 +158,7 @@ pub(crate) fn inbound(
     }
 }
 
-fn check_request(decision: &Decision, data: &AccountData) -> Result<(), StanzaError> {
+pub(super) fn check_request(decision: &Decision, data: &AccountData) -> Result<(), StanzaError> {
     if data.requests.entries().len() >= REQUESTS_MAX {
         return Err(StanzaError::wait(format!(
             "the contact has {REQUESTS_MAX} unanswered subscription requests; try again later"

@@ -2,6 +2,7 @@
 
 use conclave_accounts::fast::TokenRequest;
 use conclave_accounts::features::export::ExportCursor;
+use conclave_accounts::features::import::ImportRequest;
 use conclave_accounts::features::offline::Untaken;
 use conclave_accounts::features::push::PushRequest;
 use conclave_accounts::files::{FileAction, FileId};
@@ -88,6 +89,8 @@ pub enum RequestKind {
     RemoteSessions(Option<FullJid>),
     /// Concerns the push registrations of accounts. Since feature level 12.
     Push(PushRequest),
+    /// Replaces the data of an account with that of its file. Since feature level 13.
+    Import(Box<ImportRequest>),
 }
 
 /// A node's request to take over a session from another node (XEP-0198).
@@ -152,6 +155,7 @@ impl RequestKind {
             | RequestKind::Push(_)
             | RequestKind::Unconfirmed(_)
             | RequestKind::Export(..)
+            | RequestKind::Import(_)
             | RequestKind::RemoteSessions(_)
             | RequestKind::EndSessions(_) => None,
         }

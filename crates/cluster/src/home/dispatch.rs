@@ -99,6 +99,7 @@ impl Home {
                 self.query(Query::Export(account.clone(), *page), asking);
                 self.begin_barrier(out);
             }
+            RequestKind::Import(request) => self.import_account(shard, request, asking, context, out),
             RequestKind::SetVCard(vcard) => {
                 self.set_vcard(shard, (&request.session.jid.to_bare(), vcard.clone()), asking, context, out)
             }

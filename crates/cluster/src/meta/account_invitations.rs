@@ -144,7 +144,8 @@ impl Meta {
     /// Whether the inviter exists and could create this invitation now. Only admins fix a name, because it may be an admin's.
     fn is_authorized(&self, invitation: &AccountInvitation) -> bool {
         let Some((inviter, generation)) = &invitation.inviter else { return true };
-        let exists = self.accounts.get(inviter).is_some_and(|account| account.generation == *generation);
-        exists && if invitation.account.is_some() { self.is_admin(inviter) } else { self.may_invite(inviter) }
+        let is_active =
+            self.accounts.get(inviter).is_some_and(|account| account.generation == *generation && !account.is_suspended);
+        is_active && if invitation.account.is_some() { self.is_admin(inviter) } else { self.may_invite(inviter) }
     }
 }

@@ -1,5 +1,6 @@
 //! Requests about accounts, and the rules for the names of new accounts.
 
+use conclave_accounts::features::import;
 use conclave_accounts::{AccountChange, AccountRefusal, AccountRequest};
 use conclave_xmpp::BareJid;
 
@@ -13,14 +14,25 @@ const LOGINS_SINCE_LEVEL: u32 = 12;
 impl Meta {
     /// Fails unless the cluster's feature level has outside sources and invitations.
     pub fn check_level_of_logins(&self) -> Result<(), MetaRefusal> {
+        self.check_level_is(LOGINS_SINCE_LEVEL)
+    }
+
+    /// Fails unless the cluster's feature level has this kind of request.
+    pub fn check_level_of_account(&self, request: &AccountRequest) -> Result<(), MetaRefusal> {
+        match request {
+            AccountRequest::Add(..) | AccountRequest::SetPassword(..) | AccountRequest::Delete(_) => Ok(()),
+            AccountRequest::Admit(..) | AccountRequest::SetSource(..) => self.check_level_of_logins(),
+            AccountRequest::SetSuspended(..) | AccountRequest::Import(..) => self.check_level_is(import::SINCE_LEVEL),
+        }
+    }
+
+    fn check_level_is(&self, needs: u32) -> Result<(), MetaRefusal> {
         let is = self.feature_level();
-        if is >= LOGINS_SINCE_LEVEL { Ok(()) } else { Err(MetaRefusal::LevelTooLow { is, needs: LOGINS_SINCE_LEVEL }) }
+        if is >= needs { Ok(()) } else { Err(MetaRefusal::LevelTooLow { is, needs }) }
     }
 
     pub(super) fn decide_account(&self, request: &AccountRequest) -> Decided {
-        if matches!(request, AccountRequest::Admit(..) | AccountRequest::SetSource(..)) {
-            self.check_level_of_logins()?;
-        }
+        self.check_level_of_account(request)?;
         let change = self.accounts.decide(request, self.next_generation())?;
         let (AccountChange::Put(jid, _) | AccountChange::Delete(jid)) = &change else {
             return Ok((vec![MetaChange::Account(change)], MetaDone::Done));

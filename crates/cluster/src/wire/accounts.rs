@@ -41,12 +41,16 @@ pub fn encode_change(change: &AccountChange) -> Vec<u8> {
     use proto::change::Change as To;
     let change = match change {
         AccountChange::Begin(secret) => To::Begin(proto::Begin { secret: secret.0.to_vec() }),
-        AccountChange::Put(jid, Account { credentials, generation, source }) => To::Put(proto::Account {
-            jid: jid.to_string(),
-            credentials: Some(from_credentials(credentials)),
-            generation: *generation,
-            source: from_source(source),
-        }),
+        AccountChange::Put(jid, Account { credentials, generation, source, is_suspended, is_imported }) => {
+            To::Put(proto::Account {
+                jid: jid.to_string(),
+                credentials: Some(from_credentials(credentials)),
+                generation: *generation,
+                source: from_source(source),
+                suspended: *is_suspended,
+                imported: *is_imported,
+            })
+        }
         AccountChange::Delete(jid) => To::Delete(jid.to_string()),
     };
     proto::Change { change: Some(change) }.encode_to_vec()
@@ -58,9 +62,13 @@ pub fn decode_change(bytes: &[u8]) -> Decoded<AccountChange> {
     let change = proto::Change::decode(bytes).map_err(malformed)?.change.ok_or_else(|| lacks("a known change type"))?;
     Ok(match change {
         From::Begin(begin) => AccountChange::Begin(to_secret(&begin.secret)?),
-        From::Put(proto::Account { jid, credentials, generation, source }) => AccountChange::Put(
+        From::Put(proto::Account { jid, credentials, generation, source, suspended, imported }) => AccountChange::Put(
             BareJid::from_stored(&jid),
-            Account { credentials: to_credentials(credentials)?.into(), generation, source: to_source(source) },
+            Account {
+                is_suspended: suspended,
+                is_imported: imported,
+                ..Account::new(to_credentials(credentials)?, generation, to_source(source))
+            },
         ),
 
         From::Delete(jid) => AccountChange::Delete(BareJid::from_stored(&jid)),
@@ -92,8 +100,8 @@ fn from_credentials(credentials: &Credentials) -> proto::Credentials {
     proto::Credentials {
         salt: credentials.salt.clone(),
         iterations: credentials.iterations,
-        sha1: Some(keys(&credentials.sha1)),
-        sha256: Some(keys(&credentials.sha256)),
+        sha1: credentials.sha1.as_ref().map(keys),
+        sha256: credentials.sha256.as_ref().map(keys),
     }
 }
 
@@ -101,6 +109,9 @@ fn to_credentials(credentials: Option<proto::Credentials>) -> Decoded<Credential
     let credentials = credentials.ok_or_else(|| lacks("credentials"))?;
     if credentials.salt.is_empty() || credentials.iterations == 0 {
         return Err(lacks("a salt and an iteration count"));
+    }
+    if credentials.sha1.is_none() && credentials.sha256.is_none() {
+        return Err(lacks("the keys for a hash algorithm"));
     }
     Ok(Credentials {
         salt: credentials.salt,
@@ -112,12 +123,12 @@ fn to_credentials(credentials: Option<proto::Credentials>) -> Decoded<Credential
 
 /// Decodes SCRAM keys, and refuses them unless they are `length` bytes long. Keys of another length are damaged: no client proof
 /// would match them, so the account could never log in.
-fn to_keys(keys: Option<proto::ScramKeys>, length: usize) -> Decoded<ScramKeys> {
-    let keys = keys.ok_or_else(|| lacks("the keys for a hash algorithm"))?;
+fn to_keys(keys: Option<proto::ScramKeys>, length: usize) -> Decoded<Option<ScramKeys>> {
+    let Some(keys) = keys else { return Ok(None) };
     if keys.stored_key.len() != length || keys.server_key.len() != length {
         return Err(UndecodableAccount { what: format!("its keys are not {length} bytes long") });
     }
-    Ok(ScramKeys { stored_key: keys.stored_key, server_key: keys.server_key })
+    Ok(Some(ScramKeys { stored_key: keys.stored_key, server_key: keys.server_key }))
 }
 
 #[cfg(test)]
@@ -132,7 +143,7 @@ mod tests {
     }
 
     fn first(credentials: Credentials) -> Account {
-        Account { credentials: credentials.into(), generation: 0, source: Source::Password }
+        Account::new(credentials, 0, Source::Password)
     }
 
     #[test]
@@ -141,6 +152,11 @@ mod tests {
         for change in [
             AccountChange::Begin(Secret([3; 32])),
             AccountChange::Put(jid.clone(), Account { generation: 4, ..first(credentials()) }),
+            AccountChange::Put(jid.clone(), Account { is_suspended: true, ..first(Credentials { sha1: None, ..credentials() }) }),
+            AccountChange::Put(
+                jid.clone(),
+                Account { is_imported: true, ..first(Credentials { sha256: None, ..credentials() }) },
+            ),
             AccountChange::Delete(jid.clone()),
         ] {
             assert_eq!(decode_change(&encode_change(&change)), Ok(change));
@@ -157,7 +173,7 @@ mod tests {
     #[test]
     fn damage_is_said() {
         let (mut short, mut unsalted) = (credentials(), credentials());
-        short.sha256.stored_key.pop();
+        short.sha256.as_mut().unwrap().stored_key.pop();
         unsalted.salt.clear();
         let begin = proto::Begin { secret: b"short".to_vec() };
         let begin = proto::Change { change: Some(proto::change::Change::Begin(begin)) }.encode_to_vec();

@@ -300,6 +300,7 @@ fn encode_request(request: &Request) -> proto::Request {
         RequestKind::Untaken(account, untaken) => To::Untaken(accounts::encode_untaken(account, *untaken)),
         RequestKind::Unconfirmed(only) => To::Unconfirmed(accounts::encode_last(only)),
         RequestKind::File(id, action) => To::File(file_records::encode_request(id, *action)),
+        RequestKind::Import(request) => To::ImportAccount(accounts::encode_import(request)),
         RequestKind::Export(account, page) => To::Export(proto::Export { account: account.to_string(), page: page.to_string() }),
         RequestKind::Remote(remote) => {
             To::Remote(remote.stanza.relayed_from(remote.from.as_str()).for_receiver(remote.to.as_str()).into())
@@ -379,6 +380,7 @@ fn decode_kind(kind: proto::request::Ask, session: &Session) -> Decoded<RequestK
         From::Untaken(untaken) => accounts::decode_untaken(untaken),
         From::Unconfirmed(only) => RequestKind::Unconfirmed(accounts::decode_last(only)?),
         From::File(request) => file_records::decode_request(request)?,
+        From::ImportAccount(request) => accounts::decode_import(request)?,
         From::Export(export) => {
             RequestKind::Export(BareJid::from_stored(&export.account), accounts::decode_cursor(&export.page)?)
         }

@@ -356,6 +356,9 @@ pub fn decode_request(bytes: &[u8]) -> Decoded<MetaRequest> {
         From::Remove(node) => MetaRequest::Remove { node },
         From::Made(made) => MetaRequest::Made { shard: shard(made.shard)?, voters: made.voters },
         From::Account(account) => MetaRequest::Account(logins::decode_account(&account)?),
+        From::Suspend(jid) => MetaRequest::Account(AccountRequest::SetSuspended(BareJid::from_stored(&jid), true)),
+        From::Unsuspend(jid) => MetaRequest::Account(AccountRequest::SetSuspended(BareJid::from_stored(&jid), false)),
+        From::ImportAccount(request) => MetaRequest::Account(logins::decode_import(&request)?),
         From::Admit(put) => MetaRequest::Account(logins::decode_put(&put, AccountRequest::Admit)?),
         From::SetSource(put) => MetaRequest::Account(logins::decode_put(&put, AccountRequest::SetSource)?),
         From::AddInvitation(invitation) => {

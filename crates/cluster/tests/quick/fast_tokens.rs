@@ -40,7 +40,7 @@ fn password(number: u8) -> Credentials {
 
 impl Story {
     fn new(source: Source) -> Story {
-        let account = Account { credentials: password(1).into(), generation: 0, source };
+        let account = Account::new(password(1), 0, source);
         let mut story = Story { bench: Bench::new(), account, agent: "phone".into(), binding: TokenBinding::Unbound, now: 0 };
         story.wait(1);
         story

@@ -1,7 +1,7 @@
 //! In a cluster of an earlier feature level, nodes write only fields and kinds that programs of that level know. Replicas with
 //! such programs would drop other fields, and then differ from the others.
 
-use conclave_accounts::{AccountRequest, Secret};
+use conclave_accounts::{Account, AccountRequest, Secret};
 use conclave_cluster::meta::{ApiToken, Authority, Meta, MetaChange, MetaRequest, NewNode};
 use conclave_cluster::shard::entry::ShardChange;
 use conclave_cluster::wire::log::encode;
@@ -71,7 +71,9 @@ fn requests() -> Vec<MetaRequest> {
         register(1),
         register(2),
         MetaRequest::Made { shard: 0, voters: vec![1, 2] },
-        MetaRequest::Account(AccountRequest::Add(ann(), credentials)),
+        MetaRequest::Account(AccountRequest::Add(ann(), credentials.clone())),
+        MetaRequest::Account(AccountRequest::SetSuspended(ann(), true)),
+        MetaRequest::Account(AccountRequest::Import(ann(), Account::new(credentials, 0, Default::default()), true)),
         MetaRequest::Account(AccountRequest::Delete(ann())),
         MetaRequest::AddApiToken { name: "bot".to_owned(), token },
         MetaRequest::DeleteApiToken { name: "bot".to_owned() },

@@ -85,9 +85,9 @@ impl AccountStore {
         if self.exists(&account) { Ok(account) } else { Err(AccountError::Refused(AccountRefusal::Absent(account))) }
     }
 
-    /// Whether the account exists and has this password. As at a login, the timing does not reveal whether the account exists.
+    /// Whether the account can log in with this password. As at a login, the timing does not reveal whether the account exists.
     pub async fn check(&self, name: &str, password: &str) -> Result<bool, AccountError> {
-        Ok(self.with_password(self.account(name)?, password).await.is_some())
+        Ok(self.with_password(self.account(name)?, password).await.is_some_and(|account| !account.is_suspended))
     }
 
     /// Returns the account if it has this password.
@@ -135,7 +135,6 @@ impl AccountStore {
     /// Sets who verifies an account's logins, and creates an outside account if needed. Its sessions stay connected.
     pub async fn set_source(&self, name: &str, source: Source) -> Result<BareJid, AccountError> {
         let account = self.account(name)?;
-        self.check_level()?;
         self.wait_until_forgotten(&account).await;
         self.change(AccountRequest::SetSource(account.clone(), self.without_password(&account), source.clone())).await?;
         info!(name: "account_source_set", %account, ?source, "source of logins set");
@@ -144,7 +143,25 @@ impl AccountStore {
 
     /// Credentials with a new salt that no password matches. SCRAM cannot tell them from real ones.
     pub(super) fn without_password(&self, account: &BareJid) -> Credentials {
-        Decoy { secret: seed::fresh(), iterations: self.iterations }.credentials(account)
+        self.fresh_decoy().credentials(account)
+    }
+
+    /// A source of random salts and keys.
+    pub fn fresh_decoy(&self) -> Decoy {
+        Decoy { secret: seed::fresh(), iterations: self.iterations }
+    }
+
+    /// Suspends an account, or ends its suspension. Every node ends the account's sessions when it learns of a suspension.
+    pub async fn set_suspended(&self, name: &str, is_suspended: bool) -> Result<BareJid, AccountError> {
+        let account = self.account(name)?;
+        self.change(AccountRequest::SetSuspended(account.clone(), is_suspended)).await.map(|()| account)
+    }
+
+    /// Creates or updates an account from its file, and returns its generation.
+    pub async fn import(&self, jid: &BareJid, account: &Account, replaces: bool) -> Result<u64, AccountError> {
+        self.wait_until_forgotten(jid).await;
+        self.change(AccountRequest::Import(jid.clone(), account.clone(), replaces)).await?;
+        self.get(jid).map(|stored| stored.generation).ok_or_else(|| AccountError::Refused(AccountRefusal::Absent(jid.clone())))
     }
 
     /// Fails while the leader of meta may be too old for requests about sources and invitations.
@@ -165,7 +182,7 @@ impl AccountStore {
     }
 
     /// Parses an account name: `romeo`, or `romeo@` followed by the domain of this server.
-    pub(super) fn account(&self, name: &str) -> Result<BareJid, AccountError> {
+    pub fn account(&self, name: &str) -> Result<BareJid, AccountError> {
         let domain = self.domain.as_str();
         let account = match name.contains('@') {
             true => BareJid::parse(name),
@@ -198,6 +215,8 @@ impl AccountStore {
     }
 
     async fn change(&self, request: AccountRequest) -> Result<(), AccountError> {
+        // An older leader could not decode the request.
+        self.meta().check_level_of_account(&request).map_err(|refusal| AccountError::Unreachable(refusal.to_string()))?;
         self.ask(MetaRequest::Account(request)).await
     }
 

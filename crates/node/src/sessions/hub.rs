@@ -11,6 +11,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use conclave_accounts::features::export::{ExportCursor, ExportPage};
+use conclave_accounts::features::import::ImportRequest;
 use conclave_cluster::ShardMap;
 use conclave_cluster::delivery::answer::{BoundAt, FoundRoom, RoomLine, Verdict};
 use conclave_cluster::delivery::request::{Request, RequestKind, Search, WhichSessions};
@@ -296,6 +297,12 @@ impl Hub {
     pub async fn export(&self, account: &BareJid, page: ExportCursor) -> Option<ExportPage> {
         let verdict = self.ask_own(self.shard_of(account), RequestKind::Export(account.clone(), page)).await;
         if let Ok(Some(Verdict::Exported(page))) = verdict { Some(page) } else { None }
+    }
+
+    /// Whether the account's home has accepted the import. `None` if it is unreachable.
+    pub async fn import(&self, request: &ImportRequest) -> Option<bool> {
+        let verdict = self.ask_own(self.shard_of(&request.account), RequestKind::Import(Box::new(request.clone()))).await;
+        Some(verdict.ok()?? == Verdict::Done)
     }
 
     /// The rooms that match, sorted by JID. `Err` lists the shards that could not be searched: their homes are unreachable or too

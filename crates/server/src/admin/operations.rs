@@ -6,6 +6,7 @@
 //! Lists come in pages. `after` is the key of the last row of the previous page, or `None` for the first page. On the admin
 //! socket the field is named `behind`. That name must stay, because commands talk to nodes of other versions.
 
+pub mod account_moves;
 pub mod accounts;
 pub mod affiliations;
 pub mod cluster;
@@ -17,6 +18,7 @@ pub mod room_moves;
 pub mod rooms;
 pub mod sessions;
 pub mod settings;
+pub mod suspensions;
 pub mod tokens;
 pub mod undrain;
 pub mod upkeep;

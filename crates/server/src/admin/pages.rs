@@ -3,6 +3,7 @@
 use serde::Serialize;
 
 use super::operations::sessions::SessionLine;
+use super::operations::suspensions::AccountLine;
 use super::rooms::{AffiliationLine, IdleRoomLine, ModerationLine, OccupantLine, RoomRow, UserRoomLine};
 use super::{ANSWER_BYTES_MAX, AdminResponse};
 
@@ -39,6 +40,7 @@ rows! {
     OccupantLine.nick in Occupants.occupants,
     ModerationLine.id in Moderations.moderations,
     SessionLine.jid in Sessions.sessions,
+    AccountLine.account in AccountLines.accounts,
     String in Accounts.accounts,
 }
 

@@ -10,8 +10,8 @@ use super::operations::files::FileDelete;
 use super::operations::sessions::SessionLine;
 use super::operations::tokens::TokenLine;
 use super::operations::{
-    accounts, affiliations, cluster, in_time, logins, messages, occupants, room_moves, rooms, sessions, settings, tokens,
-    undrain, upkeep,
+    account_moves, accounts, affiliations, cluster, in_time, logins, messages, occupants, room_moves, rooms, sessions, settings,
+    suspensions, tokens, undrain, upkeep,
 };
 use super::rooms::{
     AffiliationLine, IdleRoomLine, ModerationLine, OccupantLine, OptionLine, RoomRow, RoomShown, Rooms, UserRoomLine,
@@ -28,6 +28,10 @@ pub enum AdminRequest {
     UserPasswd(accounts::UserPassword),
     UserDel(accounts::UserDel),
     UserList(accounts::UserList),
+    UserLines(accounts::UserList),
+    UserSuspend(suspensions::UserSuspension),
+    UserUnsuspend(suspensions::UserSuspension),
+    UserSuspension(suspensions::UserSuspension),
     UserSource(logins::UserSource),
     UserSetSource(logins::UserSetSource),
     UserInvite(logins::UserInvite),
@@ -77,6 +81,8 @@ pub enum AdminRequest {
     TokenDel(tokens::TokenDel),
     RoomDestroy(rooms::RoomDestroy),
     ImportTerms,
+    ImportAccount(account_moves::ImportAccount),
+    ExportAccount(account_moves::ExportAccount),
     ImportRoom(room_moves::ImportRoom),
     ImportMessages(room_moves::ImportMessages),
     ExportRoom(room_moves::ExportRoom),
@@ -94,6 +100,12 @@ pub enum AdminResponse {
     Done { account: String },
     /// A page of at most `LIST_MAX` bare JIDs, sorted.
     Accounts { accounts: Vec<String>, more: bool },
+    /// The response to `UserLines`: a page of accounts, sorted by JID.
+    AccountLines { accounts: Vec<suspensions::AccountLine>, more: bool },
+    /// The response to `UserSuspension`.
+    AccountLine(suspensions::AccountLine),
+    /// The response to `ImportAccount`.
+    AccountImport(account_moves::AccountImport),
     /// The response to `ClusterStatus`.
     Cluster(ClusterStatus),
     /// The token with which one new node can join the cluster.
@@ -219,6 +231,12 @@ impl AdminRequest {
             Self::UserPasswd(request) => request.set(target.node()).await,
             Self::UserDel(request) => request.run(target.node()).await,
             Self::UserList(request) => request.run(target.node()),
+            Self::UserLines(request) => Ok(request.lines(target.node())),
+            Self::UserSuspend(request) => request.set(target.node(), true).await,
+            Self::UserUnsuspend(request) => request.set(target.node(), false).await,
+            Self::UserSuspension(request) => request.show(target.node()),
+            Self::ImportAccount(request) => request.run(target.node()).await,
+            Self::ExportAccount(request) => request.run(target.node()).await,
             Self::UserSource(request) => request.run(target.node()),
             Self::UserSetSource(request) => request.run(target.node()).await,
             Self::UserInvite(request) => request.run(target.node()).await,
@@ -301,6 +319,10 @@ impl AdminRequest {
                 format!("import the room {}", import.room)
             }
             Self::ExportRoom(export) if export.page.is_none() => format!("export the room {}", export.room),
+            Self::UserSuspend(user) => format!("suspend the account {:?}", user.name),
+            Self::UserUnsuspend(user) => format!("unsuspend the account {:?}", user.name),
+            Self::ImportAccount(import) if !import.dry_run => format!("import the account {:?}", import.name),
+            Self::ExportAccount(export) => format!("export the keys of the account {:?}", export.name),
             Self::SessionEnd(end) => format!("close the sessions of {}", end.jid),
             Self::TokenAdd(add) => format!("add the token {:?} for {}", add.name, add.may.join(", ")),
             Self::TokenDel(delete) => format!("delete the token {:?}", delete.name),

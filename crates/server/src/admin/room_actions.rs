@@ -17,7 +17,7 @@ use super::{AdminError, Reason};
 
 /// How long a request is retried. That allows for an election, and stays within the command's timeout.
 const RETRIES_MAX: Duration = Duration::from_secs(15);
-const RETRY_PAUSE: Duration = Duration::from_millis(250);
+pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(250);
 
 /// Why a room operation failed.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -1,5 +1,8 @@
 //! Moves a site in or out, through a folder: `accounts/` has files of XEP-0227, and `rooms/` one file for each room.
 
+mod account_file;
+mod account_import;
+mod account_table;
 pub mod export;
 mod fetch;
 mod folder;
@@ -8,6 +11,7 @@ mod progress;
 pub(super) mod report;
 pub(super) mod room_file;
 mod room_import;
+pub mod user_import;
 
 use std::sync::Mutex;
 

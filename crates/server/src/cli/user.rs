@@ -13,9 +13,11 @@ use crate::admin::call::{CliError, connect, obtain};
 use crate::admin::client::AdminClient;
 use crate::admin::operations::accounts::{UserDel, UserExport, UserList, UserPassword, UserRooms};
 use crate::admin::operations::logins::{SourceKind, UserInvite, UserSetSource, UserSource};
+use crate::admin::operations::suspensions::{AccountLine, UserSuspension};
 use crate::admin::rooms::UserRoomLine;
 use crate::admin::{AdminRequest, AdminResponse};
-use crate::cli::args::{WhichNode, WithJson};
+use crate::cli::args::{AsJson, WhichNode, WithJson};
+use crate::cli::moving::user_import::{self, UserImport};
 use crate::cli::terminal::escaped;
 use crate::cli::{first_line, listing};
 
@@ -33,12 +35,18 @@ pub struct User {
 pub enum UserCommand {
     /// Create an account
     Add(WithPassword),
+    /// Create the accounts of a CSV file. Existing accounts stay as they are. Exits with 1 if a row is refused
+    Import(UserImport),
     /// Change the password of an account
     Passwd(WithPassword),
     /// Delete an account and close its sessions
     Del(UserDel),
     /// List all accounts, one per line
-    List,
+    List(AsJson),
+    /// Close the sessions of an account and refuse its logins. Its data and affiliations stay
+    Suspend(UserSuspension),
+    /// Let a suspended account log in again
+    Unsuspend(UserSuspension),
     /// Check the password of an account. Exits with 0 if it matches, otherwise with 1
     Check(WithPassword),
     /// List the rooms that an account has joined or is affiliated with
@@ -83,7 +91,13 @@ pub fn run(User { command, node }: &User, out: &mut impl Write) -> Result<(), Cl
             change(&AdminRequest::UserPasswd(account.read(Typed::Twice)?), "has a new password", node)?
         }
         UserCommand::Del(request) => change(&AdminRequest::UserDel(request.clone()), "deleted", node)?,
-        UserCommand::List => return list(&mut connect(node)?, out),
+        UserCommand::Suspend(request) => change(&AdminRequest::UserSuspend(request.clone()), "suspended", node)?,
+        UserCommand::Unsuspend(request) => change(&AdminRequest::UserUnsuspend(request.clone()), "can log in again", node)?,
+        UserCommand::List(form) if form.json => {
+            listing::json(&listing::all::<AccountLine>(node, |after| AdminRequest::UserLines(UserList { after }))?)?
+        }
+        UserCommand::List(_) => return list(&mut connect(node)?, out),
+        UserCommand::Import(asked) => return user_import::run(asked, node, out),
         UserCommand::Export(request) => return export(request.clone(), node, out),
         UserCommand::Check(account) => check(account.read(Typed::Once)?, node)?,
         UserCommand::Rooms(asked) => rooms(asked, node)?,
@@ -104,7 +118,7 @@ fn check(request: UserPassword, node: &WhichNode) -> Result<String, CliError> {
     match obtain(node, &AdminRequest::UserCheck(request))? {
         AdminResponse::Checked { fits: true } => Ok(format!("the password of {name} is correct\n")),
         AdminResponse::Checked { fits: false } => {
-            Err(CliError::Refused(format!("wrong password, or there is no account {name}")))
+            Err(CliError::Refused(format!("wrong password, or there is no account {name}, or it is suspended")))
         }
         _ => Err(CliError::strange()),
     }

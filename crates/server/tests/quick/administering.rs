@@ -124,7 +124,7 @@ fn people_who_run_the_service_can_do_everything_without_a_client() {
         > user check user
         the password of user is correct
         > user check nobody
-        conclave: wrong password, or there is no account nobody
+        conclave: wrong password, or there is no account nobody, or it is suspended
         (failed)
         > session list
         user3@localhost/rake on node 1

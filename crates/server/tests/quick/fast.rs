@@ -8,6 +8,7 @@ use rustix::process::Signal;
 use sha2::{Digest, Sha256};
 
 use crate::common::{CONCLAVE, DevServer, LIMIT, between};
+use crate::resuming::{enable, resume};
 use crate::tls::Secure;
 
 const NONE: &str = "HT-SHA-256-NONE";
@@ -108,4 +109,27 @@ fn a_lost_renewal_and_a_crash_cost_no_token_and_an_invalidation_holds_at_all_nod
     send_signal(server.dev.process_of(1), Signal::KILL);
     assert_eq!(log_in(client, NONE, &last, FAST), Err(LATER.into()), "without a majority, the client must keep its token");
     send_signal(server.dev.process_of(2), Signal::KILL);
+}
+
+#[test]
+fn a_suspension_at_another_node_ends_all_sessions_and_holds_tokens_back() {
+    let server = DevServer::start_in(tempfile::tempdir().unwrap(), 3, &[]);
+    let user = |node, verb| CONCLAVE.run(&server.dev.node_dir(node), &["user", verb, "user"]).success();
+    let (token, mut unbound) = (issue(&server, NONE), server.log_in("user"));
+    let [mut desk, mut phone, mut other] =
+        [("user", "desk"), ("user", "phone"), ("user2", "desk")].map(|(name, at)| server.bind(name, at));
+    phone.create_room("hall", "Phone");
+    other.enter("hall", "Other");
+    let parked = enable(&mut phone);
+    drop(phone);
+    user(2, "suspend");
+    desk.until("has suspended this account");
+    other.until("type='unavailable'");
+    unbound.ask("<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>", "<not-allowed");
+    assert_eq!(log_in(connect(&server, 0), NONE, &token, FAST), Err("account-disabled".into()));
+    assert_eq!(authenticate(connect(&server, 1), "PLAIN", b"\0user\0password", ""), Err("account-disabled".into()));
+    assert_eq!(user(1, "rooms"), "hall@conference.localhost: owner\n");
+    user(1, "unsuspend");
+    log_in(connect(&server, 0), NONE, &token, FAST).unwrap();
+    resume(&server, "user", &parked, 0).until("<failed");
 }

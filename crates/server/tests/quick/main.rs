@@ -29,6 +29,7 @@ mod invited;
 mod logins;
 mod long_values;
 mod monitoring;
+mod moving_accounts;
 mod moving_rooms;
 mod outside_logins;
 mod passwords;

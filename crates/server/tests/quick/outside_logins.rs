@@ -148,3 +148,19 @@ fn subjects_and_invitations_survive_a_crash() {
     }
     assert_eq!(site.plain("zoë?", "chosen"), "zoë?");
 }
+
+#[test]
+fn no_source_logs_a_suspended_account_in() {
+    let (dir, key) = (tempfile::tempdir().unwrap(), TokenKey::generate("1"));
+    let (issuer, directory) = (MockIssuer::start(&key), MockDirectory::start(person("ann", "1")));
+    let site = Site::start(dir.path(), &[issuer.settings(), directory.settings()].concat());
+    for words in ["source ann ldap", "source bob token", "suspend ann", "suspend bob", "suspend local", "passwd local"] {
+        site.user(words).success();
+    }
+    let logins = [site.plain("ann", "secret"), site.bearer(&key.sign(&issuer.claims("bob"))), site.plain("local", "password")];
+    assert_eq!(logins, ["account-disabled"; 3]);
+    assert_eq!([site.plain("ann", "guess"), site.plain("local", "guess")], [REFUSED; 2]);
+    site.user("check local").failure();
+    let listed: Value = serde_json::from_str(&site.user("list --json").success()).unwrap();
+    assert_eq!(listed[0], json!({"account": "ann@localhost", "source": "ldap", "suspended": true}));
+}

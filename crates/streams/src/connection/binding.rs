@@ -6,10 +6,10 @@ use conclave_node::sessions::session::handle::{EndCause, SessionHandle};
 use conclave_node::sessions::session::{NotBound, OpenSession};
 use conclave_node::telemetry::metrics::Refused;
 use conclave_xmpp::sasl::LoginSource;
-use conclave_xmpp::{BareJid, FullJid, StanzaError, management, ns};
+use conclave_xmpp::{BareJid, Condition, FullJid, StanzaError, management, ns};
 use tracing::debug;
 
-use super::refusals::{resource_refused, why_not_bound};
+use super::refusals::{SUSPENDED, resource_refused, why_not_bound};
 use super::{Connection, Terms};
 
 impl Connection {
@@ -38,6 +38,9 @@ impl Connection {
 
     pub(super) async fn bind(&mut self, resource: &str) {
         let Some(account) = self.account.clone() else { return };
+        if self.is_suspended(&account) {
+            return self.answer(|stream, out| stream.bound(Err(StanzaError::new(Condition::NotAllowed).text(SUSPENDED)), out));
+        }
         if self.stream.is_guest() && !self.terms.logins.admit_guest(self.client) {
             self.terms.hub.metrics.refused.count(Refused::Budget);
             let refusal = StanzaError::wait("too many guests have logged in from this address; try again in a minute");
@@ -78,9 +81,19 @@ impl Connection {
         self.answer(|stream, out| stream.bound(result, out));
     }
 
+    pub(super) fn is_suspended(&self, account: &BareJid) -> bool {
+        (self.terms.look_up)(account).is_some_and(|found| found.is_suspended)
+    }
+
+    /// Why the account may no longer have this session.
+    pub(super) fn why_locked_out(&self, account: &BareJid, session: &SessionHandle) -> Option<EndCause> {
+        let deleted = self.is_deleted(account, session).then_some(EndCause::AccountDeleted);
+        deleted.or_else(|| self.is_suspended(account).then_some(EndCause::AccountSuspended))
+    }
+
     /// Whether the account has been deleted since this login, or since `session` began. Compares generations, because a new
     /// account may have the same name by now.
-    pub(super) fn is_deleted(&self, account: &BareJid, session: &SessionHandle) -> bool {
+    fn is_deleted(&self, account: &BareJid, session: &SessionHandle) -> bool {
         if self.stream.is_guest() {
             return !self.terms.hub.service().has_guests();
         }
@@ -90,10 +103,10 @@ impl Connection {
     fn hold(&mut self, account: &BareJid, session: OpenSession) -> FullJid {
         let jid = session.handle().session.jid.clone();
         debug!(session = %jid, "bound");
-        if self.is_deleted(account, session.handle()) {
-            // The account was deleted after the login. A separate task ends a deleted account's sessions, but it may have run too
+        if let Some(cause) = self.why_locked_out(account, session.handle()) {
+            // The account was deleted or suspended after the login. A separate task ends its sessions, but it may have run too
             // early to see this one.
-            session.handle().end(EndCause::AccountDeleted);
+            session.handle().end(cause);
         }
         self.session = Some(session);
         self.note_session();

@@ -72,6 +72,9 @@ impl Connection {
 
     async fn admit(&mut self, attempt: &Attempt) {
         let is_admitted = self.terms.logins.admit(self.client, attempt).await;
+        if attempt.account.as_ref().is_some_and(|account| self.is_suspended(account)) {
+            self.stream.note_suspension();
+        }
         self.answer(|stream, out| stream.admitted(is_admitted, out));
     }
 
@@ -85,6 +88,7 @@ impl Connection {
             }
             Claim::Fast(account, proof) => self.verify_token(account, proof).await,
         };
+        let result = result.and_then(|login| if self.is_suspended(&login.account) { Err(Denial::Suspended) } else { Ok(login) });
         self.answer(|stream, out| stream.verified(result, out));
     }
 

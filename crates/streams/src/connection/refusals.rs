@@ -10,6 +10,8 @@ use conclave_xmpp::{Condition, StanzaError};
 use tokio::time::{Instant, sleep_until};
 use tokio_util::sync::CancellationToken;
 
+pub(super) const SUSPENDED: &str = "an administrator has suspended this account";
+
 /// Waits until the server must end the stream of a session, and returns the error to send.
 pub(super) async fn session_ended(handle: Arc<SessionHandle>) -> StreamError {
     match handle.ended().await {
@@ -22,6 +24,7 @@ pub(super) async fn session_ended(handle: Arc<SessionHandle>) -> StreamError {
             "the client reads too slowly, so its queue or those of its account overflowed; reconnect",
         ),
         EndCause::AccountDeleted => stream_error(StreamCondition::NotAuthorized, "this account was deleted"),
+        EndCause::AccountSuspended => stream_error(StreamCondition::PolicyViolation, SUSPENDED),
         EndCause::ByAdministrator => {
             stream_error(StreamCondition::PolicyViolation, "an administrator has ended this session, or the password was changed")
         }

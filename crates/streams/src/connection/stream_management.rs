@@ -8,7 +8,6 @@ use conclave_node::sessions::outbound::Outflow;
 use conclave_node::sessions::resumption::parking::{Parked, Ticket, Unclaimed};
 use conclave_node::sessions::session::OpenSession;
 use conclave_node::sessions::session::ack_counter::AckCounter;
-use conclave_node::sessions::session::handle::EndCause;
 use conclave_xmpp::management::{self, Miscount};
 use conclave_xmpp::stream::{Action, Managing, count_too_high};
 use conclave_xmpp::stream_error::StreamError;
@@ -169,9 +168,9 @@ impl Connection {
         // The code below waits until all stanzas from the previous connection are handled. Otherwise the count in `<resumed/>`
         // would miss some. The client would resend those, and they would be delivered twice.
         let (acks, handle) = (parked.ticket.acks.clone(), parked.session.handle().clone());
-        if self.is_deleted(account, &handle) {
-            // The account was deleted while no node had the session.
-            handle.end(EndCause::AccountDeleted);
+        if let Some(cause) = self.why_locked_out(account, &handle) {
+            // The account was deleted or suspended while no node had the session.
+            handle.end(cause);
             drop(parked.end());
             return Err(session_ended(handle).await);
         }

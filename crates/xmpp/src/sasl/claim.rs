@@ -25,6 +25,8 @@ pub enum Denial {
     TryLater,
     /// The login rate limiter withholds the result.
     Throttled,
+    /// The claim is true, but the account is suspended.
+    Suspended,
 }
 
 /// A password or a token. `Debug` omits it, so that it reaches no log.

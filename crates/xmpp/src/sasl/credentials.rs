@@ -6,10 +6,14 @@ use stringprep::saslprep;
 use subtle::ConstantTimeEq;
 
 use super::hash::Hash;
+use super::mechanism::Mechanism;
 use crate::jid::BareJid;
 
 /// The minimum PBKDF2 iteration count of stored credentials (RFC 7677 §4).
 pub const ITERATIONS_MIN: u32 = 4096;
+
+/// The maximum PBKDF2 iteration count. With it, a PLAIN login takes seconds of CPU time.
+pub const ITERATIONS_MAX: u32 = 10_000_000;
 
 /// The iterations that new accounts get.
 ///
@@ -20,7 +24,8 @@ pub const ITERATIONS_DEFAULT: u32 = 10_000;
 /// The salt length for new accounts. RFC 5802 §5.1 asks for a unique salt, and 128 random bits do not collide.
 pub const SALT_BYTES: usize = 16;
 
-/// An account's stored credentials: one salt, and the keys derived from it for SHA-1 and SHA-256.
+/// An account's stored credentials: one salt, and the keys derived from it for SHA-1 and SHA-256. An imported account may lack
+/// the keys of one hash.
 ///
 /// Sharing the salt is safe, because the two hashes are unrelated. A client that switches between them can keep its cached salt.
 #[derive(Clone, PartialEq, Eq)]
@@ -30,9 +35,9 @@ pub struct Credentials {
     /// The PBKDF2 iteration count.
     pub iterations: u32,
     /// The keys for SCRAM-SHA-1. Each is 20 bytes long.
-    pub sha1: ScramKeys,
-    /// The keys for SCRAM-SHA-256, which also verify PLAIN logins. Each key has 32 bytes.
-    pub sha256: ScramKeys,
+    pub sha1: Option<ScramKeys>,
+    /// The keys for SCRAM-SHA-256. Each key has 32 bytes.
+    pub sha256: Option<ScramKeys>,
 }
 
 /// SCRAM's `StoredKey` and `ServerKey` (RFC 5802 §3).
@@ -70,7 +75,7 @@ impl Credentials {
         if password.is_empty() {
             return Err(CredentialsError::EmptyPassword);
         }
-        let keys = |hash: Hash| ScramKeys::of(hash, &hash.salted_password(password.as_bytes(), salt, iterations));
+        let keys = |hash: Hash| Some(ScramKeys::of(hash, &hash.salted_password(password.as_bytes(), salt, iterations)));
         Ok(Credentials { salt: salt.to_vec(), iterations, sha1: keys(Hash::Sha1), sha256: keys(Hash::Sha256) })
     }
 
@@ -81,14 +86,24 @@ impl Credentials {
         if password.is_empty() {
             return false;
         }
-        let salted = Hash::Sha256.salted_password(password.as_bytes(), &self.salt, self.iterations);
-        ScramKeys::of(Hash::Sha256, &salted).stored_key.ct_eq(&self.sha256.stored_key).into()
+        let hash = if self.sha256.is_some() { Hash::Sha256 } else { Hash::Sha1 };
+        let salted = hash.salted_password(password.as_bytes(), &self.salt, self.iterations);
+        self.keys(hash).is_some_and(|keys| ScramKeys::of(hash, &salted).stored_key.ct_eq(&keys.stored_key).into())
     }
 
-    pub(crate) fn keys(&self, hash: Hash) -> &ScramKeys {
+    /// False if `mechanism` is SCRAM with a hash whose keys are missing.
+    pub fn has_keys_for(&self, mechanism: Mechanism) -> bool {
+        match mechanism {
+            Mechanism::ScramSha1 | Mechanism::ScramSha1Plus => self.sha1.is_some(),
+            Mechanism::ScramSha256 | Mechanism::ScramSha256Plus => self.sha256.is_some(),
+            _ => true,
+        }
+    }
+
+    pub(crate) fn keys(&self, hash: Hash) -> Option<&ScramKeys> {
         match hash {
-            Hash::Sha1 => &self.sha1,
-            Hash::Sha256 => &self.sha256,
+            Hash::Sha1 => self.sha1.as_ref(),
+            Hash::Sha256 => self.sha256.as_ref(),
         }
     }
 }
@@ -113,7 +128,7 @@ impl Decoy {
     /// Fake credentials for an unknown account: stable per name, and no password matches them.
     pub fn credentials(&self, account: &BareJid) -> Credentials {
         let derive = |label: &str| Hash::Sha256.hmac(&self.secret, format!("{label}\0{account}").as_bytes());
-        let keys = |hash: Hash, label: &str| ScramKeys::of(hash, &derive(label));
+        let keys = |hash: Hash, label: &str| Some(ScramKeys::of(hash, &derive(label)));
         let mut salt = derive("salt");
         salt.truncate(SALT_BYTES);
         Credentials { salt, iterations: self.iterations, sha1: keys(Hash::Sha1, "sha1"), sha256: keys(Hash::Sha256, "sha256") }
@@ -194,13 +209,16 @@ mod tests {
     #[test]
     fn damaged_keys_fit_nothing() {
         let mut credentials = derive("password").unwrap();
-        credentials.sha256.stored_key.truncate(5);
+        credentials.sha256.as_mut().unwrap().stored_key.truncate(5);
         assert!(!credentials.verify_plain("password"));
     }
 
     #[test]
     fn keys_are_never_printed() {
         let credentials = derive("password").unwrap();
-        assert_eq!(format!("{credentials:?} {:?}", credentials.sha1), "Credentials { iterations: 4096, .. } ScramKeys { .. }");
+        assert_eq!(
+            format!("{credentials:?} {:?}", credentials.sha1.as_ref().unwrap()),
+            "Credentials { iterations: 4096, .. } ScramKeys { .. }"
+        );
     }
 }

@@ -17,6 +17,8 @@ pub struct Failure {
 pub enum FailureCondition {
     /// The client aborted the exchange.
     Aborted,
+    /// The login is valid, but the account is suspended.
+    AccountDisabled,
     /// The FAST token is not valid, or no longer.
     CredentialsExpired,
     /// The mechanism requires TLS.
@@ -40,6 +42,7 @@ impl FailureCondition {
     pub fn as_str(self) -> &'static str {
         match self {
             FailureCondition::Aborted => "aborted",
+            FailureCondition::AccountDisabled => "account-disabled",
             FailureCondition::CredentialsExpired => "credentials-expired",
             FailureCondition::EncryptionRequired => "encryption-required",
             FailureCondition::IncorrectEncoding => "incorrect-encoding",
@@ -55,6 +58,9 @@ impl FailureCondition {
 impl Failure {
     /// The failure for both an unknown user name and a wrong password. It has no text, so a client cannot tell the two apart.
     pub(crate) const REJECTED: Failure = Failure { condition: FailureCondition::NotAuthorized, text: None };
+
+    pub(crate) const SUSPENDED: Failure =
+        Failure { condition: FailureCondition::AccountDisabled, text: Some("an administrator has suspended this account") };
 
     pub(crate) const THROTTLED: Failure = Failure {
         condition: FailureCondition::TemporaryAuthFailure,

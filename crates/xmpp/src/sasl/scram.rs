@@ -67,11 +67,12 @@ impl Scram {
         // An unknown account gets fake credentials. Compute them for known accounts too, so that timing does not reveal whether
         // an account exists.
         let decoy = decoy.credentials(account.jid());
+        let found = found.filter(|found| found.keys(self.hash).is_some());
         let credentials = found.unwrap_or(&decoy);
         let salt = STANDARD.encode(&credentials.salt);
         let server_first = format!("r={},s={salt},i={}", opening.nonce, credentials.iterations);
         let challenge = SaslStep::Challenge(server_first.clone().into_bytes());
-        let keys = credentials.keys(self.hash).clone();
+        let keys = credentials.keys(self.hash).ok_or(Failure::REJECTED)?.clone();
         let known = Choice::from(u8::from(found.is_some()));
         self.state = State::Final { account, opening, server_first, keys, known };
         Ok(challenge)

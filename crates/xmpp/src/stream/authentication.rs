@@ -42,6 +42,13 @@ impl Stream {
         }
     }
 
+    /// Call this before [`Stream::admitted`] if the account is suspended. Only a client with the right password learns of that.
+    pub fn note_suspension(&mut self) {
+        if let Some(result @ Ok(_)) = self.negotiation.as_mut().and_then(|negotiation| negotiation.withheld.as_mut()) {
+            *result = Err(Failure::SUSPENDED);
+        }
+    }
+
     /// Answers [`Action::Verify`].
     pub fn verified(&mut self, result: Result<Accepted, Denial>, out: &mut Vec<Action>) {
         let exchange = self.negotiation.as_mut().and_then(|negotiation| negotiation.exchange.as_mut());

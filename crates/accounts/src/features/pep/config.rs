@@ -85,6 +85,24 @@ impl NodeConfig {
         Ok(self)
     }
 
+    /// The configuration of an imported node with this many `items`, and the options whose values were refused. Empty and unknown
+    /// options are skipped. An unknown access model closes the node.
+    pub(crate) fn imported(node: &str, x: Option<&Element>, items: usize) -> (NodeConfig, Vec<String>) {
+        let (mut config, mut refused) = (NodeConfig::of(node), Vec::new());
+        for field in x.into_iter().flat_map(Element::children) {
+            let (var, value) = (field.attribute("var").unwrap_or_default(), field.child("value", ns::DATA).map(Element::text));
+            let Some(value) = value.as_deref().map(str::trim).filter(|value| !value.is_empty()) else { continue };
+            if config.set(node, &Field::new(FieldKind::TextSingle, var, value)).is_err() {
+                if var == "pubsub#access_model" {
+                    config.access = Access::Whitelist;
+                }
+                refused.push(var.to_owned());
+            }
+        }
+        config.max_items = config.max_items.max(items.min(ITEMS_MAX as usize) as u32);
+        (config, refused)
+    }
+
     /// The configuration for a publication. The options configure a new node, and are preconditions for an `existing` one.
     pub(super) fn for_publishing(
         node: &str,

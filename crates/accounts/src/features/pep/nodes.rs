@@ -32,7 +32,7 @@ pub(super) fn create(
 }
 
 /// Creates a node, or changes its configuration.
-pub(super) fn store(decision: &mut Decision, account: &BareJid, node: &str, config: NodeConfig) -> Result<(), StanzaError> {
+pub(crate) fn store(decision: &mut Decision, account: &BareJid, node: &str, config: NodeConfig) -> Result<(), StanzaError> {
     let data = decision.data(account);
     if node == ns::BOOKMARKS_OLD || data.nodes.get(node) == Some(&config) {
         return Ok(());

@@ -94,7 +94,7 @@ fn only_its_source_and_subject_reach_an_account() {
         (SetPassword(ann(), keys(6)), Ok((6, Source::Password))),
         (SetSource(ann(), keys(7), Source::Password), Ok((6, Source::Password))),
     ] {
-        let expected = expected.map(|(seed, source)| Account { credentials: keys(seed).into(), generation: 0, source });
+        let expected = expected.map(|(seed, source)| Account::new(keys(seed), 0, source));
         assert_eq!(site.account(request.clone()).map(|()| site.0.accounts.get(&ann()).unwrap().clone()), expected, "{request:?}");
     }
     site.account(Delete(ann())).unwrap();

@@ -2,6 +2,7 @@
 
 use conclave_accounts::AccountIq;
 use conclave_accounts::features::export::{ExportCursor, ExportPage};
+use conclave_accounts::features::import::ImportRequest;
 use conclave_accounts::features::offline::Untaken;
 use conclave_accounts::features::push::PushRequest;
 use conclave_xmpp::urgency::Urgency;
@@ -112,4 +113,16 @@ pub(super) fn encode_export(page: &ExportPage) -> proto::ExportPage {
 
 pub(super) fn decode_export(page: proto::ExportPage) -> Decoded<ExportPage> {
     Ok(ExportPage { xml: page.xml, next: page.next.as_deref().map(decode_cursor).transpose()? })
+}
+
+pub(super) fn encode_import(ImportRequest { account, generation, replaces, steps }: &ImportRequest) -> proto::ImportAccount {
+    let steps = steps.as_ref().map(|steps| account_steps::encode(steps).into());
+    proto::ImportAccount { account: account.to_string(), generation: *generation, replaces: *replaces, steps }
+}
+
+pub(super) fn decode_import(
+    proto::ImportAccount { account, generation, replaces, steps }: proto::ImportAccount,
+) -> Decoded<RequestKind> {
+    let steps = steps.as_deref().map(account_steps::decode).transpose()?;
+    Ok(RequestKind::Import(Box::new(ImportRequest { account: BareJid::from_stored(&account), generation, replaces, steps })))
 }

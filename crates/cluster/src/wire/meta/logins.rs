@@ -15,6 +15,12 @@ pub(super) fn encode_account(request: &AccountRequest) -> proto::request::Reques
             encode_put(jid, credentials, &Source::Password)
         }
         AccountRequest::Delete(jid) => accounts::encode_change(&AccountChange::Delete(jid.clone())),
+        AccountRequest::SetSuspended(jid, true) => return To::Suspend(jid.to_string()),
+        AccountRequest::SetSuspended(jid, false) => return To::Unsuspend(jid.to_string()),
+        AccountRequest::Import(jid, account, replaces) => {
+            let put = accounts::encode_change(&AccountChange::Put(jid.clone(), account.clone()));
+            return To::ImportAccount(proto::ImportAccount { put, replaces: *replaces });
+        }
         AccountRequest::Admit(jid, credentials, source) => return To::Admit(encode_put(jid, credentials, source)),
         AccountRequest::SetSource(jid, credentials, source) => return To::SetSource(encode_put(jid, credentials, source)),
     };
@@ -32,13 +38,21 @@ pub(super) fn decode_account(request: &proto::AccountRequest) -> Decoded<Account
 
 fn encode_put(jid: &BareJid, credentials: &Credentials, source: &Source) -> Vec<u8> {
     // Generation 0 is a placeholder: meta's leader chooses the account's real generation.
-    let account = Account { credentials: credentials.clone().into(), generation: 0, source: source.clone() };
+    let account = Account::new(credentials.clone(), 0, source.clone());
     accounts::encode_change(&AccountChange::Put(jid.clone(), account))
 }
 
 pub(super) fn decode_put<T>(bytes: &[u8], build: fn(BareJid, Credentials, Source) -> T) -> Decoded<T> {
+    read_put(bytes).map(|(jid, account)| build(jid, (*account.credentials).clone(), account.source))
+}
+
+pub(super) fn decode_import(request: &proto::ImportAccount) -> Decoded<AccountRequest> {
+    read_put(&request.put).map(|(jid, account)| AccountRequest::Import(jid, account, request.replaces))
+}
+
+fn read_put(bytes: &[u8]) -> Decoded<(BareJid, Account)> {
     match accounts::decode_change(bytes).map_err(Undecodable::garbled)? {
-        AccountChange::Put(jid, account) => Ok(build(jid, (*account.credentials).clone(), account.source)),
+        AccountChange::Put(jid, account) => Ok((jid, account)),
         _ => Err(Undecodable::lacks("an account")),
     }
 }

@@ -3,6 +3,7 @@
 mod appendix_a;
 mod codec;
 mod deletion;
+mod import;
 mod limits;
 mod offline;
 mod outbox;

@@ -73,6 +73,7 @@ pub enum EndCause {
     /// This node was cut off from the account's shard for so long that stanzas to the session are lost.
     MissedStanzas,
     AccountDeleted,
+    AccountSuspended,
     ByAdministrator,
     Stopped,
     /// The session continues on another node.
@@ -174,7 +175,7 @@ impl SessionHandle {
             EndCause::Replaced | EndCause::Miscounted => SessionEnd::Replaced,
             EndCause::SlowReader => SessionEnd::SlowReader,
             EndCause::AccountDeleted => SessionEnd::AccountDeleted,
-            EndCause::ByAdministrator => SessionEnd::Ended,
+            EndCause::AccountSuspended | EndCause::ByAdministrator => SessionEnd::Ended,
             EndCause::MissedStanzas => SessionEnd::Error,
             EndCause::Stopped => SessionEnd::Stopped,
             EndCause::Moved => SessionEnd::Moved,

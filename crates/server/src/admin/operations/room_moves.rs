@@ -198,7 +198,7 @@ fn parse(xml: &str) -> Result<Vec<Element>, AdminError> {
     stanza_text::elements(xml.as_bytes()).map_err(|fault| AdminError::invalid(format!("invalid XML: {}", fault.0)))
 }
 
-fn shortened(remarks: &[String]) -> Vec<String> {
-    let rest = (remarks.len() > REMARKS_MAX).then(|| format!("{} further options or affiliations", remarks.len() - REMARKS_MAX));
+pub(super) fn shortened(remarks: &[String]) -> Vec<String> {
+    let rest = (remarks.len() > REMARKS_MAX).then(|| format!("{} further values", remarks.len() - REMARKS_MAX));
     remarks.iter().take(REMARKS_MAX).map(|remark| format!("{remark:.REMARK_CHARS_MAX$}")).chain(rest).collect()
 }

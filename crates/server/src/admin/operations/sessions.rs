@@ -81,7 +81,7 @@ async fn bound(node: &Node, which: WhichSessions) -> Result<Vec<BoundAt>, String
 }
 
 /// Closes the sessions that exist now, and returns their number. Sessions opened meanwhile are not affected.
-async fn end(node: &Node, jid: Jid) -> Result<u64, String> {
+pub(super) async fn end(node: &Node, jid: Jid) -> Result<u64, String> {
     let which = || WhichSessions { of: Some(jid.clone()), after: None, max: u32::MAX };
     let first = bound(node, which()).await?;
     let until = Instant::now() + END_MAX;

@@ -3,16 +3,20 @@
 use std::io::Write;
 use std::path::PathBuf;
 
-use clap::Args;
+use clap::{Args, ValueEnum};
+use conclave_accounts::features::export::ExportPage;
 use conclave_muc::moving::{ArchivePage, RoomHead};
 use conclave_xmpp::{BareJid, Element, stanza_text};
 
-use super::folder::{ACCOUNTS, ROOMS, files_in};
+use super::folder::{ACCOUNTS, NewFile, ROOMS, files_in};
 use super::report::{Fate, Kind, Remark, Report};
 use super::{Failure, ask, in_parallel, progress, room_file, terms};
 use crate::admin::call::CliError;
+use crate::admin::operations::account_moves::ExportAccount;
+use crate::admin::operations::accounts::{UserExport, UserList};
 use crate::admin::operations::room_moves::ExportRoom;
 use crate::admin::operations::rooms::RoomList;
+use crate::admin::operations::suspensions::AccountLine;
 use crate::admin::rooms::RoomRow;
 use crate::admin::{AdminRequest, AdminResponse};
 use crate::cli::args::WhichNode;
@@ -26,8 +30,19 @@ export is not a snapshot; `conclave backup create` makes one.";
 pub struct ExportArgs {
     /// A new or empty folder
     folder: PathBuf,
+    /// Write the password keys as this server needs them
+    #[arg(long = "for", value_name = "SERVER")]
+    reader: Option<Server>,
+    /// Also write the direct messages of each account, for another server; `conclave import` does not read them
+    #[arg(long)]
+    personal_archives: bool,
     #[command(flatten)]
     node: WhichNode,
+}
+
+#[derive(ValueEnum, Clone, Copy, PartialEq, Eq, Debug)]
+enum Server {
+    Ejabberd,
 }
 
 pub fn run(asked: &ExportArgs, out: &mut impl Write) -> Result<(), CliError> {
@@ -39,8 +54,40 @@ pub fn run(asked: &ExportArgs, out: &mut impl Write) -> Result<(), CliError> {
     }
     terms(&asked.node)?;
     let report = Report::default();
-    let ended = export_rooms(asked, &report);
+    let ended = export_accounts(asked, &report).and_then(|()| export_rooms(asked, &report));
     report.print(ended, out)
+}
+
+fn export_accounts(asked: &ExportArgs, report: &Report) -> Result<(), CliError> {
+    let accounts: Vec<AccountLine> = listing::all(&asked.node, |after| AdminRequest::UserLines(UserList { after }))?;
+    in_parallel(progress::bar("exporting accounts", accounts.len() as u64).wrap_iter(accounts.iter()), |line| {
+        if line.suspended {
+            report.note(Remark::Warning, &line.account, "the account is suspended, which other servers ignore");
+        }
+        report.settle(Kind::Accounts, &line.account, export_account(asked, &line.account, report)).map(drop)
+    })
+}
+
+fn export_account(asked: &ExportArgs, name: &str, report: &Report) -> Result<(), Failure> {
+    let mut file = NewFile::create(&asked.folder.join(ACCOUNTS), &BareJid::from_stored(name))?;
+    let first = ExportAccount { name: name.to_owned(), for_ejabberd: asked.reader == Some(Server::Ejabberd) };
+    let (mut request, mut skips) = (Some(AdminRequest::ExportAccount(first)), false);
+    let end = ExportPage::last(String::new()).xml;
+    while let Some(page) = request {
+        let AdminResponse::Exported { xml, next } = ask(&asked.node, &page)? else { return Err(CliError::strange().into()) };
+        if skips && xml != end {
+            report.note(Remark::Loss, name, "personal archives and offline messages; --personal-archives writes them");
+            file.write(&end)?;
+            break;
+        }
+        file.write(&xml)?;
+        // The messages begin with the third page.
+        skips = !asked.personal_archives && matches!(page, AdminRequest::UserExport(_));
+        request = next.map(|next| AdminRequest::UserExport(UserExport { name: name.to_owned(), page: Some(next) }));
+    }
+    file.keep()?;
+    report.count(Kind::Accounts, Fate::Written, 1);
+    Ok(())
 }
 
 fn export_rooms(asked: &ExportArgs, report: &Report) -> Result<(), CliError> {

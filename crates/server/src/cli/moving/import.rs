@@ -8,7 +8,7 @@ use clap::{Args, Subcommand};
 use super::fetch::{self, FetchArgs};
 use super::folder::{ACCOUNTS, ROOMS, files_in};
 use super::report::Report;
-use super::{room_import, terms};
+use super::{account_import, room_import, terms};
 use crate::admin::call::CliError;
 use crate::cli::args::WhichNode;
 
@@ -27,6 +27,9 @@ pub struct ImportArgs {
     /// Print the report, but change nothing
     #[arg(long)]
     dry_run: bool,
+    /// Also overwrite the passwords and data of accounts that were created or used here, and close their sessions
+    #[arg(long)]
+    replace_accounts: bool,
     #[command(flatten)]
     node: WhichNode,
 }
@@ -55,10 +58,16 @@ fn import(asked: &ImportArgs, folder: &std::path::Path, report: &Report) -> Resu
         return Err(CliError::Refused(format!("{} has no files in {ACCOUNTS}/ or {ROOMS}/", folder.display())));
     }
     let terms = terms(&asked.node)?;
+    let accounts = account_import::check(&asked.node, &terms.domain, (&account_files, asked.replace_accounts), report)?;
     let rooms = room_import::check(&asked.node, &terms, &room_files, report)?;
     if asked.dry_run {
+        accounts.count();
         rooms.count();
-        return Ok(());
+        return accounts.check_mechanisms();
     }
-    rooms.import().map_err(|cause| CliError::Refused(format!("{cause}\nThe import has stopped. Run it again to continue")))
+    accounts.check_mechanisms()?;
+    accounts
+        .import()
+        .and_then(|()| rooms.import())
+        .map_err(|cause| CliError::Refused(format!("{cause}\nThe import has stopped. Run it again to continue")))
 }

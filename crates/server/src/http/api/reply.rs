@@ -44,7 +44,7 @@ pub struct AccountCreated {
 
 #[derive(Serialize, JsonSchema)]
 pub struct Checked {
-    /// Whether the account exists and has this password
+    /// Whether the account exists, has this password and is not suspended
     fits: bool,
 }
 
@@ -141,6 +141,7 @@ pub fn reply(answer: AdminResponse, gives: &Gives, limit: usize) -> Result<Reply
             Ok(done("rooms", &room, RoomCreated { room: room.clone() }, gives))
         }
         AdminResponse::Exported { xml, next } => Ok(Reply::json(json!(Exported { xml, next }))),
+        AdminResponse::AccountLine(line) => Ok(Reply::json(json!(line))),
         AdminResponse::Source(shown) => Ok(Reply::json(json!(shown))),
         AdminResponse::Invitation(made) => Ok(Reply::json(json!(made))),
         AdminResponse::Checked { fits } => Ok(Reply::json(json!(Checked { fits }))),

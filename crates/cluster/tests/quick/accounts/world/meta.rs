@@ -26,7 +26,7 @@ pub struct Meta {
 impl World {
     pub fn create(&mut self, name: &str) {
         assert!(!self.is_being_deleted(name));
-        let created = Account { credentials: CREDENTIALS.clone(), generation: self.meta.deletions, source: Default::default() };
+        let created = Account::new((**CREDENTIALS).clone(), self.meta.deletions, Default::default());
         self.meta.accounts.apply(&AccountChange::Put(account(name), created));
         self.spread_meta();
     }

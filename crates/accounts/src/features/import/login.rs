@@ -1,0 +1,91 @@
+//! How an account in a file logs in. XEP-0227 has passwords and SCRAM keys; Conclave's `<login/>` adds sources and suspensions.
+
+use std::sync::Arc;
+
+use conclave_xmpp::sasl::Decoy;
+use conclave_xmpp::{BareJid, Credentials, Element, ns};
+
+use crate::{Account, Source};
+
+/// The namespace of `<login/>`.
+pub(super) const NAMESPACE: &str = "urn:conclave:account:1";
+
+/// A subject has the URL of an issuer and an id. Every node keeps it in memory.
+const SUBJECT_BYTES_MAX: usize = 2048;
+
+/// The elements that [`read`] takes. ejabberd stores the keys of one hash, and needs some also for an outside account.
+pub fn write(account: &Account, for_ejabberd: bool) -> String {
+    let (source, subject) = match &account.source {
+        Source::Password => ("password", None),
+        Source::Ldap(subject) => ("ldap", Some(&**subject)),
+        Source::Token(subject) => ("token", Some(&**subject)),
+    };
+    let login = Element::new("login", NAMESPACE).with("source", source).with_some("subject", subject);
+    let keys = account.credentials.to_elements(for_ejabberd).enumerate();
+    let keys = keys.filter(|(at, _)| if for_ejabberd { *at == 0 } else { subject.is_none() }).map(|(_, keys)| keys);
+    let mut xml = String::new();
+    for element in keys.chain([login.with_some("suspended", account.is_suspended.then_some("true"))]) {
+        xml.push('\n');
+        element.write(&mut xml, ns::PIE);
+    }
+    xml
+}
+
+/// What `present` becomes by the import of `user`. No import ends a suspension, or gives a password to an outside account.
+/// `fresh` must have a random secret. If the operator `replaces` an account whose file has no password, its own stays.
+pub fn read(jid: &BareJid, user: &Element, present: Option<&Account>, fresh: Decoy, replaces: bool) -> Result<Account, String> {
+    let attribute = |name| user.child("login", NAMESPACE)?.attribute(name);
+    let mut account = present.cloned().unwrap_or_else(|| Account::new(fresh.credentials(jid), 0, Source::Password));
+    account.is_suspended |= matches!(attribute("suspended"), Some("true" | "1"));
+    let source = match (attribute("source"), attribute("subject").unwrap_or_default()) {
+        (_, subject) if subject.len() > SUBJECT_BYTES_MAX => {
+            return Err(format!("the subject exceeds {SUBJECT_BYTES_MAX} bytes"));
+        }
+        (None | Some("password"), _) => Source::Password,
+        (Some("ldap"), subject) => Source::Ldap(subject.to_owned()),
+        (Some("token"), subject) => Source::Token(subject.to_owned()),
+        (Some(other), _) => return Err(format!("the source \"{other:.40}\" is not password, ldap or token")),
+    };
+    if source.is_outside() && !source.admits(&account.source) {
+        (account.credentials, account.source) = (fresh.credentials(jid).into(), source);
+    } else if !account.source.is_outside() {
+        match credentials(jid, user, present, fresh) {
+            Ok(credentials) => account.credentials = credentials,
+            Err(_) if replaces && present.is_some() => {}
+            Err(why) => {
+                return Err(format!(
+                    "{why}. Create the account with `conclave user add` or `conclave user source`, then import with --replace-accounts"
+                ));
+            }
+        }
+    }
+    Ok(account)
+}
+
+fn credentials(jid: &BareJid, user: &Element, present: Option<&Account>, fresh: Decoy) -> Result<Arc<Credentials>, String> {
+    if let Some(keys) = Credentials::of_user(user)? {
+        return Ok(keys.into());
+    }
+    let password =
+        user.attribute("password").ok_or("the account has no password, and no keys for SCRAM-SHA-1 or SCRAM-SHA-256")?;
+    check_password(jid, password)?;
+    // Old versions of ejabberd put the keys there. They must not become the password.
+    if password.starts_with("scram:") && password.split(',').count() >= 4 {
+        return Err("the password holds SCRAM keys in an old format of ejabberd".to_owned());
+    }
+    match present.filter(|present| present.credentials.verify_plain(password)) {
+        Some(present) => Ok(present.credentials.clone()),
+        None => Ok(Credentials::derive(password, &fresh.credentials(jid).salt, fresh.iterations)
+            .map_err(|why| why.to_string())?
+            .into()),
+    }
+}
+
+/// Some exporters write the name where they cannot read the password.
+pub fn check_password(jid: &BareJid, password: &str) -> Result<(), String> {
+    let is_name = |text: &str| BareJid::parse(text).is_ok_and(|named| named == *jid);
+    if is_name(password) || is_name(&format!("{password}@{}", jid.domain())) {
+        return Err("the password equals the name".to_owned());
+    }
+    Ok(())
+}

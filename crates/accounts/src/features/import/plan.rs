@@ -1,0 +1,187 @@
+//! Builds the data of an account from its file. This file has the contacts and the blocklist.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use conclave_xmpp::{BareJid, Element, Fragment, Head, Iq, IqKind, Jid, PresenceKind, Stanza, StanzaError, Timestamp, ns};
+
+use super::login;
+use crate::features::export::{ExportPage, PRIVACY};
+use crate::features::roster::Contact;
+use crate::features::subscription::{self, Subscription};
+use crate::features::{bad_request, jid_of};
+use crate::{AccountData, AccountDirectory, AccountIq, AccountStep, Circumstances, DataChange, Decision, Payloads, Serial};
+
+/// The children of `<user/>` that an import reads.
+const KNOWN: [(&str, &str); 11] = [
+    ("scram-credentials", ns::PIE_SCRAM),
+    ("login", login::NAMESPACE),
+    ("query", ns::ROSTER),
+    ("presence", ns::CLIENT),
+    ("presence", ns::PIE),
+    ("query", PRIVACY),
+    ("prefs", ns::MAM),
+    ("vCard", ns::VCARD),
+    ("pubsub", ns::PUBSUB_OWNER),
+    ("pubsub", ns::PUBSUB),
+    ("query", ns::PRIVATE),
+];
+
+/// The data that an account has after its import.
+pub struct AccountPlan {
+    pub(super) account: BareJid,
+    pub(super) decision: Decision,
+    /// What the file has and the account will lack.
+    pub losses: BTreeSet<String>,
+}
+
+/// The directory of a plan, whose stanzas go nowhere.
+struct NoAccounts;
+
+impl AccountDirectory for NoAccounts {
+    fn is_remote(&self, _: &Jid) -> bool {
+        false
+    }
+
+    fn shard_of(&self, _: &BareJid) -> u16 {
+        0
+    }
+
+    fn generation_of(&self, _: &BareJid) -> Option<u64> {
+        None
+    }
+
+    fn is_being_deleted(&self, _: &BareJid) -> bool {
+        false
+    }
+
+    fn secret(&self) -> [u8; 32] {
+        [0; 32]
+    }
+}
+
+/// The children of all children of `user` that have this name.
+pub(super) fn inside<'a>(user: &'a Element, name: &'a str, namespace: &'a str) -> impl Iterator<Item = &'a Element> {
+    user.children().filter(move |child| child.is(name, namespace)).flat_map(Element::children)
+}
+
+impl AccountPlan {
+    /// Whether an import reads this child of `<user/>`.
+    pub fn reads(child: &Element) -> bool {
+        KNOWN.contains(&(child.name(), child.namespace()))
+    }
+
+    /// Reads a `<user/>`. A part that a rule refuses becomes a loss, and costs no other part.
+    pub fn of(account: BareJid, user: &Element, now: Timestamp) -> AccountPlan {
+        let (serial, directory) = (Serial::default(), Arc::new(NoAccounts));
+        let at = Circumstances { now, clock: 0, serial, index: 0, node: 0, disk_full: false, directory };
+        let mut plan = AccountPlan { account, decision: Decision::new(Default::default(), at), losses: BTreeSet::new() };
+        for item in inside(user, "query", ns::ROSTER) {
+            plan.take(&format!("the contact {}", item.attribute("jid").unwrap_or_default()), |plan| plan.add_contact(item));
+        }
+        for child in user.children() {
+            match (child.name(), child.namespace()) {
+                ("presence", _) => {
+                    let what = format!("the subscription request of {}", child.attribute("from").unwrap_or_default());
+                    plan.take(&what, |plan| plan.add_request(child));
+                }
+                ("query", PRIVACY) => plan.add_blocks(child),
+                ("prefs", ns::MAM) => plan.take("the archive preferences", |plan| plan.set(child.clone())),
+                _ => {}
+            }
+        }
+        plan.add_storage(user);
+        plan
+    }
+
+    /// The first two pages of the account's export. An account with these pages equals its file.
+    pub fn pages(&self) -> [ExportPage; 2] {
+        let (data, values) = (self.data(), self.values());
+        let find = |serial| values.get(&serial).cloned();
+        [ExportPage::contacts(&self.account, &data), ExportPage::storage(&data, &Payloads::new(&find))]
+    }
+
+    /// The steps that build the data from nothing.
+    pub fn steps(&self) -> Vec<AccountStep> {
+        let changes = AccountData::default().changes_to(&self.data()).into_iter();
+        let values = self.values().into_iter().map(|(serial, xml)| AccountStep::Value(serial, xml));
+        values.chain(changes.map(|change| AccountStep::Data(self.account.clone(), change))).collect()
+    }
+
+    fn values(&self) -> BTreeMap<Serial, Fragment> {
+        let value =
+            |step: &AccountStep| if let AccountStep::Value(serial, xml) = step { Some((*serial, xml.clone())) } else { None };
+        self.decision.steps.iter().filter_map(value).collect()
+    }
+
+    pub(super) fn data(&self) -> AccountData {
+        self.decision.data(&self.account)
+    }
+
+    /// Runs `rule`. If it fails, undoes it and notes the loss of `what`.
+    pub(super) fn take(&mut self, what: &str, rule: impl FnOnce(&mut AccountPlan) -> Result<(), StanzaError>) {
+        let (state, steps) = (self.decision.state.clone(), self.decision.steps.len());
+        if let Err(error) = rule(self) {
+            self.decision.state = state;
+            self.decision.steps.truncate(steps);
+            self.losses.insert(format!("{what}: {}", error.text.as_deref().unwrap_or(error.condition.as_str())));
+        }
+    }
+
+    /// Decides an IQ set of the account itself.
+    pub(super) fn set(&mut self, payload: Element) -> Result<(), StanzaError> {
+        self.set_as(&self.account.clone(), payload)
+    }
+
+    pub(super) fn set_as(&mut self, sender: &BareJid, payload: Element) -> Result<(), StanzaError> {
+        let sender = sender.with_resource("import").map_err(|cause| bad_request(cause.to_string()))?;
+        let iq = Iq { head: Head::default(), kind: IqKind::Set, payloads: vec![payload] };
+        self.decision.set(&AccountIq { account: self.account.clone(), sender, iq }).map(drop)
+    }
+
+    fn add_contact(&mut self, item: &Element) -> Result<(), StanzaError> {
+        // Other servers store empty and repeated groups, which a roster set must not have.
+        let mut seen = BTreeSet::from([String::new()]);
+        let groups = item.children().filter(|group| seen.insert(group.text())).cloned();
+        let (jid, state) = (jid_of(item)?, item.attribute("subscription"));
+        let plain = Element::new("item", ns::ROSTER).with("jid", jid.as_str()).with_some("name", item.attribute("name"));
+        self.set(Element::new("query", ns::ROSTER).with_child(plain.with_children(groups)))?;
+        let (to, from) = (matches!(state, Some("to" | "both")), matches!(state, Some("from" | "both")));
+        let is_asked = !to && item.attribute("ask") == Some("subscribe");
+        let is_approved = !from && matches!(item.attribute("approved"), Some("true" | "1"));
+        let subscription = Subscription { to, from, is_asked, is_approved };
+        let contact = self.data().contacts.get(&jid.to_bare()).map(|contact| Contact { subscription, ..contact.clone() });
+        self.decision.change(&self.account, DataChange::Contact(jid.to_bare(), contact));
+        Ok(())
+    }
+
+    fn add_request(&mut self, presence: &Element) -> Result<(), StanzaError> {
+        // Prosody omits `jabber:client`. Written without its namespace, the element gets that one.
+        let mut text = String::new();
+        presence.write(&mut text, presence.namespace());
+        let invalid = || bad_request("it must have the type subscribe and a valid sender");
+        let Ok(Stanza::Presence(sent)) = Stanza::from_text(text.as_bytes()) else { return Err(invalid()) };
+        let from = sent.head.from.as_ref().filter(|_| sent.kind == PresenceKind::Subscribe).ok_or_else(invalid)?.to_bare();
+        if !self.data().subscription(&from).from {
+            subscription::check_request(&self.decision, &self.data())?;
+            self.decision.change(&self.account, DataChange::Request(from.clone(), Some(subscription::encoded(&from, &sent))));
+        }
+        Ok(())
+    }
+
+    /// XEP-0191 §5: the blocklist is the rules of the default privacy list that deny everything to a JID.
+    fn add_blocks(&mut self, query: &Element) {
+        let default = query.child("default", PRIVACY).and_then(|default| default.attribute("name"));
+        for (list, rule) in query.children().flat_map(|list| list.children().map(move |rule| (list, rule))) {
+            let is_block = list.attribute("name") == default && rule.children().next().is_none();
+            match ["type", "action", "value"].map(|name| rule.attribute(name)) {
+                [Some("jid"), Some("deny"), Some(jid)] if is_block => {
+                    let block =
+                        Element::new("block", ns::BLOCKING).with_child(Element::new("item", ns::BLOCKING).with("jid", jid));
+                    self.take(&format!("the block of {jid}"), |plan| plan.set(block));
+                }
+                _ => drop(self.losses.insert("privacy rules other than blocks".to_owned())),
+            }
+        }
+    }
+}

@@ -1,0 +1,147 @@
+//! The node's part of `conclave import` and `conclave export` for accounts. Every request may be repeated.
+
+use conclave_accounts::features::export::{ExportCursor, ExportPage};
+use conclave_accounts::features::import::{AccountPlan, ImportRequest, login};
+use conclave_accounts::features::push::PushRequest;
+use conclave_accounts::{Account, AccountRefusal};
+use conclave_node::membership::accounts::AccountError;
+use conclave_node::{Node, ticks};
+use conclave_xmpp::{BareJid, stanza_text};
+use serde::{Deserialize, Serialize};
+use tokio::task::spawn_blocking;
+use tokio::time::sleep;
+
+use super::accounts::UserExport;
+use super::room_moves::shortened;
+use super::{in_time, sessions};
+use crate::admin::room_actions::RETRY_PAUSE;
+use crate::admin::{AdminError, AdminResponse, AdminResult, Reason};
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ImportAccount {
+    pub name: String,
+    /// The `<user/>` element of XEP-0227.
+    pub user: String,
+    pub replaces: bool,
+    pub dry_run: bool,
+}
+
+/// How an account compared with its file before the request.
+#[derive(Serialize, Deserialize, PartialEq, Eq, Debug)]
+pub struct AccountImport {
+    pub is_new: bool,
+    pub differs: bool,
+    /// The mechanisms of `sasl_mechanisms`, each with whether the account has the keys that it needs.
+    pub mechanisms: Vec<(String, bool)>,
+    pub losses: Vec<String>,
+    pub warnings: Vec<String>,
+}
+
+/// Reads the first page of [`UserExport`], with the account's keys. The HTTP API does not have this request.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct ExportAccount {
+    pub name: String,
+    pub for_ejabberd: bool,
+}
+
+impl ImportAccount {
+    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+        let (jid, replaces, dry_run) = (node.accounts.account(&self.name)?, self.replaces, self.dry_run);
+        let present = node.accounts.get(&jid);
+        if present.is_none() && jid.has_guest_name() {
+            return Err(AccountError::Refused(AccountRefusal::Reserved(jid)).into());
+        }
+        let (account, plan) = self.plan(node, jid.clone(), present.clone()).await?;
+        let differs = present.as_ref() != Some(&account) || pages(node, &jid).await? != plan.pages();
+        if let Some(present) = present.as_ref().filter(|_| differs && !replaces) {
+            check_unused(node, &jid, present).await?;
+        }
+        if differs && !dry_run {
+            store(node, &jid, &account, &plan, replaces).await?;
+            if present.is_some() && replaces {
+                // The clients have the old roster, and may belong to another person.
+                node.hub.tell_push(&jid, PushRequest::Revoke(jid.clone(), None)).await;
+                in_time(sessions::end(node, jid.into())).await?;
+            }
+        }
+        let service = node.hub.service();
+        // A node with LDAP offers no SCRAM.
+        let works = |mechanism| node.outside.has_ldap() || account.credentials.has_keys_for(mechanism);
+        let warnings = [
+            (!service.domains.has_accounts, "nobody can log in here while `accounts` is \"host\""),
+            (account.is_suspended, "the account is suspended"),
+        ];
+        Ok(AdminResponse::AccountImport(AccountImport {
+            is_new: present.is_none(),
+            differs,
+            mechanisms: service.sasl_mechanisms.iter().map(|one| (one.as_str().to_owned(), works(*one))).collect(),
+            losses: shortened(&Vec::from_iter(plan.losses)),
+            warnings: warnings.iter().filter(|(applies, _)| *applies).map(|(_, text)| (*text).to_owned()).collect(),
+        }))
+    }
+
+    /// Uses a blocking thread, because PBKDF2 and a long roster take milliseconds of CPU time.
+    async fn plan(self, node: &Node, jid: BareJid, present: Option<Account>) -> Result<(Account, AccountPlan), AdminError> {
+        let fresh = node.accounts.fresh_decoy();
+        let planned = spawn_blocking(move || -> Result<_, String> {
+            let user = stanza_text::element(self.user.as_bytes()).map_err(|fault| format!("invalid XML: {}", fault.0))?;
+            let account = login::read(&jid, &user, present.as_ref(), fresh, self.replaces)?;
+            Ok((account, AccountPlan::of(jid, &user, ticks::wall_clock())))
+        });
+        planned.await.map_err(|cause| AdminError::unavailable(cause.to_string()))?.map_err(AdminError::invalid)
+    }
+}
+
+impl ExportAccount {
+    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+        let jid = node.accounts.account(&self.name)?;
+        let mut page = UserExport { name: self.name, page: None }.run(node).await?;
+        let account = node.accounts.get(&jid).ok_or(AccountError::Refused(AccountRefusal::Absent(jid)))?;
+        if let AdminResponse::Exported { xml, .. } = &mut page {
+            xml.push_str(&login::write(&account, self.for_ejabberd));
+        }
+        Ok(page)
+    }
+}
+
+async fn check_unused(node: &Node, jid: &BareJid, present: &Account) -> Result<(), AdminError> {
+    let probe = ImportRequest { account: jid.clone(), generation: present.generation, replaces: false, steps: None };
+    let why = if !present.is_imported {
+        "was created or has a new login here"
+    } else if !with_retries(|| node.hub.import(&probe)).await? {
+        "is in use here"
+    } else {
+        return Ok(());
+    };
+    let text = format!("the account exists, differs from its file, and {why}; --replace-accounts overwrites it");
+    Err(AdminError { reason: Reason::Exists, text })
+}
+
+async fn store(node: &Node, jid: &BareJid, account: &Account, plan: &AccountPlan, replaces: bool) -> Result<(), AdminError> {
+    let generation = node.accounts.import(jid, account, replaces).await?;
+    let request = ImportRequest { account: jid.clone(), generation, replaces, steps: Some(plan.steps()) };
+    if with_retries(|| node.hub.import(&request)).await? {
+        return Ok(());
+    }
+    Err(AdminError::invalid("the data was not stored: a disk is full, or the account was used or deleted during the import"))
+}
+
+async fn pages(node: &Node, jid: &BareJid) -> Result<[ExportPage; 2], AdminError> {
+    let page = |cursor| with_retries(move || node.hub.export(jid, cursor));
+    Ok([page(ExportCursor::Contacts).await?, page(ExportCursor::Storage).await?])
+}
+
+/// Repeats a request to a home during a failover.
+async fn with_retries<T, F: Future<Output = Option<T>>>(ask: impl Fn() -> F) -> Result<T, AdminError> {
+    in_time(async move {
+        loop {
+            if let Some(answer) = ask().await {
+                return Ok(answer);
+            }
+            sleep(RETRY_PAUSE).await;
+        }
+    })
+    .await
+}

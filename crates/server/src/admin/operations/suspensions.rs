@@ -1,0 +1,93 @@
+//! Suspends accounts, and shows which ones are suspended.
+
+use clap::Args;
+use conclave_accounts::features::push::PushRequest;
+use conclave_accounts::{AccountRefusal, Source};
+use conclave_cluster::meta::ApiRight;
+use conclave_node::Node;
+use conclave_node::membership::accounts::AccountError;
+use conclave_xmpp::BareJid;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use super::accounts::UserList;
+use super::logins::SourceKind;
+use crate::admin::{AdminRequest, AdminResponse, AdminResult, LIST_MAX};
+use crate::http::api::calls::{Call, Verb};
+use crate::http::api::schema::{AccountName, SourceName};
+
+#[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
+pub struct AccountLine {
+    /// The bare JID of the account
+    pub account: String,
+    /// Who verifies its logins
+    #[schemars(with = "SourceName")]
+    pub source: SourceKind,
+    /// Whether its logins are refused
+    pub suspended: bool,
+}
+
+impl AccountLine {
+    fn of(node: &Node, jid: &BareJid) -> Option<AccountLine> {
+        let account = node.accounts.get(jid)?;
+        let source = match account.source {
+            Source::Password => SourceKind::Password,
+            Source::Ldap(_) => SourceKind::Ldap,
+            Source::Token(_) => SourceKind::Token,
+        };
+        Some(AccountLine { account: jid.to_string(), source, suspended: account.is_suspended })
+    }
+}
+
+impl UserList {
+    pub(crate) fn lines(self, node: &Node) -> AdminResponse {
+        let jids = node.accounts.after(self.after.as_deref().map(BareJid::from_stored).as_ref(), LIST_MAX);
+        let accounts = jids.iter().filter_map(|jid| AccountLine::of(node, jid)).collect();
+        AdminResponse::AccountLines { accounts, more: jids.len() == LIST_MAX }
+    }
+}
+
+#[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct UserSuspension {
+    /// romeo or romeo@example.org
+    #[schemars(with = "AccountName")]
+    pub name: String,
+}
+
+impl UserSuspension {
+    pub(crate) async fn set(self, node: &Node, is_suspended: bool) -> AdminResult {
+        let account = node.accounts.set_suspended(&self.name, is_suspended).await?;
+        if is_suspended {
+            node.hub.tell_push(&account, PushRequest::Revoke(account.clone(), None)).await;
+        }
+        Ok(AdminResponse::Done { account: account.to_string() })
+    }
+
+    pub(crate) fn show(self, node: &Node) -> AdminResult {
+        let jid = node.accounts.account(&self.name)?;
+        Ok(AdminResponse::AccountLine(AccountLine::of(node, &jid).ok_or(AccountError::Refused(AccountRefusal::Absent(jid)))?))
+    }
+}
+
+pub(crate) fn calls() -> Vec<Call> {
+    let call = |verb, request: fn(UserSuspension) -> AdminRequest| {
+        Call::new(verb, "/accounts/{account}/suspension", ApiRight::Accounts, request).rename("name", "account")
+    };
+    vec![
+        call(Verb::Get, AdminRequest::UserSuspension)
+            .named("show_suspension", "user list", "Show whether an account is suspended")
+            .gives::<AccountLine>(json!({"account": "romeo@example.org", "source": "password", "suspended": true})),
+        call(Verb::Put, AdminRequest::UserSuspend).named(
+            "suspend_account",
+            "user suspend",
+            "Close the sessions of an account and refuse its logins; its data stays",
+        ),
+        call(Verb::Delete, AdminRequest::UserUnsuspend).named(
+            "unsuspend_account",
+            "user unsuspend",
+            "Let a suspended account log in again",
+        ),
+    ]
+}

@@ -1,0 +1,146 @@
+//! Imports the files of accounts. Each is read three times: to see that it is complete, to check its accounts, and to send them.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::sync::Mutex;
+
+use conclave_node::locks::Locked;
+use conclave_xmpp::{BareJid, Mechanism};
+
+use super::account_file::{Entry, USER_BYTES_MAX, User, entries};
+use super::report::{Fate, Kind, Remark, Report};
+use super::{Failure, ask, in_parallel, progress};
+use crate::admin::call::CliError;
+use crate::admin::operations::account_moves::{AccountImport, ImportAccount};
+use crate::admin::{AdminRequest, AdminResponse};
+use crate::cli::args::WhichNode;
+
+/// The accounts that have passed the check.
+pub(super) struct CheckedAccounts<'a> {
+    node: &'a WhichNode,
+    report: &'a Report,
+    replaces: bool,
+    files: Vec<&'a Path>,
+    /// The new and the changed accounts.
+    fates: Mutex<BTreeMap<String, Fate>>,
+    /// The offered mechanisms, each with the number of accounts that lack its keys.
+    mechanisms: Mutex<BTreeMap<String, u64>>,
+}
+
+pub(super) fn check<'a>(
+    node: &'a WhichNode,
+    domain: &str,
+    (files, replaces): (&'a [PathBuf], bool),
+    report: &'a Report,
+) -> Result<CheckedAccounts<'a>, CliError> {
+    let (mut complete, mut copies) = (Vec::new(), BTreeMap::<Option<BareJid>, u64>::new());
+    for path in progress::bar("reading accounts", files.len() as u64).wrap_iter(files.iter()) {
+        match survey(path, files, report) {
+            Ok(names) => {
+                complete.push(&**path);
+                names.iter().for_each(|name| *copies.entry(BareJid::parse(name).ok()).or_default() += 1);
+            }
+            Err(why) => report.note(Remark::Refusal, path.display(), format!("{why}. No account of the file is imported")),
+        }
+    }
+    let checked =
+        CheckedAccounts { node, report, replaces, files: complete, fates: Mutex::default(), mechanisms: Mutex::default() };
+    let bar = progress::bar("checking accounts", copies.values().sum());
+    checked.for_each(|user| {
+        bar.inc(1);
+        let jid = BareJid::parse(&user.name).map_err(|why| why.to_string())?;
+        if jid.domain() != domain {
+            return Err(format!("the accounts of this cluster are at {domain}, and domains cannot be renamed").into());
+        }
+        if copies.get(&Some(jid)) != Some(&1) {
+            return Err("the files hold the account more than once; keep only the newest export".to_owned().into());
+        }
+        checked.check(user)
+    })?;
+    Ok(checked)
+}
+
+/// The names of a file's accounts. No include is followed: its target must be among `files`, which are all read.
+fn survey(path: &Path, files: &[PathBuf], report: &Report) -> Result<Vec<String>, String> {
+    let mut names = Vec::new();
+    for entry in entries(path) {
+        match entry? {
+            Entry::User(user) => names.push(user.name),
+            Entry::Unknown(element) => report.note(Remark::Loss, path.display(), element),
+            Entry::Include(href) if files.contains(&path.with_file_name(&href)) => {}
+            Entry::Include(href) => {
+                let is_outside = href.trim_start_matches("./").contains('/');
+                let why = if is_outside { "points out of the folder, and is not followed" } else { "names a missing file" };
+                report.note(Remark::Refusal, path.display(), format!("the include \"{href:.200}\" {why}"));
+            }
+        }
+    }
+    Ok(names)
+}
+
+impl CheckedAccounts<'_> {
+    /// Counts what [`CheckedAccounts::import`] would do.
+    pub fn count(&self) {
+        self.fates.locked().values().for_each(|fate| self.report.count(Kind::Accounts, *fate, 1));
+    }
+
+    /// A client chooses its mechanism before the server knows its name, so every account needs the keys for all of them.
+    pub fn check_mechanisms(&self) -> Result<(), CliError> {
+        let offered = self.mechanisms.locked();
+        let Some((unusable, accounts)) = offered.iter().find(|(_, accounts)| **accounts > 0) else { return Ok(()) };
+        let mut usable: Vec<_> = Mechanism::selectable().filter(|one| offered.get(one.as_str()) == Some(&0)).collect();
+        if !usable.iter().any(|one| *one == Mechanism::Plain || (one.is_scram() && !one.is_plus())) {
+            usable.push(Mechanism::Plain);
+        }
+        Err(CliError::Refused(format!(
+            "nothing was imported, because clients would choose {unusable}, and its keys are missing in {accounts} of the accounts. \
+             First run: conclave settings set sasl_mechanisms \"{}\"",
+            usable.into_iter().map(Mechanism::as_str).collect::<Vec<_>>().join(" ")
+        )))
+    }
+
+    pub fn import(&self) -> Result<(), CliError> {
+        let bar = progress::bar("importing accounts", self.fates.locked().len() as u64);
+        self.for_each(|user| {
+            let Some(fate) = self.fates.locked().remove(&user.name) else { return Ok(()) };
+            bar.inc(1);
+            self.send(user, false).map(|_| self.report.count(Kind::Accounts, fate, 1))
+        })
+    }
+
+    fn check(&self, user: &User) -> Result<(), Failure> {
+        let AccountImport { is_new, differs, mechanisms, losses, warnings } = self.send(user, true)?;
+        losses.iter().chain(&user.losses).for_each(|loss| self.report.note(Remark::Loss, &user.name, loss));
+        warnings.iter().for_each(|warning| self.report.note(Remark::Warning, &user.name, warning));
+        for (name, has_keys) in mechanisms {
+            *self.mechanisms.locked().entry(name).or_default() += u64::from(!has_keys);
+        }
+        if differs {
+            self.fates.locked().insert(user.name.clone(), if is_new { Fate::New } else { Fate::Changed });
+        } else {
+            self.report.count(Kind::Accounts, Fate::Unchanged, 1);
+        }
+        Ok(())
+    }
+
+    fn send(&self, user: &User, dry_run: bool) -> Result<AccountImport, Failure> {
+        if user.xml.len() > USER_BYTES_MAX {
+            return Err(format!("the account has more than {USER_BYTES_MAX} bytes without its messages").into());
+        }
+        let request = ImportAccount { name: user.name.clone(), user: user.xml.clone(), replaces: self.replaces, dry_run };
+        match ask(self.node, &AdminRequest::ImportAccount(request))? {
+            AdminResponse::AccountImport(before) => Ok(before),
+            _ => Err(CliError::strange().into()),
+        }
+    }
+
+    /// Runs `work` for each account of the complete files, and reports its refusal.
+    fn for_each(&self, work: impl Fn(&User) -> Result<(), Failure> + Sync) -> Result<(), CliError> {
+        let all = self.files.iter().flat_map(|path| entries(path).map(move |entry| (path.display(), entry)));
+        in_parallel(all, |(path, entry)| match entry {
+            Ok(Entry::User(user)) => self.report.settle(Kind::Accounts, format!("{} ({path})", user.name), work(&user)).map(drop),
+            Ok(_) => Ok(()),
+            Err(why) => Err(CliError::NotNow(format!("{path} has changed during the import: {why}"))),
+        })
+    }
+}

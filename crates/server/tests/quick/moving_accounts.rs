@@ -1,0 +1,181 @@
+//! Accounts come from files of XEP-0227 and of CSV, and leave again.
+
+use std::fs;
+use std::path::Path;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use expect_test::{expect, expect_file};
+use hmac::{Hmac, KeyInit, Mac};
+use sha1::{Digest, Sha1};
+
+use crate::common::account::{large_text, request};
+use crate::common::outside::{REFUSED, Site};
+use crate::common::{CONCLAVE, RawClient, between};
+
+const SITE: &str = include_str!("moving_accounts/site.xml");
+const SHA_1: &str = "sasl_mechanisms = ['SCRAM-SHA-1', 'PLAIN']";
+
+/// Runs a command on a folder or file, which its output calls PATH.
+fn run(site: &Site, words: &str, path: &Path) -> String {
+    let path = path.to_str().unwrap();
+    let (is_success, said) = CONCLAVE.run(&site.node.dir, &words.split(' ').chain([path]).collect::<Vec<_>>()).outcome();
+    assert_eq!(is_success, !said.contains("conclave: "), "{said}");
+    said.replace(path, "PATH")
+}
+
+fn put(folder: &Path, name: &str, content: impl AsRef<[u8]>) {
+    fs::create_dir_all(folder.join("accounts")).unwrap();
+    fs::write(folder.join("accounts").join(name), content).unwrap();
+}
+
+fn host(users: &str) -> String {
+    format!("<host xmlns='urn:xmpp:pie:0' xmlns:xi='http://www.w3.org/2001/XInclude' jid='localhost'>{users}</host>")
+}
+
+fn exported(site: &Site, words: &str, folder: &Path) -> String {
+    run(site, words, folder);
+    let mut files: Vec<_> = fs::read_dir(folder.join("accounts")).unwrap().map(|file| file.unwrap().path()).collect();
+    files.sort();
+    files.iter().map(|file| fs::read_to_string(file).unwrap()).collect()
+}
+
+/// Logs in by SCRAM-SHA-1, and checks the server's proof. An error is the condition of the failure.
+fn scram(site: &Site, name: &str, password: &str) -> Result<(), String> {
+    const SASL: &str = "xmlns='urn:ietf:params:xml:ns:xmpp-sasl'";
+    let hmac = |key: &[u8], text: &str| Hmac::<Sha1>::new_from_slice(key).unwrap().chain_update(text).finalize().into_bytes();
+    let (mut client, first) = (RawClient::after(site.c2s, 1, "any", "any"), format!("n={name},r=nonce"));
+    let auth = format!("<auth {SASL} mechanism='SCRAM-SHA-1'>{}</auth>", STANDARD.encode(format!("n,,{first}")));
+    let challenge = String::from_utf8(STANDARD.decode(between(&client.ask(&auth, "</challenge>"), ">", "<")).unwrap()).unwrap();
+    let (parts, mut salted) = (challenge.split(',').map(|part| &part[2..]).collect::<Vec<_>>(), [0; 20]);
+    pbkdf2::pbkdf2_hmac::<Sha1>(password.as_bytes(), &STANDARD.decode(parts[1]).unwrap(), parts[2].parse().unwrap(), &mut salted);
+    let (key, last) = (hmac(&salted, "Client Key"), format!("c=biws,r={}", parts[0]));
+    let signed = format!("{first},{challenge},{last}");
+    let proof: Vec<u8> = key.iter().zip(hmac(&Sha1::digest(key), &signed)).map(|(one, other)| one ^ other).collect();
+    let response = STANDARD.encode(format!("{last},p={}", STANDARD.encode(proof)));
+    if client.ask(&format!("<response {SASL}>{response}</response>"), ">").contains("<failure") {
+        return Err(between(&client.until("/>"), "<", "/"));
+    }
+    client.until(&STANDARD.encode(format!("v={}", STANDARD.encode(hmac(&hmac(&salted, "Server Key"), &signed)))));
+    Ok(())
+}
+
+#[test]
+fn accounts_keep_their_passwords_and_data_through_two_moves() {
+    let [one, other] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let (site, folder) = (Site::start(one.path(), ""), one.path());
+    site.user("del local").success();
+    put(folder, "site.xml", SITE.replace("LARGE", &large_text()));
+    let refusal = run(&site, "import", folder);
+    CONCLAVE
+        .run(&site.node.dir, &["settings", "set", "sasl_mechanisms", &between(&refusal, "sasl_mechanisms \"", "\"")])
+        .success();
+    let dry = run(&site, "import --dry-run", folder);
+    expect![[r#"
+        dry run: nothing was changed
+        warning: the account is suspended
+          cy@localhost
+        left out: offline messages
+          bob@localhost
+        left out: privacy rules other than blocks
+          bob@localhost
+        left out: the bookmark of @: the address is invalid
+          bob@localhost
+        left out: the bookmark of old@conference.localhost: only the outdated list of XEP-0048 has it
+          ann@localhost
+        left out: the contact bot@example.net/desk: a contact must be a bare JID, but bot@example.net/desk has a resource
+          ann@localhost
+        left out: the value of pubsub#access_model in the PEP node diary
+          ann@localhost
+        accounts: 3 new
+    "#]].assert_eq(&dry);
+    assert_eq!(site.user("list").success(), "");
+    assert!(dry.ends_with(&run(&site, "import", folder)));
+    for name in ["ann", "bob"] {
+        assert_eq!([site.plain(name, "pencil"), site.plain(name, "pen")], [name, REFUSED]);
+        assert_eq!(scram(&site, name, "pencil"), Ok(()));
+    }
+    assert!(run(&site, "import", folder).ends_with("accounts: 3 unchanged\n"));
+    let first = exported(&site, "export", &folder.join("first"));
+    expect_file![concat!(env!("CARGO_MANIFEST_DIR"), "/tests/quick/moving_accounts/exported.txt")]
+        .assert_eq(&first.replace(&large_text(), "LARGE"));
+    assert!(exported(&site, "export --for ejabberd", &folder.join("twice")).contains(&STANDARD.encode("QSXCR+Q6sek8bf92")));
+
+    // The vCard must not come back from the vCard4, and the message must not make the files differ.
+    let mut ann = site.session("ann", "pencil");
+    ann.send("<message type='chat' to='bob@localhost'><body>Private</body></message>");
+    request(&mut ann, "set", "<vCard xmlns='vcard-temp'/>");
+    assert!(exported(&site, "export --personal-archives", &folder.join("all")).contains("<body>Private"));
+    let (second, next) = (exported(&site, "export", &folder.join("second")), Site::start(other.path(), SHA_1));
+    next.user("del local").success();
+    assert!(!run(&next, "import", &folder.join("second")).contains("left out"));
+    assert_eq!(exported(&next, "export", &folder.join("third")), second);
+}
+
+#[test]
+fn only_unused_imported_accounts_follow_their_files() {
+    let dir = tempfile::tempdir().unwrap();
+    let site = Site::start(dir.path(), "password_iterations = 4096");
+    let import = |words, version| {
+        let roster = format!("<query xmlns='jabber:iq:roster'><item jid='{version}@example.net'/></query>");
+        let users = ["idle", "busy", "local", "reset", "ldap"]
+            .map(|name| format!("<user name='{name}' password='{version}'>{roster}</user>"));
+        put(dir.path(), "site.xml", host(&users.concat()));
+        run(&site, words, dir.path())
+    };
+    assert!(import("import", "old").contains("4 new, 1 refused"));
+    let mut busy = site.session("busy", "old");
+    for words in ["passwd reset", "suspend idle", "source ldap ldap"] {
+        site.user(words).success();
+    }
+    expect![[r#"
+        warning: the account is suspended
+          idle@localhost
+        refused: the account exists, differs from its file, and is in use here; --replace-accounts overwrites it
+          busy@localhost (PATH/accounts/site.xml)
+        refused: the account exists, differs from its file, and was created or has a new login here; --replace-accounts overwrites it
+          ldap@localhost (PATH/accounts/site.xml)
+          local@localhost (PATH/accounts/site.xml)
+          reset@localhost (PATH/accounts/site.xml)
+        accounts: 1 changed, 4 refused
+        conclave: not everything was accepted; see the lines that begin with "refused"
+    "#]].assert_eq(&import("import", "new"));
+    assert_eq!([scram(&site, "idle", "new"), scram(&site, "idle", "old")].map(Result::unwrap_err), ["account-disabled", REFUSED]);
+    assert_eq!(["busy", "local", "reset"].map(|name| site.plain(name, "new")), [REFUSED; 3]);
+    assert!(import("import --replace-accounts", "new").ends_with("4 changed, 1 unchanged\n"));
+    busy.until("<stream:error>");
+    assert_eq!([site.plain("local", "new"), site.plain("ldap", "new")], ["local", REFUSED]);
+    let roster = request(&mut site.session("busy", "new"), "get", "<query xmlns='jabber:iq:roster'/>");
+    assert!(roster.contains("new@") && !roster.contains("old@"), "{roster}");
+}
+
+#[test]
+fn bad_input_is_named_and_costs_no_other_account() {
+    let dir = tempfile::tempdir().unwrap();
+    let (site, user) = (Site::start(dir.path(), SHA_1), |name: &str| format!("<user name='{name}' password='secret'/>"));
+    let include = |href| format!("<xi:include href='{href}'/>");
+    for (name, content) in [
+        ("../outside.xml", host(&user("outside"))),
+        ("cut.xml", host(&user("cut")).replace("</host>", "")),
+        ("domain.xml", host(&user("far")).replace("localhost", "example.net")),
+        ("entity.xml", format!("<!DOCTYPE host [<!ENTITY a 'b'>]>{}", host(&user("&a;")))),
+        ("include.xml", host(&["../outside.xml", "missing.xml", "./names.xml"].map(include).concat())),
+        ("keys.xml", SITE.replacen("4096", "1", 1).replace("<salt>U", "<salt>!").replace("'ldap'", "'pam'")),
+        ("names.xml", host(&["good", "Secret", "twice", "Twice", "a b", &format!("guest-{:032}", 0)].map(user).concat())),
+        ("none.xml", host("<user name='none'/>")),
+        ("root.xml", "<html/>".to_owned()),
+    ] {
+        put(dir.path(), name, content);
+    }
+    put(dir.path(), "latin.xml", host(&user("ren\u{e9}e")).chars().map(|one| one as u8).collect::<Vec<_>>());
+    let mut said = run(&site, "import", dir.path());
+    put(
+        dir.path(),
+        "staff.csv",
+        "\u{feff}Staff\r\nName;Password\r\n\r\ngood;secret\r\nlocal;x\r\neve;Eve\r\na@b;x\r\nzoë;a,b\r\n",
+    );
+    said += &run(&site, "user import", &dir.path().join("accounts/staff.csv"));
+    expect_file![concat!(env!("CARGO_MANIFEST_DIR"), "/tests/quick/moving_accounts/refused.txt")].assert_eq(&said);
+    assert_eq!(site.user("list").success(), "good@localhost\nlocal@localhost\nzoë@localhost\n");
+    assert_eq!([site.plain("zoë", "a,b"), site.plain("local", "password")], ["zoë", "local"]);
+}
