@@ -73,6 +73,7 @@ fn subject(text: &str) -> String {
 fn scripted(mut rules: Rules) -> SocketAddr {
     rules.extend([
         ("<auth", format!("<success xmlns='{}'/>", ns::SASL)),
+        (ns::DISCO_INFO, result("")),
         (ns::MUC_OWNER, result(&format!("<query xmlns='{}'><x xmlns='jabber:x:data'/></query>", ns::MUC_OWNER))),
         (ns::MUC_ADMIN, result(&format!("<query xmlns='{}'/>", ns::MUC_ADMIN))),
         (ns::VCARD, error("iq", "service-unavailable")),
@@ -158,7 +159,8 @@ fn only_a_trusted_server_gets_the_password() {
 
 #[test]
 fn a_list_is_read_as_servers_print_it_and_editors_save_it() {
-    let lists: [Vec<u8>; 5] = [
+    let lists: [Vec<u8>; 6] = [
+        format!("Welcome\nprosody> | {ROOM}\n| OK: 1 rooms\n").into(),
         format!("{ROOM}\nOK: 1 rooms\n").into(),
         format!("Welcome\nprosody> muc:list('conference.localhost')\n| {ROOM}\n| OK: 1 rooms\nprosody> ").into(),
         format!("\u{feff}# of admin@localhost\r\n\r\n \"{ROOM}\"\t\r\n{}", ROOM.to_uppercase()).into(),
@@ -182,6 +184,7 @@ fn a_room_that_fails_keeps_its_file_and_the_next_run_continues() {
     let part = format!("<query xmlns='{}'><item jid='a'/><set xmlns='{}'><count>2</count></set></query>", ns::MUC_ADMIN, ns::RSM);
     let created = format!("<presence from='{ROOM}/n'><x xmlns='{}'><status code='201'/></x></presence>", ns::MUC_USER);
     for (request, answer, said) in [
+        (ns::DISCO_INFO, error("iq", "item-not-found"), "no such room"),
         (ns::MUC_OWNER, error("iq", "forbidden"), "no admin"),
         ("outcast", error("iq", "service-unavailable"), "cannot read the bans"),
         ("outcast", result(""), "has no list"),

@@ -96,7 +96,7 @@ impl Fetch<'_> {
         Ok(())
     }
 
-    /// The form comes first. It proves that the room exists, so the join does not create one.
+    /// The head comes first. It proves that the room exists, so the join does not create one.
     fn room(&mut self, room: &BareJid) -> Result<Fate, Failure> {
         let Some(head) = head::read(&mut self.server, room, self.report)? else { return Ok(Fate::Skipped) };
         let written = self.join_and_write(head);

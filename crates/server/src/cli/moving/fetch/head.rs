@@ -15,10 +15,14 @@ pub(super) fn read(server: &mut OldServer, room: &BareJid, report: &Report) -> R
         report.note(Remark::Loss, room, why);
         Ok(None)
     };
-    let query = match server.get(room, Element::new("query", ns::MUC_OWNER))? {
+    // ejabberd creates a room when it is asked for the form of one that does not exist.
+    match server.get(room, Element::new("query", ns::DISCO_INFO))? {
         // Prosody lists the tombstones of rooms too.
         Err(error) if error.condition == Condition::Gone => return skip("the room has been destroyed"),
         Err(error) if error.condition == Condition::ItemNotFound => return Err(error.failure("the old server has no such room")),
+        answer => answer.map_err(|error| error.failure("cannot find the room"))?,
+    };
+    let query = match server.get(room, Element::new("query", ns::MUC_OWNER))? {
         Err(error) if error.condition == Condition::Forbidden => {
             return Err(error.failure("the account of --as is no admin of the room service"));
         }
@@ -37,7 +41,7 @@ pub(super) fn read(server: &mut OldServer, room: &BareJid, report: &Report) -> R
         Err(error) if error.is_unsupported() || error.condition == Condition::ItemNotFound => None,
         answer => answer.map_err(|error| error.failure("cannot read the vCard"))?,
     };
-    let vcard = vcard.filter(|vcard| vcard.children().next().is_some());
+    let vcard = vcard.filter(|vcard| vcard.name() == "vCard" && vcard.children().next().is_some());
     Ok(Some(RoomHead { jid: room.clone(), form, items, vcard, subject: None }))
 }
 

@@ -36,7 +36,8 @@ pub(super) fn named_jid(text: &str) -> Result<BareJid, String> {
 }
 
 fn entry(line: &str) -> Option<&str> {
-    let line = line.trim().trim_start_matches("| ").trim_matches('"');
+    // If Prosody's shell reads from a pipe, the first room follows the prompt.
+    let line = line.trim().trim_start_matches("prosody> | ").trim_start_matches("| ").trim_matches('"');
     // The name of a room can begin with #, but has no space.
     let is_comment = line.starts_with('#') && (line.contains(' ') || !line.contains('@'));
     (!(matches!(line, "" | "|") || is_comment || line.starts_with(PROMPT) || line.starts_with("OK: "))).then_some(line)
