@@ -1,4 +1,5 @@
-# Three nodes of Conclave that form one cluster by themselves.
+# Three nodes of Conclave that form one cluster by themselves. These are the default objects of the chart in deploy/helm;
+# deploy/helm/check holds the two equal.
 #
 # Set the domain and the name of the image below. Then, in the root of the repository, build and push the image, make the two
 # secrets, and apply everything:

@@ -1,0 +1,9 @@
+apiVersion: v2
+name: conclave
+description: A highly available group-chat server for XMPP
+type: application
+version: 0.12.0
+appVersion: 0.12.0
+keywords: [xmpp, chat, muc]
+# Older versions lack `minDomains` and `ReadWriteOncePod`.
+kubeVersion: ">=1.27.0-0"

@@ -1,0 +1,23 @@
+{{- if .Values.networkPolicy.enabled }}
+{{- $ports := include "conclave.ports" . | fromJson }}
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+{{ include "conclave.metadata" (list . "") }}
+spec:
+  podSelector: {matchLabels: {{ include "conclave.selector" . }}}
+  policyTypes: [Ingress]
+  ingress:
+    {{- /* A rule without ports would open all of them. */}}
+    {{- with $ports.clients }}
+    - ports:
+        {{- range . }}
+        - port: {{ .name }}
+        {{- end }}
+    {{- end }}
+    - ports: [{port: peers}, {port: enter}]
+      from: [{podSelector: {matchLabels: {{ include "conclave.selector" . }}}}]
+    {{- range prepend $ports.internal (dict "name" "http") }}
+    - ports: [{port: {{ .name }}}]
+      {{- include "conclave.optional" (dict "from" (get $.Values.networkPolicy.from .name)) | indent 6 }}
+    {{- end }}
+{{- end }}

@@ -1,0 +1,50 @@
+{{- /* The rules that values.schema.json cannot express, or cannot explain. */}}
+{{- $name := include "conclave.name" . }}
+{{- $_ := required "domain is required: the XMPP domain of the accounts, such as example.org" .Values.domain }}
+{{- $_ := required "image.repository is required, such as registry.example.org/conclave" .Values.image.repository }}
+
+{{- /* The name of a CronJob has at most 52 characters, and ours ends in -backup. */}}
+{{- if not (regexMatch "^[a-z][a-z0-9-]{0,44}$" $name) }}
+  {{- fail (printf "the name %s must begin with a letter, and have at most 45 characters and no dot; set fullnameOverride" $name) }}
+{{- end }}
+{{- if eq (int .Values.replicas) 2 }}
+  {{- fail "replicas: two nodes stop when either fails; use 3 or more, or 1 for a trial" }}
+{{- end }}
+{{- if and .Values.tls.certManager.enabled (not .Values.tls.certManager.issuerRef.name) }}
+  {{- fail "tls.certManager.enabled needs tls.certManager.issuerRef.name" }}
+{{- end }}
+
+{{- if .Values.ingress.enabled }}
+  {{- if not (or .Values.ingress.websocketHost .Values.ingress.filesHost) }}
+    {{- fail "ingress.enabled needs ingress.websocketHost or ingress.filesHost" }}
+  {{- else if and .Values.ingress.hostMeta (not .Values.ingress.websocketHost) }}
+    {{- fail "ingress.hostMeta needs ingress.websocketHost" }}
+  {{- else if .Values.ports.websocket.enabled }}
+    {{- fail "turn off ports.websocket.enabled or ingress.enabled: behind an Ingress the port has no TLS, and must not be public" }}
+  {{- else if and .Values.tls.certManager.enabled (eq (include "conclave.tlsSecret" .) (include "conclave.ingressSecret" .)) }}
+    {{- fail "ingress.tlsSecretName must differ from tls.secretName, because cert-manager writes a certificate to each" }}
+  {{- end }}
+{{- end }}
+
+{{- $given := merge dict (.Values.settings | default dict) (.Values.secretFiles | default dict) }}
+{{- if and .Values.ports.components.enabled (not $given.components_file) }}
+  {{- fail "ports.components.enabled needs secretFiles.components_file" }}
+{{- end }}
+{{- $values := dict "domain" "domain" "service_domain" "serviceDomain" "certificate" "tls" "key" "tls" "dir" "persistence"
+  "cluster_secret_file" "clusterSecret" "http" "monitoring" "seeds" "" "peer_listen" "" "peer_advertise" "" "enter_listen" "" }}
+{{- range include "conclave.listeners" . | fromYamlArray }}
+  {{- $_ := set $values .setting (print "ports." .name) }}
+{{- end }}
+{{- range $setting, $value := $values }}
+  {{- if hasKey $given $setting }}
+    {{- fail (printf "the chart makes the setting %s itself; remove it%s" $setting (and $value (print ", and use the value " $value))) }}
+  {{- end }}
+{{- end }}
+
+{{- /* A node whose domains differ from its cluster's does not start. */}}
+{{- with (lookup "v1" "ConfigMap" .Release.Namespace $name).data }}
+  {{- $old := print .CONCLAVE_DOMAIN " and " (.CONCLAVE_SERVICE_DOMAIN | default (print "conference." .CONCLAVE_DOMAIN)) }}
+  {{- if ne $old (print $.Values.domain " and " (include "conclave.serviceDomain" $)) }}
+    {{- fail (print "domain and serviceDomain cannot change: this cluster has " $old) }}
+  {{- end }}
+{{- end }}

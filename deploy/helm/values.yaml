@@ -1,0 +1,152 @@
+# docs/kubernetes.md is the manual of this chart.
+
+# Required: the XMPP domain of the accounts, such as example.org. It never changes.
+domain: ""
+# The XMPP domain of the rooms; by default conference.DOMAIN. It never changes.
+serviceDomain: ""
+
+image:
+  # Required: where you have pushed the image, such as registry.example.org/conclave.
+  repository: ""
+  # By default the chart's version.
+  tag: ""
+  pullPolicy: ""
+imagePullSecrets: []
+
+# NAME, with which the names of all objects begin. By default it is RELEASE-conclave, or RELEASE if that contains "conclave".
+fullnameOverride: ""
+
+# 3 or more, or 1 for a trial. Before you lower it, remove the nodes: see "Kubernetes" in docs/operations.md.
+replicas: 3
+
+# Any setting of docs/configuration.md, with the limits at the same level. A change restarts the pods, one after the other.
+# A setting with the scope "service" applies only to a new cluster; change it later with `conclave settings set`.
+settings:
+  # New rooms stay when their last occupant leaves.
+  room_defaults: [persistentroom=1]
+  # 6 of the volume's 10 GiB. Above that, nodes delete the oldest messages.
+  # archive_bytes_max: 6442450944
+
+# The settings that name a file, each with the Secret that holds the file.
+secretFiles: {}
+  # ldap_password_file: {name: ldap, key: password}
+
+clusterSecret:
+  # A Secret with the key `secret`. Without it, the chart generates one. Argo CD and `helm template` need it.
+  existingSecret: ""
+
+# The nodes' certificate, for `domain` and `serviceDomain`.
+tls:
+  # A Secret of the type kubernetes.io/tls; by default NAME-tls.
+  secretName: ""
+  # Lets cert-manager create and renew that Secret, and the one of the Ingress.
+  certManager:
+    enabled: false
+    issuerRef: {name: "", kind: ClusterIssuer, group: cert-manager.io}
+    extraDnsNames: []
+
+# The volume of each node. Kubernetes does not let an upgrade change these.
+persistence:
+  size: 10Gi
+  # By default the cluster's default class.
+  storageClass: ""
+  # A storage class without a CSI driver needs ReadWriteOnce.
+  accessMode: ReadWriteOncePod
+
+# `port` is the port of the Service.
+ports:
+  # These are on the Service NAME-clients.
+  c2s: {enabled: true, port: 5222}
+  c2s-tls: {enabled: true, port: 5223}
+  s2s: {enabled: false, port: 5269}
+  s2s-tls: {enabled: false, port: 5270}
+  # WebSocket and files with the nodes' own TLS, in place of `ingress`.
+  websocket: {enabled: false, port: 5281}
+  # These are on the Service NAME-internal. Components also need secretFiles.components_file.
+  components: {enabled: false, port: 5347}
+  api: {enabled: false, port: 9280}
+
+# The Service NAME-clients.
+service:
+  type: LoadBalancer
+  # Local keeps the addresses of the clients. A node limits connections by address.
+  externalTrafficPolicy: Local
+  annotations: {}
+  loadBalancerSourceRanges: []
+
+# WebSocket and files through an ingress controller, which terminates TLS.
+ingress:
+  enabled: false
+  className: ""
+  annotations: {}
+  # Serves wss://HOST/xmpp-websocket.
+  websocketHost: ""
+  # Also serves https://DOMAIN/.well-known/host-meta, where web clients look that URL up.
+  hostMeta: false
+  # Serves https://HOST/files, and turns uploads on. The host should serve no other site.
+  filesHost: ""
+  # The certificate of these hosts; by default NAME-ingress-tls.
+  tlsSecretName: ""
+
+networkPolicy:
+  enabled: true
+  # Who may reach the ports that are not public, as peers of a NetworkPolicy. An empty list admits everybody.
+  from:
+    # Metrics.
+    http: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}]
+    # The pods of the release's namespace.
+    components: [{podSelector: {}}]
+    api: [{podSelector: {}}]
+    # Name your ingress controller here.
+    websocket: []
+
+monitoring:
+  # For the Prometheus Operator, which often selects objects by a label such as `release`.
+  podMonitor: {enabled: false, labels: {}, interval: 15s}
+  prometheusRule: {enabled: false, labels: {}}
+  # A ConfigMap for Grafana's sidecar.
+  dashboard: {enabled: false, labels: {grafana_dashboard: "1"}}
+
+backup:
+  enabled: false
+  schedule: "17 3 * * *"
+  timeZone: Etc/UTC
+  # A job deletes older backups after it has verified the new one.
+  keepDays: 14
+  # Adds the uploaded files.
+  files: false
+  # A job that hangs would block all later ones.
+  activeDeadlineSeconds: 21600
+  # Any image with sh, find and kubectl. The nodes' image has no shell.
+  image: alpine/kubectl:1.34.1
+  resources:
+    requests: {cpu: 100m, memory: 128Mi}
+  persistence:
+    # Without it, the chart creates the claim NAME-backups.
+    existingClaim: ""
+    size: 50Gi
+    storageClass: ""
+    accessMode: ReadWriteOnce
+
+resources:
+  requests: {cpu: 250m, memory: 512Mi}
+  limits: {memory: 2Gi}
+# Two nodes on one machine would crash together, and with them the majority. Turn this off for a trial on fewer than three machines.
+spreadOverMachines: true
+nodeSelector: {}
+tolerations: []
+affinity: {}
+priorityClassName: ""
+podAnnotations: {}
+podLabels: {}
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
