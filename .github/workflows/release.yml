@@ -1,0 +1,70 @@
+name: Release
+
+on:
+  push:
+    tags: ["v[0-9]*"]
+  # These only build. They show before a release that the optimised program works and keeps its size limit.
+  schedule:
+    - cron: "23 4 * * 1"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  build:
+    strategy:
+      matrix:
+        # Each architecture builds for itself, so that the checks can run its program.
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 75
+    container:
+      image: rust:1.95-bookworm
+      # The check of the image mounts it.
+      options: --privileged
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - name: The tag names the version of Cargo.toml
+        if: github.event_name == 'push'
+        run: test "$GITHUB_REF_NAME" = "v$(deploy/release version)"
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - run: .ci/deploy-tools && cargo install --locked cargo-deb@3.8.0
+      - run: PATH=$PWD/target/tools/bin:$PATH deploy/release build
+      - uses: actions/upload-artifact@v4
+        with:
+          name: ${{ matrix.runner }}
+          path: target/artifacts
+
+  publish:
+    if: github.event_name == 'push'
+    needs: build
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v5
+        with:
+          path: target/artifacts
+          merge-multiple: true
+      - run: deploy/release bundle
+      - name: Push the image
+        if: vars.IMAGE
+        env:
+          IMAGE: ${{ vars.IMAGE }}
+          REGISTRY_USER: ${{ vars.REGISTRY_USER || github.actor }}
+          REGISTRY_PASSWORD: ${{ secrets.REGISTRY_PASSWORD }}
+        run: |
+          buildah login --username "$REGISTRY_USER" --password-stdin "${IMAGE%%/*}" <<<"$REGISTRY_PASSWORD"
+          deploy/release push "docker://$IMAGE:${GITHUB_REF_NAME#v}"
+      - run: gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes target/artifacts/*
+        env:
+          GH_TOKEN: ${{ github.token }}
