@@ -7,6 +7,7 @@ from . import judge_test
 from .faults import FAULTS
 from .lab import Lab
 from .parts import components, dev, federation, interrupted, scenarios, size, traffic
+from .parts.moving import move
 from .servers import SERVERS
 from .sites import WAYS, Setup
 
@@ -21,8 +22,9 @@ CASES: dict[str, Callable[[Lab], Coroutine[None, None, None]]] = {
     **{f"killed/{role}/{setup}": partial(interrupted.run, setup, role) for role in ("gateway", "home") for setup in SETUPS},
     **{f"s2s/{name}/{server}": partial(case, server) for name, case in federation.CASES.items() for server in SERVERS},
     **{f"traffic/{fault}/{setup}": partial(traffic.run, setup, fault) for fault in FAULTS for setup in SETUPS},
+    **{f"moving/{server}": partial(move.run, server) for server in SERVERS},
     **{f"size/{server}": partial(size.run, server) for server in SERVERS},
 }
 
 # What `.ci/run` has time for.
-SELECTION = ["sample/ejabberd-s2s", "sample/prosody-component", "dev", "components", "judge"]
+SELECTION = ["sample/ejabberd-s2s", "sample/prosody-component", "moving/ejabberd", "moving/prosody", "dev", "components", "judge"]

@@ -1,0 +1,56 @@
+"""Prosody or ejabberd with Debian's user and paths, which the commands of the manual assume."""
+
+import asyncio
+import os
+import shutil
+from functools import partial
+from pathlib import Path
+
+from ... import certificates
+from ...lab import (
+    WAIT_SECONDS_MAX,
+    call,
+    listening,
+    spawn,
+    until,
+    write,
+    write_settings,
+)
+from ...network import PEER
+from . import manual
+from .people import DOMAIN
+
+
+class OldServer:
+    def __init__(self, name: str) -> None:
+        self.name = name
+        # Only this case sees the mounts, so the machine's own files stay as they are.
+        directories = [f"{parent}/{name}" for parent in ("/etc", "/var/lib", "/var/log")]
+        for directory in directories:
+            call("mount", "-t", "tmpfs", "-o", "mode=750", "tmpfs", directory)
+        certificates.issue("peer", [DOMAIN])
+        call("cp", "peer.pem", "peer.key", f"/etc/{name}")
+        if name == "prosody":
+            settings, migrator = manual.blocks(name, "lua")
+            shutil.copy(write_settings("old-prosody.cfg.lua", manual=settings), "/etc/prosody/prosody.cfg.lua")
+            write("/etc/prosody/move.cfg.lua", migrator)
+            Path("/etc/prosody/certs").mkdir()
+            self.command = ["setpriv", "--reuid=prosody", "--regid=prosody", "--clear-groups", "prosody", "-F"]
+        else:
+            shutil.copy(write_settings("old-ejabberd.yml", manual=manual.blocks(name, "yaml")[0]), "/etc/ejabberd/ejabberd.yml")
+            write("/etc/ejabberd/inetrc", "")
+            # Schedulers that spin would take the CPU from the nodes.
+            os.environ["ERL_OPTIONS"] = "+sbwt none +sbwtdcpu none +sbwtdio none"
+            self.command = ["ejabberdctl", "foreground"]
+        call("chown", "-R", f"{name}:", *directories)
+
+    async def start(self) -> None:
+        self.process = spawn(self.name, *self.command)
+        await until(f"{self.name} to listen", partial(listening, PEER, 5222))
+
+    async def stop(self) -> None:
+        if self.name == "prosody":
+            self.process.terminate()
+        else:
+            await manual.shell("ejabberdctl stop")
+        await asyncio.to_thread(self.process.wait, WAIT_SECONDS_MAX)
