@@ -88,7 +88,8 @@ fn accounts_keep_their_passwords_and_data_through_two_moves() {
         left out: the value of pubsub#access_model in the PEP node diary
           ann@localhost
         accounts: 3 new
-    "#]].assert_eq(&dry);
+    "#]]
+    .assert_eq(&dry);
     assert_eq!(site.user("list").success(), "");
     assert!(dry.ends_with(&run(&site, "import", folder)));
     for name in ["ann", "bob"] {
@@ -147,6 +148,9 @@ fn only_unused_imported_accounts_follow_their_files() {
     assert_eq!([site.plain("local", "new"), site.plain("ldap", "new")], ["local", REFUSED]);
     let roster = request(&mut site.session("busy", "new"), "get", "<query xmlns='jabber:iq:roster'/>");
     assert!(roster.contains("new@") && !roster.contains("old@"), "{roster}");
+    assert!(import("import --replace-accounts", "local").contains("left out: the password of the file"));
+    assert!(import("import", "local").ends_with("accounts: 5 unchanged\n"));
+    assert_eq!(site.plain("local", "new"), "local");
 }
 
 #[test]

@@ -32,8 +32,8 @@ pub fn write(account: &Account, for_ejabberd: bool) -> String {
 }
 
 /// What `present` becomes by the import of `user`. No import ends a suspension, or gives a password to an outside account.
-/// `fresh` must have a random secret. If the operator `replaces` an account whose file has no password, its own stays.
-pub fn read(jid: &BareJid, user: &Element, present: Option<&Account>, fresh: Decoy, replaces: bool) -> Result<Account, String> {
+/// `fresh` must have a random secret. If the file has no usable password, that of `present` stays, and the loss is returned too.
+pub fn read(jid: &BareJid, user: &Element, present: Option<&Account>, fresh: Decoy) -> Result<(Account, Option<String>), String> {
     let attribute = |name| user.child("login", NAMESPACE)?.attribute(name);
     let mut account = present.cloned().unwrap_or_else(|| Account::new(fresh.credentials(jid), 0, Source::Password));
     account.is_suspended |= matches!(attribute("suspended"), Some("true" | "1"));
@@ -51,7 +51,7 @@ pub fn read(jid: &BareJid, user: &Element, present: Option<&Account>, fresh: Dec
     } else if !account.source.is_outside() {
         match credentials(jid, user, present, fresh) {
             Ok(credentials) => account.credentials = credentials,
-            Err(_) if replaces && present.is_some() => {}
+            Err(why) if present.is_some() => return Ok((account, Some(format!("the password of the file, because {why}")))),
             Err(why) => {
                 return Err(format!(
                     "{why}. Create the account with `conclave user add` or `conclave user source`, then import with --replace-accounts"
@@ -59,7 +59,7 @@ pub fn read(jid: &BareJid, user: &Element, present: Option<&Account>, fresh: Dec
             }
         }
     }
-    Ok(account)
+    Ok((account, None))
 }
 
 fn credentials(jid: &BareJid, user: &Element, present: Option<&Account>, fresh: Decoy) -> Result<Arc<Credentials>, String> {

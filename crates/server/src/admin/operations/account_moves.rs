@@ -87,8 +87,10 @@ impl ImportAccount {
         let fresh = node.accounts.fresh_decoy();
         let planned = spawn_blocking(move || -> Result<_, String> {
             let user = stanza_text::element(self.user.as_bytes()).map_err(|fault| format!("invalid XML: {}", fault.0))?;
-            let account = login::read(&jid, &user, present.as_ref(), fresh, self.replaces)?;
-            Ok((account, AccountPlan::of(jid, &user, ticks::wall_clock())))
+            let (account, loss) = login::read(&jid, &user, present.as_ref(), fresh)?;
+            let mut plan = AccountPlan::of(jid, &user, ticks::wall_clock());
+            plan.losses.extend(loss);
+            Ok((account, plan))
         });
         planned.await.map_err(|cause| AdminError::unavailable(cause.to_string()))?.map_err(AdminError::invalid)
     }
@@ -130,7 +132,7 @@ async fn store(node: &Node, jid: &BareJid, account: &Account, plan: &AccountPlan
 
 async fn pages(node: &Node, jid: &BareJid) -> Result<[ExportPage; 2], AdminError> {
     let page = |cursor| with_retries(move || node.hub.export(jid, cursor));
-    Ok([page(ExportCursor::Contacts).await?, page(ExportCursor::Storage).await?])
+    tokio::try_join!(page(ExportCursor::Contacts), page(ExportCursor::Storage)).map(Into::into)
 }
 
 /// Repeats a request to a home during a failover.
