@@ -109,8 +109,9 @@ impl Archive {
         let (Some(tail), Some(last)) = (&self.tail, self.last) else { return false };
         let is_imported = head.part >= IMPORTED;
         let is_full = tail.bytes + head.whole_bytes() > self.segment_bytes_max / if is_imported { SEGMENT_FRACTION } else { 1 };
-        // An import would otherwise make a file for each day of each room.
-        let is_other_day = !is_imported && day_of(head.time_ms) != tail.day;
+        // Imported days share a segment, or each day of each room would get a file. But they must not delay the expiry of others.
+        let day = day_of(head.time_ms);
+        let is_other_day = if is_imported { last.1 < IMPORTED && day > tail.day } else { day != tail.day };
         // Start a new segment after a gap in this replica's records. A segment must be identical on all replicas, so it cannot
         // contain the gap.
         let is_after_gap = self.missing().is_some_and(|missing| last.0 < missing && missing < head.index);

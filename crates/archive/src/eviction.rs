@@ -6,6 +6,8 @@ use std::sync::Arc;
 use crate::archive::{Archive, DAY_MS, day_of};
 use crate::disk::{BLOCK_BYTES, File};
 use crate::filler::{Filler, NOBODY};
+use crate::imported::IMPORTED;
+use crate::index::SegmentSummary;
 use crate::record::RecordHeader;
 use crate::segment::ArchiveSegment;
 use crate::segment_file::HEADER_BYTES;
@@ -130,6 +132,10 @@ impl Archive {
     /// The earliest timestamp in all segments except the oldest; `None` if none is known. Eviction caps the oldest segment's
     /// timestamps at this value, because only a wrong clock can produce later ones.
     fn later_ms(&self) -> Option<u64> {
-        self.shared.view().segments.iter().skip(1).filter_map(|segment| Some(segment.summary()?.oldest_ms)).min()
+        // Imported records are old without any wrong clock. A segment that begins with another record is of that record's day.
+        let time = |summary: SegmentSummary| {
+            (summary.first.1 < IMPORTED).then(|| summary.oldest_ms.max(day_of(summary.newest_ms) * DAY_MS))
+        };
+        self.shared.view().segments.iter().skip(1).filter_map(|segment| time(segment.summary()?)).min()
     }
 }

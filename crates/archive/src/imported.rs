@@ -2,6 +2,7 @@
 //!
 //! The `part` of such a record is a hash of its key. The index of a segment has the parts anyway, so the keys take no memory.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::sync::atomic::Ordering;
 
@@ -27,7 +28,7 @@ pub fn imported_part(key: &str) -> u32 {
 impl ArchiveReader {
     /// Visits the imported records of `owner` that have one of these `parts`, until `visit` returns true. Two keys can have one
     /// part.
-    pub fn find_imported(&self, owner: u64, parts: &[u32], mut visit: impl FnMut(&Record) -> bool) -> Result<(), Damage> {
+    pub fn find_imported(&self, owner: u64, parts: &BTreeSet<u32>, mut visit: impl FnMut(&Record) -> bool) -> Result<(), Damage> {
         let oldest = self.page(&RecordQuery { owner, max: 1, ..RecordQuery::default() })?.records.pop();
         let Some(oldest) = oldest.filter(|oldest| oldest.part >= IMPORTED) else { return Ok(()) };
         let view = self.shared.view();
@@ -51,7 +52,7 @@ impl ArchiveReader {
     }
 }
 
-fn matching(run: &mut dyn OwnerEntries, parts: &[u32]) -> io::Result<Vec<Position>> {
+fn matching(run: &mut dyn OwnerEntries, parts: &BTreeSet<u32>) -> io::Result<Vec<Position>> {
     let mut found = Vec::new();
     for at in 0..run.count_while(&|entry| entry.part >= IMPORTED)? {
         let entry = run.entry(at)?;

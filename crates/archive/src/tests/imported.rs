@@ -51,7 +51,7 @@ fn a_key_is_found_in_any_segment_but_only_for_its_owner() {
             found.push(record.index);
             true
         };
-        archive.reader().find_imported(owner, &[imported_part(key)], note).unwrap();
+        archive.reader().find_imported(owner, &[imported_part(key)].into(), note).unwrap();
         assert_eq!(found, expected, "{owner} {key}");
     }
 }
@@ -61,4 +61,13 @@ fn old_records_expire_although_young_ones_of_others_precede_them() {
     let (_dir, archive) = mixed(false);
     let extent = archive.reader().extent(2, (21 * DAY_MS, TODAY_MS), u64::MAX).unwrap();
     assert_eq!((extent.after.map(|(index, _)| index), extent.count), (Some(20), Some(11)));
+}
+
+#[test]
+fn an_import_does_not_make_the_earlier_records_of_its_shard_seem_old() {
+    let ((_dir, mut with_import), other_dir) = (mixed(false), temp_dir());
+    let mut other = open(other_dir.path());
+    feed(&mut other, &[Record { time_ms: TODAY_MS / 2, ..live(1) }, live(2)]);
+    assert!(crate::evict(&mut [&mut with_import, &mut other], u64::MAX, TODAY_MS).unwrap());
+    assert_eq!([with_import, other].map(|archive| archive.reader().count(1)), [2, 1]);
 }

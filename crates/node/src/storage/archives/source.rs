@@ -127,7 +127,7 @@ where
     }
 
     fn imported(&self, ids: &[&str]) -> Result<BTreeMap<String, u64>, Unreadable> {
-        let (parts, mut found) = (Vec::from_iter(ids.iter().copied().map(imported_part)), BTreeMap::new());
+        let (parts, mut found) = (ids.iter().copied().map(imported_part).collect(), BTreeMap::new());
         let note = |record: &Record| {
             let message = self.read(record).ok().filter(|message| ids.contains(&message.stanza_id()));
             found.extend(message.map(|message| (message.stanza_id().to_owned(), record.index)));

@@ -84,7 +84,7 @@ impl Files {
     }
 
     /// Whether a majority of `staying` has each of the shard's files that this node has.
-    pub(super) async fn is_dispensable(&self, shard: u16, staying: &[u32]) -> bool {
+    pub(super) async fn is_dispensable(self: &Arc<Self>, shard: u16, staying: &[u32]) -> bool {
         let Some(state) = self.replicas.locked().get(&shard).cloned() else { return false };
         // The blobs of open slots count too: this replica may be the last to learn that their uploads were acknowledged.
         let mut blobs = self.store.blobs(shard);
@@ -94,7 +94,11 @@ impl Files {
             for node in staying {
                 self.held_at(*node, blobs).await.into_iter().flatten().for_each(|blob| *copies.entry(blob).or_default() += 1);
             }
-            if !blobs.iter().all(|blob| copies.get(blob).is_some_and(|copies| *copies > staying.len() / 2)) {
+            if let Some(blob) = blobs.iter().find(|blob| copies.get(blob).is_none_or(|copies| *copies <= staying.len() / 2)) {
+                // No repair fetches the blob of a failed upload, which would delay the move until its slot expires.
+                if state.fate(blob) == CopyFate::Undecided {
+                    let _ = self.spread(*blob, &self.quorum(shard), ()).await;
+                }
                 return false;
             }
         }

@@ -149,7 +149,7 @@ impl Files {
         }
     }
 
-    async fn may_go(&self, shard: u16, old: NodeId, staying: &[NodeId]) -> bool {
+    async fn may_go(self: &Arc<Self>, shard: u16, old: NodeId, staying: &[NodeId]) -> bool {
         let has_files = self.cluster.meta().borrow().feature_level() >= upload::SINCE_LEVEL;
         let Some(old) = number_of(old).filter(|_| has_files) else { return true };
         let staying: Vec<u32> = staying.iter().copied().filter_map(number_of).collect();

@@ -139,6 +139,11 @@ fn check_messages(
                     format!("{room}, {}", reader.here(format!("id {:.64}", result.attribute("id").unwrap_or_default()))),
                     why,
                 );
+                report.note(
+                    Remark::Warning,
+                    room,
+                    "a run adds messages only at the end of an archive; correct the refused ones before the first import",
+                );
                 new.except.push(at);
                 continue;
             }
@@ -168,7 +173,7 @@ fn check_messages(
         report.note(
             Remark::Warning,
             room,
-            "the file lacks the last message of the earlier import; only later messages are added",
+            "the file lacks the last message of the earlier import; only messages with a later time are added",
         );
     }
     Ok(new)
