@@ -37,6 +37,21 @@ pub struct RoomHead {
     pub subject: Option<Element>,
 }
 
+/// The query for a room's configuration form (XEP-0045 §10.2).
+pub fn form_query() -> Element {
+    Element::new("query", ns::MUC_OWNER)
+}
+
+/// The query for the list of one affiliation (XEP-0045 §9.2).
+pub fn list_query(affiliation: &str) -> Element {
+    Element::new("query", ns::MUC_ADMIN).with_child(Element::new("item", ns::MUC_ADMIN).with("affiliation", affiliation))
+}
+
+/// The items in the answer to [`list_query`].
+pub fn list_items(answer: Element) -> Vec<Element> {
+    answer.into_children().filter(|item| item.is("item", ns::MUC_ADMIN)).collect()
+}
+
 /// Marks a room that an import has created, until its first live message.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct ImportMark {

@@ -1,6 +1,6 @@
 //! Reads what a room tells an admin who has not joined it: the form, the affiliations and the vCard.
 
-use conclave_muc::moving::RoomHead;
+use conclave_muc::moving::{RoomHead, form_query, list_items, list_query};
 use conclave_xmpp::{BareJid, Condition, Element, ns};
 
 use super::old_server::OldServer;
@@ -22,7 +22,7 @@ pub(super) fn read(server: &mut OldServer, room: &BareJid, report: &Report) -> R
         Err(error) if error.condition == Condition::ItemNotFound => return Err(error.failure("the old server has no such room")),
         answer => answer.map_err(|error| error.failure("cannot find the room"))?,
     };
-    let query = match server.get(room, Element::new("query", ns::MUC_OWNER))? {
+    let query = match server.get(room, form_query())? {
         Err(error) if error.condition == Condition::Forbidden => {
             return Err(error.failure("the account of --as is no admin of the room service"));
         }
@@ -54,12 +54,11 @@ pub(super) fn option(form: &Element, name: &str) -> Option<String> {
 
 /// Only a whole list counts, because a missing ban would open the room.
 fn list(server: &mut OldServer, room: &BareJid, affiliation: &str, name: &str) -> Result<Vec<Element>, Failure> {
-    let (wanted, failed) =
-        (Element::new("item", ns::MUC_ADMIN).with("affiliation", affiliation), format!("cannot read the {name}"));
-    let answer = server.get(room, Element::new("query", ns::MUC_ADMIN).with_child(wanted))?;
+    let failed = format!("cannot read the {name}");
+    let answer = server.get(room, list_query(affiliation))?;
     let query = answer.map_err(|error| error.failure(&failed))?.ok_or_else(|| format!("{failed}: the answer has no list"))?;
     let total = query.child("set", ns::RSM).map(|set| set.child("count", ns::RSM).and_then(|count| count.text().parse().ok()));
-    let items = Vec::from_iter(query.into_children().filter(|item| item.is("item", ns::MUC_ADMIN)));
+    let items = list_items(query);
     if total.is_some_and(|total| total != Some(items.len())) {
         return Err(format!("{failed}: the answer has only a part of the list").into());
     }
