@@ -143,6 +143,7 @@ fn only_unused_imported_accounts_follow_their_files() {
     "#]].assert_eq(&import("import", "new"));
     assert_eq!([scram(&site, "idle", "new"), scram(&site, "idle", "old")].map(Result::unwrap_err), ["account-disabled", REFUSED]);
     assert_eq!(["busy", "local", "reset"].map(|name| site.plain(name, "new")), [REFUSED; 3]);
+    assert!(import("import --replace-accounts --dry-run", "new").contains("the file replaces this account"));
     assert!(import("import --replace-accounts", "new").ends_with("4 changed, 1 unchanged\n"));
     busy.until("<stream:error>");
     assert_eq!([site.plain("local", "new"), site.plain("ldap", "new")], ["local", REFUSED]);

@@ -55,8 +55,12 @@ impl ImportAccount {
         }
         let (account, plan) = self.plan(node, jid.clone(), present.clone()).await?;
         let differs = present.as_ref() != Some(&account) || pages(node, &jid).await? != plan.pages();
-        if let Some(present) = present.as_ref().filter(|_| differs && !replaces) {
-            check_unused(node, &jid, present).await?;
+        let mut overwrites = false;
+        if let Some(present) = present.as_ref().filter(|_| differs) {
+            match check_unused(node, &jid, present).await {
+                Err(AdminError { reason: Reason::Exists, .. }) if replaces => overwrites = true,
+                checked => checked?,
+            }
         }
         if differs && !dry_run {
             store(node, &jid, &account, &plan, replaces).await?;
@@ -72,6 +76,7 @@ impl ImportAccount {
         let warnings = [
             (!service.domains.has_accounts, "nobody can log in here while `accounts` is \"host\""),
             (account.is_suspended, "the account is suspended"),
+            (overwrites, "the file replaces this account, whose messages and rooms stay; delete it first if it is another's"),
         ];
         Ok(AdminResponse::AccountImport(AccountImport {
             is_new: present.is_none(),

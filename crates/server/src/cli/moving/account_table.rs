@@ -33,7 +33,8 @@ pub(super) fn rows(text: &str) -> Result<Vec<Row>, String> {
     let header = header.ok_or("no header names each of the two columns once; begin the file with the line name,password")?;
     let mut rows = Vec::new();
     while let Some((line, rest)) = lines.next() {
-        if rest.starts_with(['\n', '#']) {
+        // Spreadsheets do not quote a password or a number that begins with `#`.
+        if rest.starts_with('\n') || (rest.starts_with('#') && header.name == 0) {
             continue;
         }
         let (cells, raw) = record(rest, header.delimiter);
@@ -110,6 +111,7 @@ mod tests {
             ("name,password\nann,a;b", "2 ann=a;b"),
             ("Staff, 2026\r\n\r\nPASSWORD;Name;User name\r\n;;\r\n\r\na,b;Ann Lee;ann\r\n", "6 ann=a,b"),
             ("jid\tpass\r#bob\tx\rjid\tpass\rann\t\" a\"\"b\"", "4 ann= a\"b"),
+            ("password,name\n#a,ann", "2 ann=#a"),
             ("name, password\nann, a b\nbob, \"x\"", "2 ann=a b|3 quotation marks must"),
             ("name,password\nann, a\nbob,\"b\"c", "2 the password begins |3 quotation marks must"),
             ("name,password\nann,a,b\nbob\ncy,c", "2 the row has more cel|3 the name or the pass|4 cy=c"),
