@@ -144,6 +144,8 @@ fn each_bad_file_is_named_and_costs_no_other() {
     ];
     expect![[r#"
         exit status: 1
+        warning: a run adds messages only at the end of an archive; correct the refused ones before the first import
+          faulty@conference.localhost
         refused: a message has no valid time
           faulty@conference.localhost, line 25 (byte 1686): id 00000000000000050123456789abcdef
         refused: an earlier message has the same id
