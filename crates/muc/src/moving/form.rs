@@ -10,7 +10,7 @@ const RENAMED: [(&str, &str); 3] =
     [("mam", "enablearchiving"), ("public_list", "showoccupants"), ("allow_user_invites", "allowinvites")];
 
 /// Fields of ejabberd, each with a value that loses nothing, because Conclave behaves like that anyway.
-const NEUTRAL: [(&str, &str); 8] = [
+const NEUTRAL: [(&str, &str); 9] = [
     ("allow_private_messages_from_visitors", "anyone"),
     ("allow_query_users", "1"),
     ("allow_subscription", "0"),
@@ -19,6 +19,7 @@ const NEUTRAL: [(&str, &str); 8] = [
     ("allow_voice_requests", "1"),
     ("captcha_protected", "0"),
     ("enable_hats", "0"),
+    ("voice_request_min_interval", "1800"),
 ];
 
 /// The fields that keep strangers out, silent, or ignorant of addresses.

@@ -144,7 +144,11 @@ fn only_unused_imported_accounts_follow_their_files() {
     assert_eq!([scram(&site, "idle", "new"), scram(&site, "idle", "old")].map(Result::unwrap_err), ["account-disabled", REFUSED]);
     assert_eq!(["busy", "local", "reset"].map(|name| site.plain(name, "new")), [REFUSED; 3]);
     assert!(import("import --replace-accounts --dry-run", "new").contains("the file replaces this account"));
-    assert!(import("import --replace-accounts", "new").ends_with("4 changed, 1 unchanged\n"));
+    assert!(import("import --replace-accounts=reset,nobody", "new").contains("names \"nobody\", but no complete file"));
+    assert!(import("import --replace-accounts=", "new").contains("names \"\", but no complete file"));
+    assert!(import("import --replace-accounts=Reset,ldap@localhost", "new").contains("2 changed, 1 unchanged, 2 refused"));
+    assert_eq!([site.plain("reset", "new"), site.plain("local", "new")], ["reset", REFUSED]);
+    assert!(import("import --replace-accounts", "new").ends_with("2 changed, 3 unchanged\n"));
     busy.until("<stream:error>");
     assert_eq!([site.plain("local", "new"), site.plain("ldap", "new")], ["local", REFUSED]);
     let roster = request(&mut site.session("busy", "new"), "get", "<query xmlns='jabber:iq:roster'/>");

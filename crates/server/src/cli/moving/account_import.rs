@@ -1,6 +1,6 @@
 //! Imports the files of accounts. Each is read three times: to see that it is complete, to check its accounts, and to send them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
@@ -19,7 +19,7 @@ use crate::cli::args::WhichNode;
 pub(super) struct CheckedAccounts<'a> {
     node: &'a WhichNode,
     report: &'a Report,
-    replaces: bool,
+    replaced: BTreeSet<BareJid>,
     files: Vec<&'a Path>,
     /// The new and the changed accounts.
     fates: Mutex<BTreeMap<String, Fate>>,
@@ -30,7 +30,7 @@ pub(super) struct CheckedAccounts<'a> {
 pub(super) fn check<'a>(
     node: &'a WhichNode,
     domain: &str,
-    (files, replaces): (&'a [PathBuf], bool),
+    (files, replaced): (&'a [PathBuf], Option<&[String]>),
     report: &'a Report,
 ) -> Result<CheckedAccounts<'a>, CliError> {
     let (mut complete, mut copies) = (Vec::new(), BTreeMap::<Option<BareJid>, u64>::new());
@@ -43,8 +43,18 @@ pub(super) fn check<'a>(
             Err(why) => report.note(Remark::Refusal, path.display(), format!("{why}. No account of the file is imported")),
         }
     }
+    let named = |name: &String| {
+        let jid = BareJid::parse(&if name.contains('@') { name.clone() } else { format!("{name}@{domain}") }).ok();
+        jid.filter(|jid| copies.contains_key(&Some(jid.clone()))).ok_or_else(|| {
+            CliError::Refused(format!("--replace-accounts names {name:?}, but no complete file holds that account"))
+        })
+    };
+    let replaced = match replaced {
+        Some([]) => copies.keys().flatten().cloned().collect(),
+        names => names.into_iter().flatten().map(named).collect::<Result<_, _>>()?,
+    };
     let checked =
-        CheckedAccounts { node, report, replaces, files: complete, fates: Mutex::default(), mechanisms: Mutex::default() };
+        CheckedAccounts { node, report, replaced, files: complete, fates: Mutex::default(), mechanisms: Mutex::default() };
     let bar = progress::bar("checking accounts", copies.values().sum());
     checked.for_each(|user| {
         bar.inc(1);
@@ -127,7 +137,8 @@ impl CheckedAccounts<'_> {
         if user.xml.len() > USER_BYTES_MAX {
             return Err(format!("the account has more than {USER_BYTES_MAX} bytes without its messages").into());
         }
-        let request = ImportAccount { name: user.name.clone(), user: user.xml.clone(), replaces: self.replaces, dry_run };
+        let replaces = BareJid::parse(&user.name).is_ok_and(|jid| self.replaced.contains(&jid));
+        let request = ImportAccount { name: user.name.clone(), user: user.xml.clone(), replaces, dry_run };
         match ask(self.node, &AdminRequest::ImportAccount(request))? {
             AdminResponse::AccountImport(before) => Ok(before),
             _ => Err(CliError::strange().into()),

@@ -27,9 +27,10 @@ pub struct ImportArgs {
     /// Print the report, but change nothing
     #[arg(long)]
     dry_run: bool,
-    /// Also overwrite the passwords and data of accounts that were created or used here, and close their sessions
-    #[arg(long)]
-    replace_accounts: bool,
+    /// Also overwrite the passwords and data of accounts that were created or used here, and close their sessions.
+    /// With =NAME,NAME only of these
+    #[arg(long, value_name = "NAMES", num_args = 0..=1, require_equals = true, value_delimiter = ',')]
+    replace_accounts: Option<Vec<String>>,
     #[command(flatten)]
     node: WhichNode,
 }
@@ -58,7 +59,8 @@ fn import(asked: &ImportArgs, folder: &std::path::Path, report: &Report) -> Resu
         return Err(CliError::Refused(format!("{} has no files in {ACCOUNTS}/ or {ROOMS}/", folder.display())));
     }
     let terms = terms(&asked.node)?;
-    let accounts = account_import::check(&asked.node, &terms.domain, (&account_files, asked.replace_accounts), report)?;
+    let accounts =
+        account_import::check(&asked.node, &terms.domain, (&account_files, asked.replace_accounts.as_deref()), report)?;
     let rooms = room_import::check(&asked.node, &terms, &room_files, report)?;
     if asked.dry_run {
         accounts.count();
