@@ -7,6 +7,9 @@
 {{- if not (regexMatch "^[a-z][a-z0-9-]{0,44}$" $name) }}
   {{- fail (printf "the name %s must begin with a letter, and have at most 45 characters and no dot; set fullnameOverride" $name) }}
 {{- end }}
+{{- if regexMatch ":[^/]*$" .Values.image.repository }}
+  {{- fail "image.repository must not have a tag; use image.tag" }}
+{{- end }}
 {{- if eq (int .Values.replicas) 2 }}
   {{- fail "replicas: two nodes stop when either fails; use 3 or more, or 1 for a trial" }}
 {{- end }}
@@ -29,6 +32,9 @@
 {{- $given := merge dict (.Values.settings | default dict) (.Values.secretFiles | default dict) }}
 {{- if and .Values.ports.components.enabled (not $given.components_file) }}
   {{- fail "ports.components.enabled needs secretFiles.components_file" }}
+{{- end }}
+{{- if and (eq (toString $given.accounts) "host") (not $given.host_secret_file) }}
+  {{- fail "settings.accounts=host needs secretFiles.host_secret_file" }}
 {{- end }}
 {{- $values := dict "domain" "domain" "service_domain" "serviceDomain" "certificate" "tls" "key" "tls" "dir" "persistence"
   "cluster_secret_file" "clusterSecret" "http" "monitoring" "seeds" "" "peer_listen" "" "peer_advertise" "" "enter_listen" "" }}

@@ -137,8 +137,13 @@ fn write_private_xml(xml: &mut String, data: &AccountData, payloads: &Payloads) 
     // The stored item has only a part of the old bookmark list.
     let partial = format!("storage {}", ns::BOOKMARKS_OLD);
     let items = data.items.under(private_xml::NODE).iter().filter(|((_, id), _)| **id != *partial);
+    let mut elements = items.map(|(_, item)| payloads.of(item)).chain(bookmarks::list(data)).peekable();
+    // ejabberd stops the import of a file at an empty query.
+    if elements.peek().is_none() {
+        return;
+    }
     Element::new("query", ns::PRIVATE).write_start(new_line(xml), PIE);
-    for element in items.map(|(_, item)| payloads.of(item)).chain(bookmarks::list(data)) {
+    for element in elements {
         new_line(xml).push_str(element.as_str());
     }
     xml.push_str("</query>");

@@ -162,16 +162,21 @@ fn only_unused_imported_accounts_follow_their_files() {
 fn bad_input_is_named_and_costs_no_other_account() {
     let dir = tempfile::tempdir().unwrap();
     let (site, user) = (Site::start(dir.path(), SHA_1), |name: &str| format!("<user name='{name}' password='secret'/>"));
+    let keys_of_the_name = "<user name='hashed'><scram-credentials xmlns='urn:xmpp:pie:0#scram' mechanism='SCRAM-SHA-1'>\
+        <iter-count>4096</iter-count><salt>c2FsdA==</salt><server-key>X3npjx3DFvLNndHDbj9EGjklTfs=</server-key>\
+        <stored-key>zGlwHKE1OW+VbtOx7wlh6pbN8ZQ=</stored-key></scram-credentials></user>";
     let include = |href| format!("<xi:include href='{href}'/>");
     for (name, content) in [
         ("../outside.xml", host(&user("outside"))),
         ("cut.xml", host(&user("cut")).replace("</host>", "")),
         ("domain.xml", host(&user("far")).replace("localhost", "example.net")),
         ("entity.xml", format!("<!DOCTYPE host [<!ENTITY a 'b'>]>{}", host(&user("&a;")))),
+        ("hashed.xml", host(keys_of_the_name)),
         ("include.xml", host(&["../outside.xml", "missing.xml", "./names.xml"].map(include).concat())),
         ("keys.xml", SITE.replacen("4096", "1", 1).replace("<salt>U", "<salt>!").replace("'ldap'", "'pam'")),
         ("names.xml", host(&["good", "Secret", "twice", "Twice", "a b", &format!("guest-{:032}", 0)].map(user).concat())),
         ("none.xml", host("<user name='none'/>")),
+        ("packed.xml.gz", "\x1f".to_owned()),
         ("root.xml", "<html/>".to_owned()),
     ] {
         put(dir.path(), name, content);
@@ -184,7 +189,9 @@ fn bad_input_is_named_and_costs_no_other_account() {
         "\u{feff}Staff\r\nName;Password\r\n\r\ngood;secret\r\nlocal;x\r\neve;Eve\r\na@b;x\r\nzoë;a,b\r\n",
     );
     said += &run(&site, "user import", &dir.path().join("accounts/staff.csv"));
+    put(dir.path(), "windows.csv", b"name;password;city\r\ngood;secret;K\xf6ln\r\nmax;gr\xfcn;Bonn\r\n");
+    said += &run(&site, "user import", &dir.path().join("accounts/windows.csv"));
     expect_file![concat!(env!("CARGO_MANIFEST_DIR"), "/tests/quick/moving_accounts/refused.txt")].assert_eq(&said);
-    assert_eq!(site.user("list").success(), "good@localhost\nlocal@localhost\nzoë@localhost\n");
+    assert_eq!(site.user("list").success(), "good@localhost\nhashed@localhost\nlocal@localhost\nzoë@localhost\n");
     assert_eq!([site.plain("zoë", "a,b"), site.plain("local", "password")], ["zoë", "local"]);
 }

@@ -172,6 +172,16 @@ fn each_bad_file_is_named_and_costs_no_other() {
 }
 
 #[test]
+fn one_wrong_time_does_not_change_the_others_in_silence() {
+    let server = server();
+    let said = import(&server, &[HARBOUR.replace("2020-03", "2025-03")], &["--dry-run"]);
+    assert!(said.contains("correct it if it is wrong\n  harbour@conference.localhost: 2025-03-01"), "{said}");
+    let said = import(&server, &[HARBOUR.replace("2020-03", "2920-03")], &[]);
+    assert!(said.contains("is in the future\n  harbour@conference.localhost, line"), "{said}");
+    assert!(export(&server).contains("stamp='2021-03"));
+}
+
+#[test]
 fn the_limits_of_the_service_are_checked_before_anything_is_written() {
     for (setting, value, expected) in [
         ("CONCLAVE_ROOMS_MAX", "1", "exceed `rooms_max` by 1"),

@@ -67,15 +67,18 @@ impl ImportAccount {
             if present.is_some() && replaces {
                 // The clients have the old roster, and may belong to another person.
                 node.hub.tell_push(&jid, PushRequest::Revoke(jid.clone(), None)).await;
-                in_time(sessions::end(node, jid.into())).await?;
+                in_time(sessions::end(node, jid.clone().into())).await?;
             }
         }
+        // The user has chosen such a password and keeps it, unlike one that an exporter has written in the clear.
+        let is_guessable = dry_run && differs && has_name_as_password(&jid, &account).await;
         let service = node.hub.service();
         // A node with LDAP offers no SCRAM.
         let works = |mechanism| node.outside.has_ldap() || account.credentials.has_keys_for(mechanism);
         let warnings = [
             (!service.domains.has_accounts, "nobody can log in here while `accounts` is \"host\""),
             (account.is_suspended, "the account is suspended"),
+            (is_guessable, "the password equals the name; change it with `conclave user passwd`, or suspend the account"),
             (overwrites, "the file replaces this account, whose messages and rooms stay; delete it first if it is another's"),
         ];
         Ok(AdminResponse::AccountImport(AccountImport {
@@ -111,6 +114,11 @@ impl ExportAccount {
         }
         Ok(page)
     }
+}
+
+async fn has_name_as_password(jid: &BareJid, account: &Account) -> bool {
+    let (name, credentials) = (jid.local().unwrap_or_default().to_owned(), account.credentials.clone());
+    spawn_blocking(move || credentials.verify_plain(&name)).await.unwrap_or(false)
 }
 
 async fn check_unused(node: &Node, jid: &BareJid, present: &Account) -> Result<(), AdminError> {

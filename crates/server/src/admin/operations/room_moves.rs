@@ -186,7 +186,7 @@ async fn read_imported(node: &Node, room: &BareJid) -> Result<Option<(RoomHead, 
         Err(AdminError { reason: Reason::Absent, .. }) => return Ok(None),
         answer => answer?,
     };
-    let text = "the room exists and is in use here; to replace it, run `conclave room destroy` first";
+    let text = "the room exists and is in use here; to replace it, turn its `keeparchive` off and run `conclave room destroy`";
     let mark =
         answer.first().and_then(ImportMark::read).ok_or_else(|| AdminError { reason: Reason::Exists, text: text.to_owned() })?;
     let head =

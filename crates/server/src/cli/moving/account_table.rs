@@ -6,6 +6,9 @@ const DELIMITERS: [u8; 4] = *b",;\t|";
 /// The headings of the two columns. An earlier one wins, because "name" beside "username" is the person's.
 const NAME: [&str; 7] = ["jid", "username", "login", "account", "user", "uid", "name"];
 const PASSWORD: [&str; 3] = ["password", "passwd", "pass"];
+/// What spreadsheets save for a wrong formula. The first is the usual one, and the last four are its translations.
+const FORMULA_ERRORS: [&str; 11] =
+    ["#NAME?", "#VALUE!", "#REF!", "#DIV/0!", "#NUM!", "#N/A", "#ERROR!", "#NOM?", "#NOME?", "#NAAM?", "#¿NOMBRE?"];
 /// How many lines are searched for the header. A title takes a few.
 const TITLE_LINES_MAX: usize = 100;
 /// The maximum size of a name or a password, so that both fit into one admin request.
@@ -30,7 +33,13 @@ pub(super) fn rows(text: &str) -> Result<Vec<Row>, String> {
         .by_ref()
         .take(TITLE_LINES_MAX)
         .find_map(|(_, rest)| DELIMITERS.into_iter().find_map(|delimiter| Header::read(rest.lines().next()?, delimiter)));
-    let header = header.ok_or("no header names each of the two columns once; begin the file with the line name,password")?;
+    let header = header.ok_or_else(|| {
+        format!(
+            "no line is a header, with one column of names ({}) and one of passwords ({})",
+            NAME.join(", "),
+            PASSWORD.join(", ")
+        )
+    })?;
     let mut rows = Vec::new();
     while let Some((line, rest)) = lines.next() {
         // Spreadsheets do not quote a password or a number that begins with `#`.
@@ -66,6 +75,14 @@ fn quoted(cell: &str) -> String {
     format!("\"{}\"", cell.replace('"', "\"\""))
 }
 
+/// A spreadsheet reads `-abc` as a formula, and saves its error. It also rounds a long number, as in `1,23457E+11`.
+fn is_converted(cell: &str) -> bool {
+    let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit() || b".,".contains(&byte));
+    FORMULA_ERRORS.contains(&cell)
+        || cell.strip_prefix("Err:").is_some_and(is_number)
+        || cell.split_once("E+").is_some_and(|(digits, exponent)| is_number(digits) && is_number(exponent))
+}
+
 impl Header {
     fn read(line: &str, delimiter: u8) -> Option<Header> {
         let (cells, _) = record(line, delimiter);
@@ -90,6 +107,10 @@ impl Header {
             "the name or the password is missing"
         } else if name.len().max(password.len()) > CELL_BYTES_MAX {
             &format!("the name or the password has more than {CELL_BYTES_MAX} bytes")
+        } else if [name, password].iter().any(|cell| cell.contains(char::REPLACEMENT_CHARACTER)) {
+            "the name or the password is not in UTF-8; save the sheet as \"CSV UTF-8\""
+        } else if is_converted(password) {
+            "the spreadsheet has read the password as a formula or a number; format the column as text, and enter it again"
         } else if !is_quoted && password.trim() != password {
             "the password begins or ends with a space; remove it, or put the password in quotation marks"
         } else if !is_quoted && (password.starts_with('"') || !raw.contains(password)) {
@@ -111,6 +132,7 @@ mod tests {
             ("name,password\nann,a;b", "2 ann=a;b"),
             ("Staff, 2026\r\n\r\nPASSWORD;Name;User name\r\n;;\r\n\r\na,b;Ann Lee;ann\r\n", "6 ann=a,b"),
             ("jid\tpass\r#bob\tx\rjid\tpass\rann\t\" a\"\"b\"", "4 ann= a\"b"),
+            ("name;password\nann;#NAME?\nbob;1,23457E+11\ncy;E+1", "2 the spreadsheet has |3 the spreadsheet has |4 cy=E+1"),
             ("password,name\n#a,ann", "2 ann=#a"),
             ("name, password\nann, a b\nbob, \"x\"", "2 ann=a b|3 quotation marks must"),
             ("name,password\nann, a\nbob,\"b\"c", "2 the password begins |3 quotation marks must"),

@@ -36,6 +36,15 @@ pub(super) fn files_in(dir: &Path) -> Result<Vec<PathBuf>, CliError> {
 }
 
 pub(super) fn open(path: &Path) -> Result<XmlFile, String> {
+    if path.is_dir() {
+        return Err("it is a folder; move its files up".to_owned());
+    }
+    if path
+        .extension()
+        .is_some_and(|ending| ["bz2", "gz", "tar", "tgz", "xz", "zip", "zst"].iter().any(|packed| ending == *packed))
+    {
+        return Err("the file is packed; unpack it".to_owned());
+    }
     File::open(path).map(|file| Document::new(BufReader::new(file))).map_err(|cause| format!("cannot open the file: {cause}"))
 }
 

@@ -54,9 +54,13 @@ pub fn run(asked: &ImportArgs, out: &mut impl Write) -> Result<(), CliError> {
 }
 
 fn import(asked: &ImportArgs, folder: &std::path::Path, report: &Report) -> Result<(), CliError> {
+    std::fs::read_dir(folder).map_err(|cause| CliError::Refused(format!("cannot list {}: {cause}", folder.display())))?;
     let (account_files, room_files) = (files_in(&folder.join(ACCOUNTS))?, files_in(&folder.join(ROOMS))?);
     if account_files.is_empty() && room_files.is_empty() {
-        return Err(CliError::Refused(format!("{} has no files in {ACCOUNTS}/ or {ROOMS}/", folder.display())));
+        return Err(CliError::Refused(format!(
+            "{} has no files in {ACCOUNTS}/ or {ROOMS}/; name the folder that holds these two",
+            folder.display()
+        )));
     }
     let terms = terms(&asked.node)?;
     let accounts =

@@ -6,7 +6,8 @@ use std::sync::Mutex;
 
 use conclave_muc::moving::{BATCH_MESSAGES_MAX, ImportedMessage, RoomHead};
 use conclave_node::locks::Locked;
-use conclave_xmpp::{BareJid, ns};
+use conclave_node::ticks;
+use conclave_xmpp::{BareJid, Element, Timestamp, ns};
 use indicatif::ProgressBar;
 
 use super::report::{Fate, Kind, Remark, Report};
@@ -22,6 +23,9 @@ const BATCH_BYTES: usize = 256 * 1024;
 
 /// About what the archive stores for a message besides its content: ids, addresses, the record's header and its index row.
 const RECORD_BYTES: u64 = 256;
+
+/// A message's time counts as wrong if it is off by more than this. Less can come from a wrong time zone.
+const CLOCK_ERROR_MS_MAX: u64 = 24 * 60 * 60 * 1000;
 
 /// The rooms that have passed the check.
 pub(super) struct CheckedRooms<'a> {
@@ -129,10 +133,9 @@ fn check_messages(
     let mut is_after_last = present.last.is_empty();
     for at in 0.. {
         let Some(result) = reader.next_result()? else { break };
-        let message = match ImportedMessage::of_result(room, &result, false) {
-            Ok(ImportedMessage { message, .. }) if ids.insert(message.stanza_id.clone()) => message,
-            other => {
-                let why = other.err().map_or_else(|| "an earlier message has the same id".to_owned(), |why| why.to_string());
+        let message = match check_message(room, &result, &mut ids) {
+            Ok(ImportedMessage { message, .. }) => message,
+            Err(why) => {
                 report.count(Kind::Messages, Fate::Refused, 1);
                 report.note(
                     Remark::Refusal,
@@ -148,6 +151,10 @@ fn check_messages(
                 continue;
             }
         };
+        if message.time.0 + CLOCK_ERROR_MS_MAX < time {
+            let text = "messages follow one whose time is over a day later, and get that time; correct it if it is wrong";
+            report.note(Remark::Warning, format!("{room}: {}", Timestamp(time)), text);
+        }
         time = message.time.0.max(time);
         let is_last = message.stanza_id == present.last;
         if is_last || time < terms.archives_since || (!is_after_last && time <= present.last_time) {
@@ -177,6 +184,16 @@ fn check_messages(
         );
     }
     Ok(new)
+}
+
+fn check_message(room: &BareJid, result: &Element, ids: &mut HashSet<Box<str>>) -> Result<ImportedMessage, String> {
+    let imported = ImportedMessage::of_result(room, result, false).map_err(|why| why.to_string())?;
+    // Times never go back in an archive, so all later messages would lose theirs.
+    if imported.message.time.0 > ticks::wall_clock().0 + CLOCK_ERROR_MS_MAX {
+        return Err("the time of a message is in the future".to_owned());
+    }
+    let is_new = ids.insert(imported.message.stanza_id.as_str().into());
+    is_new.then_some(imported).ok_or_else(|| "an earlier message has the same id".to_owned())
 }
 
 fn take_step(node: &WhichNode, head: &RoomHead, step: ImportStep) -> Result<RoomImport, Failure> {

@@ -52,7 +52,9 @@ fn read(path: &Path) -> Result<String, String> {
     if bytes.starts_with(b"PK\x03\x04") || bytes.starts_with(b"\xd0\xcf\x11\xe0") {
         return Err("it is a workbook or an archive; save the sheet as \"CSV UTF-8\"".to_owned());
     }
-    decode_text(&bytes).map_err(|cause| format!("it {cause}"))
+    // Excel's plain CSV is in a code page of Windows. That matters only to the rows whose name or password is not in ASCII.
+    let lossy = |cause| decode_text(String::from_utf8_lossy(&bytes).as_bytes()).or(Err(cause));
+    decode_text(&bytes).or_else(lossy).map_err(|cause| format!("it {cause}"))
 }
 
 /// Never changes an existing account.

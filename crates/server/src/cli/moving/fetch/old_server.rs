@@ -45,6 +45,8 @@ impl OldServer {
         match runtime.block_on(Connection::open_securely(at, jid, &password, roots, Instant::now() + timeout)) {
             Ok(connection) => Ok(OldServer { connection, runtime, address: at.clone(), timeout, name }),
             Err(cause @ ConnectionError::Tls(_)) => {
+                // rustls has no text for this error.
+                let cause = cause.to_string().replace("Other(OtherError(CaUsedAsEndEntity))", "it is self-signed");
                 Err(failed(&format!("{cause}. To trust a private CA or a self-signed certificate, name it with --ca-file")))
             }
             Err(ConnectionError::Refused { what: "the login", answer }) if answer.contains("<not-authorized") => {
