@@ -50,9 +50,12 @@ fn fill(program: &Path, nodes: u32, dir: &Path) -> Result<(), String> {
     });
     let furnished = door.and_then(|(door, web)| {
         Runtime::new().map_err(|error| error.to_string())?.block_on(furnish(&door, web));
-        let run = |words: &[&str]| succeed(Command::new(program).args(words).arg("--dir").arg(dir.join("node1")));
+        let run = |words: &[&str]| {
+            succeed(Command::new(program).env("CONCLAVE_PASSWORD", "password").args(words).arg("--dir").arg(dir.join("node1")))
+        };
         run(&["user", "source", "clerk", "ldap", "--subject", "4711"])?;
         run(&["user", "invite", "reader"])?;
+        super::imports::COMMANDS.into_iter().try_for_each(run)?;
         run(&["backup", "create", "--files", &dir.with_extension("backup").to_string_lossy()])
     });
     let ended = end(&mut dev);

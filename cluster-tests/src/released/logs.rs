@@ -6,14 +6,17 @@ use std::path::Path;
 use std::time::Duration;
 
 use conclave_testkit::fixtures::{files_in, pack};
+use tokio::runtime::Runtime;
 
 use super::build::{cargo_in, source, succeed, workspace};
+use super::imports;
 use crate::arena::faults::Class;
 use crate::arena::runner::upgrade::scenarios::{CONTACTS, FILES_URL, play_all, scenarios};
 use crate::arena::runner::{Order, Programs, run};
 use crate::arena::{Arena, Ground};
 use crate::judge::journal::reader::proposals;
 use crate::traffic::Profile;
+use crate::traffic::client::{ClusterClient, SERVICE};
 
 /// Where the test has its archives.
 const ARCHIVES: &str = "crates/cluster/tests/released";
@@ -25,7 +28,7 @@ const DIGEST_PROGRAM: &str = concat!(
     r#"
 fn main() -> std::io::Result<()> {
     std::env::set_current_dir(std::env::args_os().nth(1).unwrap_or_default())?;
-    for log in ["scenarios", "killed", "phones"] {
+    for log in ["scenarios", "killed", "phones", "imports"] {
         std::fs::write(format!("{log}.digest"), digest(&std::fs::read(format!("{log}.entries"))?))?;
     }
     std::fs::write("level", conclave_cluster::meta::FEATURE_LEVEL.to_string())
@@ -51,6 +54,7 @@ pub(super) fn record(commit: &str, program: &Path) -> Result<(), String> {
     write(&dir.path().join("scenarios.entries"), &of_scenarios(program)?)?;
     write(&dir.path().join("killed.entries"), &of_killed_homes(program, Profile::Mixed)?)?;
     write(&dir.path().join("phones.entries"), &of_killed_homes(program, Profile::Phones)?)?;
+    write(&dir.path().join("imports.entries"), &of_imports(program)?)?;
     write(&source.join("crates/cluster/src/bin/digest.rs"), DIGEST_PROGRAM.as_bytes())?;
     succeed(cargo_in(&source).args(["run", "--locked", "--package", "conclave-cluster", "--bin", "digest"]).arg(dir.path()))?;
     for proto in files_in(&source.join("proto")) {
@@ -73,6 +77,23 @@ fn of_scenarios(program: &Path) -> Result<Vec<u8>, String> {
     if failed > 0 {
         return Err(format!("{failed} scenarios failed"));
     }
+    entries_of(&arena)
+}
+
+/// All shards of a single node that imports a room and an account. Then a live message ends the import of the room.
+fn of_imports(program: &Path) -> Result<Vec<u8>, String> {
+    let ground = Ground::new(&program.to_string_lossy(), 1).with("CONCLAVE_ARCHIVE_DAYS", "0");
+    let arena = Arena::start(ground.with("CONCLAVE_LOG_ENTRIES_KEPT", ALL))?;
+    imports::COMMANDS.into_iter().try_for_each(|words| arena.tell(1, words).map(drop))?;
+    let door = arena.doors().of(1).ok_or("the node has no address")?;
+    Runtime::new().map_err(|error| error.to_string())?.block_on(async {
+        let (mut visitor, room) = (ClusterClient::must_open(&door, "user", "desk").await, imports::ROOM);
+        visitor.enter(room, "Ada").await;
+        visitor.send(&format!("<message type='groupchat' to='{room}@{SERVICE}' id='live'><body>A lamp</body></message>")).await;
+        visitor.hear("live").await;
+        visitor.close().await;
+    });
+    arena.end(END_MAX)?;
     entries_of(&arena)
 }
 

@@ -3,6 +3,7 @@
 mod accounts;
 mod archives;
 mod build;
+mod imports;
 mod logs;
 
 pub use build::{NEWEST, build_tested, program, source};

@@ -7,8 +7,12 @@ use std::fs;
 use std::path::Path;
 
 use conclave_accounts::features::push;
+use conclave_muc::moving;
 use conclave_testkit::fixtures::{Fixture, unpack_all};
 pub use digest::entries;
+
+/// Each log, with the first feature level that has recorded it.
+const LOGS: [(&str, u32); 4] = [("scenarios", 1), ("killed", 1), ("phones", push::SINCE_LEVEL), ("imports", moving::SINCE_LEVEL)];
 
 /// The archives of all releases.
 pub fn releases() -> impl Iterator<Item = Fixture> {
@@ -20,7 +24,7 @@ fn entries_of_earlier_levels_make_the_records_that_they_made_then() {
     let mut applied = 0;
     for release in releases() {
         let level: u32 = fs::read_to_string(release.path().join("level")).unwrap().trim().parse().unwrap();
-        for name in ["scenarios", "killed"].into_iter().chain((level >= push::SINCE_LEVEL).then_some("phones")) {
+        for (name, _) in LOGS.into_iter().filter(|(_, since)| level >= *since) {
             let log = release.path().join(name);
             let then = fs::read_to_string(log.with_extension("digest")).unwrap();
             let now = digest::digest(&fs::read(log.with_extension("entries")).unwrap());

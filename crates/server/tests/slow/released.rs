@@ -4,12 +4,15 @@ use std::fs;
 use std::net::SocketAddr;
 use std::path::Path;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use conclave_testkit::fixtures::{files_in, unpack_all};
 use conclave_testkit::{Execute, Serving, WITHOUT_TLS, net};
+use conclave_xmpp::FullJid;
 
 use crate::common::files::web;
 use crate::common::peer::last;
-use crate::common::{CONCLAVE, DevServer, RawClient, Reach};
+use crate::common::{CONCLAVE, DevServer, RawClient, Reach, join};
 
 /// These releases were recorded without a vCard, pictures and an archive that never expires.
 const WITHOUT_MEDIA: [&str; 4] = ["017f495", "6f18778", "1e0c760", "f96fe42"];
@@ -18,6 +21,9 @@ const WITHOUT_ACCOUNTS: [&str; 5] = ["835eb63", "9743c4d", "2a893e6", "6bf13b2",
 
 /// These later ones had no uploaded files or outside accounts yet.
 const WITHOUT_FILES: [&str; 2] = ["c5933f7", "6d9da96"];
+
+/// This later one had no imports or suspensions yet.
+const WITHOUT_IMPORTS: &str = "3f3d55e";
 
 const PICTURE: &str = "iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAIAAACQd1PeAAAADElEQVR42mM4Y2wMAAMBATP6P6i/AAAAAElFTkSuQmCC";
 
@@ -37,8 +43,14 @@ fn what_released_versions_have_stored_still_opens() {
                 return;
             }
             check_accounts(c2s);
-            if !WITHOUT_FILES.contains(&commit) {
-                check_file_and_source(c2s, web, node);
+            if WITHOUT_FILES.contains(&commit) {
+                return;
+            }
+            check_file_and_source(c2s, web, node);
+            if commit != WITHOUT_IMPORTS {
+                check_imported_room(c2s);
+                check_second_import(node);
+                check_imported_and_suspended_accounts(c2s);
             }
         };
         for path in files_in(release.path()) {
@@ -110,6 +122,48 @@ fn check_file_and_source(c2s: SocketAddr, web: SocketAddr, node: &Path) {
     let response = net::get(web, last(&note, "path"), None);
     assert!(response.ends_with(PICTURE), "{response}");
     assert!(CONCLAVE.run(node, &["user", "source", "clerk"]).success().contains("4711"));
+}
+
+fn check_imported_room(c2s: SocketAddr) {
+    let mut visitor = RawClient::after(c2s, 4, "user", "imports");
+    visitor.ask(&join("attic", "Ada"), "<subject>Dust</subject>");
+    let messages = [("1556668800000001", "A map"), ("q7-Lk_2w", "A globe")];
+    assert_eq!(visitor.archive("attic"), messages.map(|(id, body)| (id.to_owned(), body.to_owned())));
+    let query = "<iq type='set' id='page' to='attic@conference.localhost'><query xmlns='urn:xmpp:mam:2'>\
+                 <set xmlns='http://jabber.org/protocol/rsm'><after>1556668800000001</after></set></query></iq>";
+    let page = visitor.ask(query, "</iq>");
+    assert!(!page.contains("A map"), "{page}");
+    for said in ["A globe", "2020-05-01T00:00:00", "/Dora'", "id='old-dora'", "jid='dora@example.net"] {
+        assert!(page.contains(said), "{said}: {page}");
+    }
+}
+
+/// An import changes only a room and an account that are still marked as imported. A login of the account would prevent that.
+fn check_second_import(node: &Path) {
+    let dir = tempfile::tempdir().unwrap();
+    let run = |command| CONCLAVE.at(node, &[command]).arg(dir.path()).execute().success();
+    run("export");
+    for file in ["accounts", "rooms"].into_iter().flat_map(|kind| files_in(&dir.path().join(kind))) {
+        let text = fs::read_to_string(&file).unwrap();
+        if text.contains("Attic") {
+            assert!(!text.contains("SCRAM-SHA-256"), "{text}");
+            fs::write(file, text.replace("Attic", "Loft")).unwrap();
+        } else {
+            fs::remove_file(file).unwrap();
+        }
+    }
+    assert_eq!(run("import"), "accounts: 1 changed\nrooms: 1 changed\nmessages: 2 unchanged\n");
+}
+
+fn check_imported_and_suspended_accounts(c2s: SocketAddr) {
+    let mut carla = RawClient::logging_in(c2s, 4, &FullJid::parse("carla@localhost/desk").unwrap(), "pencil");
+    let roster = carla.ask("<iq type='get' id='roster'><query xmlns='jabber:iq:roster'/></iq>", "</iq>");
+    for said in ["'dora@example.net' subscription='both' name='Dora'><group>Binders<", "'emil@example.net' subscription='to'"] {
+        assert!(roster.contains(said), "{said}: {roster}");
+    }
+    let login = STANDARD.encode("\0debtor\0password");
+    let auth = format!("<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='PLAIN'>{login}</auth>");
+    RawClient::after(c2s, 1, "debtor", "desk").ask(&auth, "<account-disabled");
 }
 
 fn check_room(c2s: SocketAddr) {
