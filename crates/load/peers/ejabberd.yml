@@ -16,7 +16,10 @@ modules:
     max_users: 2000
     max_users_presence: 2000
     max_user_conferences: 2000
-    default_room_options: {max_users: 2000}
+    default_room_options:
+      max_users: 2000
+      #archives: mam: true
+  #archives: mod_mam: {}
   #accounts: mod_roster: {}
   #accounts: mod_carboncopy: {}
   #accounts: mod_mam: {default: always}

@@ -21,3 +21,4 @@ VirtualHost "localhost"
 
 Component "conference.localhost" "muc"
 max_history_messages = 20
+--archives: modules_enabled = { "muc_mam" }

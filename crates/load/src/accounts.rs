@@ -16,7 +16,7 @@ use crate::cluster::MeasuredCluster;
 /// Half of the connections that a node's admin socket takes.
 const ADMIN_CONNECTIONS: usize = 4;
 /// How many accounts are filled at once. Their entries share the syncs of the log.
-const CLIENTS_AT_ONCE: usize = 32;
+pub const CLIENTS_AT_ONCE: usize = 32;
 
 pub const ROSTER_GET: &str = "<iq type='get' id='roster'><query xmlns='jabber:iq:roster'/></iq>";
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use conclave_client::login;
 use conclave_xmpp::FullJid;
-use memchr::{memmem, memrchr};
+use memchr::{memchr_iter, memmem, memrchr};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
@@ -17,7 +17,7 @@ use crate::Result;
 const ACCOUNTS: [&str; 4] = ["user", "user2", "user3", "admin"];
 
 /// How long an answer may take before the measurement is given up.
-const ANSWER_MAX: Duration = Duration::from_secs(120);
+pub const ANSWER_MAX: Duration = Duration::from_secs(120);
 
 /// How many bytes the client makes room for before each read.
 const READ_BYTES: usize = 16 * 1024;
@@ -29,7 +29,9 @@ const TOLD_BYTES: usize = 300;
 const DIGITS: usize = 7;
 
 /// How the server asks for an acknowledgement (XEP-0198).
-const REQUEST: &str = "<r xmlns";
+pub const REQUEST: &str = "<r xmlns";
+
+pub const ENABLE: &str = "<enable xmlns='urn:xmpp:sm:3' resume='true'/>";
 
 pub struct LoadClient {
     pub ear: Ear,
@@ -93,7 +95,7 @@ impl LoadClient {
 
     /// Enables resumption. From here on only messages may come, because the client counts nothing else.
     pub async fn enable(&mut self) -> Result<()> {
-        self.exchange("<enable xmlns='urn:xmpp:sm:3' resume='true'/>", " resume='true'").await?;
+        self.exchange(ENABLE, " resume='true'").await?;
         self.counted = Some(0);
         Ok(())
     }
@@ -108,6 +110,18 @@ impl LoadClient {
     /// Ends the stream, and waits until the server has ended the session.
     pub async fn close(mut self) -> Result<()> {
         self.exchange("</stream:stream>", "</stream:stream>").await
+    }
+
+    /// Says something, and returns the next element. Fails if that does not contain `mark`.
+    pub async fn request(&mut self, said: &str, mark: &str) -> Result<String> {
+        self.mouth.write_all(said.as_bytes()).await?;
+        loop {
+            match self.ear.take_element()? {
+                Some(element) if element.contains(mark) => return Ok(element),
+                Some(element) => return Err(format!("expected {mark} from the server, but received: {element}").into()),
+                None => self.ear.read_for(mark).await?,
+            }
+        }
     }
 
     /// Says something, and reads up to a mark of the answer.
@@ -148,6 +162,24 @@ impl Ear {
         self.received.drain(..end);
     }
 
+    /// Takes the next element, if all of it has come. Only counts tags, so no attribute may contain `>`.
+    pub fn take_element(&mut self) -> Result<Option<String>> {
+        let (mut depth, mut from) = (0, 0);
+        let end = memchr_iter(b'>', &self.received).find(|end| {
+            let piece = &self.received[std::mem::replace(&mut from, *end)..*end];
+            depth += match memrchr(b'<', piece).map(|start| &piece[start + 1..]) {
+                Some([b'/', ..]) => -1,
+                Some([.., b'/']) | None => 0,
+                Some(_) => 1,
+            };
+            depth <= 0
+        });
+        let Some(end) = end else { return Ok(None) };
+        let element = std::str::from_utf8(&self.received[..=end])?.trim_start().to_owned();
+        self.received.drain(..=end);
+        Ok(Some(element))
+    }
+
     pub async fn until(&mut self, what: &str) -> Result<()> {
         let end = self.find(what).await?;
         self.received.drain(..end);
@@ -172,12 +204,18 @@ impl Ear {
             if let Some(at) = memmem::find(&self.received, what.as_bytes()) {
                 return Ok(at + what.len());
             }
-            let read = timeout(ANSWER_MAX, self.read()).await;
-            let received = || String::from_utf8_lossy(&self.received);
-            if !read.map_err(|_| format!("expected {what} from the server, but received: {}", received()))?? {
-                return Err(format!("the server closed the connection after sending: {}", received()).into());
-            }
+            self.read_for(what).await?;
         }
+    }
+
+    /// Reads once. An error names `what` as the expected answer.
+    async fn read_for(&mut self, what: &str) -> Result<()> {
+        let read = timeout(ANSWER_MAX, self.read()).await;
+        let received = || String::from_utf8_lossy(&self.received);
+        if !read.map_err(|_| format!("expected {what} from the server, but received: {}", received()))?? {
+            return Err(format!("the server closed the connection after sending: {}", received()).into());
+        }
+        Ok(())
     }
 }
 
@@ -185,6 +223,16 @@ impl Ear {
 pub fn entering(room: &str, number: usize, history: usize) -> String {
     let x = format!("<x xmlns='http://jabber.org/protocol/muc'><history maxstanzas='{history}'/></x>");
     format!("<presence to='{room}/n{number}'>{x}</presence>")
+}
+
+pub fn leaving(room: &str, number: usize) -> String {
+    format!("<presence type='unavailable' to='{room}/n{number}'/>")
+}
+
+/// The text after the first `start`, up to the next `end`.
+pub fn between<'a>(text: &'a str, start: &str, end: &str) -> Result<&'a str> {
+    let found = text.split_once(start).and_then(|(_, rest)| rest.split_once(end));
+    Ok(found.ok_or_else(|| format!("expected {start:?} in the server's answer: {text}"))?.0)
 }
 
 /// An owner's request to a room.

@@ -9,10 +9,13 @@ use std::time::Duration;
 use rustix::process::{Pid, Signal, kill_process};
 use serde::Deserialize;
 use tempfile::TempDir;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
 use tokio::process::{Child, Command};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::Result;
+use crate::client::{ANSWER_MAX, between};
 use crate::processes::Processes;
 
 /// How long all nodes together may take to serve.
@@ -35,7 +38,7 @@ pub const QUIET: Duration = Duration::from_secs(12);
 
 /// Starts clusters of one program.
 pub struct Clusters {
-    program: PathBuf,
+    pub program: PathBuf,
     log: Option<PathBuf>,
 }
 
@@ -54,6 +57,31 @@ pub struct MeasuredNode {
     pub node: usize,
     pub pid: i32,
     pub c2s: SocketAddr,
+    http: Option<SocketAddr>,
+}
+
+/// Where a Raft group is, from `conclave cluster status`.
+#[derive(Deserialize, PartialEq, Eq)]
+pub struct GroupPlacement {
+    /// `None` for the meta group.
+    pub shard: Option<usize>,
+    pub leader: Option<usize>,
+    pub voters: Vec<usize>,
+    learners: Vec<usize>,
+}
+
+impl MeasuredNode {
+    /// The values of metrics that have no labels.
+    pub async fn metrics<const N: usize>(&self, names: [&str; N]) -> Result<[f64; N]> {
+        let mut tcp = TcpStream::connect(self.http.ok_or("the node serves no metrics")?).await?;
+        let (mut page, mut values) = (String::new(), [0.0; N]);
+        tcp.write_all(b"GET /metrics HTTP/1.0\r\nHost: localhost\r\n\r\n").await?;
+        timeout(ANSWER_MAX, tcp.read_to_string(&mut page)).await??;
+        for (value, name) in values.iter_mut().zip(names) {
+            *value = between(&page, &format!("\n{name} "), "\n")?.parse()?;
+        }
+        Ok(values)
+    }
 }
 
 impl Clusters {
@@ -66,6 +94,11 @@ impl Clusters {
         Ok(Clusters { program, log })
     }
 
+    /// Clusters of another build, if one is named. They share the log.
+    pub fn of_other(&self, program: Option<PathBuf>) -> Result<Option<Clusters>> {
+        program.map(|program| Clusters::new(Some(program), self.log.clone())).transpose()
+    }
+
     /// Starts a cluster. Returns when all nodes serve and leadership has settled.
     pub async fn start(&self, nodes: usize) -> Result<MeasuredCluster> {
         self.start_with(nodes, &[]).await
@@ -76,6 +109,8 @@ impl Clusters {
         let dir = tempfile::tempdir()?;
         let mut command = Command::new(&self.program);
         command.arg("dev").args(["--nodes", &nodes.to_string(), "--port", "0", "--dir"]).arg(dir.path());
+        // The clients answer no pings.
+        command.env("CONCLAVE_PING_AFTER_SECONDS", "0");
         // All clients come from one address and share four accounts.
         command.env("CONCLAVE_SESSIONS_PER_ACCOUNT_MAX", "10000").envs(settings.iter().copied());
         let log = match &self.log {
@@ -115,34 +150,30 @@ async fn await_nodes(dev: &mut Child, path: &Path) -> Result<Vec<MeasuredNode>> 
 }
 
 impl MeasuredCluster {
-    async fn await_calm(&self) -> Result<()> {
+    /// Waits until neither leaders nor replicas move.
+    pub async fn await_calm(&self) -> Result<()> {
         let start = Instant::now();
-        let (mut leaders, mut since) = (self.leaders().await?, start);
+        let (mut placement, mut since) = (self.placement().await?, start);
         while since.elapsed() < CALM {
             if start.elapsed() > CALM_MAX {
                 return Err(format!("shard leaders are still changing after {} s", CALM_MAX.as_secs()).into());
             }
             sleep(LOOK_AGAIN).await;
-            let now = self.leaders().await?;
-            if now != leaders {
-                (leaders, since) = (now, Instant::now());
+            let now = self.placement().await?;
+            if now != placement {
+                (placement, since) = (now, Instant::now());
             }
         }
         Ok(())
     }
 
-    /// The leader of each group.
-    async fn leaders(&self) -> Result<Vec<Option<usize>>> {
-        #[derive(Deserialize)]
-        struct Group {
-            leader: Option<usize>,
-        }
+    pub async fn placement(&self) -> Result<Vec<GroupPlacement>> {
         #[derive(Deserialize)]
         struct Status {
-            groups: Vec<Group>,
+            groups: Vec<GroupPlacement>,
         }
         let status: Status = serde_json::from_slice(&self.ask(&["cluster", "status", "--json"]).await?)?;
-        Ok(status.groups.into_iter().map(|group| group.leader).collect())
+        Ok(status.groups)
     }
 
     /// The home of a room. A room that does not exist has one too.

@@ -2,16 +2,17 @@
 //! speed cancels out of the ratios. A figure includes what its server costs when it is idle.
 
 use std::net::SocketAddr;
+use std::path::PathBuf;
 use std::time::Duration;
 
-use clap::ValueEnum;
-use tokio::time::sleep;
+use clap::{Args, ValueEnum};
+use tokio::time::{Instant, sleep};
 
 use crate::Result;
 use crate::cluster::{Clusters, MeasuredCluster};
+use crate::columns::{Column, print_figures, print_heading, tell};
 use crate::crowd::Crowd;
 use crate::etcd::Etcd;
-use crate::figures::Distribution;
 use crate::peers::{self, Modules, Peer};
 use crate::processes::Processes;
 
@@ -25,22 +26,33 @@ const IDLE: Duration = Duration::from_secs(30);
 /// ejabberd gives back the memory of a login when the connection has been silent for 90 s.
 const HIBERNATION: Duration = Duration::from_secs(100);
 
-/// How long each server is under a load in one round.
-const TURN: Duration = Duration::from_secs(3);
-
 /// The length of a turn at low message rates: Conclave's checkpoint interval, so that each turn includes one checkpoint.
 const LONE_TURN: Duration = Duration::from_secs(10);
 
 /// As many rounds of PBKDF2 for a password as ejabberd makes.
 pub const SETTINGS: [(&str, &str); 1] = [("CONCLAVE_PASSWORD_ITERATIONS", "4096")];
 
-pub const COLUMNS: [&str; 6] = ["Conclave", "Conclave x3", "ejabberd", "Prosody", "etcd", "etcd x3"];
-
-/// The ratios that are shown where both columns have a figure.
-const RATIOS: [(usize, usize); 5] = [(0, 2), (0, 3), (0, 4), (1, 5), (1, 0)];
+#[derive(Args)]
+pub struct Compare {
+    /// Only these loads, separated by commas [default: all]
+    #[arg(long, value_delimiter = ',', value_name = "LOADS")]
+    only: Vec<ComparedLoad>,
+    /// Only these servers, separated by commas [default: all]
+    #[arg(long, value_delimiter = ',', value_name = "SERVERS")]
+    servers: Vec<Column>,
+    /// Measure only Conclave, on one node and on three
+    #[arg(long, conflicts_with = "servers")]
+    alone: bool,
+    /// Also measure this other build of Conclave, on the same numbers of nodes
+    #[arg(long, value_name = "FILE")]
+    against: Option<PathBuf>,
+    /// How long each server runs at full speed in a round
+    #[arg(long, value_name = "NUMBER", default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=600))]
+    seconds: u64,
+}
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum ComparedLoad {
+enum ComparedLoad {
     /// No client at all
     Idle,
     /// Logins, and the memory of an idle connection
@@ -53,7 +65,9 @@ pub enum ComparedLoad {
     Busy,
     /// A client joins and leaves a room of 50, with 20 messages of history
     Visits,
-    /// 1,000 clients join one room at once; then 10 of them have 2 messages in flight each
+    /// 1,000 clients join one room at once
+    Joins,
+    /// Like `joins`; then 10 of them have 2 messages in flight each
     Thousand,
 }
 
@@ -64,36 +78,69 @@ struct Server {
     is_peer: bool,
 }
 
-/// The servers in the order of [`COLUMNS`].
+/// The servers in the order of their columns.
 struct Servers {
+    columns: Vec<Column>,
     xmpp: Vec<Server>,
     etcd: Vec<Etcd>,
     rounds: usize,
+    turn: Duration,
 }
 
-pub async fn measure(clusters: &Clusters, only: &[ComparedLoad], is_alone: bool, rounds: usize) -> Result<()> {
-    let (peers, etcd) = match is_alone {
-        true => Default::default(),
-        false => (
-            vec![peers::ejabberd(Modules::Rooms).await?, peers::prosody(Modules::Rooms).await?],
-            vec![Etcd::start::<1>().await?, Etcd::start::<3>().await?],
-        ),
-    };
-    let ours = [clusters.start_with(1, &SETTINGS).await?, clusters.start_with(3, &SETTINGS).await?];
-    let xmpp = ours.iter().map(Server::of).chain(peers.iter().map(Server::of_peer)).collect();
-    let mut servers = Servers { xmpp, etcd, rounds };
-    println!(
-        "CPU time is summed over all nodes of a server. Figures are medians of {rounds} rounds, unless marked as one round."
-    );
-    println!(
-        "Each client of another server has its own account; Conclave's clients share four. Only Conclave and etcd write to disk."
-    );
-    print_heading(servers.xmpp.len() + servers.etcd.len());
-    for load in ComparedLoad::value_variants().iter().filter(|load| only.is_empty() || only.contains(load)) {
-        servers.run(*load).await?;
+impl Compare {
+    pub async fn measure(self, clusters: &Clusters, rounds: usize) -> Result<()> {
+        let (columns, other) = (self.columns(), clusters.of_other(self.against.clone())?);
+        let (other, mut ours, mut peers, mut etcd) = (other.as_ref().unwrap_or(clusters), Vec::new(), Vec::new(), Vec::new());
+        for column in &columns {
+            match column {
+                Column::Conclave => ours.push(clusters.start_with(1, &SETTINGS).await?),
+                Column::Conclave3 => ours.push(clusters.start_with(3, &SETTINGS).await?),
+                Column::Other => ours.push(other.start_with(1, &SETTINGS).await?),
+                Column::Other3 => ours.push(other.start_with(3, &SETTINGS).await?),
+                Column::Ejabberd => peers.push(peers::ejabberd(Modules::Rooms).await?),
+                Column::EjabberdMam => peers.push(peers::ejabberd(Modules::Archives).await?),
+                Column::Prosody => peers.push(peers::prosody(Modules::Rooms).await?),
+                Column::ProsodyMam => peers.push(peers::prosody(Modules::Archives).await?),
+                Column::Etcd => etcd.push(Etcd::start::<1>().await?),
+                Column::Etcd3 => etcd.push(Etcd::start::<3>().await?),
+            }
+        }
+        println!(
+            "CPU time is summed over all nodes of a server. Figures are medians of {rounds} rounds, unless marked as one round."
+        );
+        println!("Each client of another server has its own account; Conclave's clients share four.");
+        println!("Conclave always archives; ejabberd and Prosody do so only in the columns with MAM.");
+        ours.iter().zip(&columns).for_each(|(cluster, column)| println!("{column}: pids {}", cluster.processes()));
+        print_heading(&columns);
+        let xmpp = ours.iter().map(Server::of).chain(peers.iter().map(Server::of_peer)).collect();
+        let mut servers = Servers { columns, xmpp, etcd, rounds, turn: Duration::from_secs(self.seconds) };
+        for load in ComparedLoad::value_variants().iter().filter(|load| self.runs(**load)) {
+            servers.run(*load).await?;
+        }
+        ours.into_iter().for_each(MeasuredCluster::kill);
+        Ok(())
     }
-    ours.into_iter().for_each(MeasuredCluster::kill);
-    Ok(())
+
+    fn runs(&self, load: ComparedLoad) -> bool {
+        let is_covered = load == ComparedLoad::Joins && self.runs(ComparedLoad::Thousand);
+        !is_covered && (self.only.is_empty() || self.only.contains(&load))
+    }
+
+    fn columns(&self) -> Vec<Column> {
+        let mut columns = match self.servers.as_slice() {
+            [] if self.alone => vec![Column::Conclave, Column::Conclave3],
+            [] => Column::value_variants().to_vec(),
+            chosen => chosen.to_vec(),
+        };
+        for (ours, other) in [(Column::Conclave, Column::Other), (Column::Conclave3, Column::Other3)] {
+            if self.against.is_some() && columns.contains(&ours) {
+                columns.push(other);
+            }
+        }
+        columns.sort();
+        columns.dedup();
+        columns
+    }
 }
 
 impl Server {
@@ -118,6 +165,7 @@ impl Server {
 
 impl Servers {
     async fn run(&mut self, load: ComparedLoad) -> Result<()> {
+        let turn = self.turn;
         match load {
             ComparedLoad::Idle => return self.idle().await,
             ComparedLoad::Logins => return self.logins().await,
@@ -129,22 +177,26 @@ impl Servers {
             }
             ComparedLoad::Small => {
                 self.enter("small", 200, 5).await?;
-                self.turns("200 rooms of 5 at full speed: us a delivery", async |crowd| crowd.talk(1, 1, TURN).await).await?;
+                self.turns("200 rooms of 5 at full speed: us a message", async |crowd| Ok(crowd.talk(1, 1, turn).await? / 5))
+                    .await?;
             }
             ComparedLoad::Busy => {
                 self.enter("busy", 1, 100).await?;
-                self.turns("busy room of 100: us a delivery", async |crowd| crowd.talk(10, 4, TURN).await).await?;
+                self.turns("busy room of 100: us a delivery", async |crowd| crowd.talk(10, 4, turn).await).await?;
             }
             ComparedLoad::Visits => {
                 self.enter("visits", 1, 50).await?;
                 for server in &mut self.xmpp {
                     server.crowd.say(20, Duration::ZERO).await?;
                 }
-                self.turns("joining and leaving a room of 50: us a visit", async |crowd| crowd.come_and_go(TURN).await).await?;
+                self.turns("joining and leaving a room of 50: us a visit", async |crowd| crowd.come_and_go(turn).await).await?;
             }
-            ComparedLoad::Thousand => {
-                tell("1,000 join a room: us a presence, one round", &[self.enter("thousand", 1, 1000).await?]);
-                self.turns("busy room of 1,000: us a delivery", async |crowd| crowd.talk(10, 2, TURN).await).await?;
+            ComparedLoad::Joins | ComparedLoad::Thousand => {
+                let spent = self.enter("thousand", 1, 1000).await?;
+                tell(&self.columns, "1,000 join a room: us a presence, one round", &[spent]);
+                if load == ComparedLoad::Thousand {
+                    self.turns("busy room of 1,000: us a delivery", async |crowd| crowd.talk(10, 2, turn).await).await?;
+                }
             }
         }
         for server in &mut self.xmpp {
@@ -162,7 +214,11 @@ impl Servers {
         let share = |(processes, before): (&Processes, f64)| {
             Ok((processes.seconds()? - before) * 100.0 / IDLE.as_secs_f64() / processes.0.len() as f64)
         };
-        tell("idle: % of a core on each node, one round", &[all.iter().zip(before).map(share).collect::<Result<_>>()?]);
+        tell(
+            &self.columns,
+            "idle: % of a core on each node, one round",
+            &[all.iter().zip(before).map(share).collect::<Result<_>>()?],
+        );
         Ok(())
     }
 
@@ -177,8 +233,8 @@ impl Servers {
         }
         let after = self.resident().await?;
         let memory = after.iter().zip(before).map(|(after, before)| (after - before) / (CLIENTS / 2) as f64).collect();
-        tell("login with PLAIN: us, one round", &[spent]);
-        tell("idle connection: KiB on all nodes, one round", &[memory]);
+        tell(&self.columns, "login with PLAIN: us, one round", &[spent]);
+        tell(&self.columns, "idle connection: KiB on all nodes, one round", &[memory]);
         Ok(())
     }
 
@@ -200,7 +256,7 @@ impl Servers {
             }
             rounds.push(round);
         }
-        tell(&format!("{rate} messages a second in rooms of 5: us a message or put"), &rounds);
+        tell(&self.columns, &format!("{rate} messages a second in rooms of 5: us a message or put"), &rounds);
         Ok(())
     }
 
@@ -215,33 +271,17 @@ impl Servers {
     }
 
     async fn turns(&mut self, what: &str, load: impl AsyncFn(&mut Crowd) -> Result<usize>) -> Result<()> {
-        let mut rounds = vec![Vec::new(); self.rounds];
-        for round in &mut rounds {
-            for (Server { processes, crowd, .. }, name) in self.xmpp.iter_mut().zip(COLUMNS) {
-                round.push(processes.spent_on(load(crowd)).await.map_err(|error| format!("{name}, {what}: {error}"))?);
+        let (mut costs, mut rates) = (vec![Vec::new(); self.rounds], vec![Vec::new(); self.rounds]);
+        for (costs, rates) in costs.iter_mut().zip(&mut rates) {
+            for (Server { processes, crowd, .. }, name) in self.xmpp.iter_mut().zip(&self.columns) {
+                let began = Instant::now();
+                let timed =
+                    async { load(crowd).await.inspect(|units| rates.push(*units as f64 / began.elapsed().as_secs_f64())) };
+                costs.push(processes.spent_on(timed).await.map_err(|error| format!("{name}, {what}: {error}"))?);
             }
         }
-        tell(what, &rounds);
+        tell(&self.columns, what, &costs);
+        print_figures("    how many a second", &rates);
         Ok(())
     }
-}
-
-pub fn print_heading(columns: usize) {
-    println!("{:58}{}", "", COLUMNS.map(|column| format!("{column:>12}"))[..columns].concat());
-}
-
-/// Prints a line of figures, and one of their ratios. A ratio is the median of those of the rounds.
-pub fn tell(what: &str, rounds: &[Vec<f64>]) {
-    let median = |of: &dyn Fn(&Vec<f64>) -> f64| Distribution::new(rounds.iter().map(of), "").median();
-    let columns = rounds.first().map_or(0, Vec::len);
-    let figure = |column: usize| {
-        let value = median(&|round| round[column]);
-        format!("{value:12.*}", if value < 100.0 { 2 } else { 0 })
-    };
-    println!("{what:58}{}", (0..columns).map(figure).collect::<String>());
-    let ratio = |(one, other): (usize, usize)| {
-        format!("{} / {} {:.3}", COLUMNS[one], COLUMNS[other], median(&|round| round[one] / round[other]))
-    };
-    let is_shown = |(_, other): &(usize, usize)| *other < columns && rounds.iter().all(|round| round[*other] > 0.0);
-    println!("    {}", RATIOS.into_iter().filter(is_shown).map(ratio).collect::<Vec<_>>().join(", "));
 }

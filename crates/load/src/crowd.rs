@@ -9,7 +9,7 @@ use tokio::io::AsyncWriteExt;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use crate::Result;
-use crate::client::{Ear, LoadClient, Mark, entering, message, of_owner};
+use crate::client::{Ear, LoadClient, Mark, entering, leaving, message, of_owner};
 use crate::peers;
 use crate::room::address;
 
@@ -150,7 +150,7 @@ impl Crowd {
             let mut visits = 0;
             while Instant::now() < until {
                 visitor.exchange(&entering(room, number, HISTORY), "<subject").await?;
-                visitor.exchange(&format!("<presence type='unavailable' to='{room}/n{number}'/>"), "</presence>").await?;
+                visitor.exchange(&leaving(room, number), "</presence>").await?;
                 visits += 1;
             }
             all_heard(left, || visits * number).await.map(|_| visits)

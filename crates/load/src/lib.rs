@@ -9,6 +9,7 @@ mod accounts;
 mod chat;
 mod client;
 mod cluster;
+mod columns;
 mod compare;
 mod crowd;
 mod etcd;
@@ -16,6 +17,7 @@ mod figures;
 mod gap;
 mod growth;
 mod heard;
+mod hidden;
 mod idle;
 mod import;
 mod latency;
@@ -26,6 +28,9 @@ mod peers;
 mod processes;
 mod resumed;
 mod room;
+mod sasl;
+mod spectator;
+mod spread;
 
 use std::error::Error;
 use std::num::NonZeroUsize;
@@ -53,7 +58,7 @@ struct Arguments {
     /// Append the nodes' logs to this file; CONCLAVE_LOG sets the log level
     #[arg(long, global = true, value_name = "FILE")]
     log: Option<PathBuf>,
-    /// The number of rounds, each with a new cluster [default: 5; compare and logins 3, kills and freezes 30, drains 10]
+    /// The number of rounds [default: 5; compare and logins 3, kills and freezes 30, drains 10]
     #[arg(long, global = true, value_name = "NUMBER", value_parser = clap::value_parser!(u16).range(1..=1000))]
     rounds: Option<u16>,
     /// Enable stream resumption (XEP-0198) for the clients of `idle` and `chat`, and of the first program in `against`
@@ -65,14 +70,12 @@ struct Arguments {
 enum What {
     /// All loads on Conclave, ejabberd, Prosody and etcd, which run side by side and take turns. Needs Debian's packages ejabberd,
     /// prosody and etcd-server
-    Compare {
-        /// Only these loads, separated by commas [default: all]
-        #[arg(long, value_delimiter = ',', value_name = "LOADS")]
-        only: Vec<compare::ComparedLoad>,
-        /// Measure only Conclave
-        #[arg(long)]
-        alone: bool,
-    },
+    Compare(compare::Compare),
+    /// A room of thousands that shows only moderators, on three nodes: joins, a killed node at one message a second, and leaves,
+    /// once. Fails unless all resume, and each has every message once and in order
+    Hidden(hidden::Hidden),
+    /// The CPU time of the busiest node in clusters of 3, 5 and 9 nodes, which take turns under the same load
+    Spread(spread::Spread),
     /// The cost of operations at a typical and at a large scale
     Growth {
         /// Only these benchmarks, separated by commas [default: all]
@@ -136,7 +139,9 @@ async fn measure(arguments: Arguments) -> Result<()> {
     let rounds = |default: usize| arguments.rounds.map_or(default, usize::from);
     let measured = async {
         match arguments.what {
-            What::Compare { only, alone } => compare::measure(&clusters, &only, alone, rounds(3)).await,
+            What::Compare(compare) => compare.measure(&clusters, rounds(3)).await,
+            What::Hidden(hidden) => hidden.measure(&clusters).await,
+            What::Spread(spread) => spread.measure(&clusters, rounds(5)).await,
             What::Growth { only } => growth::measure(&clusters, &only).await,
             What::Freezes => gap::measure(&clusters, Ending::Frozen, rounds(30)).await,
             What::Logins(logins) => logins.measure(&clusters, rounds(3)).await,

@@ -10,9 +10,12 @@ use crate::Result;
 use crate::accounts::{self, ROSTER_GET, Ring};
 use crate::client::LoadClient;
 use crate::cluster::{Clusters, MeasuredCluster, QUIET};
-use crate::compare::{COLUMNS, SETTINGS, print_heading, tell};
+use crate::columns::{Column, print_heading, tell};
+use crate::compare::SETTINGS;
 use crate::peers::{self, Modules};
 use crate::processes::Processes;
+
+const COLUMNS: [Column; 4] = [Column::Conclave, Column::Conclave3, Column::Ejabberd, Column::Prosody];
 
 /// The messages of each client in one round.
 const MESSAGES: usize = 20;
@@ -60,9 +63,9 @@ async fn take_turns(servers: &[(Vec<SocketAddr>, Processes)], ring: Ring, rounds
             messages.push(message);
         }
     }
-    print_heading(servers.len());
-    tell("login with PLAIN, carbons, roster and presence: us", &logins);
-    tell("direct message, in both archives: us", &messages);
+    print_heading(&COLUMNS[..servers.len()]);
+    tell(&COLUMNS, "login with PLAIN, carbons, roster and presence: us", &logins);
+    tell(&COLUMNS, "direct message, in both archives: us", &messages);
     Ok(())
 }
 

@@ -25,6 +25,8 @@ const START_MAX: Duration = Duration::from_secs(60);
 #[derive(Clone, Copy)]
 pub enum Modules {
     Rooms,
+    /// Rooms with archives, in the peer's default storage. Turns on the settings behind the comment `archives:`.
+    Archives,
     /// Also rosters, carbons and archives, in the peer's default storage. Turns on the settings behind the comment `accounts:`.
     Accounts,
 }
@@ -100,6 +102,7 @@ fn write_settings(dir: &Path, name: &str, text: &str, address: SocketAddr, modul
     let text = text.replace("@PORT@", &address.port().to_string()).replace("@DIR@", &dir.to_string_lossy());
     let text = match modules {
         Modules::Rooms => text,
+        Modules::Archives => text.replace("#archives: ", "").replace("--archives: ", ""),
         Modules::Accounts => text.replace("#accounts: ", "").replace("--accounts: ", ""),
     };
     std::fs::write(dir.join(name), text)?;

@@ -1,11 +1,16 @@
 //! What processes cost, from `/proc`.
 
+use std::fmt;
+
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use crate::Result;
 
 /// Ticks of `/proc/PID/stat` per second on Linux.
 const TICKS_PER_SECOND: f64 = 100.0;
+
+/// The open files that a process needs besides its client connections.
+const SPARE_FILES: u64 = 500;
 
 /// The processes of one server, by their ids.
 #[derive(Clone)]
@@ -52,6 +57,35 @@ impl Processes {
     }
 }
 
+/// The ids as `perf record -p` takes them.
+impl fmt::Display for Processes {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.0.iter().map(u32::to_string).collect::<Vec<_>>().join(","))
+    }
+}
+
+/// The time of all cores so far, from `/proc/stat`. Time that a hypervisor steals counts as busy.
+pub struct MachineTicks {
+    busy: f64,
+    idle: f64,
+}
+
+impl MachineTicks {
+    pub fn now() -> Result<MachineTicks> {
+        let stat = std::fs::read_to_string("/proc/stat")?;
+        let ticks: Vec<f64> = stat.split_whitespace().skip(1).map_while(|field| field.parse().ok()).collect();
+        let [user, nice, system, idle, iowait, irq, softirq, steal] =
+            *ticks.first_chunk().ok_or("too few times in /proc/stat")?;
+        Ok(MachineTicks { busy: user + nice + system + irq + softirq + steal, idle: idle + iowait })
+    }
+
+    pub fn busy_percent_since(&self) -> Result<f64> {
+        let now = MachineTicks::now()?;
+        let (busy, idle) = (now.busy - self.busy, now.idle - self.idle);
+        Ok(100.0 * busy / (busy + idle))
+    }
+}
+
 fn read(pid: u32, file: &str) -> Result<String> {
     Ok(std::fs::read_to_string(format!("/proc/{pid}/{file}"))
         .map_err(|error| format!("the server with pid {pid} has exited: {error}"))?)
@@ -61,4 +95,13 @@ fn read(pid: u32, file: &str) -> Result<String> {
 pub fn allow_all_files() {
     let limit = getrlimit(Resource::Nofile);
     let _ = setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit });
+}
+
+/// Fails at once if the limit of open files would end a measurement halfway.
+pub fn require_connections(connections: usize) -> Result<()> {
+    let needed = connections as u64 + SPARE_FILES;
+    match getrlimit(Resource::Nofile).current.filter(|limit| *limit < needed) {
+        Some(limit) => Err(format!("{connections} clients need {needed} open files, but `ulimit -Hn` is {limit}").into()),
+        None => Ok(()),
+    }
 }

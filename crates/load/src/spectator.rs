@@ -1,0 +1,148 @@
+//! A silent occupant of a large room. It acknowledges stanzas, resumes when its node dies (XEP-0198), and logs what it receives.
+
+use std::cell::RefCell;
+use std::net::SocketAddr;
+use std::rc::Rc;
+use std::time::Duration;
+
+use conclave_client::login;
+use conclave_xmpp::{FullJid, ns};
+use tokio::io::AsyncWriteExt;
+use tokio::sync::{mpsc, oneshot};
+use tokio::task::spawn_local;
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::Result;
+use crate::client::{ANSWER_MAX, ENABLE, LoadClient, REQUEST, between};
+use crate::sasl::Authenticator;
+
+/// The pause of a client that a node has turned away.
+const RETRY_AFTER: Duration = Duration::from_millis(100);
+
+/// The handle of a session's task, which ends when this is dropped.
+pub struct Spectator {
+    requests: mpsc::UnboundedSender<Request>,
+    pub log: Rc<RefCell<SpectatorLog>>,
+    /// Whether the session has a second node, and so is expected to resume.
+    pub must_resume: bool,
+}
+
+#[derive(Default)]
+pub struct SpectatorLog {
+    /// The numbers of the messages, and when they came.
+    pub messages: Vec<(usize, Instant)>,
+    pub resumed: Option<Instant>,
+    /// The logins at the second node that failed.
+    pub retries: usize,
+    /// Why the session ended.
+    pub failure: Option<String>,
+}
+
+struct Request {
+    stanza: String,
+    /// A substring of the answer.
+    mark: &'static str,
+    answered: oneshot::Sender<()>,
+}
+
+struct Session {
+    jid: FullJid,
+    authenticator: Rc<Authenticator>,
+    token: String,
+    /// The stanzas received since `<enabled/>`.
+    handled: usize,
+    requests: mpsc::UnboundedReceiver<Request>,
+    log: Rc<RefCell<SpectatorLog>>,
+}
+
+impl Spectator {
+    /// Logs in at `door`. If that connection breaks, the session resumes at `fallback`, or fails if there is none.
+    pub async fn start(
+        jid: FullJid,
+        authenticator: Rc<Authenticator>,
+        door: SocketAddr,
+        fallback: Option<SocketAddr>,
+    ) -> Result<Spectator> {
+        let (mut client, [.., bind]) = (authenticator.log_in(door, &jid).await?, login::steps(&jid, "password"));
+        client.request(&bind.say, bind.mark).await?;
+        let token = between(&client.request(ENABLE, "<enabled").await?, " id='", "'")?.to_owned();
+        let ((sender, requests), log) = (mpsc::unbounded_channel(), Rc::default());
+        let mut session = Session { jid, authenticator, token, handled: 0, requests, log: Rc::clone(&log) };
+        spawn_local(async move {
+            if let Err(error) = session.run(client, fallback).await {
+                session.log.borrow_mut().failure = Some(format!("{}: {error}", session.jid));
+            }
+        });
+        Ok(Spectator { requests: sender, log, must_resume: fallback.is_some() })
+    }
+
+    /// Sends a stanza, and waits for one that contains `mark`.
+    pub async fn exchange(&self, stanza: String, mark: &'static str) -> Result<()> {
+        let (answered, answer) = oneshot::channel();
+        // A session that has ended drops `answered`.
+        _ = self.requests.send(Request { stanza, mark, answered });
+        let answer = timeout(ANSWER_MAX, answer).await.map_err(|_| format!("no stanza with {mark} has arrived"))?;
+        answer.map_err(|_| self.log.borrow().failure.clone().unwrap_or_default().into())
+    }
+
+    pub fn has_failed(&self) -> bool {
+        self.log.borrow().failure.is_some()
+    }
+
+    pub fn is_away(&self) -> bool {
+        self.must_resume && self.log.borrow().resumed.is_none()
+    }
+}
+
+impl Session {
+    async fn run(&mut self, client: LoadClient, fallback: Option<SocketAddr>) -> Result<()> {
+        self.serve(client).await?;
+        if let Some(door) = fallback.filter(|_| !self.requests.is_closed()) {
+            let client = self.resume(door).await?;
+            self.serve(client).await?;
+        }
+        Err("a running node closed the connection".into())
+    }
+
+    /// Returns when the connection breaks, or the handle is dropped.
+    async fn serve(&mut self, mut client: LoadClient) -> Result<()> {
+        let mut open: Option<Request> = None;
+        loop {
+            while let Some(element) = client.ear.take_element()? {
+                self.handled += usize::from(["<message", "<presence", "<iq"].iter().any(|tag| element.starts_with(tag)));
+                if element.starts_with(REQUEST) {
+                    // The next read notices a broken connection.
+                    _ = client.mouth.write_all(format!("<a xmlns='{}' h='{}'/>", ns::SM, self.handled).as_bytes()).await;
+                } else if let Some(request) = open.take_if(|request| element.contains(request.mark)) {
+                    _ = request.answered.send(());
+                } else if let Ok(number) = between(&element, "<body>", " ") {
+                    self.log.borrow_mut().messages.push((number.parse()?, Instant::now()));
+                } else if element.contains(" type='error'") || !(open.is_some() || element.starts_with("<a ")) {
+                    return Err(format!("unexpected {element}").into());
+                }
+            }
+            tokio::select! {
+                read = client.ear.read() => if !read.unwrap_or(false) { return Ok(()) },
+                request = self.requests.recv() => match request {
+                    Some(request) => client.mouth.write_all(open.insert(request).stanza.as_bytes()).await?,
+                    None => return Ok(()),
+                },
+            }
+        }
+    }
+
+    /// Retries a login that fails, but not a resumption.
+    async fn resume(&self, door: SocketAddr) -> Result<LoadClient> {
+        let began = Instant::now();
+        let mut client = loop {
+            match self.authenticator.log_in(door, &self.jid).await {
+                Err(_) if began.elapsed() < ANSWER_MAX => self.log.borrow_mut().retries += 1,
+                outcome => break outcome?,
+            }
+            sleep(RETRY_AFTER).await;
+        };
+        client.request(&format!("<resume xmlns='{}' previd='{}' h='{}'/>", ns::SM, self.token, self.handled), "<resumed").await?;
+        self.log.borrow_mut().resumed = Some(Instant::now());
+        Ok(client)
+    }
+}
