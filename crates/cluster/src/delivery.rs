@@ -139,7 +139,7 @@ impl Views {
 impl EncodedFrame {
     /// Encodes the stanzas of `frame` as XML.
     pub fn of(frame: &Frame) -> EncodedFrame {
-        let sections = frame.sections.iter().map(|section| (section.room.clone(), section.effects.iter().map(part).collect()));
+        let sections = frame.sections.iter().map(|section| (section.room.clone(), events(&section.effects)));
         EncodedFrame {
             index: frame.index,
             time: frame.time,
@@ -169,14 +169,27 @@ impl EncodedFrame {
     }
 }
 
-fn part(routed: &Routed) -> RoomEvent {
-    match &routed.effect {
-        Effect::Seat(change) => RoomEvent::Seat(change.clone()),
-        Effect::Send { to, what } => RoomEvent::Send {
-            to: to.clone(),
-            shown_nick: what.shown_nick().cloned(),
-            views: Views::of(what, routed.views),
-            only: routed.only,
-        },
+fn events(effects: &[Routed]) -> Vec<RoomEvent> {
+    let mut events = Vec::with_capacity(effects.len());
+    for &Routed { ref effect, views, only } in effects {
+        match effect {
+            Effect::Seat(change) => events.push(RoomEvent::Seat(change.clone())),
+            Effect::Send { to, what } => events.push(RoomEvent::Send {
+                to: to.clone(),
+                shown_nick: what.shown_nick().cloned(),
+                views: Views::of(what, views),
+                only,
+            }),
+            Effect::List { to, list } => {
+                let send = |presence| RoomEvent::Send {
+                    to: Audience::Session(to.clone()),
+                    shown_nick: None,
+                    views: Views::Same(presence),
+                    only,
+                };
+                views.iter().for_each(|view| events.extend(list.presences(view).map(send)));
+            }
+        }
     }
+    events
 }

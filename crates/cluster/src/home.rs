@@ -350,8 +350,8 @@ impl Home {
             self.note_talk(shard, &entry.change, out);
         }
         for room in &applied.rooms {
-            let seats = || shard.rooms.get(room).into_iter().flat_map(Room::seats);
-            let is_there = |asked: &Session| seats().any(|(_, seat)| seat.session == *asked && seat.detached.is_none());
+            let is_there =
+                |asked: &Session| shard.room(room).and_then(|room| room.seat(asked)).is_some_and(|seat| seat.detached.is_none());
             let settled = self.questions.changed(room, is_there);
             self.settle(settled, out);
         }
@@ -401,8 +401,7 @@ impl Home {
         while self.has_capacity()
             && let Some(seat) = self.grace.over(now)
         {
-            let still =
-                |room: &Room| room.detached().any(|detached| detached.session == seat.session && detached.since == seat.since);
+            let still = |room: &Room| room.seat(&seat.session).is_some_and(|now| now.detached == Some(seat.since));
             if shard.rooms.get(&seat.room).is_some_and(still) || planted::is(Bug::ExpireStale) {
                 let change = Change::Expire { session: seat.session, since: seat.since };
                 self.change_room(shard, &seat.room, None, change, out);

@@ -376,7 +376,7 @@ impl Shard {
                 Effect::Seat(SeatChange::Left(session)) => {
                     self.unseat(room, session);
                 }
-                Effect::Seat(_) | Effect::Send { .. } => {}
+                Effect::Seat(_) | Effect::Send { .. } | Effect::List { .. } => {}
             }
         }
     }

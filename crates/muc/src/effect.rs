@@ -10,6 +10,7 @@ use crate::affiliation::Affiliation;
 use crate::change::{Actor, Destruction, Private};
 use crate::features::versions::NamedVersions;
 use crate::occupant::{Occupant, Seat};
+use crate::occupant_list::OccupantList;
 use crate::role::Role;
 use crate::status::StatusCode;
 
@@ -24,6 +25,13 @@ pub enum Effect {
         to: Audience,
         /// The data from which the stanza is encoded.
         what: What,
+    },
+    /// Send a seated session the presences of the other occupants.
+    List {
+        /// The receiver.
+        to: Session,
+        /// The occupants.
+        list: Box<OccupantList>,
     },
 }
 

@@ -31,6 +31,8 @@ pub mod letter;
 pub mod listing;
 pub mod moving;
 pub mod occupant;
+mod occupant_list;
+mod occupants;
 mod past_seats;
 mod percent;
 #[cfg(not(debug_assertions))]
@@ -48,6 +50,7 @@ pub mod service_request;
 mod stanza_id;
 pub mod state;
 pub mod status;
+pub mod steps;
 pub mod summary;
 pub mod voice_pace;
 
@@ -74,6 +77,7 @@ pub use features::versions;
 pub use letter::Letter;
 pub use listing::{Listing, ListingDetails, RoomOrder, RoomPage, RoomQuery, WordPlaces};
 pub use occupant::{Detached, Occupant, Seat};
+pub use occupant_list::OccupantList;
 pub use past_seats::Seated;
 pub use refusal::Refusal;
 pub use render::{removed_by_shutdown, removed_untold};

@@ -283,6 +283,11 @@ impl Room {
         occupants.flat_map(|occupant| occupant.seats.iter().map(|seat| (&occupant.nick, seat)))
     }
 
+    /// The seat of a session, if it is in the room.
+    pub fn seat(&self, session: &Session) -> Option<&Seat> {
+        self.occupant_of(session)?.1.seat(&session.jid)
+    }
+
     /// The sessions in the room that have lost their connection and may come back.
     pub fn detached(&self) -> impl Iterator<Item = Detached> {
         self.seats().filter_map(|(_, seat)| {

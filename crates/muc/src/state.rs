@@ -20,6 +20,7 @@ use crate::features::timed::Muted;
 use crate::features::versions::Versions;
 use crate::moving::ImportMark;
 use crate::occupant::Occupant;
+use crate::occupants::{IrregularNicks, Occupants};
 use crate::request::Context;
 use crate::role::Role;
 use crate::room::{Generations, Room};
@@ -98,7 +99,7 @@ impl Room {
             locked_until: existing.locked_until,
             occupant_key: existing.occupant_key,
             affiliates: existing.affiliates.clone(),
-            occupants: existing.occupants.clone(),
+            occupants: existing.occupants.to_map(),
             subject: existing.subject.clone(),
             history: existing.history.clone(),
             announced: existing.announced.clone(),
@@ -125,15 +126,18 @@ impl From<RoomState> for Room {
         let seats = state.occupants.values().flat_map(|occupant| occupant.jids().map(|jid| (jid.clone(), occupant.nick.clone())));
         let mut index = AffiliateIndex::default();
         state.affiliates.iter().for_each(|(jid, affiliate)| index.add(jid, affiliate));
+        let (mut occupants, mut irregular_reserved) = (Occupants::default(), IrregularNicks::default());
+        state.occupants.values().for_each(|occupant| occupants.insert(occupant.clone()));
         let existing = Existing {
             index,
             generations: Default::default(),
-            reserved: reserved.collect(),
+            reserved: reserved.inspect(|(nick, _)| irregular_reserved.insert(nick)).collect(),
+            irregular_reserved,
             sessions: seats.collect(),
             history_bytes: state.history.iter().map(|message| message.content.as_str().len()).sum(),
             config: state.config,
             affiliates: state.affiliates,
-            occupants: state.occupants,
+            occupants,
             subject: state.subject,
             history: state.history,
             announced: state.announced,
@@ -168,7 +172,8 @@ pub(crate) struct Existing {
     pub index: AffiliateIndex,
     /// Each reserved nick, with the account that it is reserved for (§7.10).
     pub reserved: RedBlackTreeMapSync<Nick, BareJid>,
-    pub occupants: RedBlackTreeMapSync<Nick, Arc<Occupant>>,
+    pub irregular_reserved: IrregularNicks,
+    pub occupants: Occupants,
     /// The nick of each session in the room.
     pub sessions: RedBlackTreeMapSync<FullJid, Nick>,
     pub subject: Option<Subject>,
@@ -219,10 +224,7 @@ impl Existing {
 
     /// The record that determines an account's affiliation: its own, or else that of its domain.
     pub(crate) fn affiliate_of(&self, jid: &BareJid) -> Option<&Arc<Affiliate>> {
-        // The membership of a domain is meant for its accounts, not for its guests.
-        let applies =
-            |domain: &&Arc<Affiliate>| domain.affiliation == Affiliation::Outcast || self.config.guest_role(jid).is_none();
-        self.affiliates.get(jid).or_else(|| self.affiliates.get(&BareJid::parse(jid.domain()).ok()?).filter(applies))
+        affiliate_in(&self.affiliates, &self.config, jid)
     }
 
     /// Stores the affiliation of an account and updates the reserved nicks. The affiliation `None` deletes the account's record.
@@ -236,6 +238,7 @@ impl Existing {
             self.affiliates.get(jid).inspect(|former| self.index.remove(jid, former)).and_then(|former| former.nick.clone());
         if let Some(nick) = former.filter(|nick| self.reserved.get(nick) == Some(jid)) {
             self.reserved.remove_mut(&nick);
+            self.irregular_reserved.remove(&nick);
         }
         if affiliate.affiliation == Affiliation::None {
             self.affiliates.remove_mut(jid);
@@ -243,6 +246,7 @@ impl Existing {
         }
         if let Some(nick) = &affiliate.nick {
             self.reserved.insert_mut(nick.clone(), jid.clone());
+            self.irregular_reserved.insert(nick);
         }
         self.index.add(jid, &affiliate);
         self.affiliates.insert_mut(jid.clone(), Arc::new(affiliate));
@@ -294,6 +298,9 @@ impl Existing {
     /// The occupants that get their affiliation from `jid`. If `jid` is an account, these are the account's occupants. If it is a
     /// domain, they are the occupants from that domain that have no affiliation of their own.
     pub fn occupants_of(&self, jid: &BareJid) -> Vec<Arc<Occupant>> {
+        if jid.local().is_some() {
+            return self.occupants.of_account(jid).cloned().collect();
+        }
         let governed = |occupant: &&Arc<Occupant>| {
             occupant.jid == *jid || (covers(jid, &occupant.jid) && !self.affiliates.contains_key(&occupant.jid))
         };
@@ -303,15 +310,15 @@ impl Existing {
     /// Stores an occupant under its nick, or removes it if it has no session left.
     pub fn put(&mut self, occupant: Occupant) {
         if occupant.seats.is_empty() {
-            self.occupants.remove_mut(&occupant.nick);
+            self.occupants.remove(&occupant.nick);
         } else {
-            self.occupants.insert_mut(occupant.nick.clone(), Arc::new(occupant));
+            self.occupants.insert(Arc::new(occupant));
         }
     }
 
     /// Removes an occupant with all its sessions.
     pub fn remove(&mut self, occupant: &Occupant) {
-        self.occupants.remove_mut(&occupant.nick);
+        self.occupants.remove(&occupant.nick);
         for jid in occupant.jids() {
             self.sessions.remove_mut(jid);
         }
@@ -324,6 +331,16 @@ impl Existing {
             Some(generation) => keyed_hash(&self.occupant_key, &format!("{jid} {generation}")),
             None => keyed_hash(&self.occupant_key, jid.as_str()),
         };
-        hash.iter().take(16).map(|byte| format!("{byte:02x}")).collect::<String>().into()
+        format!("{:032x}", u128::from_be_bytes(std::array::from_fn(|at| hash[at]))).into()
     }
+}
+
+pub(crate) fn affiliate_in<'a>(
+    affiliates: &'a RedBlackTreeMapSync<BareJid, Arc<Affiliate>>,
+    config: &RoomConfig,
+    jid: &BareJid,
+) -> Option<&'a Arc<Affiliate>> {
+    // The membership of a domain is meant for its accounts, not for its guests.
+    let applies = |domain: &&Arc<Affiliate>| domain.affiliation == Affiliation::Outcast || config.guest_role(jid).is_none();
+    affiliates.get(jid).or_else(|| affiliates.get(jid.domain()).filter(applies))
 }

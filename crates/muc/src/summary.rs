@@ -29,7 +29,7 @@ impl Room {
     /// whole domain is not enough.
     pub fn account_in_room(&self, account: &BareJid) -> Option<AccountInRoom> {
         let existing = self.existing.as_deref()?;
-        let present = existing.occupants.values().filter(|occupant| occupant.jid == *account);
+        let present = existing.occupants.of_account(account);
         let nicks: Vec<Nick> = present.map(|occupant| occupant.nick.clone()).collect();
         let is_known = !nicks.is_empty() || existing.affiliates.contains_key(account);
         is_known.then(|| AccountInRoom { affiliation: existing.affiliation(account), nicks })

@@ -141,6 +141,13 @@ fn without_root_dot(text: &str) -> Option<String> {
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct BareJid(Jid);
 
+/// A JID compares and hashes as its text.
+impl std::borrow::Borrow<str> for BareJid {
+    fn borrow(&self) -> &str {
+        self.as_str()
+    }
+}
+
 impl BareJid {
     /// Parses and normalises a JID. Fails if it has a resource.
     pub fn parse(text: &str) -> Result<BareJid, JidError> {
@@ -168,7 +175,7 @@ impl BareJid {
     }
 
     fn joined(&self, prepared: &str) -> FullJid {
-        let text: Arc<str> = Arc::from(format!("{}/{prepared}", self.as_str()));
+        let text: Arc<str> = [self.as_str(), "/", prepared].concat().into();
         FullJid(Jid { text, at: self.0.at, slash: self.as_str().len() as u16 })
     }
 }

@@ -64,7 +64,8 @@ impl Nick {
         self == other || (!(self.is_as_read() && other.is_as_read()) && self.as_read() == other.as_read())
     }
 
-    fn is_as_read(&self) -> bool {
+    /// Whether [`Nick::as_read`] changes nothing.
+    pub fn is_as_read(&self) -> bool {
         let mut after_blank = true;
         let in_place = self.0.chars().all(|c| {
             let stands = !is_without_width(c) && (!is_blank(c) || (c == ' ' && !after_blank));

@@ -150,7 +150,7 @@ impl Frame {
                 self.apply(change, seats);
                 Routed { effect, views: ViewSet::default(), only: None }
             }
-            Effect::Send { .. } => self.route(effect, seats, asker),
+            Effect::List { .. } | Effect::Send { .. } => self.route(effect, seats, asker),
         });
         let effects: Vec<Routed> = routed.collect();
         if !effects.is_empty() {
@@ -180,7 +180,7 @@ impl Frame {
                 views.insert(view);
                 only = single.then_some(Incarnation::of(attachment).node);
             };
-            seats.each(to, what.shown_nick(), |attachment, view| receive(*attachment, view));
+            seats.each_attachment(to, what.shown_nick(), &mut receive);
             if let (Audience::Session(session), Some((asker, attachment))) = (to, asker)
                 && asker == session
                 && seats.get(session).is_none()
@@ -190,6 +190,12 @@ impl Frame {
             if !what.differs_by_view() {
                 views = ViewSet::only(View::Plain);
             }
+        }
+        if let Effect::List { to, .. } = &effect {
+            seats.each_attachment(&Audience::Session(to.clone()), None, |attachment, view| {
+                self.concern(attachment);
+                (views, only) = (ViewSet::only(view), Some(attachment.node()));
+            });
         }
         Routed { effect, views, only }
     }
@@ -254,8 +260,8 @@ impl Frame {
     fn apply(&mut self, change: &SeatChange, seats: &mut Seats<Attachment>) {
         match change {
             SeatChange::Taken { session, attachment, .. } => {
-                // If the session has moved to another node, the edge on its former node needs the frame too, to drop the seat.
-                if let Some(former) = seats.get(session) {
+                // If the full JID has moved to another node, the edge on its former node needs the frame too, to drop the seat.
+                if let Some(former) = seats.find(&session.jid) {
                     self.concern(*former);
                 }
                 self.concern(*attachment);
@@ -267,8 +273,10 @@ impl Frame {
                 }
                 seats.apply(change, |_| None);
             }
+            // Every join repeats this for the newcomer's edge, which gets the frame anyway.
+            SeatChange::RealJidsForAll(shown) if *shown == seats.shows_jids_to_all() => {}
             SeatChange::Moderator(..) | SeatChange::RealJidsForAll(_) => {
-                seats.each(&Audience::Everyone, None, |attachment, _| self.concern(*attachment));
+                seats.each_attachment(&Audience::Everyone, None, |attachment, _| self.concern(attachment));
                 seats.apply(change, |_| None);
             }
         }
@@ -282,7 +290,7 @@ fn said(effect: &Effect) -> usize {
         Effect::Send { what: What::Private { private, .. }, .. } => private.content.as_str().len(),
         Effect::Send { what: What::Presence(shown), .. } => shown.presence.as_str().len(),
         Effect::Send { what: What::Stanza(stanza), .. } => stanza.rest.len(),
-        Effect::Send { .. } | Effect::Seat(_) => 0,
+        Effect::List { .. } | Effect::Send { .. } | Effect::Seat(_) => 0,
     }
 }
 

@@ -133,8 +133,8 @@ impl Ahead {
 fn since_then(room: &Room, change: &Change) -> Change {
     match change {
         Change::Expire { session, .. } => {
-            let detached = room.detached().find(|detached| detached.session == *session);
-            detached.map_or_else(|| change.clone(), |detached| Change::Expire { session: session.clone(), since: detached.since })
+            let since = room.seat(session).and_then(|seat| seat.detached);
+            since.map_or_else(|| change.clone(), |since| Change::Expire { session: session.clone(), since })
         }
         _ => change.clone(),
     }

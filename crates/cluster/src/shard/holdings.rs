@@ -43,7 +43,7 @@ fn seat_of(effect: &Effect) -> Option<&FullJid> {
     match effect {
         Effect::Seat(SeatChange::Taken { session, .. }) => Some(&session.jid),
         Effect::Seat(SeatChange::Left(jid)) => Some(jid),
-        Effect::Seat(_) | Effect::Send { .. } => None,
+        Effect::Seat(_) | Effect::Send { .. } | Effect::List { .. } => None,
     }
 }
 

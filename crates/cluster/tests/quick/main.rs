@@ -17,6 +17,7 @@ mod files;
 mod full_disk;
 mod gateway;
 mod gone;
+mod growth;
 mod letters;
 mod levels;
 mod lives;

@@ -214,7 +214,7 @@ pub(crate) fn apply(room: &BareJid, existing: &mut Existing, item: &Item, actor:
 /// §5.2.2: broadcasts a presence for an absent user after a change of its affiliation. Does nothing unless the room is configured
 /// to show absent users. `former` is the user's record before the change.
 pub(crate) fn show_absent(room: &BareJid, existing: &Existing, jid: &BareJid, former: Option<&Affiliate>) -> Vec<Effect> {
-    let is_present = || existing.occupants.values().any(|occupant| occupant.jid == *jid);
+    let is_present = || existing.occupants.of_account(jid).next().is_some();
     // A `jid` without a local part is a whole domain. A domain cannot join a room, so no presence is sent for it.
     if !existing.config.presence_broadcast.none || jid.local().is_none() || is_present() {
         return Vec::new();

@@ -17,7 +17,7 @@ impl Room {
         if existing.muted.contains_key(account) {
             return Some(timed::unmuted(existing, account));
         }
-        let seated = existing.occupants.values().filter(|occupant| occupant.jid == *account);
+        let seated = existing.occupants.of_account(account);
         let roles: Vec<_> = seated.map(|occupant| (occupant.nick.clone(), Role::None)).collect();
         if roles.is_empty() && !existing.affiliates.contains_key(account) {
             return hats::forgetting(existing, account).or_else(|| inviters::forgetting(existing, account));

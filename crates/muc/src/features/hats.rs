@@ -77,6 +77,9 @@ fn change_wearers(hats: &mut Hats, uri: &str, change: impl FnOnce(&mut BTreeSet<
 
 /// §3.1: the hats of an account, as its presence shows them; `None` if it wears none.
 pub(crate) fn worn(hats: &Hats, jid: &BareJid) -> Option<Fragment> {
+    if hats.is_empty() {
+        return None;
+    }
     let worn: Vec<Element> = hats.iter().filter(|(_, hat)| hat.wearers.contains(jid)).map(element).collect();
     (!worn.is_empty()).then(|| Fragment::of([&Element::new("hats", ns::HATS).with_children(worn)]))
 }

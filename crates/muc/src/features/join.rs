@@ -16,6 +16,7 @@ use crate::features::{
     timed,
 };
 use crate::occupant::{Occupant, Seat};
+use crate::occupant_list::OccupantList;
 use crate::refusal::{By, Refusal};
 use crate::render::cleaned;
 use crate::request::{Context, RoomRequest};
@@ -196,23 +197,13 @@ fn take_seat(existing: &mut Existing, join: &Join) -> Arc<Occupant> {
     };
     existing.sessions.insert_mut(join.seat.session.jid.clone(), join.nick.clone());
     let occupant = Arc::new(occupant);
-    existing.occupants.insert_mut(join.nick.clone(), occupant.clone());
+    existing.occupants.insert(occupant.clone());
     occupant
 }
 
 /// §7.2.2: sends one session the presences of all other occupants that the room shows.
-pub(crate) fn occupant_list<'a>(
-    room: &'a BareJid,
-    existing: &'a Existing,
-    own: &'a Nick,
-    to: &'a Session,
-) -> impl Iterator<Item = Effect> + 'a {
-    let shown = |occupant: &&Arc<Occupant>| occupant.nick != *own && existing.config.presence_broadcast.shows(occupant.role);
-    existing
-        .occupants
-        .values()
-        .filter(shown)
-        .map(move |occupant| Effect::to_session(to, What::Presence(Box::new(Shown::of(room, existing, occupant)))))
+pub(crate) fn occupant_list(room: &BareJid, existing: &Existing, own: &Nick, to: &Session) -> Option<Effect> {
+    OccupantList::of(room, existing, own).map(|list| Effect::List { to: to.clone(), list: Box::new(list) })
 }
 
 /// §7.2.4: sends the newcomer the presences of affiliated users who are not in the room, if the room is configured to show them.

@@ -70,7 +70,7 @@ fn mentioned(room: &BareJid, existing: &Existing, reference: &Element) -> Option
     // XEP-0452 §2: a member opts in by registering a nick.
     let opts_in = |affiliate: &Affiliate| affiliate.affiliation >= Affiliation::Member && affiliate.nick.is_some();
     let wants_copies = existing.affiliates.get(&account).is_some_and(|affiliate| opts_in(affiliate));
-    let is_absent = || existing.occupants.values().all(|occupant| occupant.jid != account);
+    let is_absent = || existing.occupants.of_account(&account).next().is_none();
     let may_see = access::check(existing, Viewer::Outside(existing.affiliation(&account))).is_ok();
     (wants_copies && may_see && account.local().is_some() && is_absent()).then_some(account)
 }

@@ -14,8 +14,7 @@ use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
 use crate::status::StatusCode;
 
-/// The length limit of a nick. It is needed because every stanza of an occupant repeats the nick, and each join compares the new
-/// nick with all others.
+/// The length limit of a nick. It is needed because every stanza of an occupant repeats the nick.
 const NICK: Limit = Limit::chars("a nickname", 128);
 
 /// The refusal of an invalid nick.
@@ -59,12 +58,12 @@ pub(crate) fn own_reserved<'a>(existing: &'a Existing, jid: &BareJid) -> Option<
 
 /// Whether this nick, or a lookalike, is reserved for another account.
 pub(crate) fn is_reserved_for_others(existing: &Existing, jid: &BareJid, nick: &Nick) -> bool {
-    existing.reserved.iter().any(|(reserved, owner)| owner != jid && reserved.reads_like(nick))
+    existing.irregular_reserved.lookalikes(nick).iter().filter_map(|nick| existing.reserved.get(nick)).any(|owner| owner != jid)
 }
 
 /// Finds an occupant who uses `nick` or a lookalike. Occupants of the account `jid` are ignored.
 pub(crate) fn other_bearer<'a>(existing: &'a Existing, jid: &BareJid, nick: &Nick) -> Option<&'a Arc<Occupant>> {
-    existing.occupants.values().find(|occupant| occupant.jid != *jid && occupant.nick.reads_like(nick))
+    existing.occupants.reading_like(nick).find(|occupant| occupant.jid != *jid)
 }
 
 pub(crate) fn check_not_reserved(existing: &Existing, jid: &BareJid, nick: &Nick) -> Result<(), Refusal> {
@@ -172,10 +171,14 @@ fn presences_to_resend(
     before: &Occupant,
     after: &Occupant,
     session: &Session,
-) -> Vec<Effect> {
+) -> Option<Effect> {
     let sees_more = !existing.config.non_anonymous && after.role == Role::Moderator && before.role != Role::Moderator;
-    let seen = |what: &Effect| sees_more || matches!(what, Effect::Send { what, .. } if what.shown_nick() == Some(&before.nick));
-    join::occupant_list(room, existing, &after.nick, session).filter(seen).collect()
+    if sees_more {
+        return join::occupant_list(room, existing, &after.nick, session);
+    }
+    let is_listed = |old: &&Arc<Occupant>| old.nick != after.nick && existing.config.presence_broadcast.shows(old.role);
+    let old = existing.occupants.get(&before.nick).filter(is_listed)?;
+    Some(Effect::to_session(session, What::Presence(Box::new(Shown::of(room, existing, old)))))
 }
 
 /// Seats the session under its new nick. If that nick is unoccupied, the session keeps its old role, even one that a moderator
@@ -187,6 +190,6 @@ fn arrive(existing: &mut Existing, before: &Occupant, rename: &Rename, seat: &Se
     };
     existing.sessions.insert_mut(seat.session.jid.clone(), rename.to.clone());
     let after = Arc::new(after);
-    existing.occupants.insert_mut(rename.to.clone(), after.clone());
+    existing.occupants.insert(after.clone());
     after
 }

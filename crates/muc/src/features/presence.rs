@@ -1,6 +1,5 @@
 //! XEP-0045 §7.7: changes of an occupant's presence. Also decides which presences each occupant may see (§7.2.2-7.2.4).
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use compact_str::CompactString;
@@ -17,6 +16,7 @@ use crate::request::{Context, RoomRequest};
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room, addressed_nick};
 use crate::status::StatusCode;
+use crate::steps::counted;
 
 const WHOIS_VAR: &str = "muc#roomconfig_whois";
 const BROADCAST_VAR: &str = "muc#roomconfig_presencebroadcast";
@@ -93,7 +93,7 @@ pub(crate) fn apply(room: &mut Room, seat: &Seat, entry: &Entry) -> Vec<Effect> 
     let Some(former) = occupant.seat(&seat.session.jid) else { return Vec::new() };
     let (presence, lang) = (seat.presence.clone(), seat.lang.clone());
     let occupant = Arc::new(occupant.with_seat(Seat { presence, lang, ..former.clone() }));
-    existing.occupants.insert_mut(occupant.nick.clone(), occupant.clone());
+    existing.occupants.insert(occupant.clone());
     let shown = Shown::of(&jid, existing, &occupant);
     let mut effects = to_itself(&shown, &seat.session, entry.presence_id(&seat.session), Vec::new());
     effects.extend(to_others(existing, shown, Some(occupant.role)));
@@ -103,6 +103,10 @@ pub(crate) fn apply(room: &mut Room, seat: &Seat, entry: &Entry) -> Vec<Effect> 
 impl Shown {
     /// The current presence of an occupant that is in the room.
     pub(crate) fn of(room: &BareJid, existing: &Existing, occupant: &Arc<Occupant>) -> Shown {
+        Shown::with(room, occupant, existing.affiliation(&occupant.jid), hats::worn(&existing.hats, &occupant.jid))
+    }
+
+    pub(crate) fn with(room: &BareJid, occupant: &Arc<Occupant>, affiliation: Affiliation, hats: Option<Fragment>) -> Shown {
         let (presence, lang) = occupant.presence();
         Shown {
             room: room.clone(),
@@ -111,12 +115,12 @@ impl Shown {
             presence,
             lang,
             unavailable: false,
-            affiliation: existing.affiliation(&occupant.jid),
+            affiliation,
             role: occupant.role,
             codes: Vec::new(),
             actor: None,
             reason: None,
-            hats: hats::worn(&existing.hats, &occupant.jid),
+            hats,
             new_nick: None,
             destroyed: None,
         }
@@ -171,25 +175,25 @@ pub(crate) fn to_other_real_jid_viewers(existing: &Existing, shown: &Shown) -> V
     if existing.config.non_anonymous || !existing.config.presence_broadcast.shows(shown.role) {
         return to_others(existing, shown.clone(), None).into_iter().collect();
     }
-    let sees = |viewer: &&Arc<Occupant>| viewer.role == Role::Moderator && viewer.nick != shown.occupant.nick;
+    let sees = |viewer: &&Arc<Occupant>| viewer.nick != shown.occupant.nick;
     let to = |viewer: &Arc<Occupant>| Effect::Send {
         to: Audience::Occupant(viewer.nick.clone()),
         what: What::Presence(Box::new(shown.clone())),
     };
-    existing.occupants.values().filter(sees).map(to).collect()
+    existing.occupants.with_role(Role::Moderator).filter(sees).map(to).collect()
 }
 
 /// The presences of affiliated users who are not in the room. Empty unless the room is configured to show them.
 ///
 /// A user without a reserved nick appears under its real JID. Only some occupants may receive such a presence.
 pub(crate) fn absent_affiliates<'a>(room: &'a BareJid, existing: &'a Existing) -> impl Iterator<Item = What> + 'a {
-    let shown = existing.config.presence_broadcast.none;
-    let occupants = existing.occupants.values().filter(move |_| shown);
-    let present: BTreeSet<&BareJid> = occupants.map(|occupant| &occupant.jid).collect();
-    existing
-        .affiliates
-        .iter()
-        .filter(move |(jid, affiliate)| shown && affiliate.affiliation > Affiliation::None && !present.contains(jid))
+    let shown = existing.config.presence_broadcast.none.then(|| counted(existing.affiliates.iter()));
+    shown
+        .into_iter()
+        .flatten()
+        .filter(|(jid, affiliate)| {
+            affiliate.affiliation > Affiliation::None && existing.occupants.of_account(jid).next().is_none()
+        })
         // A domain may have an affiliation, but it cannot join, so it has no presence.
         .filter(|(jid, _)| jid.local().is_some())
         .map(|(jid, affiliate)| absent(room, existing, jid, affiliate.affiliation, affiliate.nick.clone()))

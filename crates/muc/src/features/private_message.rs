@@ -141,6 +141,6 @@ pub(crate) fn apply(room: &Room, private: &Private) -> Vec<Effect> {
 
 /// For a planted bug: the nick that follows `nick` in sort order, wrapping around.
 fn neighbour(room: &Room, nick: &Nick) -> Nick {
-    let nicks = || room.existing.iter().flat_map(|existing| existing.occupants.keys());
+    let nicks = || room.existing.iter().flat_map(|existing| existing.occupants.values().map(|occupant| &occupant.nick));
     nicks().find(|other| *other > nick).or_else(|| nicks().next()).unwrap_or(nick).clone()
 }

@@ -62,7 +62,7 @@ pub(crate) fn list(existing: &Existing, asker: &Asker, role: Role) -> Result<Vec
             .with("role", occupant.role.as_str())
             .with_children(existing.muted.get(&occupant.jid).map(|muted| timed::element(muted.until.shown)))
     };
-    Ok(existing.occupants.values().filter(|occupant| occupant.role == role).map(item).collect())
+    Ok(existing.occupants.with_role(role).map(item).collect())
 }
 
 /// Gives an occupant a role. `Role::None` removes the occupant from the room, with the status code `why_removed`.
@@ -90,7 +90,7 @@ pub(crate) fn apply(
 /// Changes the occupant's role in the room's state, and returns the updated occupant.
 fn with_role(existing: &mut Existing, occupant: &Occupant, role: Role) -> Arc<Occupant> {
     let changed = Arc::new(Occupant { role, ..occupant.clone() });
-    existing.occupants.insert_mut(changed.nick.clone(), changed.clone());
+    existing.occupants.insert(changed.clone());
     changed
 }
 

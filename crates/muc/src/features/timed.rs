@@ -80,14 +80,14 @@ pub(crate) fn limit(existing: &Existing, item: &mut Item, end: Expiry) -> Result
 /// Whether the account that uses `nick` has voice, or had it before its current timed mute.
 fn had_voice(existing: &Existing, nick: &Nick) -> bool {
     let Some(jid) = existing.occupants.get(nick).map(|occupant| &occupant.jid) else { return false };
-    let speaks = || existing.occupants.values().any(|occupant| occupant.jid == *jid && occupant.role > Role::Visitor);
+    let speaks = || existing.occupants.of_account(jid).any(|occupant| occupant.role > Role::Visitor);
     existing.muted.get(jid).is_some_and(|muted| muted.had_voice) || speaks()
 }
 
 /// The other nicks of the account that uses `nick`. Only nicks with voice are returned.
 fn other_voices(existing: &Existing, nick: &Nick) -> Vec<Nick> {
     let Some(muted) = existing.occupants.get(nick) else { return Vec::new() };
-    let others = existing.occupants.values().filter(|other| other.jid == muted.jid && other.nick != *nick);
+    let others = existing.occupants.of_account(&muted.jid).filter(|other| other.nick != *nick);
     others.filter(|other| other.role > Role::Visitor).map(|other| other.nick.clone()).collect()
 }
 
@@ -144,7 +144,7 @@ impl Room {
 pub(crate) fn unmuted(existing: &Existing, jid: &BareJid) -> Change {
     let had_voice = existing.muted.get(jid).is_some_and(|muted| muted.had_voice);
     let has_voice = had_voice || existing.entry_role(jid, existing.affiliation(jid)) > Role::Visitor;
-    let silent = existing.occupants.values().filter(|occupant| occupant.jid == *jid && occupant.role == Role::Visitor);
+    let silent = existing.occupants.of_account(jid).filter(|occupant| occupant.role == Role::Visitor);
     let heard = silent.filter(|_| has_voice).map(|occupant| occupant.nick.clone()).collect();
     Change::Unmute(Unmute { jid: jid.clone(), heard })
 }

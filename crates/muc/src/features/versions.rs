@@ -130,7 +130,12 @@ pub(crate) fn add(
         None => return effects,
     };
     let before = before.unwrap_or(after);
-    let out = affiliations::news(room, before, after, join.map(|join| &join.seat.session));
+    // These frequent changes touch neither a list nor another session's right to read it, so they need no scan of the seats.
+    let is_no_news = matches!(
+        entry.change,
+        Change::Join(_) | Change::Leave(_) | Change::Presence(_) | Change::Reattach { .. } | Change::Expire { .. }
+    );
+    let out = if is_no_news { Vec::new() } else { affiliations::news(room, before, after, join.map(|join| &join.seat.session)) };
     let mut rewriting = Rewriting { room, before, after, entry, join, versions, has_list: false, out };
     effects.into_iter().for_each(|effect| rewriting.take(effect));
     let Rewriting { mut versions, out, .. } = rewriting;
@@ -167,7 +172,8 @@ impl Rewriting<'_> {
             Effect::Send { to, what: What::Presence(shown) } if is_own(&to, &shown) => self.send_own(to, *shown),
             // A joining client gets one presence per occupant, and may disconnect halfway through. It must not cache a version
             // for an incomplete list, so these presences carry none.
-            Effect::Send { to: Audience::Session(ref to), what: What::Presence(_) | What::Absent { .. } } => {
+            Effect::List { ref to, .. }
+            | Effect::Send { to: Audience::Session(ref to), what: What::Presence(_) | What::Absent { .. } } => {
                 if !(self.has_list && Some(to) == newcomer) {
                     self.out.push(effect);
                 }

@@ -141,7 +141,7 @@ fn who_asked<'a>(existing: &'a Existing, form: &DataForm) -> Result<Vec<&'a Occu
 /// changed its nick since the request. So look for its full JID, then for its nick. If neither matches, select them all.
 fn of_account<'a>(existing: &'a Existing, jid: &Jid, nick: Option<&Nick>) -> Vec<&'a Occupant> {
     let account = jid.to_bare();
-    let all: Vec<&Occupant> = existing.occupants.values().map(Arc::as_ref).filter(|occupant| occupant.jid == account).collect();
+    let all: Vec<&Occupant> = existing.occupants.of_account(&account).map(Arc::as_ref).collect();
     let bearer = |nick: &Nick| all.iter().copied().find(|occupant| occupant.nick == *nick);
     let of_session = jid.to_full().and_then(|jid| existing.sessions.get(&jid));
     let asker = of_session.into_iter().chain(nick).find_map(bearer);

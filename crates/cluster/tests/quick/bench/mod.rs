@@ -290,15 +290,16 @@ fn told(letter: &Letter) -> String {
 /// The kinds of the stanzas of a frame.
 pub fn sent(frame: &Frame) -> Vec<String> {
     let stanza = |effect: &Effect| match effect {
-        Effect::Send { what, .. } => Some(format!("{:?}", what.encode(View::Plain))),
-        Effect::Seat(_) => None,
+        Effect::Send { what, .. } => vec![format!("{:?}", what.encode(View::Plain))],
+        Effect::List { list, .. } => list.presences(View::Plain).map(|presence| format!("{presence:?}")).collect(),
+        Effect::Seat(_) => Vec::new(),
     };
     let reply = |answer: &Answer| match &answer.verdict {
         Verdict::Reply(reply) => vec![format!("{reply:?}")],
         Verdict::Letters(letters) => letters.iter().map(|letter| format!("letter: {}", told(letter))).collect(),
         _ => Vec::new(),
     };
-    let effects = frame.sections.iter().flat_map(|section| &section.effects).filter_map(|routed| stanza(&routed.effect));
+    let effects = frame.sections.iter().flat_map(|section| &section.effects).flat_map(|routed| stanza(&routed.effect));
     effects.chain(frame.answers.iter().flat_map(reply)).collect()
 }
 

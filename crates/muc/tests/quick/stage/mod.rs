@@ -232,6 +232,11 @@ impl Stage {
         for effect in effects {
             match effect {
                 Effect::Seat(change) => self.seats.apply(change, |session| Some(session.jid.clone())),
+                Effect::List { to, list } => {
+                    let mut presences = Vec::new();
+                    self.seats.each(&Audience::Session(to.clone()), None, |_, view| presences.extend(list.presences(view)));
+                    presences.iter().for_each(|presence| self.write(&to.jid, presence));
+                }
                 Effect::Send { to, what } => {
                     let mut receivers = Vec::new();
                     match to {

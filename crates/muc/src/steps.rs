@@ -1,0 +1,21 @@
+//! Counts the occupants and seats that this thread visits, so that tests can tell a lookup from a scan without a clock. A release
+//! build counts nothing.
+
+use std::cell::Cell;
+
+thread_local! {
+    static STEPS: Cell<u64> = const { Cell::new(0) };
+}
+
+/// Returns and resets the count.
+pub fn take() -> u64 {
+    STEPS.take()
+}
+
+pub(crate) fn counted<I: Iterator>(scan: I) -> impl Iterator<Item = I::Item> {
+    scan.inspect(|_| {
+        if cfg!(debug_assertions) {
+            STEPS.set(STEPS.get() + 1);
+        }
+    })
+}
