@@ -299,8 +299,8 @@ impl Connection {
                 Action::Frame(bytes) => self.write(&bytes).await?,
                 Action::Broken => self.farewell = SessionEnd::Lost,
                 Action::StartTls => return Ok(ControlFlow::Break(Stop::Done(Done::StartTls))),
-                Action::LookUp { account } => self.look_up(&account),
-                Action::Admit(_) | Action::Verify(_) | Action::IssueToken(_) | Action::Enrol(_) => {
+                Action::LookUp { account } if !self.stream.derives_keys() => self.look_up(&account),
+                Action::LookUp { .. } | Action::Admit(_) | Action::Verify(_) | Action::IssueToken(_) | Action::Enrol(_) => {
                     if let Err(error) = Box::pin(self.answer_login(action)).await {
                         return Ok(ControlFlow::Break(Stop::End(error)));
                     }

@@ -156,6 +156,10 @@ impl Exchange {
         }
     }
 
+    pub(crate) fn is_plain(&self) -> bool {
+        matches!(self.mechanism, Running::Plain(_))
+    }
+
     pub(crate) fn is_anonymous(&self) -> bool {
         matches!(self.mechanism, Running::Anonymous(_))
     }

@@ -3,6 +3,8 @@
 //! The connection reads nothing meanwhile, so it does not notice a disconnect. An attacker therefore cannot free a connection slot
 //! by hanging up.
 
+use std::sync::LazyLock;
+use std::thread::available_parallelism;
 use std::time::Duration;
 
 use conclave_accounts::Account;
@@ -12,11 +14,15 @@ use conclave_xmpp::sasl::{Attempt, Claim, Denial, TokenProof};
 use conclave_xmpp::stream::{Accepted, Action, Enrolment, Offer, TokenWish};
 use conclave_xmpp::stream_error::StreamError;
 use conclave_xmpp::{BareJid, Condition, StanzaError};
+use tokio::sync::Semaphore;
 use tokio::task::block_in_place;
 use tokio::time::Instant;
 
 use super::refusals::shutting_down;
 use super::{Connection, Terms};
+
+/// One permit per core. Checking a PLAIN password takes milliseconds, and hundreds of checks at once would starve the shards.
+static DERIVATIONS: LazyLock<Semaphore> = LazyLock::new(|| Semaphore::new(available_parallelism().map_or(1, usize::from)));
 
 /// What a login was checked against. A FAST token derives from this, so a password that has just been replaced earns none.
 pub(super) struct Checked {
@@ -46,8 +52,7 @@ pub(super) fn offer(Terms { hub, outside, .. }: &Terms) -> Offer {
 impl Connection {
     pub(super) fn look_up(&mut self, account: &BareJid) {
         let found = (self.terms.look_up)(account);
-        // `block_in_place`, because checking a PLAIN password derives keys, which takes milliseconds.
-        self.answer(|stream, out| block_in_place(|| stream.credentials(found.as_ref().map(|found| &*found.credentials), out)));
+        self.answer(|stream, out| stream.credentials(found.as_ref().map(|found| &*found.credentials), out));
         self.note_checked(found, None);
     }
 
@@ -56,6 +61,11 @@ impl Connection {
         let (began, shutdown) = (Instant::now(), self.terms.shutdown.clone());
         let answered = async {
             match question {
+                Action::LookUp { account } => {
+                    // The semaphore is never closed.
+                    let _core = DERIVATIONS.acquire().await;
+                    block_in_place(|| self.look_up(&account));
+                }
                 Action::Admit(attempt) => self.admit(&attempt).await,
                 Action::Verify(claim) => self.verify(&claim).await,
                 Action::IssueToken(wish) => self.issue_token(&wish).await,

@@ -83,6 +83,14 @@ impl Stream {
         self.with_exchange(|exchange| exchange.credentials(found, &decoy), out)
     }
 
+    /// Whether [`Stream::credentials`] will run a slow key derivation. It does not depend on whether the account exists.
+    pub fn derives_keys(&self) -> bool {
+        self.negotiation
+            .as_ref()
+            .and_then(|negotiation| negotiation.exchange.as_ref())
+            .is_some_and(|exchange| exchange.is_plain())
+    }
+
     fn sasl(&mut self, element: &Element, out: &mut Vec<Action>) -> Done {
         let running = self.negotiation.as_ref().is_some_and(|negotiation| negotiation.exchange.is_some());
         let is_inline = element.namespace() == ns::SASL2;
