@@ -57,8 +57,13 @@ pub enum ServiceRequest {
     ReadOptions,
     /// Set the given fields of the room's configuration.
     Configure(RoomOptions),
-    /// List all affiliations.
-    ListAffiliations,
+    /// List a page of the affiliations, sorted by JID. The home of an older version lists all, sorted by rank.
+    ListAffiliations {
+        /// The page begins after this JID.
+        after: Option<BareJid>,
+        /// The maximum number of rows.
+        max: usize,
+    },
     /// Set the affiliation of an account or a domain.
     Affiliate {
         /// The account or domain whose affiliation changes.
@@ -161,7 +166,10 @@ impl ServiceRequest {
             ServiceRequest::SetVCard(vcard) => (IqKind::Set, vcard.clone()),
             ServiceRequest::ReadOptions => (IqKind::Get, owner()),
             ServiceRequest::Configure(options) => (IqKind::Set, owner().with_child(form(options))),
-            ServiceRequest::ListAffiliations => (IqKind::Get, own("affiliations")),
+            ServiceRequest::ListAffiliations { after, max } => {
+                let after = after.as_ref().map(|after| after.as_str());
+                (IqKind::Get, own("affiliations").with_some("after", after).with("max", &max.to_string()))
+            }
             ServiceRequest::Affiliate { jid, affiliation, reason, seconds } => {
                 let item = affiliation_item(jid, affiliation).with_children(admin_reason(reason));
                 (IqKind::Set, admin(item.with_children(seconds.map(ends_after))))

@@ -1,7 +1,9 @@
 //! Requests that only the service itself can make, on behalf of operators (see `service_request`). A client that sends one gets
 //! `service-unavailable`.
 
-use conclave_xmpp::{Element, Iq, ns};
+use std::ops::Bound;
+
+use conclave_xmpp::{BareJid, Element, Iq, ns};
 
 use crate::affiliation::Affiliation;
 use crate::features::{affiliation_change, announcement, create, idle, import, invitation, role_change};
@@ -43,18 +45,21 @@ pub(crate) fn decide(
 
 /// Lists all affiliations, or all occupants, in one consistent reply.
 fn list(iq: &RoomIq) -> Result<Vec<Element>, Refusal> {
-    let asker = iq.asker();
-    let lists: Result<Vec<_>, _> = match iq.payload.name() {
-        "occupants" => {
-            let roles = [Role::Moderator, Role::Participant, Role::Visitor];
-            roles.into_iter().map(|role| role_change::list(iq.existing, &asker, role)).collect()
-        }
-        _ => {
-            let ranks = [Affiliation::Owner, Affiliation::Admin, Affiliation::Member, Affiliation::Outcast];
-            ranks.into_iter().map(|rank| affiliation_change::list(iq.existing, &asker, rank)).collect()
-        }
-    };
+    if iq.payload.name() == "affiliations" {
+        return Ok(affiliations(iq));
+    }
+    let roles = [Role::Moderator, Role::Participant, Role::Visitor];
+    let lists: Result<Vec<_>, _> = roles.into_iter().map(|role| role_change::list(iq.existing, &iq.asker(), role)).collect();
     Ok(lists?.into_iter().flatten().collect())
+}
+
+/// A node of an older version names no page, and gets all affiliations.
+fn affiliations(iq: &RoomIq) -> Vec<Element> {
+    let start = iq.payload.attribute("after").map(BareJid::from_stored).map_or(Bound::Unbounded, Bound::Excluded);
+    let max = iq.payload.attribute("max").and_then(|max| max.parse().ok()).unwrap_or(usize::MAX);
+    let later = iq.existing.affiliates.range((start, Bound::Unbounded));
+    let page = later.filter(|(_, affiliate)| affiliate.affiliation != Affiliation::None).take(max);
+    page.map(|(jid, affiliate)| affiliation_change::listed(jid, affiliate)).collect()
 }
 
 /// Refuses the request if the cluster's feature level is too low: older nodes could not read the request's log entry.

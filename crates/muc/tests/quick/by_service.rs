@@ -216,11 +216,13 @@ fn the_service_sees_everybody_and_all_options() {
     "#]]
     .assert_eq(&lines(answer(&mut stage, &ServiceRequest::ListOccupants)));
     expect![[r#"
-        owner@h None owner None
-        h None member None
         eve@h None outcast None
+        h None member None
+        owner@h None owner None
     "#]]
-    .assert_eq(&lines(answer(&mut stage, &ServiceRequest::ListAffiliations)));
+    .assert_eq(&lines(answer(&mut stage, &ServiceRequest::ListAffiliations { after: None, max: 9 })));
+    let second = ServiceRequest::ListAffiliations { after: conclave_xmpp::BareJid::parse("eve@h").ok(), max: 1 };
+    assert_eq!(lines(answer(&mut stage, &second)), "h None member None\n");
     let shown = ShownOption::read(&answer(&mut stage, &ServiceRequest::ReadOptions));
     let whois = shown.iter().find(|option| option.name == "whois").unwrap();
     assert_eq!(

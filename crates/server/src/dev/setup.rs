@@ -1,11 +1,13 @@
 //! Creates the accounts of a new cluster, and waits until the cluster is fully available.
 
+use std::collections::HashSet;
 use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 use conclave_config::variable_of;
+use futures_util::{StreamExt, TryStreamExt, stream};
 use tokio::net::TcpListener;
 
 use super::members::{FILES_OFFSET, NodeLayout};
@@ -25,6 +27,9 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The timeout for `/readyz`.
 const READINESS_MAX: Duration = Duration::from_secs(2);
+
+/// How many accounts are added at once. The admin socket serves no more connections than this.
+const ADDING_MAX: usize = 8;
 
 /// How many replicas a shard has, given enough nodes.
 const REPLICAS: usize = 3;
@@ -46,9 +51,15 @@ pub(super) fn wanted_accounts(dev: &DevArgs) -> Vec<(String, String)> {
 /// Creates the accounts that do not exist yet, through the first node.
 pub(super) async fn prepare_accounts(places: &[NodeLayout], dev: &DevArgs) -> Result<(), DevError> {
     let Some(dir) = places.first().map(|place| place.dir.clone()) else { return Ok(()) };
-    let accounts = wanted_accounts(dev);
+    let (mut accounts, mut names) = (wanted_accounts(dev), HashSet::new());
+    // The first password of a name counts, so a second one must not race it.
+    accounts.retain(|(name, _)| names.insert(name.trim_end_matches(&format!("@{DOMAIN}")).to_lowercase()));
     let until = Instant::now() + COMPLETE_MAX;
-    blocking(move || accounts.into_iter().try_for_each(|(name, password)| add(&dir, &name, &password, until))).await
+    let added = stream::iter(accounts).map(|(name, password)| {
+        let dir = dir.clone();
+        blocking(move || add(&dir, &name, &password, until))
+    });
+    added.buffered(ADDING_MAX).try_collect().await
 }
 
 fn add(dir: &Path, name: &str, password: &str, until: Instant) -> Result<(), DevError> {

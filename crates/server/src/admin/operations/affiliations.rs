@@ -3,6 +3,7 @@
 use clap::Args;
 use conclave_cluster::meta::ApiRight;
 use conclave_muc::service_request::{Listed, ListedModeration, ServiceRequest};
+use conclave_xmpp::BareJid;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -14,6 +15,9 @@ use crate::admin::{AdminRequest, AdminResponse, AdminResult};
 use crate::cli::args::positive_seconds;
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{Address, Affiliation, After, ReasonText, RoomName, Seconds};
+
+/// The maximum number of affiliations in a page. The shard decides nothing else while its home lists them.
+const PAGE_ROWS_MAX: usize = 1000;
 
 #[derive(Args, Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -29,8 +33,13 @@ pub struct RoomAffiliations {
 
 impl RoomAffiliations {
     pub(crate) async fn run(self, rooms: &dyn Rooms) -> AdminResult {
-        let listed = rooms.read(&self.room, ServiceRequest::ListAffiliations, Listed::read).await?;
-        let (affiliations, more) = page(listed.into_iter().map(affiliation), self.after.as_deref());
+        // Any text is a cursor, but the room takes only a JID. The extra row shows whether more follow.
+        let after = self.after.as_deref().and_then(|text| BareJid::parse(text).ok().filter(|jid| jid.as_str() == text));
+        let max = if after.is_some() == self.after.is_some() { PAGE_ROWS_MAX + 1 } else { usize::MAX };
+        let listed = rooms.read(&self.room, ServiceRequest::ListAffiliations { after, max }, Listed::read).await?;
+        let (mut affiliations, is_cut) = page(listed.into_iter().map(affiliation), self.after.as_deref());
+        let more = is_cut || affiliations.len() > PAGE_ROWS_MAX;
+        affiliations.truncate(PAGE_ROWS_MAX);
         Ok(AdminResponse::Affiliations { affiliations, more })
     }
 }
