@@ -7,9 +7,14 @@ use conclave_muc::{Change, Effect, Holdings, Room, SeatChange};
 use conclave_xmpp::{BareJid, FullJid};
 
 use super::Shard;
-use crate::ledger::{Ledger, Part};
+use crate::ledger::{Ledger, Part, RoomCount};
 
 impl Shard {
+    /// What the home reports to the nodes without a replica of this shard.
+    pub fn counted_rooms(&self) -> RoomCount {
+        RoomCount { rooms: self.rooms.len(), by_domain: self.holdings.by_domain.clone() }
+    }
+
     /// Counts the budget usage of this shard's rooms in `ledger`, and removes it from the former ledger.
     pub(crate) fn count_in(&mut self, ledger: Arc<Ledger>) {
         self.holdings = Part::of(ledger);

@@ -1,5 +1,6 @@
-//! Each node asks all others once a second for their time and whether their disks are full: see `proto/probe.proto`.
+//! Each node asks all others once a second for their time, their disks and their rooms: see `proto/probe.proto`.
 
+mod room_counts;
 mod time;
 mod time_repair;
 
@@ -96,7 +97,7 @@ impl Probes {
         loop {
             let peers = peers(&cluster);
             reports.retain(|node, _| peers.contains(node));
-            let mut asked: FuturesUnordered<_> = peers.iter().map(|node| probe(&cluster, *node)).collect();
+            let mut asked: FuturesUnordered<_> = peers.iter().map(|node| probe(&cluster, &self.0.replicas, *node)).collect();
             while let Some((node, report)) = asked.next().await {
                 record(&mut reports, node, report);
                 // Do not wait for all replies if a majority already agrees with this node's clock. Startup waits for the first
@@ -156,14 +157,17 @@ fn client(cluster: &Cluster, node: u32) -> Option<ProbeClient<conclave_raft::Cha
     cluster.raft().channel(NodeId(node.into())).map(ProbeClient::new)
 }
 
-async fn probe(cluster: &Cluster, node: u32) -> (u32, Option<Report>) {
+async fn probe(cluster: &Cluster, replicas: &Replicas, node: u32) -> (u32, Option<Report>) {
+    let shards = cluster.meta().borrow().shards();
+    let request = wire::ReportRequest { rooms_of: room_counts::wanted(replicas, shards) };
     let sent = ticks::monotonic_ms();
-    let reply = timeout(ANSWER_MAX, async { client(cluster, node)?.report(wire::ReportRequest {}).await.ok() }).await;
+    let reply = timeout(ANSWER_MAX, async { client(cluster, node)?.report(request).await.ok() }).await;
     let round_trip = ticks::monotonic_ms() - sent;
     // Discard a reply that took longer than `ANSWER_MAX`. `timeout` alone is not enough: after this process was suspended, it can
     // return a late reply.
     let reply = reply.ok().flatten().filter(|_| u128::from(round_trip.unsigned_abs()) <= ANSWER_MAX.as_millis());
-    let report = reply.map(Response::into_inner).map(|wire::ReportReply { time_ms, disk_full }| Report {
+    reply.iter().flat_map(|reply| &reply.get_ref().rooms).for_each(|rooms| room_counts::note(replicas, rooms));
+    let report = reply.map(Response::into_inner).map(|wire::ReportReply { time_ms, disk_full, .. }| Report {
         offset: time_ms.saturating_sub(sent + round_trip / 2),
         disk_full,
         slow: u32::from(round_trip > ROUND_TRIP_MAX_MS),
@@ -173,9 +177,10 @@ async fn probe(cluster: &Cluster, node: u32) -> (u32, Option<Report>) {
 
 #[tonic::async_trait]
 impl wire::probe_server::Probe for Probes {
-    async fn report(&self, _: Request<wire::ReportRequest>) -> Result<Response<wire::ReportReply>, Status> {
+    async fn report(&self, request: Request<wire::ReportRequest>) -> Result<Response<wire::ReportReply>, Status> {
         let disk_full = self.0.alarms.is_raised(Alarm::DiskFull);
-        Ok(Response::new(wire::ReportReply { time_ms: self.0.time.opinion_ms(), disk_full }))
+        let rooms = request.get_ref().rooms_of.iter().filter_map(|shard| room_counts::report(&self.0.replicas, *shard)).collect();
+        Ok(Response::new(wire::ReportReply { time_ms: self.0.time.opinion_ms(), disk_full, rooms }))
     }
 
     async fn repair_time(&self, request: Request<wire::RepairRequest>) -> Result<Response<wire::RepairReply>, Status> {

@@ -261,7 +261,7 @@ impl ShardTask {
     }
 
     fn moment(&self) -> Moment {
-        let rooms_full = self.shared.rooms.load(Ordering::Relaxed) >= self.rooms_max;
+        let rooms_full = self.shared.rooms.load(Ordering::Relaxed) + self.shared.replicas.ledger.remote_rooms() >= self.rooms_max;
         let has_replica = |node| self.shared.meta.borrow().placement(self.shard).is_some_and(|at| at.voters.contains(&node));
         Moment {
             now: ticks::now(),
@@ -337,6 +337,7 @@ impl ShardTask {
         let shard = self.driver.replica().shard();
         let (rooms, occupants) = (shard.room_count(), shard.occupant_count());
         let serves = self.driver.replica().serves().is_some();
+        self.shared.replicas.note_rooms(self.shard, shard.counted_rooms());
         let figures = ReplicaFigures {
             epoch: shard.epoch(),
             applied: shard.applied(),

@@ -7,7 +7,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use Greed::*;
-use conclave_testkit::Dev;
+use conclave_testkit::{Dev, STEP_LIMIT, within};
 
 use crate::common::{CONCLAVE, RawClient};
 
@@ -234,4 +234,18 @@ fn rooms_count_also_in_shards_that_have_no_replica_at_their_home() {
     let created = (0..2 * ROOMS_MAX).filter(is_created).count();
     println!("the account created {created} rooms");
     assert!((ROOMS_MAX..=ROOMS_MAX * 4 / 3).contains(&created));
+
+    // No node has replicas of all these rooms. Each attempt leaves again, so that their number stays.
+    dev.on(1, &["settings", "set", "rooms_max", &created.to_string()]);
+    let mut other = RawClient::after(addresses(&dev)[1], 4, "user2", "1");
+    let mut can_create = |room: usize| {
+        let is_created = other.ask(&join(&format!("more{room}"), 0, 0), "</presence>").contains("code='201'");
+        if is_created {
+            other.ask(&format!("<presence to='more{room}@conference.localhost/0' type='unavailable'/>"), "</presence>");
+        }
+        is_created
+    };
+    within(STEP_LIMIT, "all homes refuse rooms", || (!(0..ROOMS_MAX).any(&mut can_create)).then_some(()));
+    dev.on(1, &["settings", "set", "rooms_max", &(created + 1).to_string()]);
+    (0..5).for_each(|room| within(STEP_LIMIT, "no room counts twice", || can_create(room).then_some(())));
 }
