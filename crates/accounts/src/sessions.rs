@@ -373,17 +373,28 @@ impl BoundSessions {
         }
     }
 
-    /// The changes that turn each account's data in `self` into its data in `target`.
-    pub fn data_changes_to(&self, target: &BoundSessions) -> Vec<(BareJid, DataChange)> {
-        if self.data.ptr_eq(&target.data) {
-            return Vec::new();
-        }
-        // Find the changed accounts by comparing pointers. Account data includes vCards, so comparing contents would read every
-        // avatar in the shard.
-        let put = target.data.iter().filter(|(account, new)| !self.data.get(*account).is_some_and(|old| std::ptr::eq(old, *new)));
-        let gone = self.data.iter().filter(|(account, _)| !target.data.contains_key(*account));
+    /// The changes that turn the data of `accounts` in `self` into their data in `target`.
+    pub fn data_changes_to(&self, target: &BoundSessions, accounts: &BTreeSet<BareJid>) -> Vec<(BareJid, DataChange)> {
+        // Compare pointers first. Account data includes vCards, so comparing contents would read avatars.
+        let place = |all: &BoundSessions, account: &BareJid| all.data.get(account).map(std::ptr::from_ref);
+        let changed = accounts.iter().filter(|account| place(self, account) != place(target, account));
         let changes = |account| self.data(account).changes_to(&target.data(account));
-        gone.chain(put).flat_map(|(account, _)| changes(account).into_iter().map(|change| (account.clone(), change))).collect()
+        changed.flat_map(|account| changes(account).into_iter().map(|change| (account.clone(), change))).collect()
+    }
+
+    /// The accounts whose sessions or data `change` may alter.
+    pub fn touched_by(&self, change: &SessionChange) -> Vec<BareJid> {
+        match change {
+            SessionChange::Bound { session, .. }
+            | SessionChange::Unbound { session }
+            | SessionChange::Priority { session, .. }
+            | SessionChange::Moved { session, .. }
+            | SessionChange::Resumable { session, .. } => vec![session.jid.to_bare()],
+            SessionChange::Ended { attachment } => {
+                self.attached.get(attachment).into_iter().flatten().map(|jid| jid.to_bare()).collect()
+            }
+            SessionChange::Deleted { account, .. } | SessionChange::VCard(account, _) => vec![account.clone()],
+        }
     }
 
     /// The session that holds a full JID.
@@ -440,17 +451,6 @@ impl BoundSessions {
         sessions.insert_mut(jid, bound);
         self.accounts.insert_mut(account, sessions);
         self.len += 1;
-    }
-
-    /// The sessions that may differ from those in `other`. Each account's session map is compared by pointer only, so the result
-    /// can include unchanged sessions.
-    pub fn unlike<'a>(&'a self, other: &'a BoundSessions) -> impl Iterator<Item = &'a BoundSession> {
-        let same = |there: &RedBlackTreeMapSync<FullJid, BoundSession>, here: &RedBlackTreeMapSync<FullJid, BoundSession>| {
-            there.ptr_eq(here)
-        };
-        let accounts = self.accounts.iter();
-        let unlike = accounts.filter(move |(account, here)| !other.accounts.get(*account).is_some_and(|there| same(there, here)));
-        unlike.flat_map(|(_, sessions)| sessions.values())
     }
 
     fn take(&mut self, jid: &FullJid) -> Option<BoundSession> {

@@ -364,6 +364,7 @@ impl Shard {
         if let SessionChange::Deleted { account, .. } = change {
             self.forget_creator(account);
         }
+        self.dirty.accounts.extend(self.sessions.touched_by(change));
         frame.tell_replaced(self.sessions.apply(change));
     }
 

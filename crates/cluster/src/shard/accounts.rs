@@ -22,6 +22,7 @@ impl Shard {
                     time,
                 }));
             }
+            self.note_dirty(step);
             frame.tell_replaced(self.sessions.apply_step(step, index));
             match step {
                 AccountStep::Session(SessionChange::Bound { session, .. }) => self.send_profile(session, frame),
@@ -39,6 +40,26 @@ impl Shard {
             let now = self.sessions.data(account).profile();
             // The profile goes first, so that the node has it before the client gets the result and sends its next stanza.
             self.sessions.of(account).filter(|_| now != before).for_each(|bound| put_profile(bound, now.clone(), frame));
+        }
+    }
+
+    /// Marks the accounts that `step` is about to change, for the next checkpoint.
+    fn note_dirty(&mut self, step: &AccountStep) {
+        let dirty = &mut self.dirty.accounts;
+        match step {
+            AccountStep::Session(change) => dirty.extend(self.sessions.touched_by(change)),
+            AccountStep::State(session, ..) => _ = dirty.insert(session.jid.to_bare()),
+            AccountStep::Message(filed) => _ = dirty.insert(filed.account.clone()),
+            AccountStep::Data(account, _)
+            | AccountStep::Trim(account, ..)
+            | AccountStep::Sync(account)
+            | AccountStep::Erase(account) => _ = dirty.insert(account.clone()),
+            AccountStep::File(..)
+            | AccountStep::Post(..)
+            | AccountStep::Heard(..)
+            | AccountStep::Delivered(..)
+            | AccountStep::Value(..)
+            | AccountStep::Send(..) => {}
         }
     }
 

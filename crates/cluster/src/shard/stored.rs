@@ -34,6 +34,8 @@ pub struct Dirty {
     affiliates: BTreeMap<BareJid, BTreeSet<BareJid>>,
     /// All bound sessions, as they were at the last checkpoint.
     sessions: BoundSessions,
+    /// The accounts whose sessions, data or generation may differ from those in `sessions`.
+    pub(crate) accounts: BTreeSet<BareJid>,
     /// The shard stores each session's request numbers to detect retries. This set has the id of each session whose numbers
     /// changed after the last checkpoint.
     pub(crate) repeats: BTreeSet<u64>,
@@ -72,8 +74,9 @@ impl Shard {
             let affiliates = self.dirty.affiliates.remove(&jid);
             changes.extend(stored_room::changes_among(before.as_ref(), Some(&self.at(&jid)), affiliates.as_ref()));
         }
-        changes.extend(stored_sessions::changes(&self.dirty.sessions, &self.sessions));
-        let data = self.dirty.sessions.data_changes_to(&self.sessions);
+        let accounts = std::mem::take(&mut self.dirty.accounts);
+        changes.extend(stored_sessions::changes(&self.dirty.sessions, &self.sessions, &accounts));
+        let data = self.dirty.sessions.data_changes_to(&self.sessions, &accounts);
         changes.extend(self.values.changes(self.applied, &self.dirty.sessions, &data));
         changes.extend(data.into_iter().map(stored_accounts::data_record));
         changes.extend(stored_accounts::outbox_changes(self.dirty.sessions.outbox(), self.sessions.outbox()));

@@ -1,5 +1,7 @@
 //! Encodes the bound sessions and the generations of deleted accounts as records of the state store.
 
+use std::collections::BTreeSet;
+
 use conclave_accounts::{BoundSession, BoundSessions, SessionChange};
 use conclave_xmpp::{BareJid, FullJid};
 use sha2::{Digest, Sha256};
@@ -22,16 +24,16 @@ fn generation_record((account, generation): (&BareJid, &u64)) -> (Vec<u8>, Vec<u
     (hashed_key(GENERATION_PREFIX, account.as_str()), sessions::encode_generation(account, *generation))
 }
 
-/// The records that differ between `before` and `after`; a value of `None` means deleted. If both states share an account's
-/// allocation, the account is unchanged and is skipped.
-pub fn changes(before: &BoundSessions, after: &BoundSessions) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
-    let gone = before.unlike(after).filter(|bound| after.holder(&bound.session.jid).is_none());
+/// The records of `accounts` that differ between `before` and `after`; a value of `None` means deleted.
+pub fn changes(before: &BoundSessions, after: &BoundSessions, accounts: &BTreeSet<BareJid>) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
+    let gone = accounts.iter().flat_map(|account| before.of(account)).filter(|bound| after.holder(&bound.session.jid).is_none());
     let gone = gone.map(|bound| (key(&bound.session.jid), None));
-    let put = after.unlike(before).filter(|bound| before.holder(&bound.session.jid) != Some(bound));
+    let put =
+        accounts.iter().flat_map(|account| after.of(account)).filter(|bound| before.holder(&bound.session.jid) != Some(bound));
     let put = put.map(|bound| (key(&bound.session.jid), Some(sessions::encode_bound(bound))));
     let (had, has) = (before.generations(), after.generations());
     let raised =
-        (!had.ptr_eq(has)).then(|| has.iter()).into_iter().flatten().filter(|(account, new)| had.get(*account) != Some(new));
+        accounts.iter().filter_map(|account| has.get_key_value(account)).filter(|(account, new)| had.get(*account) != Some(new));
     let raised = raised.map(generation_record).map(|(key, value)| (key, Some(value)));
     gone.chain(put).chain(raised).collect()
 }
@@ -111,7 +113,7 @@ mod tests {
         #[test]
         fn records_and_changes_agree(steps in prop::collection::vec(any_step(), 1..60), every in 1..8_usize) {
             let (mut sessions, mut stored_at) = (BoundSessions::default(), BoundSessions::default());
-            let mut store = std::collections::BTreeMap::new();
+            let (mut store, mut touched) = (std::collections::BTreeMap::new(), BTreeSet::new());
             for (place, step) in steps.iter().enumerate() {
                 let change = match step {
                     Step::Asked(request) => sessions.decide(request, 3).unwrap_or_default(),
@@ -119,6 +121,7 @@ mod tests {
                 };
                 if let Some(change) = change {
                     prop_assert_eq!(&decode_change(&encode_change(&change)), &Ok(change.clone()));
+                    touched.extend(sessions.touched_by(&change));
                     let (before, told) = (sessions.clone(), sessions.apply(&change));
                     let ended = matches!(change, SessionChange::Bound { replaces: Some(_), .. });
                     prop_assert_eq!(told.len(), usize::from(ended));
@@ -127,7 +130,7 @@ mod tests {
                     }
                 }
                 if place % every == 0 {
-                    for (key, value) in changes(&stored_at, &sessions) {
+                    for (key, value) in changes(&stored_at, &sessions, &std::mem::take(&mut touched)) {
                         // No record is written without a change, and none is removed that was not there.
                         prop_assert_ne!(store.get(&key), value.as_ref());
                         match value {
