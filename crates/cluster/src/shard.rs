@@ -224,7 +224,7 @@ impl Shard {
         self.ring.trim(entry.acknowledged, if entry.resumes { JOURNAL_LAG_MS } else { 0 });
         if !frame.nodes.is_empty() {
             let frame = Arc::new(frame);
-            self.ring.push(frame.clone());
+            self.ring.push(frame.clone(), self.rooms_by_session.len() + self.sessions.len());
             applied.frame = Some(frame);
         }
         applied

@@ -27,6 +27,11 @@ impl Room {
 }
 
 impl Seated {
+    /// Whether every occupant sees real JIDs.
+    pub fn real_jids_for_all(&self) -> bool {
+        self.real_jids_for_all
+    }
+
     /// The effects that recreate this session's seat in an empty `Seats`. Returns no effects if the session has no seat in the
     /// snapshot.
     pub fn seat_of(&self, session: &Session) -> Vec<Effect> {

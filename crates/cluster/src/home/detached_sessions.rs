@@ -78,7 +78,8 @@ impl Home {
     fn bounce_waiting(&self, shard: &Shard, DetachedSession { bound, had, .. }: &DetachedSession, out: &mut Vec<HomeOutput>) {
         let (session, since) = (&bound.session, self.served_since.minus(self.settings.grace_ms + UNCERTAIN_MS));
         let has_waited = |frame: &Frame| had.map_or(frame.time >= since, |had| frame.index > Some(had));
-        for frame in shard.ring.of_node(bound.attachment.node()).filter(|frame| has_waited(frame)) {
+        let frames = shard.ring.of_receiver(&session.jid, 0);
+        for frame in frames.filter(|frame| frame.concerns(bound.attachment.node()) && has_waited(frame)) {
             if let Some(Direct::Stanza { session: to, bytes, .. }) = frame.direct.first()
                 && !Direct::are_copies(&frame.direct)
                 && to == session

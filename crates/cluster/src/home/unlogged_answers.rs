@@ -45,7 +45,9 @@ impl UnloggedAnswers {
     /// The client then resends its unacknowledged stanzas, and the home must decide them again.
     pub fn forget(&mut self, node: u32, session: u64) {
         if let Some(edge) = self.0.get_mut(&node) {
-            edge.known.retain(|(asker, _)| *asker != session);
+            while let Some(&request) = edge.known.range((session, 0)..=(session, u64::MAX)).next() {
+                edge.known.remove(&request);
+            }
         }
     }
 

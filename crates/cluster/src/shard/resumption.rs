@@ -64,17 +64,22 @@ impl Shard {
     }
 
     pub(crate) fn replay(&self, session: &Session, after: u64, is_dated: bool) -> Option<Vec<Outgoing>> {
-        let frames = self.ring.after(after)?;
-        // A takeover replays the ring for thousands of sessions, and most of its frames are of other rooms.
+        if !self.ring.covers(session, after) {
+            return None;
+        }
+        let mut frames: Vec<&Frame> = self.ring.of_receiver(&session.jid, after).collect();
         let mut own: BTreeSet<&BareJid> = self.rooms_by_session.get(&session.jid).into_iter().flatten().collect();
-        let sections = || frames.clone().flat_map(|frame| &frame.sections);
+        let named = frames.iter().flat_map(|frame| &frame.sections);
         own.extend(
-            sections().filter(|section| section.effects.iter().any(|routed| names(session, routed))).map(|section| &section.room),
+            named.filter(|section| section.effects.iter().any(|routed| names(session, routed))).map(|section| &section.room),
         );
+        frames.extend(own.iter().flat_map(|room| self.ring.of_receiver(room, after)));
+        frames.sort_by_key(|frame| frame.index);
+        frames.dedup_by_key(|frame| frame.index);
         // Find each room's seats as of index `after`. When a frame changes the seats, `section.before` holds the old ones. So the
         // room's earliest such frame has the answer.
         let mut first: BTreeMap<&BareJid, &Seated> = BTreeMap::new();
-        for section in sections().filter(|section| own.contains(&section.room)) {
+        for section in frames.iter().flat_map(|frame| &frame.sections).filter(|section| own.contains(&section.room)) {
             if let Some(before) = &section.before {
                 first.entry(&section.room).or_insert(before);
             }

@@ -1,16 +1,30 @@
-//! The newest frames of a shard. Every replica keeps them for edges that have missed some.
+//! The newest frames of a shard. Every replica keeps them for edges that have missed some, and for sessions that resume.
 
-use std::collections::VecDeque;
+mod receivers;
+
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
+
+use conclave_xmpp::{Jid, Session};
 
 use crate::delivery::frame::Frame;
 use crate::planted::{self, Bug};
 
-/// The maximum number of frames in a ring. At 200 messages a second, a full ring covers about 80 seconds.
+/// The maximum number of frames for an edge, and in the ring of a shard without sessions. At 200 messages a second, that covers about
+/// 80 seconds.
 const FRAMES_MAX: usize = 16_384;
 
-/// The maximum total memory of the frames in a ring, in bytes.
+/// The maximum total memory of the frames of a shard without sessions, in bytes. So many bytes of the newest frames always stay whole.
 const WEIGHT_MAX: usize = 8 * 1024 * 1024;
+
+/// The frames that each session of the shard adds to the ring's bound. After a crash, each session resumes, or leaves and joins.
+const FRAMES_PER_SESSION: usize = 2;
+
+/// The memory for those frames, in bytes.
+const WEIGHT_PER_SESSION: usize = 4 * 1024;
+
+/// The maximum number of sessions that add to the bounds. They add 256 MiB.
+const SESSIONS_MAX: usize = 65_536;
 
 /// The minimum number of frames that the ring keeps, even if all edges have acknowledged them. It is a safety margin, because the
 /// home may not notice that an edge's connection has broken.
@@ -25,10 +39,26 @@ pub const JOURNAL_LAG_MS: u64 = 5_000;
 /// A shard's newest frames, in log order. No frame after the log index `floor` is missing.
 #[derive(Debug, Default)]
 pub struct Ring {
-    frames: VecDeque<Arc<Frame>>,
+    frames: VecDeque<Kept>,
     weight: usize,
     /// The ring has the frames of all entries after this index.
     floor: u64,
+    /// The log indexes of the frames for each session's full JID, and of those for each room as a whole.
+    by_receiver: BTreeSet<(Jid, u64)>,
+    /// How many of the oldest frames have been thinned, and what they weigh now.
+    thinned: usize,
+    thinned_weight: usize,
+    /// No frame after this index lacks a stanza.
+    whole_after: u64,
+}
+
+#[derive(Debug)]
+struct Kept {
+    index: u64,
+    frame: Arc<Frame>,
+    weight: usize,
+    /// The id of the newcomer whose stanzas were removed from the frame.
+    lacks: Option<u64>,
 }
 
 impl Ring {
@@ -37,60 +67,105 @@ impl Ring {
         Ring { floor, ..Ring::default() }
     }
 
-    /// Adds the next frame.
-    pub fn push(&mut self, frame: Arc<Frame>) {
-        self.weight += frame.weight();
-        self.frames.push_back(frame);
-        let frames_max = if planted::is(Bug::RingTooShort) { 4 } else { FRAMES_MAX };
-        while self.frames.len() > frames_max || (self.weight > WEIGHT_MAX && self.frames.len() > 1) {
+    /// Adds the next frame. `sessions` is the number of sessions that use the shard.
+    pub fn push(&mut self, frame: Arc<Frame>, sessions: usize) {
+        let (index, weight, sessions) = (frame.index.unwrap_or(self.floor), frame.weight(), sessions.min(SESSIONS_MAX));
+        receivers::each(&frame, |receiver| _ = self.by_receiver.insert((receiver.clone(), index)));
+        self.weight += weight;
+        self.frames.push_back(Kept { index, frame, weight, lacks: None });
+        let frames_max = if planted::is(Bug::RingTooShort) { 4 } else { FRAMES_MAX + sessions * FRAMES_PER_SESSION };
+        while self.frames.len() > frames_max {
             self.drop_first();
+        }
+        while self.weight > WEIGHT_MAX + sessions * WEIGHT_PER_SESSION && self.frames.len() > 1 {
+            if self.weight - self.thinned_weight > WEIGHT_MAX && self.thinned + 1 < self.frames.len() {
+                self.thin_next();
+            } else {
+                self.drop_first();
+            }
         }
     }
 
     /// Drops old frames that all edges have, that is, frames up to index `acknowledged`. A frame stays unless it is at least
     /// `kept_ms` older than the newest acknowledged frame.
     pub fn trim(&mut self, acknowledged: u64, kept_ms: u64) {
-        let known = self.frames.partition_point(|frame| frame.index <= Some(acknowledged));
-        let Some(last) = known.checked_sub(1).and_then(|last| self.frames.get(last)).map(|frame| frame.time) else { return };
-        let can_go = |frame: &Arc<Frame>| frame.index <= Some(acknowledged) && frame.time.plus(kept_ms) <= last;
+        let Some(last) = self.frames.range(..self.count_until(acknowledged)).next_back().map(|kept| kept.frame.time) else {
+            return;
+        };
+        let can_go = |kept: &Kept| kept.index <= acknowledged && kept.frame.time.plus(kept_ms) <= last;
         while self.frames.len() > FRAMES_MIN && self.frames.front().is_some_and(can_go) {
             self.drop_first();
         }
     }
 
-    /// The frames of all entries after `index`; `None` if the ring does not reach back that far.
-    pub fn after(&self, index: u64) -> Option<impl Iterator<Item = &Arc<Frame>> + Clone> {
-        if index < self.floor && !planted::is(Bug::RingTooShort) {
-            return None;
-        }
-        Some(self.frames.range(self.frames.partition_point(|frame| frame.index <= Some(index))..))
+    /// Whether the ring has every stanza that `session` was sent after `index`.
+    pub(crate) fn covers(&self, session: &Session, index: u64) -> bool {
+        (index >= self.floor || planted::is(Bug::RingTooShort))
+            && self.filed_under(&session.jid, index).all(|kept| kept.lacks != Some(session.id))
+    }
+
+    /// The frames after `index` that name a session's full JID, or that concern a room as a whole.
+    pub(crate) fn of_receiver<'a>(&'a self, receiver: &Jid, index: u64) -> impl Iterator<Item = &'a Frame> + use<'a> {
+        self.filed_under(receiver, index).map(|kept| &*kept.frame)
     }
 
     /// The frames for `node` of all entries after `index`; `None` if the ring does not reach back that far.
     pub fn since(&self, index: u64, node: u32) -> Option<impl Iterator<Item = &Arc<Frame>>> {
-        Some(self.after(index)?.filter(move |frame| frame.concerns(node)))
+        let frames = self.frames.range(self.count_until(index)..).map(|kept| &kept.frame);
+        (index >= self.edge_floor() || planted::is(Bug::RingTooShort)).then_some(frames.filter(move |frame| frame.concerns(node)))
     }
 
-    /// Returns `floor` and all frames for `node`. The ring has every frame after the log index `floor`.
+    /// Returns the lowest log index from which an edge can catch up, and all later frames for `node`.
     pub fn all_of(&self, node: u32) -> (u64, Vec<Arc<Frame>>) {
-        (self.floor, self.of_node(node).cloned().collect())
+        let floor = self.edge_floor();
+        (floor, self.since(floor, node).into_iter().flatten().cloned().collect())
     }
 
-    /// All frames for `node`.
-    pub fn of_node(&self, node: u32) -> impl Iterator<Item = &Arc<Frame>> {
-        self.frames.iter().filter(move |frame| frame.concerns(node))
+    /// An edge needs whole frames, and no more than its stream can buffer.
+    fn edge_floor(&self) -> u64 {
+        self.frames.iter().nth_back(FRAMES_MAX).map_or(self.floor, |kept| kept.index).max(self.whole_after)
+    }
+
+    fn count_until(&self, index: u64) -> usize {
+        self.frames.partition_point(|kept| kept.index <= index)
+    }
+
+    fn filed_under<'a>(&'a self, receiver: &Jid, after: u64) -> impl Iterator<Item = &'a Kept> + use<'a> {
+        let filed = self.by_receiver.range((receiver.clone(), after.saturating_add(1))..=(receiver.clone(), u64::MAX));
+        filed.filter_map(|(_, index)| self.frames.get(self.count_until(index - 1)))
+    }
+
+    /// The newcomer's own stanzas, such as the history, are most of a join's weight. Without them only the newcomer cannot resume from before its
+    /// join; without the frame nobody can.
+    fn thin_next(&mut self) {
+        let kept = &mut self.frames[self.thinned];
+        if let Some(newcomer) = receivers::newcomer(&kept.frame) {
+            receivers::leave_out(Arc::make_mut(&mut kept.frame), &newcomer);
+            let weight = kept.frame.weight();
+            self.weight = self.weight + weight - kept.weight;
+            (kept.weight, kept.lacks, self.whole_after) = (weight, Some(newcomer.id), kept.index);
+        }
+        self.thinned += 1;
+        self.thinned_weight += kept.weight;
     }
 
     fn drop_first(&mut self) {
-        if let Some(frame) = self.frames.pop_front() {
-            self.weight = self.weight.saturating_sub(frame.weight());
-            self.floor = frame.index.unwrap_or(self.floor);
+        let Some(Kept { index, frame, weight, .. }) = self.frames.pop_front() else { return };
+        receivers::each(&frame, |receiver| _ = self.by_receiver.remove(&(receiver.clone(), index)));
+        self.weight -= weight;
+        self.floor = index;
+        if self.thinned > 0 {
+            self.thinned -= 1;
+            self.thinned_weight -= weight;
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use conclave_muc::{Effect, SeatChange};
+    use conclave_xmpp::{Attachment, FullJid, Nick, StanzaName, StanzaWriter};
+
     use super::*;
 
     fn frame(index: u64) -> Arc<Frame> {
@@ -104,7 +179,7 @@ mod tests {
     #[test]
     fn an_edge_gets_its_frames_or_is_told_that_some_are_gone() {
         let mut ring = Ring::starting_after(9);
-        (10..20).for_each(|index| ring.push(frame(index)));
+        (10..20).for_each(|index| ring.push(frame(index), 0));
         assert_eq!(indexes(&ring, 9, 1).unwrap(), [10, 12, 14, 16, 18]);
         assert_eq!(indexes(&ring, 13, 2).unwrap(), [15, 17, 19]);
         assert_eq!(indexes(&ring, 13, 3).unwrap(), []);
@@ -115,7 +190,7 @@ mod tests {
     #[test]
     fn it_is_bounded_and_what_all_have_goes_first() {
         let mut ring = Ring::starting_after(0);
-        (1..=FRAMES_MAX as u64 + 10).for_each(|index| ring.push(frame(index)));
+        (1..=FRAMES_MAX as u64 + 10).for_each(|index| ring.push(frame(index), 0));
         assert_eq!(indexes(&ring, 9, 1), None);
         assert!(indexes(&ring, 10, 1).is_some());
         ring.trim(1000, 100);
@@ -132,7 +207,26 @@ mod tests {
             Arc::new(Frame { direct, ..Frame::of_entry(index, Default::default()) })
         };
         let mut ring = Ring::starting_after(0);
-        (1..=10).for_each(|index| ring.push(heavy(index)));
+        (1..=10).for_each(|index| ring.push(heavy(index), 0));
         assert_eq!(ring.frames.len(), 3);
+    }
+
+    #[test]
+    fn a_crowd_fills_a_bounded_ring_and_each_session_reads_only_its_own_frames() {
+        let session = |id| Session { jid: FullJid::parse(&format!("a@b/{id}")).unwrap(), id };
+        let long = StanzaWriter::new(StanzaName::Message).attribute("id", &"x".repeat(WEIGHT_MAX / 4)).finish();
+        let (mut ring, room) = (Ring::starting_after(0), session(0).jid.to_bare());
+        for id in 1..=5_000 {
+            let (mut frame, nick, attachment) = (Frame::clone(&frame(id)), Nick::parse("n").unwrap(), Attachment::default());
+            let taken = SeatChange::Taken { session: session(id), attachment, nick, moderator: false, versioned: false };
+            let effects = vec![Effect::Seat(taken), Effect::answer(&session(id), long.clone())];
+            frame.add(room.clone(), effects, (None, &mut Default::default()), None);
+            ring.push(Arc::new(frame), 1);
+        }
+        assert!(ring.frames.iter().map(|kept| kept.frame.weight()).sum::<usize>() <= WEIGHT_MAX + WEIGHT_PER_SESSION);
+        assert!(ring.floor > 0 && ring.by_receiver.len() == ring.frames.len());
+        assert_eq!([0, 4_997, 4_998].map(|id| ring.covers(&session(id), 4_000)), [true, false, true]);
+        assert_eq!((ring.of_receiver(&room, 0).count(), ring.of_receiver(&session(4_998).jid, 0).count()), (0, 1));
+        assert_eq!((indexes(&ring, 4_996, 1), ring.all_of(1).0), (None, 4_997), "an edge gets no thinned frame");
     }
 }

@@ -9,6 +9,7 @@ mod bench;
 mod budgets;
 mod codec;
 mod contract;
+mod crowded_ring;
 mod deleted_accounts;
 mod derived;
 mod endings;

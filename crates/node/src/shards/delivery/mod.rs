@@ -4,7 +4,7 @@ pub mod bytes_codec;
 pub mod edge_end;
 pub mod replica_end;
 
-/// The maximum number of messages in flight to one edge. It exceeds the capacity of a ring, so a replay of the whole ring fits.
+/// The maximum number of messages in flight to one edge. It exceeds what a ring replays to an edge, so each replay fits.
 /// If an edge reads too slowly, its stream ends. The edge then subscribes again, and is sent what it missed.
 pub const SUBSCRIBED_MAX: usize = 20_000;
 
