@@ -12,7 +12,8 @@ pub fn take() -> u64 {
     STEPS.take()
 }
 
-pub(crate) fn counted<I: Iterator>(scan: I) -> impl Iterator<Item = I::Item> {
+// With `I::Item` in place of `T`, rustc 1.95 crashes on `flat_map(Room::seats)`.
+pub(crate) fn counted<T>(scan: impl Iterator<Item = T>) -> impl Iterator<Item = T> {
     scan.inspect(|_| {
         if cfg!(debug_assertions) {
             STEPS.set(STEPS.get() + 1);
