@@ -16,6 +16,9 @@ use crate::status::StatusCode;
 /// The legacy namespace of hats (XEP-0317). Older web clients still use it.
 const HATS_OLD: &str = "xmpp:prosody.im/protocol/hats:1";
 
+/// About the size of a groupchat message without its addresses, its `id` and its content.
+const MESSAGE_MARKUP_BYTES: usize = 240;
+
 impl What {
     /// Whether the stanza differs between views.
     pub fn differs_by_view(&self) -> bool {
@@ -122,15 +125,19 @@ pub(crate) fn occupant_id(id: &str) -> Element {
 }
 
 fn groupchat(message: &GroupchatMessage, delayed: bool) -> Encoded {
-    let stanza_id = Element::new("stanza-id", ns::STANZA_ID).with("id", &message.stanza_id).with("by", message.room.as_str());
-    let from = message.nick.as_ref().map_or_else(|| message.room.to_string(), |nick| message.room.with_nick(nick).to_string());
-    let writer = writer(StanzaName::Message, &from)
-        .attribute("id", message.id.as_deref().unwrap_or(&message.stanza_id))
+    let occupant = message.nick.as_ref().map(|nick| message.room.with_nick(nick));
+    let (room, id) = (message.room.as_str(), message.id.as_deref().unwrap_or(&message.stanza_id));
+    let from = occupant.as_ref().map_or(room, |jid| jid.as_str());
+    let bytes = MESSAGE_MARKUP_BYTES + from.len() + id.len() + message.content.as_str().len() + room.len();
+    let writer = StanzaWriter::with_capacity(StanzaName::Message, bytes)
+        .attribute("from", from)
+        .attribute("id", id)
         .attribute("type", "groupchat")
         .attribute_some("xml:lang", message.lang.as_deref())
         .fragment(&message.content)
-        .element(&stanza_id);
-    let writer = message.occupant_id.iter().fold(writer, |writer, id| writer.element(&occupant_id(id)));
+        .empty_element("stanza-id", ns::STANZA_ID, &[("id", &message.stanza_id), ("by", room)]);
+    let writer =
+        message.occupant_id.iter().fold(writer, |writer, id| writer.empty_element("occupant-id", ns::OCCUPANT_ID, &[("id", id)]));
     if delayed && !message.dated { writer.element(&delay(message.room.as_str(), message.time)).finish() } else { writer.finish() }
 }
 

@@ -8,15 +8,17 @@
 //!
 //! From an id of level 4 alone, the room can verify that it issued the id and who sent the message. It need not read the archive.
 
-use compact_str::CompactString;
+use compact_str::{CompactString, ToCompactString};
 pub use conclave_xmpp::archive::place_of;
-use conclave_xmpp::keyed_hash;
+use conclave_xmpp::keyed_hash::HashKey;
 
 use crate::change::Entry;
 use crate::room::Existing;
 
+const SALT_AT: usize = 16;
 const SENDER_AT: usize = 20;
 const SEAL_AT: usize = 26;
+const DIGITS: usize = 32;
 
 /// Whether `id` looks like a stanza id from before feature level 4: 16 or 24 hexadecimal digits.
 pub(crate) fn is_unsealed(id: &str) -> bool {
@@ -27,41 +29,41 @@ impl Existing {
     /// The stanza id for the message in `entry`. If `is_keyed` is false, the id is only the log index, without keyed hashes.
     /// `sender` is an occupant id, or `None` for the room itself.
     pub(crate) fn stanza_id(&self, entry: &Entry, is_keyed: bool, sender: Option<&str>) -> CompactString {
-        let place = format!("{:016x}", entry.index);
+        let place = filled(String::with_capacity(DIGITS), &entry.index.to_be_bytes(), SALT_AT);
         if !is_keyed {
             return place.into();
         }
-        let salted = self.extended(&place, &entry.time.0.to_string(), if entry.archives { 4 } else { 8 });
+        let (key, time) = (HashKey::new(&self.occupant_key), entry.time.0.to_compact_string());
         if !entry.archives {
-            return salted.into();
+            return extended(&key, place, &time, SALT_AT + 8).into();
         }
-        self.sealed(&self.signed(&salted, sender.unwrap_or_default())).into()
+        let hashed = [(&*time, SENDER_AT), (sender.unwrap_or_default(), SEAL_AT), ("", DIGITS)];
+        hashed.into_iter().fold(place, |id, (with, length)| extended(&key, id, with, length)).into()
     }
 
     /// Whether the id ends in a valid keyed hash, which proves that this room issued it. Ids from before feature level 4 never
     /// pass.
     pub(crate) fn has_sealed(&self, id: &str) -> bool {
-        id.get(..SEAL_AT).is_some_and(|signed| self.sealed(signed) == id)
+        id.get(..SEAL_AT).is_some_and(|signed| extended(&HashKey::new(&self.occupant_key), signed.into(), "", DIGITS) == id)
     }
 
     /// Whether the message with this stanza id was sent by `sender`, an occupant id. Only ids from feature level 4 on encode
     /// their sender.
     pub(crate) fn is_sent_by(&self, id: &str, sender: &str) -> bool {
-        id.get(..SENDER_AT).is_some_and(|salted| id.starts_with(&self.signed(salted, sender)))
+        let key = HashKey::new(&self.occupant_key);
+        id.get(..SENDER_AT).is_some_and(|salted| id.starts_with(&extended(&key, salted.into(), sender, SEAL_AT)))
     }
+}
 
-    fn signed(&self, salted: &str, sender: &str) -> String {
-        self.extended(salted, sender, SEAL_AT - SENDER_AT)
-    }
+/// Extends `id` to `length` with a keyed hash of `id` and `with`.
+fn extended(key: &HashKey, id: String, with: &str, length: usize) -> String {
+    let hash = key.hash(&[&id, " ", with]);
+    filled(id, &hash, length)
+}
 
-    fn sealed(&self, signed: &str) -> String {
-        self.extended(signed, "", 6)
-    }
-
-    /// Computes a keyed hash of `id` and `with`, and appends its first `digits` hexadecimal digits to `id`. `digits` is at most
-    /// eight.
-    fn extended(&self, id: &str, with: &str, digits: usize) -> String {
-        let [a, b, c, d, ..] = keyed_hash(&self.occupant_key, &format!("{id} {with}"));
-        format!("{id}{:0digits$x}", u32::from_be_bytes([a, b, c, d]) >> (32 - 4 * digits))
-    }
+/// Extends `id` to `length` with the first hexadecimal digits of `bytes`.
+fn filled(mut id: String, bytes: &[u8], length: usize) -> String {
+    let digits = bytes.iter().flat_map(|byte| [byte >> 4, byte & 15]).take(length - id.len());
+    id.extend(digits.filter_map(|digit| char::from_digit(digit.into(), 16)));
+    id
 }

@@ -7,6 +7,9 @@ use compact_str::CompactString;
 
 use crate::ns;
 
+/// A temporary buffer of this size takes most stanzas without growing.
+pub(crate) const USUAL_BYTES: usize = 512;
+
 /// An element with its namespace resolved. Prefixes are not stored; the writer generates them where it needs them.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Element {
@@ -299,7 +302,7 @@ fn escape(out: &mut String, text: &str, reference: impl Fn(char) -> Option<&'sta
 /// Serializes the element as on a client's stream, where `jabber:client` is the default namespace.
 impl fmt::Display for Element {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let mut out = String::new();
+        let mut out = String::with_capacity(USUAL_BYTES);
         self.write(&mut out, ns::CLIENT);
         f.write_str(&out)
     }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::element::{Element, escape_attribute};
+use crate::element::{Element, USUAL_BYTES, escape_attribute};
 use crate::ns;
 
 /// Serialized content of a stanza: well-formed XML that assumes `jabber:client` as the default namespace.
@@ -17,7 +17,7 @@ pub struct Fragment(Arc<str>);
 impl Fragment {
     /// Serializes the elements in order.
     pub fn of<'a>(elements: impl IntoIterator<Item = &'a Element>) -> Fragment {
-        let mut out = String::new();
+        let mut out = String::with_capacity(USUAL_BYTES);
         for element in elements {
             element.write(&mut out, ns::CLIENT);
         }
@@ -169,18 +169,19 @@ pub struct StanzaWriter {
 impl StanzaWriter {
     /// Begins a stanza. Its `to` is inserted later, for each receiver.
     pub fn new(name: StanzaName) -> StanzaWriter {
-        StanzaWriter { name, out: String::from("'"), open: true }
+        StanzaWriter::with_capacity(name, 0)
+    }
+
+    /// Begins a stanza of about `bytes` bytes.
+    pub fn with_capacity(name: StanzaName, bytes: usize) -> StanzaWriter {
+        StanzaWriter { name, out: String::with_capacity(bytes) + "'", open: true }
     }
 
     /// Adds an attribute; all attributes come before all content.
     #[must_use]
     pub fn attribute(mut self, name: &str, value: &str) -> StanzaWriter {
         debug_assert!(self.open, "attributes come before content");
-        self.out.push(' ');
-        self.out.push_str(name);
-        self.out.push_str("='");
-        escape_attribute(&mut self.out, value);
-        self.out.push('\'');
+        self.write_attribute(name, value);
         self
     }
 
@@ -211,6 +212,17 @@ impl StanzaWriter {
         self
     }
 
+    /// Adds an element without content. `namespace` is not `jabber:client`.
+    #[must_use]
+    pub fn empty_element(mut self, name: &str, namespace: &str, attributes: &[(&str, &str)]) -> StanzaWriter {
+        self.close_tag();
+        self.out.extend(["<", name]);
+        self.write_attribute("xmlns", namespace);
+        attributes.iter().for_each(|(name, value)| self.write_attribute(name, value));
+        self.out.push_str("/>");
+        self
+    }
+
     /// Ends the stanza.
     pub fn finish(mut self) -> Encoded {
         if self.open {
@@ -221,6 +233,12 @@ impl StanzaWriter {
             self.out.push('>');
         }
         Encoded { name: self.name, rest: Bytes::from(self.out) }
+    }
+
+    fn write_attribute(&mut self, name: &str, value: &str) {
+        self.out.extend([" ", name, "='"]);
+        escape_attribute(&mut self.out, value);
+        self.out.push('\'');
     }
 
     fn close_tag(&mut self) {

@@ -3,12 +3,27 @@
 use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha256;
 
+/// A secret key that is prepared for hashing. That is half the work of a short text, so several hashes should share it.
+pub struct HashKey(Hmac<Sha256>);
+
+impl HashKey {
+    /// Prepares `key`.
+    pub fn new(key: &[u8; 32]) -> HashKey {
+        // HMAC takes a key of any length, so this cannot fail.
+        HashKey(KeyInit::new_from_slice(key).expect("HMAC takes any key"))
+    }
+
+    /// The HMAC of the joined `parts`.
+    pub fn hash(&self, parts: &[&str]) -> [u8; 32] {
+        let mut mac = self.0.clone();
+        parts.iter().for_each(|part| mac.update(part.as_bytes()));
+        mac.finalize().into_bytes().into()
+    }
+}
+
 /// The HMAC of a string under a secret key.
 pub fn keyed_hash(key: &[u8; 32], text: &str) -> [u8; 32] {
-    // HMAC takes a key of any length, so this cannot fail.
-    let mut mac = <Hmac<Sha256> as KeyInit>::new_from_slice(key).expect("HMAC takes any key");
-    mac.update(text.as_bytes());
-    mac.finalize().into_bytes().into()
+    HashKey::new(key).hash(&[text])
 }
 
 #[cfg(test)]
