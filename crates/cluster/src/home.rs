@@ -43,6 +43,7 @@ mod shared_whispers;
 mod unlogged_answers;
 mod vcards;
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
@@ -430,8 +431,7 @@ impl Home {
     }
 
     /// The room with all entries in flight applied. Requests are decided against this state.
-    fn speculative_room(&self, shard: &Shard, room: &BareJid) -> Room {
-        let ahead = self.ahead.room(room).filter(|_| !planted::is(Bug::JudgedByCommitted));
-        ahead.map_or_else(|| shard.at(room), |ahead| ahead.clone().knowing(shard.sessions.generations()))
+    fn speculative_room<'a>(&self, shard: &'a Shard, room: &BareJid) -> Cow<'a, Room> {
+        if planted::is(Bug::JudgedByCommitted) { Cow::Owned(shard.at(room)) } else { self.ahead.at(shard, room) }
     }
 }

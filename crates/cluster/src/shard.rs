@@ -250,6 +250,15 @@ impl Shard {
     }
 
     fn apply_room(&mut self, jid: &BareJid, entry: &Entry, frame: &mut Frame, applied: &mut AppliedEntry) {
+        let asker = entry.origin.as_ref().map(|origin| (&origin.session, origin.attachment));
+        applied.rooms.push(jid.clone());
+        // Most entries are messages, which change none of the shard's indexes.
+        if let (Change::Message(_), Some(room), Some(seats)) = (&entry.change, self.rooms.get_mut(jid), self.seating.get_mut(jid))
+        {
+            room.learn(self.sessions.generations());
+            self.dirty.room(jid, room);
+            return frame.add(room.jid().clone(), room.apply_and_archive(entry, &mut applied.archived), (None, seats), asker);
+        }
         let known = self.rooms.remove(jid).or_else(|| self.tombstones.take(jid));
         let mut room = known.unwrap_or_else(|| Room::absent(jid.clone())).knowing(self.sessions.generations());
         self.dirty.room(jid, &room);
@@ -272,7 +281,6 @@ impl Shard {
         }
         self.occupants = self.occupants + room.occupant_count() - occupants;
         self.note_seats(jid, &effects);
-        let asker = entry.origin.as_ref().map(|origin| (&origin.session, origin.attachment));
         let mut seats = self.seating.remove(jid).unwrap_or_default();
         frame.add(jid.clone(), effects, (before.as_ref().map(Room::seated), &mut seats), asker);
         if !seats.is_empty() {
@@ -283,7 +291,6 @@ impl Shard {
         } else {
             self.rooms.insert(jid.clone(), room);
         }
-        applied.rooms.push(jid.clone());
     }
 
     /// Removes the room tombstones whose dates passed at least `delay_ms` ago. Returns the ids of the archives of those rooms.

@@ -108,6 +108,11 @@ impl Room {
         }
     }
 
+    /// Whether [`Room::learn`] would change nothing.
+    pub fn has_learned(&self, generations: &Generations) -> bool {
+        self.generations.ptr_eq(generations) && self.existing.iter().all(|existing| existing.generations.ptr_eq(generations))
+    }
+
     /// Returns the room with updated account generations. This is the by-value form of [`Room::learn`].
     #[must_use]
     pub fn knowing(mut self, generations: &Generations) -> Room {

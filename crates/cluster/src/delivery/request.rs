@@ -201,7 +201,7 @@ impl Request {
 
     /// Converts the request to a `RoomRequest`, the input of `Room::decide`.
     pub(crate) fn as_room_request(&self, attachment: conclave_xmpp::Attachment, stanza: Stanza) -> conclave_muc::RoomRequest {
-        let Request { session, number, floor, .. } = self.clone();
+        let (session, number, floor) = (self.session.clone(), self.number, self.floor);
         conclave_muc::RoomRequest { session, attachment, number, floor, what: RequestBody::Stanza(stanza), revisions: None }
     }
 }

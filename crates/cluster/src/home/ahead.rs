@@ -1,6 +1,7 @@
 //! The shard as it will be once all entries in flight are committed. The home decides requests against this state, and discards
 //! it when the activation ends.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, VecDeque};
 
 use conclave_accounts::sessions::{BoundSessions, SessionChange};
@@ -15,6 +16,11 @@ use crate::shard::Shard;
 pub struct Ahead {
     /// Copies of rooms with the entries in flight applied. Each has the sequence number of the last proposal that changed it.
     rooms: BTreeMap<BareJid, (Room, u64)>,
+    /// The rooms whose only entry in flight is a message. Most messages commit before their room gets another request, so these
+    /// rooms have no copy yet. A message changes no seat, affiliation or option.
+    deferred: BTreeMap<BareJid, Entry>,
+    /// The rooms that the entries in flight change, each with the sequence number of its entry, oldest first.
+    changed: VecDeque<(u64, BareJid)>,
     sessions: Option<(BoundSessions, u64)>,
     in_flight: VecDeque<InFlight>,
     proposed: u64,
@@ -59,12 +65,26 @@ impl Ahead {
         self.in_flight.iter().any(|entry| entry.request.is_some_and(|(of, later)| of == session && later > number))
     }
 
-    /// A room with the entries in flight applied; `None` if none of them changes it.
+    /// The room at `jid` with all entries in flight applied.
+    pub fn at<'a>(&self, shard: &'a Shard, jid: &BareJid) -> Cow<'a, Room> {
+        let generations = shard.sessions.generations();
+        if let Some(room) = self.room(jid) {
+            return Cow::Owned(room.clone().knowing(generations));
+        }
+        let committed = shard.room(jid).filter(|room| room.has_learned(generations));
+        let mut room = committed.map_or_else(|| Cow::Owned(shard.at(jid)), Cow::Borrowed);
+        if let Some(message) = self.deferred.get(jid) {
+            room.to_mut().apply(message);
+        }
+        room
+    }
+
+    /// A room with the entries in flight applied; `None` if it has none, or only one message.
     pub fn room(&self, jid: &BareJid) -> Option<&Room> {
         self.rooms.get(jid).map(|(room, _)| room)
     }
 
-    /// The rooms that are changed by entries in flight, with those entries applied.
+    /// The rooms that are changed by entries in flight, with those entries applied. One message does not count.
     pub fn rooms(&self) -> impl Iterator<Item = &Room> {
         self.rooms.values().map(|(room, _)| room)
     }
@@ -90,15 +110,24 @@ impl Ahead {
 
     /// Applies `change`, from the entry that was just proposed, to the speculative copy of the room `jid`.
     pub fn change_room(&mut self, shard: &Shard, jid: &BareJid, change: &Change, time: Timestamp) {
+        // `index` is only a guess, because Raft may insert an entry of its own first. The speculative copy of the room stores
+        // this guess. So proposals and queries must never take a log index from that copy.
+        let index = shard.applied + self.in_flight.len() as u64;
+        let entry = |change| Entry { index, time, origin: None, notes_use: true, archives: shard.has_archives, change };
+        self.changed.push_back((self.proposed, jid.clone()));
+        let earlier = self.deferred.remove(jid);
+        if matches!(change, Change::Message(_)) && earlier.is_none() && !self.rooms.contains_key(jid) {
+            self.deferred.insert(jid.clone(), entry(change.clone()));
+            return;
+        }
         let (room, last) = self.rooms.entry(jid.clone()).or_insert_with(|| (shard.at(jid), 0));
         *last = self.proposed;
         // Accounts may have been deleted since this copy of the room was made, so give it the current account generations.
         room.learn(shard.sessions.generations());
-        // `index` is only a guess, because Raft may insert an entry of its own first. The speculative copy of the room stores
-        // this guess. So proposals and queries must never take a log index from that copy.
-        let index = shard.applied + self.in_flight.len() as u64;
-        let change = since_then(room, change);
-        room.apply(&Entry { index, time, origin: None, notes_use: true, archives: shard.has_archives, change });
+        if let Some(message) = earlier {
+            room.apply(&message);
+        }
+        room.apply(&entry(since_then(room, change)));
     }
 
     /// Applies `change`, from the entry that was just proposed, to the speculative copy of the bound sessions.
@@ -119,7 +148,13 @@ impl Ahead {
         let Some(entry) = self.in_flight.pop_front() else { return };
         self.bytes -= entry.bytes;
         let committed = self.committed();
-        self.rooms.retain(|_, (_, last)| *last > committed);
+        let landed = self.changed.partition_point(|(number, _)| *number <= committed);
+        for (_, jid) in self.changed.drain(..landed) {
+            self.deferred.remove(&jid);
+            if self.rooms.get(&jid).is_some_and(|(_, last)| *last <= committed) {
+                self.rooms.remove(&jid);
+            }
+        }
         if self.sessions.as_ref().is_some_and(|(_, last)| *last <= committed) {
             self.sessions = None;
         }

@@ -1,7 +1,7 @@
 //! When a node dies, the home bounces the one-to-one stanzas that the node may not have delivered. Groupchat messages need no
 //! bounce, because a returning client finds them in the room's history.
 
-use conclave_muc::{Audience, Effect, Room, What, private_undelivered};
+use conclave_muc::{Audience, Effect, What, private_undelivered};
 use conclave_xmpp::{Attachment, Nick, Session};
 
 use super::{Home, HomeOutput};
@@ -68,8 +68,9 @@ impl Home {
 
     fn give_back_whispers(&mut self, shard: &Shard, frame: &Frame, node: u32) {
         for section in &frame.sections {
-            let seats = || shard.room(&section.room).into_iter().flat_map(Room::seats);
-            let is_resumed = |to: &Nick| seats().any(|(nick, seat)| nick == to && has_moved(shard, &seat.session, node));
+            let room = shard.room(&section.room);
+            let is_resumed =
+                |to: &Nick| room.is_some_and(|room| room.seats_of(to).iter().any(|seat| has_moved(shard, &seat.session, node)));
             let errors = section.effects.iter().filter_map(|routed| match &routed.effect {
                 Effect::Send { what: What::Private { room, private, .. }, .. } if !is_resumed(&private.to) => {
                     let what = What::Stanza(private_undelivered(room, private));

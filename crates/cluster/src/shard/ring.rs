@@ -2,7 +2,7 @@
 
 mod receivers;
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use conclave_xmpp::{Jid, Session};
@@ -44,7 +44,7 @@ pub struct Ring {
     /// The ring has the frames of all entries after this index.
     floor: u64,
     /// The log indexes of the frames for each session's full JID, and of those for each room as a whole.
-    by_receiver: BTreeSet<(Jid, u64)>,
+    by_receiver: BTreeMap<Jid, VecDeque<u64>>,
     /// How many of the oldest frames have been thinned, and what they weigh now.
     thinned: usize,
     thinned_weight: usize,
@@ -70,7 +70,10 @@ impl Ring {
     /// Adds the next frame. `sessions` is the number of sessions that use the shard.
     pub fn push(&mut self, frame: Arc<Frame>, sessions: usize) {
         let (index, weight, sessions) = (frame.index.unwrap_or(self.floor), frame.weight(), sessions.min(SESSIONS_MAX));
-        receivers::each(&frame, |receiver| _ = self.by_receiver.insert((receiver.clone(), index)));
+        receivers::each(&frame, |receiver| {
+            let filed = self.by_receiver.entry(receiver.clone()).or_default();
+            filed.extend((filed.back() != Some(&index)).then_some(index));
+        });
         self.weight += weight;
         self.frames.push_back(Kept { index, frame, weight, lacks: None });
         let frames_max = if planted::is(Bug::RingTooShort) { 4 } else { FRAMES_MAX + sessions * FRAMES_PER_SESSION };
@@ -131,8 +134,8 @@ impl Ring {
     }
 
     fn filed_under<'a>(&'a self, receiver: &Jid, after: u64) -> impl Iterator<Item = &'a Kept> + use<'a> {
-        let filed = self.by_receiver.range((receiver.clone(), after.saturating_add(1))..=(receiver.clone(), u64::MAX));
-        filed.filter_map(|(_, index)| self.frames.get(self.count_until(index - 1)))
+        let filed = self.by_receiver.get(receiver).map(|filed| filed.range(filed.partition_point(|index| *index <= after)..));
+        filed.into_iter().flatten().filter_map(|index| self.frames.get(self.count_until(index - 1)))
     }
 
     /// The newcomer's own stanzas, such as the history, are most of a join's weight. Without them only the newcomer cannot resume from before its
@@ -151,7 +154,15 @@ impl Ring {
 
     fn drop_first(&mut self) {
         let Some(Kept { index, frame, weight, .. }) = self.frames.pop_front() else { return };
-        receivers::each(&frame, |receiver| _ = self.by_receiver.remove(&(receiver.clone(), index)));
+        receivers::each(&frame, |receiver| {
+            let Some(filed) = self.by_receiver.get_mut(receiver) else { return };
+            if filed.front() == Some(&index) {
+                filed.pop_front();
+            }
+            if filed.is_empty() {
+                self.by_receiver.remove(receiver);
+            }
+        });
         self.weight -= weight;
         self.floor = index;
         if self.thinned > 0 {
