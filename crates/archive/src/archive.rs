@@ -9,7 +9,7 @@ use crate::imported::{IMPORTED, SEGMENT_FRACTION};
 use crate::index::live::Live;
 use crate::index::stored::Stored;
 use crate::reader::ArchiveReader;
-use crate::record::{BODY_BYTES_MAX, RecordHeader};
+use crate::record::{BODY_BYTES_MAX, HEAD_BYTES, RecordHeader};
 use crate::segment::{ArchiveSegment, Index};
 use crate::segment_file::{HEADER_BYTES, header};
 use crate::shared::{SharedArchive, reading};
@@ -19,6 +19,9 @@ use crate::{Damage, Position, Record, names};
 /// The size limit of a segment. It is large enough that a busy day needs few files, and small enough that a replica fetches a
 /// segment in a second or two.
 pub const SEGMENT_BYTES_MAX: u64 = 32 << 20;
+
+/// Records are written once they have this size together. A larger write saves nothing more.
+const WRITE_BYTES: usize = 64 * 1024;
 
 pub(crate) const DAY_MS: u64 = 86_400_000;
 
@@ -54,6 +57,14 @@ pub(crate) struct Tail {
     pub bytes: u64,
     /// The day of the newest record.
     pub day: u64,
+    pub unwritten: Unwritten,
+}
+
+/// The records that wait for one write, each with its offset. There are none between two calls to the archive.
+#[derive(Debug, Default)]
+pub(crate) struct Unwritten {
+    bytes: Vec<u8>,
+    heads: Vec<(u64, RecordHeader, [u8; HEAD_BYTES])>,
 }
 
 impl Archive {
@@ -74,16 +85,27 @@ impl Archive {
     ///
     /// After an error, open the archive again.
     pub fn append(&mut self, record: &Record) -> io::Result<()> {
-        if record.body.len() > BODY_BYTES_MAX {
+        self.append_all(std::slice::from_ref(record))
+    }
+
+    /// Like [`append`](Self::append) for each record, with fewer system calls.
+    pub fn append_all(&mut self, records: &[Record]) -> io::Result<()> {
+        if let Some(record) = records.iter().find(|record| record.body.len() > BODY_BYTES_MAX) {
             let what =
                 format!("the body of record {} has {} bytes; the limit is {BODY_BYTES_MAX}", record.index, record.body.len());
             return Err(io::Error::new(io::ErrorKind::InvalidInput, what));
         }
-        self.write(&RecordHeader::of(record), &record.body)
+        records.iter().try_for_each(|record| self.buffer(&RecordHeader::of(record), &record.body))?;
+        self.tail.as_mut().map_or(Ok(()), Tail::flush)
     }
 
     /// Appends a record, given as the header and body that go to disk. If the record is wiped, `body` is all zeros.
     pub(crate) fn write(&mut self, head: &RecordHeader, body: &[u8]) -> io::Result<()> {
+        self.buffer(head, body)?;
+        self.tail.as_mut().map_or(Ok(()), Tail::flush)
+    }
+
+    fn buffer(&mut self, head: &RecordHeader, body: &[u8]) -> io::Result<()> {
         self.check_finished()?;
         if self.last.is_some_and(|last| head.position() <= last) {
             return Ok(());
@@ -125,8 +147,16 @@ impl Archive {
         let file = File::create(&path)?;
         file.write(&header(head.index), 0)?;
         let segment = Arc::new(ArchiveSegment { first: head.index, path, index: Index::Live(RwLock::new(Live::new())) });
-        let mut tail = Tail { segment: Arc::clone(&segment), file, bytes: HEADER_BYTES as u64, day: day_of(head.time_ms) };
+        let mut tail = Tail {
+            segment: Arc::clone(&segment),
+            file,
+            bytes: HEADER_BYTES as u64,
+            day: day_of(head.time_ms),
+            unwritten: Unwritten::default(),
+        };
         tail.append(head, body)?;
+        // Readers expect a record in each segment.
+        tail.flush()?;
         self.tail = Some(tail);
         self.shared.change_view(|view| view.segments.push(segment));
         Ok(())
@@ -135,7 +165,8 @@ impl Archive {
     /// Syncs the open segment and writes its index. This happens before the next segment is created, so a crash can leave only
     /// the newest segment incomplete.
     fn close(&mut self) -> io::Result<()> {
-        let Some(tail) = self.tail.take() else { return Ok(()) };
+        let Some(mut tail) = self.tail.take() else { return Ok(()) };
+        tail.flush()?;
         tail.file.sync()?;
         let ArchiveSegment { first, path, index } = &*tail.segment;
         let index = match index {
@@ -188,10 +219,19 @@ impl Tail {
             return Err(io::Error::new(io::ErrorKind::InvalidInput, what));
         }
         let head_bytes = head.write(self.segment.first, self.bytes);
-        self.file.write(&[&head_bytes[..], body].concat(), self.bytes)?;
-        self.segment.add(self.bytes, head, &head_bytes);
+        [&head_bytes[..], body].into_iter().for_each(|part| self.unwritten.bytes.extend_from_slice(part));
+        self.unwritten.heads.push((self.bytes, head.clone(), head_bytes));
         self.bytes += head.whole_bytes();
         self.day = self.day.max(day_of(head.time_ms));
+        if self.unwritten.bytes.len() < WRITE_BYTES { Ok(()) } else { self.flush() }
+    }
+
+    /// Readers follow the index, so it gets the records only after the file.
+    fn flush(&mut self) -> io::Result<()> {
+        let Unwritten { bytes, heads } = std::mem::take(&mut self.unwritten);
+        let Some((start, ..)) = heads.first() else { return Ok(()) };
+        self.file.write(&bytes, *start)?;
+        heads.iter().for_each(|(offset, head, head_bytes)| self.segment.add(*offset, head, head_bytes));
         Ok(())
     }
 }

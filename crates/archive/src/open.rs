@@ -107,7 +107,7 @@ impl Archive {
             file.sync()?;
         }
         let segment = Arc::new(ArchiveSegment { first, path, index });
-        Ok(Some((Tail { segment, file, bytes, day }, last)))
+        Ok(Some((Tail { segment, file, bytes, day, unwritten: Default::default() }, last)))
     }
 
     /// Returns how many bytes of a segment are known to be synced, and the position of its last synced record. `first` is the log

@@ -28,7 +28,17 @@ impl Group {
     /// Like [`Group::propose`], but returns once the entry is queued. The log keeps the order of these calls. Waits while too
     /// many bytes are in flight.
     pub fn submit(&self, expected: Leadership, bytes: Bytes) -> Later<'_, Result<Proposed, GroupRefusal>> {
-        Box::pin(async move { consensus::submit(&self.0, expected, bytes).await })
+        self.submit_batch(expected, Vec::new(), bytes)
+    }
+
+    /// Submits `earlier`, and then `last`. The outcome is that of `last` alone, so the application must detect a gap before it.
+    pub fn submit_batch(
+        &self,
+        expected: Leadership,
+        earlier: Vec<Bytes>,
+        last: Bytes,
+    ) -> Later<'_, Result<Proposed, GroupRefusal>> {
+        Box::pin(consensus::submit(&self.0, expected, earlier, last))
     }
 
     /// Confirms with a majority that this node still leads (ReadIndex). Concurrent calls share one round of heartbeats.

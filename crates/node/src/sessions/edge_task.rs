@@ -27,7 +27,7 @@ use crate::sessions::session::handle::EndCause;
 use crate::sessions::session::table::{SessionTable, ShardSessions};
 use crate::shards::delivery::edge_end::HomeStream;
 use crate::shards::letters::Posted;
-use crate::shards::shard_task::Replicas;
+use crate::shards::shard_task::{EVENTS_AT_ONCE, Replicas};
 use crate::telemetry::metrics::{Metrics, Refused};
 use crate::{ticks, vital};
 
@@ -110,12 +110,9 @@ impl EdgeTask {
                 biased;
                 (link, said) = self.streams.next() => self.at_one_moment(&journal, |task| task.hear(link, said)),
                 command = inbox.recv() => match command {
-                    Some(EdgeCommand::Request(asked)) => self.ask(asked),
-                    Some(EdgeCommand::LetGo(session)) => self.driver.let_go(session),
-                    Some(EdgeCommand::ServiceEnds(told)) => {
-                        self.driver.service_ends();
-                        // The caller may have stopped waiting.
-                        let _ = told.send(());
+                    Some(first) => {
+                        self.obey(first);
+                        std::iter::from_fn(|| inbox.try_recv().ok()).take(EVENTS_AT_ONCE).for_each(|command| self.obey(command));
                     }
                     None => return,
                 },
@@ -147,6 +144,19 @@ impl EdgeTask {
         step(self);
         self.carry_out();
         self.driver.position().inspect(|position| journal.set_position(self.shard, *position));
+    }
+
+    fn obey(&mut self, command: EdgeCommand) {
+        match command {
+            EdgeCommand::Request(asked) => self.ask(asked),
+            EdgeCommand::LetGo(session) => self.driver.let_go(session),
+            EdgeCommand::ServiceEnds(told) => {
+                self.driver.service_ends();
+                // The caller may have stopped waiting.
+                let _ = told.send(());
+            }
+        }
+        self.carry_out();
     }
 
     fn ask(&mut self, asked: PendingRequest) {

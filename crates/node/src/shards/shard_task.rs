@@ -177,6 +177,9 @@ struct ShardTask {
     tend_at: Instant,
 }
 
+/// How many queued events of one kind a task handles before it polls the other kinds. Polling them costs as much as a request.
+pub(crate) const EVENTS_AT_ONCE: usize = 256;
+
 const TICK: Duration = Duration::from_millis(driver::TICK);
 const REST: Duration = Duration::from_millis(driver::REST);
 
@@ -203,7 +206,7 @@ impl ShardTask {
                 word = inbox.recv() => word.map_or(Event::Stopped, Event::Word),
                 () = &mut alarm => Event::Tick,
             };
-            let is_tick = matches!(event, Event::Tick);
+            let (is_tick, is_word) = (matches!(event, Event::Tick), matches!(event, Event::Word(_)));
             if std::mem::take(&mut self.rests) && !is_tick {
                 self.driver.tick(self.moment());
                 alarm.as_mut().reset(ticks::next(TICK));
@@ -212,6 +215,10 @@ impl ShardTask {
                 break;
             }
             self.carry_out();
+            for word in std::iter::from_fn(|| inbox.try_recv().ok()).take(if is_word { EVENTS_AT_ONCE } else { 0 }) {
+                self.hear(word);
+                self.carry_out();
+            }
             if is_tick {
                 self.rests = self.driver.can_rest() && self.bounced.is_empty();
                 alarm.as_mut().reset(ticks::next(if self.rests { REST } else { TICK }));

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use openraft::errors::ClientWriteError;
+use openraft::errors::{ClientWriteError, Fatal};
 use openraft::impls::ProgressResponder;
 use openraft::raft::ClientWriteResult;
 use tokio::sync::OwnedSemaphorePermit;
@@ -58,18 +58,28 @@ impl Proposed {
     }
 }
 
-/// Queues `bytes` as a proposal. openraft refuses it if the current leadership is not `expected`.
-pub(crate) async fn submit(replica: &Replica, expected: Leadership, bytes: Bytes) -> Result<Proposed, GroupRefusal> {
-    if bytes.len() > PROPOSAL_BYTES_MAX {
-        return Err(GroupRefusal::TooLong { bytes: bytes.len(), max: PROPOSAL_BYTES_MAX });
+/// Queues `earlier` and then `last` as proposals. openraft refuses each if the current leadership is not `expected`.
+pub(crate) async fn submit(
+    replica: &Replica,
+    expected: Leadership,
+    earlier: Vec<Bytes>,
+    last: Bytes,
+) -> Result<Proposed, GroupRefusal> {
+    let sizes = || earlier.iter().map(Bytes::len).chain([last.len()]);
+    if let Some(bytes) = sizes().find(|bytes| *bytes > PROPOSAL_BYTES_MAX) {
+        return Err(GroupRefusal::TooLong { bytes, max: PROPOSAL_BYTES_MAX });
     }
-    let weight = u32::try_from(bytes.len() + ENTRY_BYTES).unwrap_or(u32::MAX);
+    let weight = sizes().map(|bytes| bytes + ENTRY_BYTES).sum::<usize>().min(IN_FLIGHT_BYTES_MAX) as u32;
     let weight = Arc::clone(&replica.in_flight).acquire_many_owned(weight).await.map_err(|_| GroupRefusal::stopped())?;
     pulse::wake(replica).await;
     let (responder, outcome) = ProgressResponder::complete_only();
     let leader = LeaderId { term: expected.term, node_id: expected.node.0 };
-    let written = replica.raft.write(Proposal(bytes)).with_leader(leader).responder(responder).await;
-    written.map_err(|fatal| GroupRefusal::Stopped(fatal.to_string()))?;
+    let write = |bytes| replica.raft.write(Proposal(bytes)).with_leader(leader);
+    let stopped = |fatal: Fatal<Types>| GroupRefusal::Stopped(fatal.to_string());
+    for bytes in earlier {
+        write(bytes).await.map_err(stopped)?;
+    }
+    write(last).responder(responder).await.map_err(stopped)?;
     Ok(Proposed { outcome, _weight: weight })
 }
 

@@ -14,6 +14,7 @@ use conclave_node::sessions::session::handle::SessionHandle;
 use conclave_xmpp::stream::{Action, Stream};
 use conclave_xmpp::stream_error::StreamError;
 use conclave_xmpp::web_socket::Framing;
+use futures_util::FutureExt;
 use tokio::io::{AsyncRead, ReadBuf};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
@@ -41,6 +42,11 @@ pub(super) async fn write_outgoing(
     shutdown: &CancellationToken,
 ) -> io::Result<Option<StreamError>> {
     let mut batch = outflow.batch(handle.outbound(), &handle.to, framing);
+    // Nearly all writes end at once, and need no timer.
+    if let Some(written) = batch.write(io).now_or_never() {
+        handle.outbound().written();
+        return written.map(|()| None);
+    }
     let error = tokio::select! {
         biased;
         written = timeout(WRITE_STALL_MAX, batch.write(io)) => {

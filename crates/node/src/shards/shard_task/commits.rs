@@ -5,21 +5,31 @@ use std::sync::atomic::Ordering;
 use conclave_raft::{Applied, Step};
 use tracing::error;
 
-use super::ShardTask;
+use super::{EVENTS_AT_ONCE, ShardTask};
 use crate::planted::{self, Bug};
 
-/// The maximum number of queued `Step`s, such as committed entries, to apply in a row. The task then handles other events.
-const STEPS_AT_ONCE: usize = 256;
-
 impl ShardTask {
-    /// Applies the Raft group's step `first`, then up to `STEPS_AT_ONCE` more steps that are already queued in `applied`.
+    /// Applies the Raft group's step `first`, then up to `EVENTS_AT_ONCE` more steps that are already queued in `applied`.
     pub(super) fn apply_committed(&mut self, first: Step, applied: &mut Applied) {
         self.step(first);
-        std::iter::from_fn(|| applied.try_next()).take(STEPS_AT_ONCE).for_each(|step| self.step(step));
+        std::iter::from_fn(|| applied.try_next()).take(EVENTS_AT_ONCE).for_each(|step| self.step(step));
+        self.archive();
         self.count_rooms(self.driver.replica().shard().room_count());
     }
 
+    /// Passes the records of all applied entries to the archive in one job. It must precede each read and each checkpoint.
+    fn archive(&mut self) {
+        let archived = self.driver.take_archived();
+        if !archived.is_empty() {
+            self.shared.archives.keep(self.shard, &archived);
+        }
+    }
+
     fn step(&mut self, step: Step) {
+        if !matches!(step, Step::Entry { .. }) {
+            self.archive();
+            self.carry_out();
+        }
         match step {
             Step::State { index, pairs } => {
                 self.driver.restore(index, &pairs).unwrap_or_else(|undecodable| self.stop(index.unwrap_or(0), &undecodable));
@@ -29,12 +39,7 @@ impl ShardTask {
             Step::Entry { index, proposal } => {
                 let committed = self.driver.committed(index, proposal.as_deref(), self.moment());
                 committed.unwrap_or_else(|undecodable| self.stop(index, &undecodable));
-                let archived = self.driver.take_archived();
-                if !archived.is_empty() {
-                    self.shared.archives.keep(self.shard, &archived);
-                }
                 self.count_commits();
-                self.carry_out();
             }
             Step::Changes(answer) => {
                 // A replica that is catching up may not get to its tick.

@@ -28,7 +28,7 @@ pub(super) struct Proposals {
     released: usize,
     batch_delay: BatchDelay,
     alarm: Pin<Box<Sleep>>,
-    /// The proposal that is being submitted and that the log has not accepted yet.
+    /// The batch that is being submitted and that the log has not accepted yet.
     submitting: Option<Submitting>,
     under_way: FuturesUnordered<Outcome>,
 }
@@ -72,9 +72,7 @@ impl Proposals {
                 self.alarm.as_mut().reset(due);
             }
             if self.submitting.is_none() && self.released > 0 {
-                self.released -= 1;
-                self.submitting =
-                    self.waiting.pop_front().map(|(leadership, entry)| submit(self.group.clone(), leadership, entry));
+                self.submitting = self.next_batch();
             }
             let (leadership, why) = tokio::select! {
                 biased;
@@ -95,10 +93,16 @@ impl Proposals {
             return leadership;
         }
     }
-}
 
-fn submit(group: Group, leadership: Leadership, entry: Bytes) -> Submitting {
-    Box::pin(async move { (leadership, group.submit(leadership, entry).await) })
+    /// Takes the released entries of one leadership. If the log refuses any but the last, the gap in their numbers ends the activation.
+    fn next_batch(&mut self) -> Option<Submitting> {
+        let (leadership, group) = (self.waiting.front()?.0, self.group.clone());
+        let count = self.waiting.iter().take(self.released).take_while(|(of, _)| *of == leadership).count();
+        self.released -= count;
+        let mut earlier: Vec<Bytes> = self.waiting.drain(..count).map(|(_, entry)| entry).collect();
+        let last = earlier.pop()?;
+        Some(Box::pin(async move { (leadership, group.submit_batch(leadership, earlier, last).await) }))
+    }
 }
 
 async fn submitted(submitting: &mut Option<Submitting>) -> (Leadership, Result<Proposed, GroupRefusal>) {

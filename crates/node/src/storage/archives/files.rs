@@ -45,9 +45,7 @@ impl Files {
 
     pub fn keep(&mut self, shard: u16, records: &[Record], names: Vec<Named>) {
         let (dir, archive) = self.of(shard);
-        for record in records {
-            archive.append(record).unwrap_or_else(|cause| stop(dir, "write an archive in", &cause));
-        }
+        archive.append_all(records).unwrap_or_else(|cause| stop(dir, "write an archive in", &cause));
         records.iter().filter_map(Wipe::of).for_each(|wipe| self.wipes.entry(shard).or_default().push(wipe));
         self.freeing.count_appended(shard, records);
         self.names.entry(shard).or_insert_with(|| OwnerNames::read(&self.dir.join(shard.to_string()))).note(names);
