@@ -65,12 +65,13 @@ impl Default for Timing {
 /// The checkpoint intervals and the size limits of the log. They may differ between nodes.
 #[derive(Debug, Clone, Copy)]
 pub struct Sizes {
-    /// A group writes a checkpoint after this many entries. After a crash, the group replays at most twice this number of
-    /// entries, unless checkpoints have fallen behind.
+    /// A group writes a checkpoint after this many entries, if they have `checkpoint_bytes`. After a crash, the group replays at
+    /// most twice as much, unless checkpoints have fallen behind.
     pub checkpoint_entries: u64,
+    /// Entries below this total size wait for the periodic checkpoint. They are quick to replay, and take little memory.
+    pub checkpoint_bytes: usize,
     /// The time between periodic checkpoints. All groups of a node write them at the same moment, to share one disk sync. After a
-    /// crash, a group replays at most one interval's entries. A group checkpoints early if it reaches `checkpoint_entries` new
-    /// entries.
+    /// crash, a group replays at most one interval's entries.
     pub checkpoint_interval: Duration,
     /// How many entries before the last checkpoint stay in the log for slow followers. A follower further behind gets a snapshot.
     pub keep_entries: u64,
@@ -80,10 +81,23 @@ pub struct Sizes {
     pub tail_bytes: usize,
 }
 
+impl Sizes {
+    /// The default sizes with another `keep_entries`. Whoever lowers that wants a short log, so no checkpoint waits for bytes.
+    pub fn keeping(keep_entries: u64) -> Sizes {
+        let usual = Sizes::default();
+        Sizes {
+            keep_entries,
+            checkpoint_bytes: if keep_entries < usual.keep_entries { 0 } else { usual.checkpoint_bytes },
+            ..usual
+        }
+    }
+}
+
 impl Default for Sizes {
     fn default() -> Self {
         Self {
             checkpoint_entries: 1000,
+            checkpoint_bytes: 1024 * 1024,
             checkpoint_interval: Duration::from_secs(10),
             keep_entries: 1000,
             segment_bytes: 16 * 1024 * 1024,

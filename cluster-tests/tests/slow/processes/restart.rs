@@ -83,7 +83,8 @@ async fn the_archive_is_on_disk_before_a_checkpoint() {
 /// The first page, after more messages than a node ever applies again.
 async fn archive_after_a_power_loss(settings: &[(&str, &str)]) -> String {
     let unpaced = [("CONCLAVE_SESSION_STANZAS_PER_SECOND", "0"), ("CONCLAVE_ROOM_MESSAGES_PER_SECOND", "0")];
-    let cluster = ProcessCluster::start(PROGRAM, 1, &[settings, &unpaced].concat());
+    let short_log = [("CONCLAVE_LOG_ENTRIES_KEPT", "20")];
+    let cluster = ProcessCluster::start(PROGRAM, 1, &[settings, &unpaced, &short_log].concat());
     let mut owner = cluster.client(1, "user", "restart").await;
     owner.create(ROOM, "Owner", &[("persistentroom", "1")]).await;
     for number in 0..2500 {

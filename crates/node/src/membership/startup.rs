@@ -197,7 +197,7 @@ fn raft_settings(settings: &ClusterSettings, identity: &StoredIdentity) -> concl
         dir,
         identity: identity.proof(),
         timing: settings.timing.raft,
-        sizes: Sizes { keep_entries: settings.log_entries_kept, ..Sizes::default() },
+        sizes: Sizes::keeping(settings.log_entries_kept),
     }
 }
 

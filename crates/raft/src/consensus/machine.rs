@@ -40,6 +40,10 @@ pub(crate) struct Machine {
     pub stop: CancellationToken,
     /// The number of entries after which a checkpoint is due.
     pub checkpoint_entries: u64,
+    /// The total size that those entries must have.
+    pub checkpoint_bytes: usize,
+    /// The size of the proposals since the last checkpoint began.
+    pub unsaved_bytes: usize,
     /// False while openraft starts. At startup, openraft asks for a snapshot but needs only its metadata.
     pub started: Arc<std::sync::atomic::AtomicBool>,
 }
@@ -108,18 +112,21 @@ impl RaftStateMachine<Types> for Machine {
                     None
                 }
             };
+            self.unsaved_bytes += proposal.as_ref().map_or(0, |bytes| bytes.len());
             self.step(Step::Entry { index: entry.log_id.index, proposal }).await?;
             self.position.last_log_id = Some(entry.log_id);
             if let Some(responder) = responder {
                 responder.send(());
             }
         }
-        self.progress.applied_to(&self.position, self.checkpoint_entries);
+        let entries_max = if self.unsaved_bytes < self.checkpoint_bytes { u64::MAX } else { self.checkpoint_entries };
+        self.progress.applied_to(&self.position, entries_max);
         Ok(())
     }
 
     async fn get_snapshot_builder(&mut self) -> Checkpoint {
         let alone = self.saving.clone().lock_owned().await;
+        self.unsaved_bytes = 0;
         let (answer, changes) = AnswerSender::new();
         // Ignore an error here. If the state machine has stopped, `changes` gets no value, and `Checkpoint` reports that.
         let _ = self.step(Step::Changes(answer)).await;

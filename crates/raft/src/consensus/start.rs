@@ -66,6 +66,8 @@ pub(crate) async fn start(node: &Arc<Inner>, group: GroupId, mine: &Mine) -> Res
         retention: retention.clone(),
         stop: stop.clone(),
         checkpoint_entries: node.settings.sizes.checkpoint_entries,
+        checkpoint_bytes: node.settings.sizes.checkpoint_bytes,
+        unsaved_bytes: 0,
         started: started.clone(),
     };
     let leases = Arc::new(std::sync::Mutex::new(Leases::new(node.settings.timing)));

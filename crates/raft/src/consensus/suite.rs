@@ -61,6 +61,8 @@ impl StoreBuilder<Types, GroupLog, Machine, Guard> for Builder {
             stop: CancellationToken::new(),
             saving: Arc::new(Mutex::new(())),
             checkpoint_entries: 10,
+            checkpoint_bytes: 0,
+            unsaved_bytes: 0,
             started: Arc::new(AtomicBool::new(true)),
         };
         Ok(((dir, log), group, machine))
