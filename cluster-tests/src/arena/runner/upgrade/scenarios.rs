@@ -29,7 +29,7 @@ pub fn hold_on_two_versions(programs: &Programs, source: &Path) -> Result<bool, 
     let released = programs.released.as_ref().ok_or("there is no released program")?;
     let scripts = promised_by_both(&source.join("spec"))?;
     let ground = Ground::new(&released.to_string_lossy(), NODES).and(&programs.tested.to_string_lossy());
-    let arena = Arena::start(ground.with(CONTACTS.0, CONTACTS.1))?;
+    let arena = Arena::start(ground.with(CONTACTS.0, CONTACTS.1).with(FILES_URL.0, FILES_URL.1))?;
     arena.restart_with_other(2)?;
     arena.await_serving(2, WHOLE_MAX)?;
     arena.await_whole_again(WHOLE_MAX)?;
