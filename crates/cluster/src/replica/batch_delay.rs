@@ -7,6 +7,10 @@
 /// most `WAIT_MS_MAX`.
 const ENTRIES_PER_MS: usize = 2;
 
+/// Above this size, the wait grows with the square of a batch. So many entries are in flight only if commits are slow, and then the
+/// next ones arrive slowly too.
+const SMALL_BATCH: usize = 4;
+
 /// The maximum delay of a batch, in milliseconds. Users do not notice so short a delay in a conversation.
 const WAIT_MS_MAX: u64 = 20;
 
@@ -34,7 +38,8 @@ impl BatchDelay {
 
     /// When the batch must be submitted; `None` if it is empty.
     pub fn due(&self) -> Option<u64> {
-        let wait = if self.waiting >= self.expected { 0 } else { WAIT_MS_MAX.min((self.expected / ENTRIES_PER_MS) as u64) };
+        let filled_in = self.expected * self.expected.max(SMALL_BATCH) / (ENTRIES_PER_MS * SMALL_BATCH);
+        let wait = if self.waiting >= self.expected { 0 } else { WAIT_MS_MAX.min(filled_in as u64) };
         (self.waiting > 0).then_some(self.since + wait)
     }
 
@@ -74,6 +79,12 @@ mod tests {
         let mut batch_delay = BatchDelay::default();
         assert_eq!(propose(&mut batch_delay, 64, 0), [1, 1, 2, 4, 8, 16, 32]);
         assert_eq!(propose(&mut batch_delay, 64, 30), [64]);
+    }
+
+    #[test]
+    fn the_wait_grows_faster_than_the_batch() {
+        let due = [2, 4, 8, 12, 1024].map(|expected| BatchDelay { waiting: 1, expected, ..BatchDelay::default() }.due());
+        assert_eq!(due, [1, 2, 8, 18, WAIT_MS_MAX].map(Some));
     }
 
     #[test]
