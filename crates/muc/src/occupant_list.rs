@@ -32,11 +32,11 @@ pub(crate) type ListedOccupants = RedBlackTreeMapSync<Nick, ListedOccupant>;
 #[derive(Debug)]
 pub(crate) struct ListedOccupant {
     pub occupant: Arc<Occupant>,
-    cached: [OnceLock<Box<(Looks, Encoded)>>; 2],
+    cached: [OnceLock<Box<(CacheKey, Encoded)>>; 2],
 }
 
 /// What a presence shows besides the occupant: its affiliation and its hats.
-type Looks = (Affiliation, Option<Fragment>);
+type CacheKey = (Affiliation, Option<Fragment>);
 
 impl ListedOccupant {
     pub fn new(occupant: Arc<Occupant>) -> ListedOccupant {
@@ -69,6 +69,11 @@ impl OccupantList {
         })
     }
 
+    /// How many occupants and wearers of hats the list refers to.
+    pub fn references(&self) -> usize {
+        self.of_shown_roles.iter().map(ListedOccupants::size).chain(self.hats.values().map(|hat| hat.wearers.len())).sum()
+    }
+
     /// The presences for a receiver with this view, in the order of the nicks.
     pub fn presences(&self, view: View) -> impl Iterator<Item = Encoded> {
         let mut all: Vec<_> = counted(self.of_shown_roles.iter().flatten()).filter(|(nick, _)| **nick != self.own).collect();
@@ -78,13 +83,12 @@ impl OccupantList {
 
     fn presence(&self, ListedOccupant { occupant, cached }: &ListedOccupant, shows_jids: bool) -> Encoded {
         let affiliate = affiliate_in(&self.affiliates, &self.config, &occupant.jid);
-        let looks =
-            (affiliate.map_or(Affiliation::None, |affiliate| affiliate.affiliation), hats::worn(&self.hats, &occupant.jid));
+        let key = (affiliate.map_or(Affiliation::None, |affiliate| affiliate.affiliation), hats::worn(&self.hats, &occupant.jid));
         let encode = || {
-            let shown = Shown::with(&self.room, occupant, looks.0, looks.1.clone());
+            let shown = Shown::with(&self.room, occupant, key.0, key.1.clone());
             What::Presence(Box::new(shown)).encode(if shows_jids { View::RealJids } else { View::Plain })
         };
-        let (first, stanza) = &**cached[usize::from(shows_jids)].get_or_init(|| Box::new((looks.clone(), encode())));
-        if *first == looks { stanza.clone() } else { encode() }
+        let (first, stanza) = &**cached[usize::from(shows_jids)].get_or_init(|| Box::new((key.clone(), encode())));
+        if *first == key { stanza.clone() } else { encode() }
     }
 }

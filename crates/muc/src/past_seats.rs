@@ -32,6 +32,11 @@ impl Seated {
         self.real_jids_for_all
     }
 
+    /// The sessions of an occupant.
+    pub fn jids_of(&self, nick: &Nick) -> impl Iterator<Item = &FullJid> {
+        self.occupants.get(nick).into_iter().flat_map(|occupant| occupant.jids())
+    }
+
     /// The effects that recreate this session's seat in an empty `Seats`. Returns no effects if the session has no seat in the
     /// snapshot.
     pub fn seat_of(&self, session: &Session) -> Vec<Effect> {

@@ -22,12 +22,15 @@ fn imported(index: u64) -> Record {
     }
 }
 
+fn records() -> impl Iterator<Item = Record> {
+    [live(1)].into_iter().chain((2..=30).map(imported)).chain([Record { time_ms: TODAY_MS, ..imported(31) }, live(32)])
+}
+
 fn mixed(reopens: bool) -> (TempDir, Archive) {
     let dir = temp_dir();
     let open = || Archive::open_with(dir.path(), SEGMENT_FRACTION * SEGMENT_BYTES).unwrap();
     let mut archive = open();
-    let of_today = Record { time_ms: TODAY_MS, ..imported(31) };
-    for record in [live(1)].into_iter().chain((2..=30).map(imported)).chain([of_today, live(32)]) {
+    for record in records() {
         archive.append(&record).and_then(|()| archive.sync()).unwrap();
         archive = if reopens { open() } else { archive };
     }
@@ -38,6 +41,16 @@ fn mixed(reopens: bool) -> (TempDir, Archive) {
 fn old_days_share_a_segment_whether_or_not_a_replica_restarts() {
     let [steady, restarted] = [false, true].map(|reopens| mixed(reopens).1.reader().segments());
     assert_eq!((steady.len(), &steady), (6, &restarted));
+}
+
+#[test]
+fn a_batch_makes_the_same_segments_as_single_records() {
+    let dir = temp_dir();
+    let mut archive = Archive::open_with(dir.path(), SEGMENT_FRACTION * SEGMENT_BYTES).unwrap();
+    archive.append_all(&Vec::from_iter(records())).unwrap();
+    assert_eq!(archive.reader().get(1, 32, 0).unwrap(), Some(live(32)));
+    archive.sync().unwrap();
+    assert_eq!(archive.reader().segments(), mixed(false).1.reader().segments());
 }
 
 #[test]

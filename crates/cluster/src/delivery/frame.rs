@@ -290,9 +290,14 @@ fn said(effect: &Effect) -> usize {
         Effect::Send { what: What::Private { private, .. }, .. } => private.content.as_str().len(),
         Effect::Send { what: What::Presence(shown), .. } => shown.presence.as_str().len(),
         Effect::Send { what: What::Stanza(stanza), .. } => stanza.rest.len(),
-        Effect::List { .. } | Effect::Send { .. } | Effect::Seat(_) => 0,
+        Effect::List { list, .. } => LISTED_BYTES * list.references(),
+        Effect::Send { .. } | Effect::Seat(_) => 0,
     }
 }
+
+/// What each line of an occupant list weighs. The list shares its memory with the room, but the ring must also bound the work of
+/// sending its frames again. The lists of 1,000 joins to one room fit into a ring.
+const LISTED_BYTES: usize = 16;
 
 /// The estimated size of an effect without its client-supplied content.
 const EFFECT_BYTES: usize = 512;

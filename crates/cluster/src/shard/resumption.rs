@@ -13,6 +13,9 @@ use super::{AppliedEntry, Shard};
 use crate::delivery::frame::{Direct, Frame, Routed};
 use crate::planted::{self, Bug};
 
+/// The maximum size of the stanzas that one session catches up on. They travel in one message between nodes, which may have 64 MiB.
+const REPLAY_BYTES_MAX: usize = 32 * 1024 * 1024;
+
 impl Shard {
     pub(super) fn apply_resumed(
         &mut self,
@@ -58,7 +61,8 @@ impl Shard {
     }
 
     /// Rebuilds from the ring the stanzas that `session` was sent after log index `after`, on any node. Each stanza gets a
-    /// `<delay/>` with the time of its entry. Returns `None` if the ring does not reach back to `after`.
+    /// `<delay/>` with the time of its entry. Returns `None` if the ring does not reach back to `after`, or if the stanzas
+    /// are too many.
     pub fn said_to(&self, session: &Session, after: u64) -> Option<Vec<Outgoing>> {
         self.replay(session, after, true)
     }
@@ -85,6 +89,7 @@ impl Shard {
             }
         }
         let (mut rooms, mut said) = (BTreeMap::<&BareJid, Seats<()>>::new(), Vec::new());
+        let mut bytes_left = REPLAY_BYTES_MAX;
         for frame in frames {
             let earlier = said.len();
             for section in frame.sections.iter().filter(|section| own.contains(&section.room)) {
@@ -104,6 +109,7 @@ impl Shard {
                 if is_dated && let Some(delayed) = stanza.delayed(session.jid.domain(), frame.time) {
                     *stanza = delayed;
                 }
+                bytes_left = bytes_left.checked_sub(stanza.len_with(0))?;
             }
         }
         Some(said)

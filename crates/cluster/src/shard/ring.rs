@@ -45,9 +45,9 @@ pub struct Ring {
     floor: u64,
     /// The log indexes of the frames for each session's full JID, and of those for each room as a whole.
     by_receiver: BTreeMap<Jid, VecDeque<u64>>,
-    /// How many of the oldest frames have been thinned, and what they weigh now.
-    thinned: usize,
-    thinned_weight: usize,
+    /// How many of the oldest frames [`Ring::compact_next`] has passed, and what they weigh now.
+    compacted: usize,
+    compacted_weight: usize,
     /// No frame after this index lacks a stanza.
     whole_after: u64,
 }
@@ -71,8 +71,8 @@ impl Ring {
     pub fn push(&mut self, frame: Arc<Frame>, sessions: usize) {
         let (index, weight, sessions) = (frame.index.unwrap_or(self.floor), frame.weight(), sessions.min(SESSIONS_MAX));
         receivers::each(&frame, |receiver| {
-            let filed = self.by_receiver.entry(receiver.clone()).or_default();
-            filed.extend((filed.back() != Some(&index)).then_some(index));
+            let indexes = self.by_receiver.entry(receiver.clone()).or_default();
+            indexes.extend((indexes.back() != Some(&index)).then_some(index));
         });
         self.weight += weight;
         self.frames.push_back(Kept { index, frame, weight, lacks: None });
@@ -81,8 +81,8 @@ impl Ring {
             self.drop_first();
         }
         while self.weight > WEIGHT_MAX + sessions * WEIGHT_PER_SESSION && self.frames.len() > 1 {
-            if self.weight - self.thinned_weight > WEIGHT_MAX && self.thinned + 1 < self.frames.len() {
-                self.thin_next();
+            if self.weight - self.compacted_weight > WEIGHT_MAX && self.compacted + 1 < self.frames.len() {
+                self.compact_next();
             } else {
                 self.drop_first();
             }
@@ -104,12 +104,12 @@ impl Ring {
     /// Whether the ring has every stanza that `session` was sent after `index`.
     pub(crate) fn covers(&self, session: &Session, index: u64) -> bool {
         (index >= self.floor || planted::is(Bug::RingTooShort))
-            && self.filed_under(&session.jid, index).all(|kept| kept.lacks != Some(session.id))
+            && self.kept_for(&session.jid, index).all(|kept| kept.lacks != Some(session.id))
     }
 
     /// The frames after `index` that name a session's full JID, or that concern a room as a whole.
     pub(crate) fn of_receiver<'a>(&'a self, receiver: &Jid, index: u64) -> impl Iterator<Item = &'a Frame> + use<'a> {
-        self.filed_under(receiver, index).map(|kept| &*kept.frame)
+        self.kept_for(receiver, index).map(|kept| &*kept.frame)
     }
 
     /// The frames for `node` of all entries after `index`; `None` if the ring does not reach back that far.
@@ -133,41 +133,42 @@ impl Ring {
         self.frames.partition_point(|kept| kept.index <= index)
     }
 
-    fn filed_under<'a>(&'a self, receiver: &Jid, after: u64) -> impl Iterator<Item = &'a Kept> + use<'a> {
-        let filed = self.by_receiver.get(receiver).map(|filed| filed.range(filed.partition_point(|index| *index <= after)..));
-        filed.into_iter().flatten().filter_map(|index| self.frames.get(self.count_until(index - 1)))
+    fn kept_for<'a>(&'a self, receiver: &Jid, after: u64) -> impl Iterator<Item = &'a Kept> + use<'a> {
+        let indexes =
+            self.by_receiver.get(receiver).map(|indexes| indexes.range(indexes.partition_point(|index| *index <= after)..));
+        indexes.into_iter().flatten().filter_map(|index| self.frames.get(self.count_until(index - 1)))
     }
 
     /// The newcomer's own stanzas, such as the history, are most of a join's weight. Without them only the newcomer cannot resume from before its
     /// join; without the frame nobody can.
-    fn thin_next(&mut self) {
-        let kept = &mut self.frames[self.thinned];
+    fn compact_next(&mut self) {
+        let kept = &mut self.frames[self.compacted];
         if let Some(newcomer) = receivers::newcomer(&kept.frame) {
             receivers::leave_out(Arc::make_mut(&mut kept.frame), &newcomer);
             let weight = kept.frame.weight();
             self.weight = self.weight + weight - kept.weight;
             (kept.weight, kept.lacks, self.whole_after) = (weight, Some(newcomer.id), kept.index);
         }
-        self.thinned += 1;
-        self.thinned_weight += kept.weight;
+        self.compacted += 1;
+        self.compacted_weight += kept.weight;
     }
 
     fn drop_first(&mut self) {
         let Some(Kept { index, frame, weight, .. }) = self.frames.pop_front() else { return };
         receivers::each(&frame, |receiver| {
-            let Some(filed) = self.by_receiver.get_mut(receiver) else { return };
-            if filed.front() == Some(&index) {
-                filed.pop_front();
+            let Some(indexes) = self.by_receiver.get_mut(receiver) else { return };
+            if indexes.front() == Some(&index) {
+                indexes.pop_front();
             }
-            if filed.is_empty() {
+            if indexes.is_empty() {
                 self.by_receiver.remove(receiver);
             }
         });
         self.weight -= weight;
         self.floor = index;
-        if self.thinned > 0 {
-            self.thinned -= 1;
-            self.thinned_weight -= weight;
+        if self.compacted > 0 {
+            self.compacted -= 1;
+            self.compacted_weight -= weight;
         }
     }
 }
@@ -238,6 +239,6 @@ mod tests {
         assert!(ring.floor > 0 && ring.by_receiver.len() == ring.frames.len());
         assert_eq!([0, 4_997, 4_998].map(|id| ring.covers(&session(id), 4_000)), [true, false, true]);
         assert_eq!((ring.of_receiver(&room, 0).count(), ring.of_receiver(&session(4_998).jid, 0).count()), (0, 1));
-        assert_eq!((indexes(&ring, 4_996, 1), ring.all_of(1).0), (None, 4_997), "an edge gets no thinned frame");
+        assert_eq!((indexes(&ring, 4_996, 1), ring.all_of(1).0), (None, 4_997), "an edge gets no compacted frame");
     }
 }

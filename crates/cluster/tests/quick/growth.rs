@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use conclave_cluster::Incarnation;
+use conclave_cluster::delivery::request::{RequestKind, Resume};
 use conclave_muc::steps;
 use conclave_xmpp::{Element, ns};
 
-use crate::bench::{Bench, admin, configure, item, join, say};
+use crate::bench::{Bench, admin, configure, item, join, say, session};
 
 /// How many occupants and seats the home visits for each kind of request.
 fn steps_among(occupants: usize) -> Vec<(&'static str, u64)> {
@@ -39,6 +40,9 @@ fn steps_among(occupants: usize) -> Vec<(&'static str, u64)> {
     }
     bench.ask_by(Incarnation { node: 2, number: 1 }, "dan", "r@c", join("Dan"));
     count("a join at another node", &mut bench);
+    let resume = Resume { moves: 1, after: bench.index, of_account: false, shards: 2 };
+    bench.put_by(Incarnation { node: 2, number: 1 }, session("dan"), RequestKind::Resume(resume));
+    count("a resumption", &mut bench);
     bench.living(&[(1, 1), (2, 2)]);
     bench.commit_all();
     assert!(

@@ -51,11 +51,33 @@ fn with_an_open_room() -> Bench {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(100))]
 
+    /// The home applies a lone message to no copy of its room, and must still decide the next request after it.
+    #[test]
+    fn requests_in_flight_together_are_decided_like_one_after_the_other(
+        steps in prop::collection::vec((prop::sample::select(&PEOPLE[..]), prop_oneof![stanzas(), Just(say("again"))], any::<bool>()), 1..20)
+    ) {
+        let [together, one_by_one] = [false, true].map(|waits_always| {
+            let mut bench = with_an_open_room();
+            bench.ask_together([("bob", join("B")), ("ann", configure("muc#roomconfig_slow_mode_duration", "60"))]);
+            for (who, stanza, waits) in steps.clone() {
+                bench.ask(who, stanza);
+                if waits || waits_always {
+                    bench.commit_all();
+                }
+            }
+            bench.commit_all();
+            bench.frames
+        });
+        prop_assert_eq!(together, one_by_one);
+    }
+
     #[test]
     fn the_ring_says_what_the_edge_has_sent_after_any_entry_and_when(
-        steps in prop::collection::vec((prop::sample::select(&PEOPLE[..]), stanzas()), 1..40)
+        steps in prop::collection::vec((prop::sample::select(&PEOPLE[..]), stanzas()), 1..40),
+        hides: bool,
     ) {
         let mut bench = with_an_open_room();
+        bench.ask_each("ann", hides.then(|| configure("muc#roomconfig_presencebroadcast", "moderator")));
         for (who, stanza) in steps {
             bench.context.now = bench.context.now.plus(10);
             bench.ask(who, stanza);

@@ -60,8 +60,7 @@ fn ask(
     if visitor.role >= Role::Participant {
         return Err(Refusal::not_acceptable("§7.13: you already have voice"));
     }
-    let is_there =
-        |occupant: &&Arc<Occupant>| occupant.role == Role::Moderator && occupant.seats.iter().any(|seat| seat.detached.is_none());
+    let is_there = |occupant: &&Arc<Occupant>| occupant.seats.iter().any(|seat| seat.detached.is_none());
     let form = StanzaWriter::new(StanzaName::Message)
         .attribute("from", room.jid().as_str())
         .attribute_some("id", stanza.head.id.as_deref())
@@ -71,7 +70,7 @@ fn ask(
         to: Audience::Occupant(moderator.nick.clone()),
         what: What::Stanza(form.clone()),
     };
-    let effects: Vec<Effect> = existing.occupants.values().filter(is_there).map(to_moderator).collect();
+    let effects: Vec<Effect> = existing.occupants.with_role(Role::Moderator).filter(is_there).map(to_moderator).collect();
     if effects.is_empty() {
         return Err(Refusal::new(Condition::RecipientUnavailable, "no moderator is in the room at the moment; ask again later"));
     }

@@ -305,3 +305,20 @@ fn there_are_no_hats_below_the_feature_level() {
         owner < <iq from='r@c' id='d' type='result'><query xmlns='http://jabber.org/protocol/disco#items' node='http://jabber.org/protocol/commands'/></iq>
     "#]]);
 }
+
+#[test]
+fn a_list_that_was_sent_before_shows_the_new_hat_and_affiliation() {
+    let mut stage = with_guests();
+    let leave = |who, nick| format!("{who}: <presence to='r@c/{nick}' type='unavailable'/>\n");
+    let visits = leave("ann", "Ann") + &join("ann", "Ann") + &join("eve", "Eve") + &leave("eve", "Eve");
+    stage.play(&(visits.clone() + &create(SPEAKER, "Speaker") + &assign("bob", SPEAKER)));
+    for (affiliation, change) in [("none", String::new()), ("member", admin("owner", "<item nick='Bob' affiliation='member'/>"))]
+    {
+        stage.play(&change);
+        let sent = stage.play(&visits);
+        for (who, jid) in [("ann", " jid='bob@h/1'"), ("eve", "")] {
+            let item = format!("<item affiliation='{affiliation}' role='participant'{jid}/>");
+            assert!(sent.contains(&format!("{who} < <presence from='r@c/Bob'><x #='user'>{item}</x><hats")), "{who}: {item}");
+        }
+    }
+}

@@ -111,8 +111,8 @@ impl EdgeTask {
                 (link, said) = self.streams.next() => self.at_one_moment(&journal, |task| task.hear(link, said)),
                 command = inbox.recv() => match command {
                     Some(first) => {
-                        self.obey(first);
-                        std::iter::from_fn(|| inbox.try_recv().ok()).take(EVENTS_AT_ONCE).for_each(|command| self.obey(command));
+                        self.execute(first);
+                        std::iter::from_fn(|| inbox.try_recv().ok()).take(EVENTS_AT_ONCE).for_each(|command| self.execute(command));
                     }
                     None => return,
                 },
@@ -146,7 +146,7 @@ impl EdgeTask {
         self.driver.position().inspect(|position| journal.set_position(self.shard, *position));
     }
 
-    fn obey(&mut self, command: EdgeCommand) {
+    fn execute(&mut self, command: EdgeCommand) {
         match command {
             EdgeCommand::Request(asked) => self.ask(asked),
             EdgeCommand::LetGo(session) => self.driver.let_go(session),

@@ -21,6 +21,10 @@ pub(super) fn each<'a>(frame: &'a Frame, mut note: impl FnMut(&Jid)) {
                 | Effect::List { to: session, .. }
                 | Effect::Seat(SeatChange::Taken { session, .. }) => note(&session.jid),
                 Effect::Seat(SeatChange::Left(jid)) => note(jid),
+                // A session of that occupant had its seat before, or takes it in this frame.
+                Effect::Send { to: Audience::Occupant(nick), .. } if section.before.is_some() => {
+                    section.before.iter().flat_map(|before| before.jids_of(nick)).for_each(|jid| note(jid));
+                }
                 // Each join and each resumption repeats this for the session's edge.
                 Effect::Seat(SeatChange::RealJidsForAll(shown)) if were_jids_shown == Some(*shown) => {}
                 _ => note(&section.room),
