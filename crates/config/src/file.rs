@@ -11,6 +11,7 @@ use super::encoding::decode_text;
 use super::key::Key;
 use super::parser::Kind;
 use super::value::{Given, Value};
+use crate::Need;
 
 /// The TOML tables that a settings file may contain.
 const TABLES: &[&str] = &["limits"];
@@ -19,7 +20,8 @@ const TABLES: &[&str] = &["limits"];
 /// read.
 pub(super) fn read(path: &Path, given: &mut Vec<Given>, complaints: &mut Vec<Complaint>) -> Result<(), Complaint> {
     let complaint = |text: String| Complaint::new(ValueSource::WholeFile(path.to_owned()), text);
-    let bytes = std::fs::read(path).map_err(|cause| complaint(format!("this file cannot be read: {cause}")))?;
+    let bytes = std::fs::read(path)
+        .map_err(|cause| complaint(format!("this file cannot be read: {}", Need::Read.explain(path, &cause))))?;
     let text = decode_text(&bytes).map_err(|cause| complaint(format!("this file {cause}")))?;
     File { path, text: &text, given, complaints }.read();
     Ok(())

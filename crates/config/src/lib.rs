@@ -22,6 +22,7 @@ mod key;
 mod named_files;
 mod network;
 mod parser;
+mod permissions;
 #[cfg(test)]
 mod reference;
 mod service_terms;
@@ -44,6 +45,7 @@ pub use flags::SettingFlags;
 pub use in_force::InForce;
 pub use named_files::{read_lines, read_secret};
 pub use network::Network;
+pub use permissions::Need;
 pub use service_terms::{check as check_service_setting, check_in_cluster, service_keys};
 pub use syntax::{check_directives, is_host_and_port};
 pub use table::{Limits, ServiceTerms, Settings};

@@ -5,7 +5,7 @@ use std::fs::File;
 use std::io::Read;
 use std::path::Path;
 
-use crate::decode_text;
+use crate::{Need, decode_text};
 
 /// The maximum size of such a file. Hundreds of secrets fit; a longer file is the wrong one.
 const FILE_BYTES_MAX: u64 = 64 * 1024;
@@ -15,7 +15,7 @@ pub fn read_lines<T>(key: &str, path: &Path, parse: impl Fn(&[(usize, &str)]) ->
     let named = |what: String| format!("`{key}`: {} {what}", path.display());
     let mut bytes = Vec::new();
     let length = File::open(path).and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes));
-    if length.map_err(|cause| named(format!("cannot be read: {cause}")))? as u64 > FILE_BYTES_MAX {
+    if length.map_err(|cause| named(format!("cannot be read: {}", Need::Read.explain(path, &cause))))? as u64 > FILE_BYTES_MAX {
         return Err(named(format!("has more than {FILE_BYTES_MAX} bytes; check the path")));
     }
     let text = decode_text(&bytes).map_err(|cause| named(cause.to_string()))?.replace("\r\n", "\n").replace('\u{feff}', "");

@@ -106,9 +106,17 @@ impl Directory {
         Err(LoginError::TryLater(failures.join("; ")))
     }
 
+    /// Whether the connection to any of its servers has TLS.
+    pub fn uses_tls(&self) -> bool {
+        self.urls.iter().any(|url| self.needs_tls(url) || url.scheme() == "ldaps")
+    }
+
+    fn needs_tls(&self, url: &Url) -> bool {
+        self.has_tls_on_loopback || !setup::is_loopback(url)
+    }
+
     async fn connect(&self, url: &Url) -> Result<Ldap, LoginError> {
-        let needs_tls = self.has_tls_on_loopback || !setup::is_loopback(url);
-        let settings = LdapConnSettings::new().set_config(self.tls.clone()).set_starttls(needs_tls);
+        let settings = LdapConnSettings::new().set_config(self.tls.clone()).set_starttls(self.needs_tls(url));
         let (connection, mut ldap) =
             LdapConnAsync::from_url_with_settings(settings, url).await.map_err(failed("cannot connect"))?;
         // The task ends when `ldap` is dropped.

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use conclave_config::decode_text;
+use conclave_config::{Need, decode_text};
 use reqwest::Url;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
@@ -66,7 +66,7 @@ pub(crate) fn tls(key: &str, file: Option<&Path>) -> Result<ClientConfig, String
 }
 
 fn add_authorities(path: &Path, roots: &mut RootCertStore) -> Result<(), String> {
-    let bytes = std::fs::read(path).map_err(|cause| format!("cannot be read: {cause}"))?;
+    let bytes = std::fs::read(path).map_err(|cause| format!("cannot be read: {}", Need::Read.explain(path, &cause)))?;
     let text = decode_text(&bytes).map_err(|cause| format!("is not PEM: it {cause}"))?;
     for (certificate, number) in CertificateDer::pem_slice_iter(text.as_bytes()).zip(1..) {
         certificate.ok().and_then(|der| roots.add(der).ok()).ok_or_else(|| format!("is damaged in certificate {number}"))?;

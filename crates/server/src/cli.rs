@@ -11,6 +11,7 @@ pub mod generate;
 pub mod health;
 pub(crate) mod listing;
 pub mod moving;
+pub mod prepare;
 pub mod program;
 pub mod room;
 pub mod session;

@@ -2,7 +2,7 @@
 
 mod balancer;
 mod banner;
-mod certificates;
+pub(crate) mod certificates;
 pub mod demo;
 mod error;
 pub(crate) mod members;
@@ -21,13 +21,13 @@ use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::pin::pin;
 
-use conclave_config::variable_of;
+use conclave_config::{Need, variable_of};
 use futures_util::future::{OptionFuture, join_all, select_all, try_join_all};
 use rustix::fs::{FlockOperation, flock};
 use tokio::net::TcpListener;
 
 use crate::cli::args::DevArgs;
-use crate::run::Signals;
+use crate::run::{Signals, data_directory};
 use members::NodeLayout;
 use node::{Launcher, Node};
 use page::Page;
@@ -122,6 +122,7 @@ impl Nodes {
         let prosody = prosody::prepare(&dir, dev)?;
         let certificates = certificates::prepare(&dir)?;
         let places = members::places(&dir, dev, ports::check)?;
+        places.iter().try_for_each(|place| data_directory::check(&place.dir)).map_err(DevError::Members)?;
         members::prepare(&places)?;
         let mut host = prosody.map(|program| Prosody::spawn(&program, &dir, &places[0], dev)).transpose()?;
         let usual = if dev.quiet { LOG_QUIET } else { LOG };
@@ -166,7 +167,7 @@ impl Nodes {
 
 fn create_directory(path: &Path) -> Result<(), DevError> {
     let created = DirBuilder::new().recursive(true).mode(0o700).create(path);
-    created.map_err(|cause| DevError::File(path.to_owned(), cause))
+    created.and_then(|()| Need::Own(path).check(path)).map_err(|cause| DevError::File(path.to_owned(), cause))
 }
 
 /// Locks the directory, because two runs of `conclave dev` would overwrite each other's files. The kernel releases the lock even

@@ -1,5 +1,6 @@
 //! Starts, runs and stops one node.
 
+pub(crate) mod data_directory;
 pub mod drain;
 mod error;
 pub mod health;
@@ -7,6 +8,7 @@ pub mod notify;
 pub mod open_files;
 mod parts;
 pub(crate) mod restart;
+pub(crate) mod root_certificates;
 mod signals;
 
 use std::fmt::Display;
@@ -132,12 +134,16 @@ impl Running {
     pub async fn start_seen(settings: Settings, health: Arc<Health>) -> Result<Running, StartError> {
         let dir = settings.dir.clone();
         conclave_raft::directory::make(&dir).map_err(|cause| StartError::Directory(dir.clone(), cause))?;
+        // The socket comes first: a command that arrives during the next steps then waits for its answer.
+        let socket = admin::socket(&dir);
+        let bound = admin::startup::bind(&socket).await;
         let sources = Sources::load(&settings).map_err(StartError::Logins)?;
         let renewal = settings.certificate.as_ref().map(|files| Renewal::begin(files, settings.domain.as_str()));
         let renewal = renewal.transpose().map_err(StartError::Tls)?;
         let tls = renewal.as_ref().map(Renewal::current);
         let setup = Setup::load(&settings, tls.as_ref()).map_err(StartError::Peers)?;
         setup.warnings.iter().for_each(|warning| warn!("{warning}"));
+        root_certificates::findings(&settings, &sources).into_iter().filter_map(Result::err).for_each(|text| warn!("{text}"));
         let c2s = listen(&settings, "c2s", &settings.c2s).await?;
         let c2s_tls = listen(&settings, "c2s_tls", &settings.c2s_tls).await?;
         let websocket = listen(&settings, "websocket", &settings.websocket.addresses).await?;
@@ -162,8 +168,6 @@ impl Running {
             info!("metrics and health on http://{address}");
             tokio::spawn(http::listener::serve(listener, answers.clone(), ended.clone()));
         }
-        let socket = admin::socket(&dir);
-        let bound = admin::startup::bind(&socket).await;
         let early =
             Early { settings: settings.clone(), health: health.clone(), http: addresses.http.clone(), ended: ended.clone() };
         let parts = tokio::select! {

@@ -31,6 +31,7 @@ use conclave_xmpp::{BareJid, Encoded, Jid, Stanza};
 
 pub use conclave_node::listeners::forwarding::Listener;
 pub use peer_stream::PeerStream;
+pub use policy::a_labels;
 pub use setup::Setup;
 pub use streams::Streams;
 pub use transport::Transport;

@@ -11,7 +11,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::SystemTime;
 
-use conclave_config::{CertificateFiles, EncodingError};
+use conclave_config::{CertificateFiles, EncodingError, Need};
 use conclave_xmpp::ChannelBinding;
 use tokio::net::TcpStream;
 use tokio_rustls::rustls::crypto::ring;
@@ -44,7 +44,7 @@ pub struct Tls {
 /// Why the certificate or its key cannot be used. Each error names the file.
 #[derive(Debug, thiserror::Error)]
 pub enum TlsError {
-    #[error("{0} cannot be read: {1}")]
+    #[error("{0} cannot be read: {why}", why = Need::Read.explain(.0, .1))]
     Unreadable(PathBuf, io::Error),
     #[error("{0} {1}")]
     Encoding(PathBuf, EncodingError),

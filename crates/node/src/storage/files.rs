@@ -21,7 +21,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use conclave_accounts::files::{CopyFate, FileId, FileRecord, FileRecords, FileStage, LogPosition};
-use conclave_config::Settings;
+use conclave_config::{Need, Settings};
 use conclave_files::{Blob, Bucket, Space, Store};
 use conclave_raft::PeerState;
 use conclave_raft::directory::Volume;
@@ -142,6 +142,8 @@ pub fn bucket(settings: &Settings) -> Result<Option<Bucket>, String> {
     let Settings { files_s3: Some(url), files_s3_bucket: Some(name), files_s3_keys_file: Some(keys), .. } = settings else {
         return Ok(None);
     };
+    let refused = |cause| format!("`files_s3_keys_file` {} cannot be read: {}", keys.display(), Need::Read.explain(keys, &cause));
+    Need::Read.check(keys).map_err(refused)?;
     Bucket::new(url, name, &settings.files_s3_region, keys).map(Some)
 }
 

@@ -34,7 +34,12 @@ pub enum CliError {
 }
 
 pub fn connect(node: &WhichNode) -> Result<AdminClient, CliError> {
-    Ok(AdminClient::connect(&node.directory()?)?)
+    Ok(AdminClient::connect_patiently(&node.directory()?, is_in_a_nodes_container)?)
+}
+
+/// Whether process 1 is `conclave serve`, or an init that runs it. An engine lets commands in before the node has its socket.
+fn is_in_a_nodes_container() -> bool {
+    std::fs::read_to_string("/proc/1/cmdline").is_ok_and(|words| words.contains("conclave\0serve\0"))
 }
 
 /// Sends one admin request. Each request gets a new connection, because the node closes idle connections.

@@ -3,7 +3,9 @@
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, Instant};
+
+use conclave_config::Need;
 
 use super::operations::accounts::UserExport;
 use super::{ANSWER_BYTES_MAX, AdminRequest, AdminResponse, identity, socket};
@@ -11,6 +13,12 @@ use crate::cli::terminal;
 
 /// The timeout for one response. It is long because the node may be busy hashing passwords for several administrators.
 const ANSWER_MAX: Duration = Duration::from_secs(30);
+
+/// How long a command waits for the socket of a node that has just been started. It takes milliseconds on an idle machine.
+const SOCKET_MAX: Duration = Duration::from_secs(5);
+
+/// How often a command looks for that socket.
+const SOCKET_LOOK_AGAIN: Duration = Duration::from_millis(20);
 
 /// A connection to a node's admin socket.
 #[derive(Debug)]
@@ -29,9 +37,7 @@ pub enum ClientError {
     NoNode(PathBuf),
     #[error("no node is running here: the node of {0} was removed from its cluster; run this command on another node")]
     Removed(PathBuf),
-    #[error("permission denied on {0}; run this command as the user that the node runs as")]
-    Forbidden(PathBuf),
-    #[error("cannot connect to the node at {0}: {1}")]
+    #[error("cannot connect to the node at {0}: {why}", why = Need::Visit.explain(.0, .1))]
     Unreachable(PathBuf, io::Error),
     /// The node closed the connection before it responded, or the request timed out.
     #[error("no response from the node at {0} ({1}); the request may have taken effect, so check before you retry")]
@@ -56,9 +62,21 @@ impl AdminClient {
                     Some(_) => ClientError::Removed(directory.to_owned()),
                     None => ClientError::NoNode(path),
                 },
-                io::ErrorKind::PermissionDenied => ClientError::Forbidden(path),
                 _ => ClientError::Unreachable(path, cause),
             }),
+        }
+    }
+
+    /// Like [`AdminClient::connect`], but waits for the socket while `is_expected` says that a node's process exists.
+    pub fn connect_patiently(directory: &Path, mut is_expected: impl FnMut() -> bool) -> Result<AdminClient, ClientError> {
+        let began = Instant::now();
+        loop {
+            match AdminClient::connect(directory) {
+                Err(ClientError::NoNode(_)) if began.elapsed() < SOCKET_MAX && is_expected() => {
+                    std::thread::sleep(SOCKET_LOOK_AGAIN)
+                }
+                connected => return connected,
+            }
         }
     }
 

@@ -75,7 +75,7 @@ impl Early {
         let answer = match serde_json::from_slice(&asked) {
             Ok(AdminRequest::Status | AdminRequest::ClusterStatus) => AdminResponse::Starting(starting),
             Ok(AdminRequest::Log(log)) => log.run(&self.settings, &self.ended).unwrap_or_else(Into::into),
-            Ok(_) => AdminError::unavailable(starting.to_string()).into(),
+            Ok(_) => AdminError::unavailable(format!("{starting}. Retry after `conclave cluster wait`")).into(),
             Err(cause) => malformed(&cause),
         };
         say(&mut stream, &answer).await

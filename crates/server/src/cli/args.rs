@@ -40,6 +40,8 @@ pub enum Command {
     },
     /// Demonstrate a failover: three clients chat on three nodes while their room's home is killed. Takes half a minute.
     Demo,
+    /// Create a cluster secret and a self-signed certificate for a trial. Never replaces a file.
+    Prepare(super::prepare::PrepareArgs),
     /// Create a cluster, show its status, and add, drain, upgrade or remove nodes.
     #[command(after_help = CLUSTER_HELP)]
     Cluster(ClusterArgs),

@@ -8,10 +8,11 @@ mod restore;
 mod salvage;
 
 use std::fs::File;
-use std::io::{self, BufReader, Read, Write};
+use std::io::{self, BufReader, IsTerminal, Read, Write};
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
+use conclave_config::Need;
 
 use crate::admin::call::CliError;
 use crate::cli::args::WhichNode;
@@ -102,11 +103,23 @@ fn is_standard(file: &Path) -> bool {
 }
 
 fn open(file: &Path) -> Result<Box<dyn Read>, CliError> {
+    let failed = |cause| refused(format!("cannot open {}: {}", name_of(file), Need::Read.explain(file, &cause)));
     if is_standard(file) {
-        return Ok(Box::new(io::stdin().lock()));
+        return Ok(Box::new(no_terminal(io::stdin().lock()).map_err(failed)?));
     }
-    let opened = File::open(file).map_err(|cause| refused(format!("cannot open {}: {cause}", file.display())))?;
+    let opened = File::open(file).and_then(no_terminal).map_err(failed)?;
     Ok(Box::new(BufReader::new(opened)))
+}
+
+/// Refuses a terminal, which rewrites line endings and acts on control bytes.
+fn no_terminal<T: IsTerminal>(stream: T) -> io::Result<T> {
+    if stream.is_terminal() {
+        return Err(io::Error::other(
+            "it is a terminal, which would damage the backup. Use a file or a pipe. With docker, podman, kubectl or ssh, leave \
+             out -t (use -i for -it); with docker compose, add -T",
+        ));
+    }
+    Ok(stream)
 }
 
 /// The name of an input file in messages to the operator.

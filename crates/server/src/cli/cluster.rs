@@ -15,6 +15,7 @@ use std::io::Write;
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
+use conclave_config::Need;
 use conclave_node::membership;
 use conclave_node::storage::archives;
 
@@ -142,8 +143,15 @@ pub fn run(cluster: &ClusterArgs, out: &mut impl Write) -> Result<(), CliError> 
     }
 }
 
-fn make(init: &ClusterInit, node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
+/// The data directory, for a command that writes to it.
+fn usable_directory(node: &WhichNode) -> Result<PathBuf, CliError> {
     let dir = node.directory()?;
+    crate::run::data_directory::check(&dir).map_err(CliError::Refused)?;
+    Ok(dir)
+}
+
+fn make(init: &ClusterInit, node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
+    let dir = usable_directory(node)?;
     if let Some(peer) = init.peer.as_ref().filter(|peer| !conclave_config::is_host_and_port(peer)) {
         let text = format!("\"{peer}\" is not a valid peer address: expected HOST:PORT, such as \"10.0.0.1:7400\"");
         return Err(CliError::Refused(text));
@@ -154,11 +162,12 @@ fn make(init: &ClusterInit, node: &WhichNode, out: &mut impl Write) -> Result<()
 }
 
 fn enter(join: &ClusterJoin, node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
-    let dir = node.directory()?;
+    let dir = usable_directory(node)?;
     let token = match (&join.token, &join.token_file) {
         (Some(token), _) => token.clone(),
-        (None, Some(path)) => first_line::read(path)
-            .map_err(|cause| CliError::Refused(format!("cannot read the token from {}: {cause}", path.display())))?,
+        (None, Some(path)) => first_line::read(path).map_err(|cause| {
+            CliError::Refused(format!("cannot read the token from {}: {}", path.display(), Need::Read.explain(path, &cause)))
+        })?,
         (None, None) => String::new(),
     };
     let token = membership::join(&dir, &token).map_err(|error| CliError::Refused(error.to_string()))?;
@@ -171,7 +180,7 @@ fn enter(join: &ClusterJoin, node: &WhichNode, out: &mut impl Write) -> Result<(
 
 /// Runs `cluster accept-loss`, which discards corrupt data. Error messages about damaged files recommend this command.
 fn accept_loss(node: &WhichNode, only_archives: bool, out: &mut impl Write) -> Result<(), CliError> {
-    let (dir, failed) = (node.directory()?, |error: &dyn std::fmt::Display| CliError::Refused(error.to_string()));
+    let (dir, failed) = (usable_directory(node)?, |error: &dyn std::fmt::Display| CliError::Refused(error.to_string()));
     let loss = (!only_archives).then(|| conclave_raft::accept_loss(&membership::raft_dir(&dir)));
     let loss = loss.transpose().map_err(|error| failed(&error))?;
     // `stopped` locks the data directory, so that the node cannot start while its archives are changed.

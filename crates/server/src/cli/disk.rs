@@ -3,6 +3,7 @@
 use std::io::Write;
 
 use clap::Args;
+use conclave_config::Need;
 use conclave_node::storage::space::DiskUsage;
 
 use crate::admin::call::CliError;
@@ -26,9 +27,10 @@ pub fn run(asked: &DiskArgs, out: &mut impl Write) -> Result<(), CliError> {
     let dir = asked.node.directory()?;
     let usage = DiskUsage::of(&dir, asked.rooms).map_err(|cause| {
         CliError::Refused(format!(
-            "cannot read the data of a node in {}: {cause}. Pass its data directory with --dir, and run this command as the \
+            "cannot read the data of a node in {}: {}. Pass its data directory with --dir, and run this command as the \
              user that the node runs as",
-            dir.display()
+            dir.display(),
+            Need::Visit.explain(&conclave_node::membership::raft_dir(&dir), &cause)
         ))
     })?;
     let text = if asked.form.json { listing::json(&usage)? } else { for_people(&usage) };

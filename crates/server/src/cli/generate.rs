@@ -11,6 +11,7 @@ use clap::{Command, CommandFactory};
 use clap_complete::{Shell, generate_to};
 use clap_mangen::Man;
 use clap_mangen::roff::{Roff, bold, roman};
+use conclave_config::Need;
 
 use crate::cli::args::ConclaveArgs;
 
@@ -34,7 +35,9 @@ const EXIT_STATUS: [(&str, &str); 3] =
     [("0", "Success."), ("1", "Failure. The reason is printed to standard error."), ("2", "Invalid command line.")];
 
 pub fn run(dir: &Path) -> Result<(), String> {
-    write(dir).map_err(|cause| format!("cannot write the man pages and completions to {}: {cause}", dir.display()))
+    write(dir).map_err(|cause| {
+        format!("cannot write the man pages and completions to {}: {}", dir.display(), Need::Visit.explain(dir, &cause))
+    })
 }
 
 fn write(dir: &Path) -> io::Result<()> {

@@ -16,7 +16,7 @@ use crate::admin::AdminRequest;
 use crate::admin::call::obey;
 use crate::cli::args::{Command, ConclaveArgs, Serve};
 use crate::cli::complaint::complain;
-use crate::cli::{backup, cluster, disk, file, generate, health, moving, room, session, settings, token, user};
+use crate::cli::{backup, cluster, disk, file, generate, health, moving, prepare, room, session, settings, token, user};
 use crate::dev::{self, demo};
 use crate::run;
 
@@ -35,6 +35,7 @@ fn run_command(command: Command, out: &mut impl std::io::Write) -> Result<(), Bo
         Command::Serve(serve) => serve_node(&serve)?,
         Command::Dev { dev, log } => Runtime::new()?.block_on(dev::run(dev, log))?,
         Command::Demo => Runtime::new()?.block_on(demo::run())?,
+        Command::Prepare(asked) => prepare::run(&asked, out)?,
         Command::Cluster(asked) => cluster::run(&asked, out)?,
         Command::Settings(asked) => settings::run(&asked, out)?,
         Command::Room(asked) => room::run(&asked, out)?,
@@ -60,6 +61,7 @@ fn serve_node(serve: &Serve) -> Result<(), Box<dyn Error>> {
         return check::run(&settings, &mut std::io::stdout());
     }
     logging::init(&settings.log, settings.log_format);
+    run::data_directory::check(&settings.dir)?;
     // Fail if the data directory is empty and the settings forbid creating a new node. If `seeds` is not set, no later step of
     // the startup checks this.
     conclave_node::membership::member(&settings)?;

@@ -8,6 +8,7 @@ use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
+use conclave_config::Need;
 
 use crate::admin::call::{CliError, connect, obtain};
 use crate::admin::client::AdminClient;
@@ -206,7 +207,8 @@ impl WithPassword {
 /// Reads the password from the file, from the environment, or from the terminal.
 pub(super) fn password(file: Option<&Path>, typed: Typed) -> Result<String, String> {
     if let Some(path) = file {
-        return first_line::read(path).map_err(|cause| format!("cannot read the password from {}: {cause}", path.display()));
+        return first_line::read(path)
+            .map_err(|cause| format!("cannot read the password from {}: {}", path.display(), Need::Read.explain(path, &cause)));
     }
     match env::var(PASSWORD_VARIABLE) {
         Ok(password) => return Ok(password),

@@ -1,4 +1,4 @@
-//! A CA for `conclave dev`, and a certificate for its nodes.
+//! A CA for `conclave dev`, and a certificate for its nodes. Also the certificate of `conclave prepare`.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -62,7 +62,7 @@ fn are_valid(authority: &Path, files: &CertificateFiles) -> bool {
 fn create(authority: &Path, authority_key: &Path, files: &CertificateFiles) -> Result<(), DevError> {
     let (authority_pem, issuer) = new_authority().map_err(DevError::Certificates)?;
     let key = KeyPair::generate().map_err(DevError::Certificates)?;
-    let leaf = leaf_params().and_then(|params| params.signed_by(&key, &issuer)).map_err(DevError::Certificates)?;
+    let leaf = leaf_params(DOMAIN, &NAMES).and_then(|params| params.signed_by(&key, &issuer)).map_err(DevError::Certificates)?;
     write_file(authority, &authority_pem, 0o644)?;
     write_file(authority_key, &issuer.key().serialize_pem(), 0o600)?;
     write_file(&files.certificate, &leaf.pem(), 0o644)?;
@@ -79,16 +79,22 @@ fn new_authority() -> Result<(String, Issuer<'static, KeyPair>), rcgen::Error> {
     Ok((certificate.pem(), Issuer::new(params, key)))
 }
 
-fn leaf_params() -> Result<CertificateParams, rcgen::Error> {
+/// A self-signed certificate and its key, both as PEM.
+pub(crate) fn self_signed(subject: &str, names: &[&str]) -> Result<(String, String), rcgen::Error> {
+    let key = KeyPair::generate()?;
+    Ok((leaf_params(subject, names)?.self_signed(&key)?.pem(), key.serialize_pem()))
+}
+
+fn leaf_params(subject: &str, names: &[&str]) -> Result<CertificateParams, rcgen::Error> {
     let mut params = lasting(CertificateParams::default());
-    for name in NAMES {
+    for &name in names {
         params.subject_alt_names.push(match name.parse() {
             Ok(address) => SanType::IpAddress(address),
             Err(_) => SanType::DnsName(name.try_into()?),
         });
     }
     params.is_ca = IsCa::ExplicitNoCa;
-    params.distinguished_name.push(DnType::CommonName, DOMAIN);
+    params.distinguished_name.push(DnType::CommonName, subject);
     params.use_authority_key_identifier_extension = true;
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
@@ -132,7 +138,7 @@ mod tests {
         let files = prepare(directory.path()).unwrap();
         let (authority, issuer) = new_authority().unwrap();
         let key = KeyPair::generate().unwrap();
-        let mut params = leaf_params().unwrap();
+        let mut params = leaf_params(DOMAIN, &NAMES).unwrap();
         params.not_after = (SystemTime::now() + LEFT_MIN / 2).into();
         std::fs::write(directory.path().join("ca.pem"), authority).unwrap();
         std::fs::write(&files.certificate, params.signed_by(&key, &issuer).unwrap().pem()).unwrap();

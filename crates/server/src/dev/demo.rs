@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
+use conclave_config::Need;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::sync::watch;
 use tokio::task::JoinSet;
@@ -47,7 +48,10 @@ const LOOK_AGAIN: Duration = Duration::from_millis(20);
 pub enum DemoError {
     #[error("{0}")]
     Nodes(DevError),
-    #[error("cannot create a temporary directory for the nodes: {0}; set TMPDIR to use another location")]
+    #[error(
+        "cannot create a temporary directory for the nodes: {why}; set TMPDIR to use another location",
+        why = Need::Visit.explain(&std::env::temp_dir(), .0)
+    )]
     Directory(std::io::Error),
     #[error("{0} cannot chat: {1}")]
     Client(&'static str, ClientFailure),

@@ -4,6 +4,8 @@ use std::io;
 use std::path::PathBuf;
 use std::process::ExitStatus;
 
+use conclave_config::Need;
+
 use super::{node, ports, setup};
 use crate::admin::client::ClientError;
 
@@ -30,7 +32,7 @@ pub enum DevError {
     },
     #[error("cannot listen on 127.0.0.1 for the page: {0}")]
     Page(io::Error),
-    #[error("{path}: {1}; {OTHER_DIR}", path = .0.display())]
+    #[error("{path}: {why}. You can also {OTHER_DIR}", path = .0.display(), why = Need::Own(.0).explain(.0, .1))]
     File(PathBuf, io::Error),
     #[error("cannot create the certificates: {0}")]
     Certificates(rcgen::Error),

@@ -4,12 +4,13 @@ use std::io;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
+use conclave_config::Need;
 use conclave_node::membership::ClusterError;
 use conclave_streams::tls::TlsError;
 
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
-    #[error("cannot create the data directory {0}: {1}; set `dir` to use another one")]
+    #[error("cannot create the data directory {0}: {why}; set `dir` to use another one", why = Need::Own(.0).explain(.0, .1))]
     Directory(PathBuf, io::Error),
     #[error("{0}")]
     Cluster(ClusterError),

@@ -8,7 +8,7 @@ use std::time::Duration;
 use conclave_cluster::Incarnation;
 use conclave_cluster::edge::Bounce;
 use conclave_cluster::meta::{Deletion, MetaRequest};
-use conclave_config::Settings;
+use conclave_config::{Need, Settings};
 use conclave_node::listeners::forwarding::Forwarding;
 use conclave_node::membership::accounts::AccountStore;
 use conclave_node::membership::{Cluster, ClusterError, ClusterSettings};
@@ -69,8 +69,11 @@ pub(super) async fn start(
     let on_replica = move |shard, group, applied| drop(started.send((shard, group, applied)));
     let standing = health.standing.clone();
     space::make_room_to_start(&settings.dir);
-    let archives = Archives::start(settings.dir.join(archives::DIR))
-        .map_err(|cause| ClusterError::Failed(format!("cannot start the archive thread: {cause}")))?;
+    let dir = settings.dir.join(archives::DIR);
+    let archives = Archives::start(dir.clone()).map_err(|cause| {
+        let why = Need::Own(&settings.dir).explain(&dir, &cause);
+        ClusterError::Failed(format!("cannot open the archives in {}: {why}", dir.display()))
+    })?;
     let (bucket, files_service) = (files::bucket(settings).map_err(ClusterError::Failed)?, FilesService::default());
     let standby = Standby::default();
     let probes = Probes::new(&settings.dir, metrics.alarms.clone(), replicas.clone());

@@ -144,6 +144,10 @@ fn only_a_trusted_server_gets_the_password() {
     let node = CONCLAVE.serve(dir, &format!("{tls}domain = \"localhost\"\nc2s = [\"127.0.0.1:0\"]\nc2s_tls = []\n"));
     let run = |flags: &[&str]| fetch(dir, node.status().addresses.c2s[0], ROOM, flags);
     assert_fails(run(&[]), &["UnknownIssuer", "--ca-file"]);
+    let at = node.status().addresses.c2s[0].to_string();
+    let mut bare = CONCLAVE.command(&["import", "fetch", "out", "--rooms", "list", "--as", "admin@localhost", "--at", &at]);
+    bare.current_dir(dir).env_clear().envs([("SSL_CERT_FILE", "/dev/null"), ("CONCLAVE_PASSWORD", "password")]);
+    assert_fails(bare.execute(), &["no root certificates", "ca-certificates", "--ca-file"]);
     assert_fails(run(&["--ca-file", "ca.pem"]), &["not valid for name"]);
     assert_fails(run(&["--ca-file", "cert.pem"]), &["wrong password"]);
     for (kind, trusted, said) in [

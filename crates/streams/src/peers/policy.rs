@@ -48,6 +48,6 @@ impl Policy {
 }
 
 /// A JID's domain as DNS and certificates spell it (RFC 5890).
-pub(super) fn a_labels(domain: &str) -> Cow<'_, str> {
+pub fn a_labels(domain: &str) -> Cow<'_, str> {
     if domain.is_ascii() { domain.into() } else { idna::domain_to_ascii(domain).map_or(domain.into(), Cow::Owned) }
 }

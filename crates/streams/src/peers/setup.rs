@@ -32,10 +32,6 @@ impl Setup {
         let mut setup = Setup { components: files::components(settings)?, federation: None, warnings: Vec::new() };
         let Some(tls) = tls.filter(|_| settings.has_s2s()) else { return Ok(setup) };
         let trust = Trust::new(tls.clone(), files::authorities(settings)?);
-        if trust.is_empty() {
-            let advice = "install the system's CA certificates, or set `s2s_ca_file`";
-            setup.warnings.push(format!("found no CA certificates, so no other server can be reached; {advice}"));
-        }
         let rooms = &settings.service_domain;
         if !tls.borrow().is_for(rooms.as_str()) {
             setup

@@ -45,10 +45,6 @@ impl Trust {
         Trust { own, provider: Arc::new(ring::default_provider()), roots: Mutex::new(Arc::new(roots)), of_system }
     }
 
-    pub fn is_empty(&self) -> bool {
-        self.roots().is_empty()
-    }
-
     /// The CA certificates of `s2s_ca_file`.
     pub fn added(&self) -> Vec<TrustAnchor<'static>> {
         self.roots().roots[self.of_system..].to_vec()

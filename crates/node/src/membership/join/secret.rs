@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha256;
 
-use conclave_config::{EncodingError, Entering, decode_text};
+use conclave_config::{EncodingError, Entering, Need, decode_text};
 
 /// The minimum length of a cluster secret, in bytes. An attacker who guesses the secret can read all data of the cluster.
 const BYTES_MIN: usize = 32;
@@ -16,7 +16,7 @@ const FILE_BYTES_MAX: u64 = 64 * 1024;
 
 #[derive(Debug, thiserror::Error)]
 pub enum SecretError {
-    #[error("`cluster_secret_file` {path} cannot be read: {1}", path = .0.display())]
+    #[error("`cluster_secret_file` {path} cannot be read: {why}", path = .0.display(), why = Need::Read.explain(.0, .1))]
     File(PathBuf, io::Error),
     /// The file is not text.
     #[error("`cluster_secret_file` {path} {1}", path = .0.display())]

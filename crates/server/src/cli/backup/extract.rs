@@ -6,6 +6,7 @@ use std::io::Write;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
+use conclave_config::Need;
 use conclave_node::storage::backup::{BackedUpRoom, BackupReader, read_rooms};
 use conclave_xmpp::BareJid;
 
@@ -25,7 +26,7 @@ pub(super) fn extract(file: &Path, folder: &Path, names: &[String], out: &mut im
     let wanted = wanted.map_err(|error| refused(terminal::escaped(&error.text)))?;
     let scratch = fs::create_dir_all(folder)
         .and_then(|()| tempfile::Builder::new().permissions(Permissions::from_mode(0o700)).tempdir_in(folder))
-        .map_err(|cause| refused(format!("cannot write {}: {cause}", folder.display())))?;
+        .map_err(|cause| refused(format!("cannot write {}: {}", folder.display(), Need::Visit.explain(folder, &cause))))?;
     let (found, report) = (read_rooms((head, reader), &wanted, scratch.path()).map_err(unreadable)?, Report::default());
     let ended = wanted.iter().try_for_each(|jid| {
         let room = found.iter().find(|found| found.room.jid() == jid);

@@ -4,9 +4,10 @@ use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
 
+use conclave_config::Need;
 use tempfile::NamedTempFile;
 
-use super::{is_standard, refused};
+use super::{is_standard, no_terminal, refused};
 use crate::admin::call::CliError;
 
 /// The destination of a new backup. Dropping it before [`Output::keep`] deletes what was written.
@@ -27,11 +28,8 @@ enum To {
 impl Output {
     /// Opens `file` as the destination of a backup. An existing file is replaced only when the new backup is complete.
     pub fn open(file: &Path) -> Result<Output, CliError> {
-        if is_standard(file) {
-            return Ok(Output { to: To::Through(Box::new(io::stdout())), name: "standard output".to_owned() });
-        }
-        let name = file.display().to_string();
-        let to = open(file).map_err(|cause| refused(format!("cannot write {name}: {cause}")))?;
+        let name = if is_standard(file) { "standard output".to_owned() } else { file.display().to_string() };
+        let to = open(file).map_err(|cause| refused(format!("cannot write {name}: {}", Need::Visit.explain(file, &cause))))?;
         Ok(Output { to, name })
     }
 
@@ -72,10 +70,13 @@ fn failed(name: &str, cause: &io::Error) -> String {
 }
 
 fn open(file: &Path) -> io::Result<To> {
+    if is_standard(file) {
+        return Ok(To::Through(Box::new(no_terminal(io::stdout())?)));
+    }
     let path = match fs::metadata(file) {
         Ok(there) if there.is_dir() => return Err(io::Error::other("it is a directory; specify a file")),
         // A device or a pipe must not be replaced.
-        Ok(there) if !there.is_file() => return Ok(To::Through(Box::new(File::options().write(true).open(file)?))),
+        Ok(there) if !there.is_file() => return Ok(To::Through(Box::new(no_terminal(File::options().write(true).open(file)?)?))),
         // Replace the target of a symlink, not the symlink.
         Ok(_) => fs::canonicalize(file)?,
         Err(_) => file.to_owned(),

@@ -8,12 +8,15 @@ use conclave_node::storage::restore;
 use super::check::{complain_of, summary};
 use super::{name_of, open, refused};
 use crate::admin::call::CliError;
+use crate::run::data_directory;
 
 pub(super) fn restore(file: &Path, peer: Option<String>, dir: &Path, out: &mut impl Write) -> Result<(), CliError> {
     if let Some(peer) = peer.as_ref().filter(|peer| !conclave_config::is_host_and_port(peer)) {
         return Err(refused(format!("{peer:?} is not a valid peer address: expected HOST:PORT, such as 10.0.0.1:7400")));
     }
-    let restored = restore::restore(dir, peer, open(file)?);
+    let backup = open(file)?;
+    data_directory::check(dir).map_err(refused)?;
+    let restored = restore::restore(dir, peer, backup);
     let restored = restored.map_err(|error| refused(format!("{} was not restored: {error}", name_of(file))))?;
     complain_of(&restored.contents);
     let head = &restored.head;

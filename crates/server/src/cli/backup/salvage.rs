@@ -9,6 +9,7 @@ use super::output::Output;
 use super::{is_standard, refused};
 use crate::admin::call::CliError;
 use crate::cli::complaint::complain;
+use crate::run::data_directory;
 
 pub(super) fn salvage(file: &Path, dirs: &[PathBuf], without: &[u16], out: &mut impl Write) -> Result<(), CliError> {
     let mut output = Output::open(file)?;
@@ -18,6 +19,13 @@ pub(super) fn salvage(file: &Path, dirs: &[PathBuf], without: &[u16], out: &mut 
     dirs.dedup();
     match backup::salvage(&dirs, without, &mut output, &mut |line| complain(&line)) {
         Err(SalvageError::Output(cause)) => return Err(output.failed(&cause)),
+        Err(SalvageError::Unreadable(dir, why)) => {
+            let error = data_directory::check(&dir).err().filter(|_| dir.exists());
+            return Err(refused(format!(
+                "nothing was salvaged: {}",
+                error.unwrap_or_else(|| SalvageError::Unreadable(dir, why).to_string())
+            )));
+        }
         Err(error) => return Err(refused(format!("nothing was salvaged: {error}"))),
         Ok(()) => output.keep()?,
     }

@@ -5,6 +5,7 @@ use std::io::{self, BufReader, BufWriter, ErrorKind, Write};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
+use conclave_config::Need;
 use conclave_xmpp::BareJid;
 use conclave_xmpp::parser::Document;
 use sha2::{Digest, Sha256};
@@ -28,7 +29,8 @@ pub(super) fn path_of(dir: &Path, jid: &BareJid) -> PathBuf {
 pub(super) fn files_in(dir: &Path) -> Result<Vec<PathBuf>, CliError> {
     let mut paths: Vec<PathBuf> = match fs::read_dir(dir).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect()) {
         Err(cause) if cause.kind() == ErrorKind::NotFound => Vec::new(),
-        listed => listed.map_err(|cause| CliError::Refused(format!("cannot list {}: {cause}", dir.display())))?,
+        listed => listed
+            .map_err(|cause| CliError::Refused(format!("cannot list {}: {}", dir.display(), Need::Read.explain(dir, &cause))))?,
     };
     paths.retain(|path| !matches!(path.file_name().unwrap_or_default().as_encoded_bytes(), [b'.', ..] | [.., b'~']));
     paths.sort();
@@ -45,7 +47,9 @@ pub(super) fn open(path: &Path) -> Result<XmlFile, String> {
     {
         return Err("the file is packed; unpack it".to_owned());
     }
-    File::open(path).map(|file| Document::new(BufReader::new(file))).map_err(|cause| format!("cannot open the file: {cause}"))
+    File::open(path)
+        .map(|file| Document::new(BufReader::new(file)))
+        .map_err(|cause| format!("cannot open the file: {}", Need::Read.explain(path, &cause)))
 }
 
 /// A file that gets its name when it is complete. Until then, an earlier file of that name stays.
@@ -71,5 +75,5 @@ impl NewFile {
 }
 
 fn unwritten(path: &Path, cause: &io::Error) -> CliError {
-    CliError::Refused(format!("cannot write {}: {cause}", path.display()))
+    CliError::Refused(format!("cannot write {}: {}", path.display(), Need::Visit.explain(path, cause)))
 }

@@ -4,6 +4,7 @@ use std::io::Write;
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
+use conclave_config::Need;
 
 use super::fetch::{self, FetchArgs};
 use super::folder::{ACCOUNTS, ROOMS, files_in};
@@ -54,7 +55,9 @@ pub fn run(asked: &ImportArgs, out: &mut impl Write) -> Result<(), CliError> {
 }
 
 fn import(asked: &ImportArgs, folder: &std::path::Path, report: &Report) -> Result<(), CliError> {
-    std::fs::read_dir(folder).map_err(|cause| CliError::Refused(format!("cannot list {}: {cause}", folder.display())))?;
+    std::fs::read_dir(folder).map_err(|cause| {
+        CliError::Refused(format!("cannot list {}: {}", folder.display(), Need::Read.explain(folder, &cause)))
+    })?;
     let (account_files, room_files) = (files_in(&folder.join(ACCOUNTS))?, files_in(&folder.join(ROOMS))?);
     if account_files.is_empty() && room_files.is_empty() {
         return Err(CliError::Refused(format!(

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use conclave_accounts::features::import::login::check_password;
-use conclave_config::decode_text;
+use conclave_config::{Need, decode_text};
 use conclave_xmpp::BareJid;
 
 use super::report::{Fate, Kind, Report};
@@ -46,7 +46,7 @@ fn read(path: &Path) -> Result<String, String> {
     let mut fill = |from: &mut dyn Read| from.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes);
     let count =
         if path == Path::new("-") { fill(&mut io::stdin()) } else { File::open(path).and_then(|mut file| fill(&mut file)) };
-    if count.map_err(|cause| cause.to_string())? as u64 > FILE_BYTES_MAX {
+    if count.map_err(|cause| Need::Read.explain(path, &cause))? as u64 > FILE_BYTES_MAX {
         return Err(format!("it has more than {FILE_BYTES_MAX} bytes; split it"));
     }
     if bytes.starts_with(b"PK\x03\x04") || bytes.starts_with(b"\xd0\xcf\x11\xe0") {

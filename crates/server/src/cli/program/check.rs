@@ -16,6 +16,7 @@ use conclave_node::telemetry::logging::escaped;
 use conclave_streams::peers::Setup;
 use conclave_streams::tls::Tls;
 
+use crate::run::root_certificates;
 use running_node::RunningNode;
 
 /// The width of the column of setting values, in characters. A longer value pushes the next column to the right.
@@ -37,6 +38,13 @@ impl Findings {
     /// Records a warning: the node would start, but probably not as the operator expects.
     fn warn(&mut self, topic: &str, text: impl Display) {
         self.add("warning", topic, &text);
+    }
+
+    fn ok_or_warn(&mut self, topic: &str, finding: Result<String, String>) {
+        match finding {
+            Ok(text) => self.ok(topic, text),
+            Err(text) => self.warn(topic, text),
+        }
     }
 
     /// Records an error that would keep the node from starting.
@@ -118,11 +126,9 @@ fn certificate(settings: &Settings, findings: &mut Findings) {
 fn logins(settings: &Settings, findings: &mut Findings) -> std::io::Result<()> {
     const TOPIC: &str = "logins";
     let Ok(sources) = Sources::load(settings).inspect_err(|cause| findings.fail(TOPIC, cause)) else { return Ok(()) };
+    root_certificates::findings(settings, &sources).into_iter().for_each(|finding| findings.ok_or_warn("trust", finding));
     for finding in tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(sources.probe()) {
-        match finding {
-            Ok(text) => findings.ok(TOPIC, text),
-            Err(text) => findings.warn(TOPIC, text),
-        }
+        findings.ok_or_warn(TOPIC, finding);
     }
     Ok(())
 }

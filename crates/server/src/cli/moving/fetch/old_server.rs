@@ -14,6 +14,7 @@ use crate::admin::call::CliError;
 use crate::cli::moving::Failure;
 use crate::cli::terminal::escaped;
 use crate::cli::user::{Typed, password};
+use crate::run::root_certificates;
 
 pub(super) struct OldServer {
     connection: Connection,
@@ -38,12 +39,16 @@ impl OldServer {
         let FetchArgs { at, admin, .. } = asked;
         let failed = |cause: &dyn Display| CliError::Refused(escaped(&format!("cannot log in at {at} as {admin}: {cause}")));
         let roots = conclave_logins::authorities("--ca-file", asked.ca_file.as_deref()).map_err(CliError::Refused)?;
+        let has_roots = !roots.is_empty();
         let password = password(asked.password_file.as_deref(), Typed::Once).map_err(CliError::Refused)?;
         let (name, timeout) = (format!("import-{:.6}", random_id()), Duration::from_secs(asked.timeout.into()));
         let jid = admin.with_resource(&name).map_err(|cause| failed(&cause))?;
         let runtime = Builder::new_current_thread().enable_all().build().map_err(|cause| failed(&cause))?;
         match runtime.block_on(Connection::open_securely(at, jid, &password, roots, Instant::now() + timeout)) {
             Ok(connection) => Ok(OldServer { connection, runtime, address: at.clone(), timeout, name }),
+            Err(cause @ ConnectionError::Tls(_)) if !has_roots => {
+                Err(failed(&format!("{cause}; {}", root_certificates::missing("that server", "--ca-file"))))
+            }
             Err(cause @ ConnectionError::Tls(_)) => {
                 // rustls has no text for this error.
                 let cause = cause.to_string().replace("Other(OtherError(CaUsedAsEndEntity))", "it is self-signed");

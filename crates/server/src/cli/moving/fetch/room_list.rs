@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use conclave_config::decode_text;
+use conclave_config::{Need, decode_text};
 use conclave_xmpp::BareJid;
 
 use crate::admin::call::CliError;
@@ -14,7 +14,7 @@ const PROMPT: &str = "prosody>";
 /// A wrong line is reported, and costs no other line.
 pub(super) fn read(path: &Path, report: &Report) -> Result<BTreeSet<BareJid>, CliError> {
     let unusable = |what: String| CliError::Refused(format!("the list {} {what}", path.display()));
-    let bytes = std::fs::read(path).map_err(|cause| unusable(format!("cannot be read: {cause}")))?;
+    let bytes = std::fs::read(path).map_err(|cause| unusable(format!("cannot be read: {}", Need::Read.explain(path, &cause))))?;
     let text = decode_text(&bytes).map_err(|cause| unusable(cause.to_string()))?.replace("\r\n", "\n").replace('\r', "\n");
     // A copy of Prosody's interactive shell begins with a banner.
     let first_prompt = text.lines().position(|line| line.starts_with(PROMPT)).unwrap_or(0);

@@ -1,18 +1,17 @@
 //! Checks the data directory: which node it belongs to, whether this user can write to it, and how much disk space is free.
 
-use std::io;
 use std::os::unix::net::SocketAddr;
 use std::path::Path;
 
 use conclave_cluster::meta::ServiceSettings;
 use conclave_config::{Member, ServiceTerms, Settings};
-use conclave_node::membership::raft_dir;
-use conclave_node::storage::{archives, space};
-use rustix::fs::{Access, access, statvfs};
+use conclave_node::storage::space;
+use rustix::fs::statvfs;
 
 use super::Findings;
 use crate::admin;
 use crate::run::StartError;
+use crate::run::data_directory::{self, nearest};
 
 const TOPIC: &str = "directory";
 
@@ -41,26 +40,12 @@ pub(super) fn check(settings: &Settings, findings: &mut Findings) -> Option<Memb
     member
 }
 
-/// `dir` if it exists, otherwise its nearest existing ancestor.
-fn nearest(dir: &Path) -> &Path {
-    dir.ancestors().find(|path| path.symlink_metadata().is_ok()).unwrap_or(Path::new("."))
-}
-
 fn writable(dir: &Path) -> Result<(), String> {
     let nearest = nearest(dir);
     if !nearest.is_dir() {
         return Err(format!("{} is not a directory; set `dir` to use another one", nearest.display()));
     }
-    // Check the paths inside the directory too. Another user may own them, for example after the node ran as root.
-    let raft = raft_dir(dir);
-    let inside = [raft.join("lock"), raft.join("log"), raft.join("state"), raft, dir.join(archives::DIR)];
-    let mut paths = std::iter::once(nearest).chain(inside.iter().map(|path| path.as_path()).filter(|path| path.exists()));
-    paths.try_for_each(|path| {
-        access(path, Access::READ_OK | Access::WRITE_OK).map_err(|cause| {
-            let (path, cause) = (path.display(), io::Error::from(cause));
-            format!("cannot write to {path}: {cause}; run the node and this check as the user that owns the data")
-        })
-    })
+    data_directory::check(dir)
 }
 
 /// Checks the free disk space. A full disk is not an error, because the node can still start.

@@ -1,0 +1,75 @@
+//! A refusal by the file system names the path, its owner, the program's user, and a command that mends it.
+//!
+//! Root runs the program as another user, and takes the path for itself. An ordinary user takes the path's mode away.
+
+use std::fs::{self, File, Permissions};
+use std::os::unix::fs::{PermissionsExt, chown};
+use std::os::unix::process::CommandExt;
+use std::path::Path;
+use std::process::Command;
+
+use conclave_testkit::{Execute, WITHOUT_TLS};
+use rustix::process::geteuid;
+
+use crate::common::CONCLAVE;
+
+const OTHER_USER: u32 = 65532;
+
+/// Returns all that the command prints.
+fn unprivileged(dir: &Path, line: &str) -> String {
+    // The program's own path may lead through a directory that only root can enter.
+    let mut command = Command::new("/proc/self/fd/0");
+    command.stdin(File::open(CONCLAVE.0).unwrap()).args(line.split(' ')).current_dir(dir).env("CONCLAVE_CONFIG", "settings");
+    if geteuid().is_root() {
+        command.uid(OTHER_USER).gid(OTHER_USER);
+    }
+    command.execute().outcome().1
+}
+
+#[test]
+fn a_refusal_names_the_command_that_mends_it() {
+    let (me, root) = (geteuid().as_raw(), tempfile::Builder::new().prefix("it's $a ").tempdir().unwrap());
+    let (user, dir) = (if me == 0 { OTHER_USER } else { me }, &root.path().canonicalize().unwrap());
+    let shell = |line: &str| Command::new("sh").args(["-ec", line]).current_dir(dir).execute().success();
+    fs::write(dir.join("settings"), format!("dir = 'data'\n{WITHOUT_TLS}")).unwrap();
+    shell("mkdir -p data/archive/0 data/files/0 data/raft empty dev; touch data/archive/0/a data/raft/lock dev/peers.json");
+    shell(&format!("ln -s tls/key.pem link; chown -R {user} .; mkdir -m 500 data/lost+found"));
+    unprivileged(dir, "prepare tls --domain localhost");
+    // Once the path is mended, these stop for another reason.
+    let (serve, dev) = ("serve --enter never", "dev --dir dev --nodes 1 --port 0");
+    let tls = "serve --check --certificate tls/fullchain.pem --key link --c2s-tls 127.0.0.1:0";
+    let bucket = "serve --check --files-s3 http://127.0.0.1:1 --files-s3-bucket b --files-s3-keys-file tls/secret";
+    for (closed, line) in [
+        ("data", serve),
+        ("data", "serve --check"),
+        ("data/archive/0/a", serve),
+        ("data/files/0", serve),
+        ("data/raft/lock", serve),
+        ("settings", serve),
+        ("tls/key.pem", tls),
+        ("tls/fullchain.pem", tls),
+        ("tls/secret", "serve --check --cluster-secret-file tls/secret --enter-listen 127.0.0.1:0"),
+        ("tls/secret", "serve --check --component-listen 127.0.0.1:0 --components-file tls/secret"),
+        ("tls/secret", bucket),
+        ("tls/secret", "backup check tls/secret"),
+        ("tls", "prepare tls --domain localhost"),
+        ("tls", tls),
+        ("empty", "backup restore settings --dir empty"),
+        ("empty", "cluster init --dir empty"),
+        ("dev", dev),
+    ] {
+        let path = dir.join(closed);
+        chown(&path, Some(me), None).unwrap();
+        fs::set_permissions(&path, Permissions::from_mode(if me == 0 { 0o700 } else { 0 })).unwrap();
+        let said = unprivileged(dir, line);
+        assert!(said.contains(&format!("{} belongs to user {me} ", path.display())), "{closed}, {line}: {said}");
+        shell(said.split_once(&format!("runs as user {user}")).unwrap().1.split('`').nth(1).unwrap());
+        let said = unprivileged(dir, line);
+        assert!(!said.contains("denied"), "{closed}, {line}: {said}");
+    }
+    shell("chmod 700 tls; chmod 500 empty; chmod 0 data");
+    assert!(unprivileged(dir, "user list --dir data").contains(&format!("data belongs to user {user} ")));
+    // The directory above a new one keeps its owner.
+    assert!(unprivileged(dir, "serve --dir empty/new").contains(&format!("`install -d -m 700 -o {user} ")));
+    shell("chmod 700 empty data");
+}
