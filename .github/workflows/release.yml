@@ -35,6 +35,9 @@ jobs:
           init-shell: none
       - run: .ci/deploy-tools && cargo install --locked cargo-deb@3.8.0
       - run: PATH=$PWD/target/tools/bin:$PATH deploy/release build
+        env:
+          REVISION: ${{ github.sha }}
+          SOURCE_URL: ${{ github.server_url }}/${{ github.repository }}
       - uses: actions/upload-artifact@v4
         with:
           name: ${{ matrix.runner }}
