@@ -4,6 +4,8 @@
 #
 #   deploy/image/tree target/image                                           compiles it outside, and
 #   docker build -f deploy/Dockerfile --build-arg TREE=given -t conclave .   needs no other image and no network
+#
+# TREE is either unset or `given`.
 ARG TREE
 
 # The classic builder runs every stage, also an unused one. So both sources of the tree put their work off with ONBUILD, until the

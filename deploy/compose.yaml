@@ -10,7 +10,8 @@
 name: conclave
 
 x-container: &container
-  image: ${CONCLAVE_IMAGE:-conclave}
+  # With the plain name, Compose could find an image of a version without `prepare`, and build nothing.
+  image: ${CONCLAVE_IMAGE:-conclave:trial}
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]

@@ -12,6 +12,16 @@ permissions:
   contents: read
 
 jobs:
+  # The manual's first command, which compiles the program inside the image.
+  trial:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 75
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: docker compose --project-directory deploy up --wait
+
   build:
     strategy:
       matrix:

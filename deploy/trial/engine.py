@@ -1,9 +1,10 @@
-"""Runs the trial in a Docker engine, with its own project name, image tag and ports, and removes it.
+"""Runs the trial in a Docker engine, with its own project name, image tag and ports, and removes it. The builder's cache stays.
 
 usage: engine.py CONTEXT SCANSION COMPOSE...
 """
 
 import json
+import signal
 import subprocess
 import sys
 import tempfile
@@ -39,6 +40,8 @@ def main(cleanup: ExitStack) -> None:
     project = render(compose, directory, f"DOMAIN=localhost\nCONCLAVE_IMAGE={name}")
     for service in project["services"].values():
         service.pop("build", None)
+        # Compose would fill these from the caller's environment.
+        service["environment"] = {key: value for key, value in service["environment"].items() if value is not None}
         service["ports"] = [f"127.0.0.1::{port['target']}" for port in service.get("ports", [])]
     (directory / "compose.yaml").write_text(json.dumps(project))
     compose += ["--project-name", name, "--file", str(directory / "compose.yaml")]
@@ -54,5 +57,6 @@ def main(cleanup: ExitStack) -> None:
 
 
 if __name__ == "__main__":
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
     with ExitStack() as stack:
         main(stack)

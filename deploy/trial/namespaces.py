@@ -114,6 +114,7 @@ def check_file(compose: list[str]) -> None:
         assert "ulimits" not in service, f"{name} would not start where the engine's limit is lower"
         assert service["environment"]["CONCLAVE_DOMAIN"] == "example.org", f"{name} ignores .env"
     for client_port, node in enumerate(NODES, 5222):
+        assert services[node]["depends_on"]["prepare"]["condition"] == "service_completed_successfully", f"{node} is early"
         ports = {port["target"]: port for port in services[node]["ports"]}
         assert int(ports[5222]["published"]) == client_port, f"the client port of {node} has moved"
         assert ports[9222].get("host_ip") == ports[5347].get("host_ip") == "127.0.0.1", f"{node} has a public port without TLS"

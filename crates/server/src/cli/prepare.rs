@@ -45,6 +45,9 @@ fn domain(text: &str) -> Result<String, String> {
 }
 
 pub fn run(PrepareArgs { dir, domain, adopt }: &PrepareArgs, out: &mut impl Write) -> Result<(), Box<dyn Error>> {
+    if let Some(old) = adopt.as_ref().filter(|_| !exists(&dir.join(CERTIFICATE)).unwrap_or(false)) {
+        check_old(old, out)?;
+    }
     let (is_new_secret, is_new_pair) = create_missing(dir, domain, adopt.as_deref())
         .map_err(|cause| format!("cannot prepare {}: {}", dir.display(), Need::Own(dir).explain(dir, &cause)))?;
     let flaws = load(dir, dir.join(CERTIFICATE)).map(|tls| tls.flaws(domain, SystemTime::now()));
@@ -56,6 +59,18 @@ pub fn run(PrepareArgs { dir, domain, adopt }: &PrepareArgs, out: &mut impl Writ
         out.write_all(terminal::line(&format!("{verb} {}{link}{}", path.display(), remark.unwrap_or_default())).as_bytes())?;
     }
     Ok(())
+}
+
+/// A closed `tls` surely holds a certificate. A closed `old` may just be a clone under a strict umask, which needs a trial too.
+fn check_old(old: &Path, out: &mut impl Write) -> Result<(), Box<dyn Error>> {
+    let refusal = |path: &Path| {
+        let cause = path.try_exists().err().filter(|cause| cause.kind() == io::ErrorKind::PermissionDenied)?;
+        Some(format!("cannot look for {}: {}", path.display(), Need::Read.explain(path, &cause)))
+    };
+    match refusal(&old.join("cluster-secret")) {
+        Some(why) => Ok(out.write_all(terminal::line(&format!("warning: nothing is adopted: {why}")).as_bytes())?),
+        None => refusal(&old.join("tls").join(CERTIFICATE)).map_or(Ok(()), |why| Err(why.into())),
+    }
 }
 
 /// Returns whether the secret is new, and whether the certificate and its key are.

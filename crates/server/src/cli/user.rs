@@ -4,7 +4,7 @@
 mod tests;
 
 use std::env::{self, VarError};
-use std::io::Write;
+use std::io::{IsTerminal, Write};
 use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
@@ -206,6 +206,10 @@ impl WithPassword {
 
 /// Reads the password from the file, from the environment, or from the terminal.
 pub(super) fn password(file: Option<&Path>, typed: Typed) -> Result<String, String> {
+    // A terminal would show the password.
+    if file == Some(Path::new("-")) && std::io::stdin().is_terminal() {
+        return rpassword::prompt_password("Password: ").map_err(|cause| format!("cannot prompt for the password: {cause}"));
+    }
     if let Some(path) = file {
         return first_line::read(path)
             .map_err(|cause| format!("cannot read the password from {}: {}", path.display(), Need::Read.explain(path, &cause)));

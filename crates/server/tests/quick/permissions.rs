@@ -54,6 +54,8 @@ fn a_refusal_names_the_command_that_mends_it() {
         ("tls/secret", "backup check tls/secret"),
         ("tls", "prepare tls --domain localhost"),
         ("tls", tls),
+        ("tls", "prepare adopted --domain localhost --adopt ."),
+        ("empty", "prepare new --domain localhost --adopt empty"),
         ("empty", "backup restore settings --dir empty"),
         ("empty", "cluster init --dir empty"),
         ("dev", dev),
