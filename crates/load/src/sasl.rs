@@ -32,10 +32,12 @@ impl Mechanism {
     }
 }
 
+type SaltAndIterations = (Vec<u8>, u32);
+
 pub struct Authenticator {
     mechanism: Mechanism,
-    /// By salt and iteration count. All accounts have the same password.
-    salted_passwords: RefCell<HashMap<(Vec<u8>, u32), [u8; 32]>>,
+    /// All accounts have the same password.
+    salted_passwords: RefCell<HashMap<SaltAndIterations, [u8; 32]>>,
 }
 
 impl Authenticator {
