@@ -82,7 +82,8 @@ pub struct Sizes {
 }
 
 impl Sizes {
-    /// The default sizes with another `keep_entries`. Whoever lowers that wants a short log, so no checkpoint waits for bytes.
+    /// The default sizes with another `keep_entries`. A value below the default also sets `checkpoint_bytes` to 0, because the
+    /// group purges its log only after a checkpoint.
     pub fn keeping(keep_entries: u64) -> Sizes {
         let usual = Sizes::default();
         Sizes {

@@ -7,8 +7,8 @@
 /// most `WAIT_MS_MAX`.
 const ENTRIES_PER_MS: usize = 2;
 
-/// Above this size, the wait grows with the square of a batch. So many entries are in flight only if commits are slow, and then the
-/// next ones arrive slowly too.
+/// Above this many expected entries, the batch delay grows quadratically. Many entries in flight indicate slow commits, and clients
+/// that wait for those commits send their next requests late.
 const SMALL_BATCH: usize = 4;
 
 /// The maximum delay of a batch, in milliseconds. Users do not notice so short a delay in a conversation.
