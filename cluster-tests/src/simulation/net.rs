@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use conclave_cluster::Incarnation;
+use conclave_cluster::home::Counting;
 use conclave_cluster::wire::delivery::{ToEdge, ToHome};
 
 use crate::dice::Dice;
@@ -31,6 +32,8 @@ pub enum AgendaEvent {
     BarrierTest(u32, u64, u64),
     /// A replica learns whether a barrier was passed: the node, the round and the result.
     BarrierEnd(u32, u64, bool),
+    /// A count of rooms ends at this node.
+    Counted(u32, Counting),
     /// A node hears the next version of the register.
     Register(u32),
     TickReplica(u32),

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use conclave_cluster::home::HomeSettings;
+use conclave_cluster::home::{Counting, HomeSettings};
 use conclave_cluster::replica::driver::{KnownLeader, Moment, ReplicaDriver, ReplicaDriverOutput};
 use conclave_cluster::wire::delivery::ToHome;
 use conclave_cluster::{Incarnation, Lives, Replica};
@@ -15,6 +15,9 @@ use super::store::Store;
 
 /// The outcome of a barrier that is not passed takes this much longer, in milliseconds.
 const BARRIER_PAUSE: u64 = 50;
+
+/// How long a count of rooms takes, in milliseconds. It is fixed, because a node answers its counts in order.
+const COUNT_PAUSE: u64 = 10;
 
 /// A replica on a node.
 pub struct ReplicaTask {
@@ -33,6 +36,7 @@ impl ReplicaTask {
     pub fn start(node: u32, home: HomeSettings, service: Arc<Service>, store: Store, skew: u64, now: u64) -> ReplicaTask {
         let mut driver = ReplicaDriver::new(Incarnation { node, number: 0 }, home, service, now);
         driver.restore(store.index, &store.pairs()).unwrap_or_else(|error| panic!("node {node} reads its store: {error}"));
+        driver.count_rooms_in(Arc::default(), 0);
         ReplicaTask { node, driver, store, first_round: now << 20, skew }
     }
 
@@ -41,7 +45,7 @@ impl ReplicaTask {
     }
 
     fn at(&self, net: &SimulatedNet) -> Moment {
-        Moment { now: net.now, time: Timestamp(net.now + self.skew), rooms_full: false, disk_full: false }
+        Moment { now: net.now, time: Timestamp(net.now + self.skew), disk_full: false }
     }
 
     /// Applies the next entries, `many` at most.
@@ -110,6 +114,12 @@ impl ReplicaTask {
         self.carry_out(net, log);
     }
 
+    /// Ends a count of rooms. The simulation has one shard, so the other nodes add nothing.
+    pub fn counted(&mut self, asked: &Counting, net: &mut SimulatedNet, log: &mut SimulatedLog) {
+        self.driver.counted(asked, Vec::new(), u64::MAX, self.at(net));
+        self.carry_out(net, log);
+    }
+
     pub fn tick(&mut self, net: &mut SimulatedNet, log: &mut SimulatedLog) {
         self.driver.tick(self.at(net));
         self.carry_out(net, log);
@@ -138,6 +148,7 @@ impl ReplicaTask {
                     let revisions = self.store.look_up(&asked.lookup);
                     self.driver.looked_up(&asked, revisions, self.at(net));
                 }
+                ReplicaDriverOutput::Count(asked) => net.after(COUNT_PAUSE, AgendaEvent::Counted(self.node, asked)),
                 // The simulation has no accounts.
                 ReplicaDriverOutput::Bounce(_)
                 | ReplicaDriverOutput::Letter(_)

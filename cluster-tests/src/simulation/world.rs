@@ -241,6 +241,9 @@ impl World {
             AgendaEvent::BarrierEnd(node, round, passed) => {
                 self.with_replica(node, |task, net, log| task.end_barrier(round, passed, net, log));
             }
+            AgendaEvent::Counted(node, asked) => {
+                self.with_replica(node, |task, net, log| task.counted(&asked, net, log));
+            }
             AgendaEvent::Register(node) => self.hear_register(node),
             AgendaEvent::TickReplica(node) => {
                 net.after(driver::TICK, AgendaEvent::TickReplica(node));

@@ -75,7 +75,7 @@ use lookups::Lookups;
 use presences::Presences;
 use shared_whispers::SharedWhispers;
 
-pub use lookups::LookingUp;
+pub use lookups::{Counting, LookingUp};
 
 pub use account_queries::{AccountRead, ArchiveJob, ReadJob, ReadResult};
 pub use archive_queries::Reading;
@@ -114,6 +114,8 @@ pub enum HomeOutput {
     Read(Reading),
     /// Look up a message and its corrections in the archive files, and pass the result to [`Home::looked_up`].
     LookUp(LookingUp),
+    /// Ask the other nodes for their rooms, and pass their answers to [`Home::counted`].
+    Count(Counting),
     /// Read from an account's archive or from the state store, and pass the result to [`Home::account_was_read`].
     ReadAccount(Box<AccountRead>),
     /// Send this batch of envelopes to the home of a shard, and pass its answer to [`Home::envelopes_heard`].

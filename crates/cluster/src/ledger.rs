@@ -3,12 +3,11 @@
 //!
 //! The ledger is not stored: each replica computes the usage from its own rooms. A home reserves budget for each proposal, so
 //! concurrent proposals on one node cannot exceed a budget. Changes from homes on other nodes count once the local replicas apply
-//! them. The homes of shards without a local replica report their rooms.
+//! them. The rooms of the other nodes are counted by [`crate::room_quota`].
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use conclave_muc::{Budgets, Holdings};
 use conclave_xmpp::{BareJid, StanzaError};
@@ -16,35 +15,15 @@ use conclave_xmpp::{BareJid, StanzaError};
 /// The lowest feature level at which a room records the account that created it.
 pub const SINCE_LEVEL: u32 = 7;
 
-type Watcher = Box<dyn Fn(&BareJid) + Send + Sync>;
-
 /// One node's count of each account's rooms, seats and affiliations, for enforcing the per-account limits.
 #[derive(Default)]
 pub struct Ledger {
     sums: Mutex<Sums>,
-    watcher: OnceLock<Watcher>,
-    /// The sum of the rooms in `Sums::remote`. Homes read it for every request, so it takes no lock.
-    remote_rooms: AtomicUsize,
-}
-
-/// The rooms of one shard, as they count against the limits of the service. Cheap to clone.
-#[derive(Clone, Debug, Default)]
-pub struct RoomCount {
-    /// The number of all rooms.
-    pub rooms: usize,
-    /// How many of them the users of each domain have created.
-    pub by_domain: Arc<BTreeMap<BareJid, u64>>,
 }
 
 #[derive(Default)]
 struct Sums {
     here: ByAccount,
-    /// The rooms in `here`, by the domain of their creators.
-    by_domain: ByAccount,
-    /// How many rooms each account has created in shards without a replica on this node, as those shards last reported.
-    elsewhere: ByAccount,
-    /// The last report of each shard without a replica on this node.
-    remote: BTreeMap<u16, RoomCount>,
     refused: u64,
 }
 
@@ -57,46 +36,12 @@ struct ByAccount(BTreeMap<BareJid, Holdings>);
 pub(crate) struct Part {
     ledger: Arc<Ledger>,
     own: ByAccount,
-    /// The rooms of a replica, by the domain of their creators.
-    pub by_domain: Arc<BTreeMap<BareJid, u64>>,
 }
 
 impl Ledger {
     /// An account's budget usage in the replicas of this node, including what the local homes have reserved.
     pub fn of(&self, account: &BareJid) -> Holdings {
         self.sums().here.of(account)
-    }
-
-    /// How many rooms the users of some domains have created, in all shards.
-    pub(crate) fn rooms_of_domains(&self, which: impl Fn(&BareJid) -> bool) -> u64 {
-        let sums = self.sums();
-        let here = sums.by_domain.0.iter().map(|(domain, held)| (domain, &held.rooms));
-        let remote = sums.remote.values().flat_map(|count| count.by_domain.iter());
-        here.chain(remote).filter(|(domain, _)| which(domain)).map(|(_, rooms)| rooms).sum()
-    }
-
-    /// Records the report of a shard without a replica on this node. `None` means that the shard has one now.
-    pub fn note_remote(&self, shard: u16, count: Option<RoomCount>) {
-        let remote = &mut self.sums().remote;
-        remote.remove(&shard);
-        remote.extend(count.map(|count| (shard, count)));
-        self.remote_rooms.store(remote.values().map(|count| count.rooms).sum(), Ordering::Relaxed);
-    }
-
-    /// The number of rooms in the shards without a replica on this node.
-    pub fn remote_rooms(&self) -> usize {
-        self.remote_rooms.load(Ordering::Relaxed)
-    }
-
-    /// Calls `watcher` whenever an account with a room limit asks a local home to create a room. `watcher` must not block.
-    pub fn watch_creators(&self, watcher: impl Fn(&BareJid) + Send + Sync + 'static) {
-        // `set` fails only on a second call, and a node registers just one watcher.
-        let _ = self.watcher.set(Box::new(watcher));
-    }
-
-    /// Records the number of rooms that an account has created in shards without a replica on this node.
-    pub fn note_elsewhere(&self, account: &BareJid, rooms: u64) {
-        self.sums().elsewhere.change(account, |_| Holdings { rooms, ..Holdings::default() });
     }
 
     /// How many requests were refused for exceeding an account's budget since the last call.
@@ -117,7 +62,7 @@ impl fmt::Debug for Ledger {
 
 impl Part {
     pub fn of(ledger: Arc<Ledger>) -> Part {
-        Part { ledger, own: ByAccount::default(), by_domain: Arc::default() }
+        Part { ledger, own: ByAccount::default() }
     }
 
     pub fn ledger(&self) -> &Arc<Ledger> {
@@ -129,43 +74,25 @@ impl Part {
         if before != after {
             let change = |held| held + after - before;
             self.own.change(account, change);
-            self.ledger.sums().change(account, change);
-        }
-        if before.rooms != after.rooms {
-            let (by_domain, domain) = (Arc::make_mut(&mut self.by_domain), BareJid::from_stored(account.domain()));
-            let rooms = (by_domain.remove(&domain).unwrap_or(0) + after.rooms).saturating_sub(before.rooms);
-            by_domain.extend((rooms > 0).then_some((domain, rooms)));
+            self.ledger.sums().here.change(account, change);
         }
     }
 
     /// Reserves the additional usage `more` for an account, or fails if that would exceed `budgets`. The reservation lasts until
-    /// the returned `Part` is dropped.
-    pub fn reserve(&self, account: &BareJid, more: Holdings, budgets: Budgets) -> Result<Part, StanzaError> {
-        if more.rooms > 0 && budgets.rooms_max > 0 {
-            self.ledger.watcher.get().inspect(|watcher| watcher(account));
-        }
+    /// the returned `Part` is dropped. `rooms` is what the account has created in all shards, or 0 if they were not counted.
+    pub fn reserve(&self, account: &BareJid, more: Holdings, rooms: u64, budgets: Budgets) -> Result<Part, StanzaError> {
         let mut sums = self.ledger.sums();
-        budgets.admit(sums.here.of(account) + sums.elsewhere.of(account), more).inspect_err(|_| sums.refused += 1)?;
-        sums.change(account, |held| held + more);
-        Ok(Part { ledger: self.ledger.clone(), own: ByAccount([(account.clone(), more)].into()), by_domain: Arc::default() })
+        let held = sums.here.of(account);
+        budgets.admit(Holdings { rooms: held.rooms.max(rooms), ..held }, more).inspect_err(|_| sums.refused += 1)?;
+        sums.here.change(account, |held| held + more);
+        Ok(Part { ledger: self.ledger.clone(), own: ByAccount([(account.clone(), more)].into()) })
     }
 }
 
 impl Drop for Part {
     fn drop(&mut self) {
         let mut sums = self.ledger.sums();
-        self.own.0.iter().for_each(|(account, own)| sums.change(account, |held| held - *own));
-    }
-}
-
-impl Sums {
-    fn change(&mut self, account: &BareJid, change: impl FnOnce(Holdings) -> Holdings) {
-        let (before, rooms) = (self.here.of(account), |held: Holdings| Holdings { rooms: held.rooms, ..Holdings::default() });
-        let after = change(before);
-        self.here.change(account, |_| after);
-        if after.rooms != before.rooms {
-            self.by_domain.change(&BareJid::from_stored(account.domain()), |sum| sum + rooms(after) - rooms(before));
-        }
+        self.own.0.iter().for_each(|(account, own)| sums.here.change(account, |held| held - *own));
     }
 }
 
@@ -179,27 +106,5 @@ impl ByAccount {
             held if held == Holdings::default() => self.0.remove(account),
             held => self.0.insert(account.clone(), held),
         };
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_rooms_of_a_remote_shard_count_once_and_until_it_has_a_local_replica() {
-        let (mut here, mut there) = (Part::default(), Part::default());
-        let (none, room) = (Holdings::default(), Holdings { rooms: 1, ..Holdings::default() });
-        here.note(&BareJid::from_stored("a@far"), none, room);
-        for (creator, before, after) in
-            [("a@far", none, room), ("b@far", none, room), ("a@near", none, room), ("a@far", room, none)]
-        {
-            there.note(&BareJid::from_stored(creator), before, after);
-        }
-        let report = Some(RoomCount { rooms: 2, by_domain: there.by_domain.clone() });
-        for (report, expected) in [(report.clone(), (2, 2)), (report, (2, 2)), (None, (0, 1))] {
-            here.ledger.note_remote(7, report);
-            assert_eq!((here.ledger.remote_rooms(), here.ledger.rooms_of_domains(|domain| domain.as_str() == "far")), expected);
-        }
     }
 }

@@ -30,6 +30,7 @@ mod planted;
 #[cfg(debug_assertions)]
 pub mod planted;
 pub mod replica;
+pub mod room_quota;
 pub mod routing;
 pub mod shard;
 pub mod wire;

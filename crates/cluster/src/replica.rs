@@ -14,12 +14,15 @@ use crate::clocks;
 use crate::delivery::answer::RoomLine;
 use crate::delivery::frame::Frame;
 use crate::delivery::request::Request;
-use crate::home::{AccountRead, Directory, Home, HomeOutput, HomeSettings, LookingUp, ReadResult, Reading, RefusalCounts};
+use crate::home::{
+    AccountRead, Counting, Directory, Home, HomeOutput, HomeSettings, LookingUp, ReadResult, Reading, RefusalCounts,
+};
 use crate::incarnation::Incarnation;
 use crate::ledger::Ledger;
 use crate::meta::DeletedAccount;
 use crate::meta::lives::Lives;
 use crate::planted::{self, Bug};
+use crate::room_quota::{ReplicaCount, RoomQuota, ShardQuota};
 use crate::shard::Shard;
 use crate::shard::stored::{RecordChange, StoredPair};
 use crate::wire::delivery::Subscribe;
@@ -89,6 +92,11 @@ impl Replica {
         self.shard.count_in(ledger);
     }
 
+    /// Counts the rooms of this replica of `shard` in its node's `quota`. From now on, each creation waits for a count.
+    pub fn count_rooms_in(&mut self, quota: Arc<RoomQuota>, shard: u16) {
+        self.shard.count_rooms_in(Some(ShardQuota { quota, shard }));
+    }
+
     /// Uses these settings from now on. A session that is already detached keeps its grace period.
     pub fn set(&mut self, settings: HomeSettings) {
         self.settings = settings;
@@ -112,9 +120,10 @@ impl Replica {
 
     /// Replaces the shard's state with the stored `records`. `index` is the last log entry that was applied to them.
     pub fn restore(&mut self, index: Option<u64>, records: &[(impl AsRef<[u8]>, impl AsRef<[u8]>)]) -> Result<(), Undecodable> {
-        let ledger = self.shard.holdings.ledger().clone();
+        let (ledger, quota) = (self.shard.holdings.ledger().clone(), self.shard.quota.clone());
         self.shard = Shard::read(index, records)?;
         self.shard.count_in(ledger);
+        self.shard.count_rooms_in(quota);
         self.home = None;
         Ok(())
     }
@@ -381,6 +390,13 @@ impl Replica {
     pub fn looked_up(&mut self, asked: &LookingUp, revisions: Vec<Revision>, out: &mut Vec<HomeOutput>) {
         if let Some(home) = &mut self.home {
             home.looked_up(&self.shard, asked, revisions, out);
+        }
+    }
+
+    /// Passes the answers to [`HomeOutput::Count`] to the home.
+    pub fn counted(&mut self, asked: &Counting, answers: Vec<ReplicaCount>, rooms_max: u64, out: &mut Vec<HomeOutput>) {
+        if let Some(home) = &mut self.home {
+            home.counted(&self.shard, asked, answers, rooms_max, out);
         }
     }
 

@@ -28,6 +28,7 @@ use crate::delivery::frame::{Direct, Frame};
 use crate::incarnation::Incarnation;
 use crate::ledger::Part;
 use crate::planted::{self, Bug};
+use crate::room_quota::ShardQuota;
 use crate::shard::entry::{ShardChange, ShardEntry};
 use crate::shard::repeats::Repeats;
 use crate::shard::ring::{JOURNAL_LAG_MS, Ring};
@@ -65,6 +66,8 @@ pub struct Shard {
     pub(crate) dirty: Dirty,
     /// What this shard adds to the node's count of each account's rooms, seats and affiliations.
     pub(crate) holdings: Part,
+    /// `None` if the shard is not one of a node's.
+    pub(crate) quota: Option<ShardQuota>,
 }
 
 /// The result of applying a log entry to the shard.

@@ -349,7 +349,7 @@ settings! {
     /// reactions or presence changes count as one, separately from chat messages. For members, admins and owners only invitations
     /// and mentions are limited.
     room_messages_per_second: u32 = 200, number(0..=1_000_000, "messages per second; 0 for no limit"), Service, Rates;
-    /// Maximum number of rooms in the service. A burst at several nodes can exceed it.
+    /// Maximum number of rooms in the service.
     rooms_max: usize = 10_000, number(1..=10_000_000, "rooms"), Service, Rooms;
     /// Maximum number of occupants of one room. A room's own limit can only be lower.
     occupants_per_room_max: u32 = 1_000, number(2..=100_000, "occupants"), Service, Rooms;

@@ -114,7 +114,7 @@ pub enum Search {
     Of(BareJid),
     /// Finds the empty rooms that have been unused for the given number of days.
     IdleFor(u32),
-    /// Finds the rooms that the given account has created. Since feature level 7.
+    /// Finds the rooms that the given account has created. Only older nodes ask this, since feature level 7.
     CreatedBy(BareJid),
 }
 

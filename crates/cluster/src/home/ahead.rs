@@ -9,6 +9,7 @@ use conclave_muc::{Change, Entry, Room};
 use conclave_xmpp::{BareJid, Timestamp};
 
 use crate::ledger::Part;
+use crate::room_quota::Claim;
 use crate::shard::Shard;
 
 /// The entries in flight, and the state that they will produce.
@@ -34,6 +35,8 @@ struct InFlight {
     request: Option<(u64, u64)>,
     /// The share of the requesting account's resource limits that is reserved for this entry.
     reserved: Option<Part>,
+    /// Counts the room that this entry creates.
+    claim: Option<Claim>,
 }
 
 impl Ahead {
@@ -96,15 +99,15 @@ impl Ahead {
 
     /// Records a newly proposed entry of size `bytes`. `request` is its cause, as (session id, request number).
     pub fn push(&mut self, bytes: usize, request: Option<(u64, u64)>) {
-        self.in_flight.push_back(InFlight { bytes, request, reserved: None });
+        self.in_flight.push_back(InFlight { bytes, request, reserved: None, claim: None });
         self.bytes += bytes;
         self.proposed += 1;
     }
 
-    /// Keeps a reservation against an account's resource limits until the most recently proposed entry is committed.
-    pub fn keep(&mut self, reserved: Option<Part>) {
+    /// Keeps the reservations against the limits until the most recently proposed entry is committed.
+    pub fn keep(&mut self, reserved: Option<Part>, claim: Option<Claim>) {
         if let Some(last) = self.in_flight.back_mut() {
-            last.reserved = reserved;
+            (last.reserved, last.claim) = (reserved, claim);
         }
     }
 

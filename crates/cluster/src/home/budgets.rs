@@ -5,14 +5,15 @@ use conclave_xmpp::{BareJid, StanzaError};
 
 use crate::gateway::limits::{ALL_DOMAINS_FACTOR, registered_domain};
 use crate::ledger::Part;
+use crate::room_quota::RoomCount;
 use crate::shard::Shard;
 
 /// Reserves the resources that `outcome` needs, and counts them against the limits of the account `asker`. Returns `None` if
-/// nothing is needed or the account has no limits.
+/// nothing is needed or the account has no limits. `counted` has the rooms of all shards, if `outcome` creates one.
 pub(super) fn reserve(
     shard: &Shard,
     room: &Room,
-    outcome: &Outcome,
+    (outcome, counted): (&Outcome, &RoomCount),
     asker: &BareJid,
     service: &Service,
 ) -> Result<Option<Part>, StanzaError> {
@@ -23,17 +24,19 @@ pub(super) fn reserve(
         return Ok(None);
     }
     if more.rooms > 0 && service.domains.is_foreign(asker) {
-        check_domain(shard, asker, service).map_err(|error| error.by(room.jid().domain()))?;
+        check_domain(counted, asker, service).map_err(|error| error.by(room.jid().domain()))?;
     }
-    shard.holdings.reserve(asker, more, budgets).map(Some).map_err(|error| error.by(room.jid().domain()))
+    shard.holdings.reserve(asker, more, counted.of_creator, budgets).map(Some).map_err(|error| error.by(room.jid().domain()))
 }
 
 /// A foreign domain makes addresses for free, so it has a limit of rooms as a whole.
-fn check_domain(shard: &Shard, creator: &BareJid, service: &Service) -> Result<(), StanzaError> {
-    let (ledger, max) = (shard.holdings.ledger(), service.budgets.rooms_max * service.remote_domain_factor);
-    let is_foreign = |domain: &BareJid| service.domains.is_foreign(domain);
-    let own = ledger.rooms_of_domains(|domain| is_foreign(domain) && registered_domain(domain) == registered_domain(creator));
-    if max > 0 && (own >= max || ledger.rooms_of_domains(is_foreign) >= ALL_DOMAINS_FACTOR * max) {
+fn check_domain(counted: &RoomCount, creator: &BareJid, service: &Service) -> Result<(), StanzaError> {
+    let (max, mut own, mut all) = (service.budgets.rooms_max * service.remote_domain_factor, 0, 0);
+    for (domain, rooms) in counted.by_domain.iter().filter(|(domain, _)| service.domains.is_foreign(domain)) {
+        own += if registered_domain(domain) == registered_domain(creator) { *rooms } else { 0 };
+        all += rooms;
+    }
+    if max > 0 && (own >= max || all >= ALL_DOMAINS_FACTOR * max) {
         return Err(StanzaError::wait("users of other servers have created as many rooms as this service allows"));
     }
     Ok(())

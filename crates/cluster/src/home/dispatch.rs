@@ -1,9 +1,9 @@
 //! Recognises retries, and passes each new request to the rules for its kind.
 
 use conclave_muc::Context;
-use conclave_muc::archive::Revision;
 
 use super::account_queries::Query;
+use super::lookups::Found;
 use super::requests::Asking;
 use super::{Home, HomeOutput, files, full_disk, parked_sessions};
 use crate::delivery::answer::Verdict;
@@ -17,7 +17,7 @@ impl Home {
     /// Decides a request from the edge `from`. Ignores it if that edge's node has stopped or was declared dead.
     pub fn request(&mut self, shard: &Shard, from: Incarnation, request: &Request, context: &Context, out: &mut Vec<HomeOutput>) {
         if !self.holds_back(from, request, context) {
-            self.judge(shard, from, (request, None), context, out);
+            self.judge(shard, from, (request, Found::default()), context, out);
         }
     }
 
@@ -25,7 +25,7 @@ impl Home {
         &mut self,
         shard: &Shard,
         from: Incarnation,
-        (request, revisions): (&Request, Option<Vec<Revision>>),
+        (request, found): (&Request, Found),
         context: &Context,
         out: &mut Vec<HomeOutput>,
     ) {
@@ -65,23 +65,16 @@ impl Home {
             // A request of these kinds shows that the session is no longer parked: it reconnected, ended or changed nodes.
             self.parked.remove(&session);
         }
-        self.dispatch(shard, asking, revisions, context, out);
+        self.dispatch(shard, asking, found, context, out);
     }
 
-    fn dispatch(
-        &mut self,
-        shard: &Shard,
-        asking: Asking<'_>,
-        revisions: Option<Vec<Revision>>,
-        context: &Context,
-        out: &mut Vec<HomeOutput>,
-    ) {
+    fn dispatch(&mut self, shard: &Shard, asking: Asking<'_>, found: Found, context: &Context, out: &mut Vec<HomeOutput>) {
         let request = asking.request;
         match &request.kind {
             RequestKind::Room(_, stanza) if parked_sessions::says_parked(stanza) => self.note_parked(shard, asking, out),
             RequestKind::Room(room, stanza) => match self.account_asked(shard, (room, stanza), &request.session, context) {
                 Some(account) => self.tell(asking, Verdict::AskAccount(account), out),
-                None => self.ask_room(shard, (room, stanza), revisions, asking, context, out),
+                None => self.ask_room(shard, (room, stanza), found, asking, context, out),
             },
             RequestKind::LeaveRooms(presence) => self.leave_all(shard, presence, asking, context, out),
             RequestKind::User(_, stanza) if context.disk_full && full_disk::is_message(stanza) => {

@@ -1,5 +1,6 @@
-//! A retraction waits while the home's node looks up the message and its corrections in the archive. The same session's later
-//! requests queue behind the retraction, to keep their order. Other sessions are not delayed.
+//! Requests that wait for the home's node. A retraction waits for the message and its corrections from the archive, and the creation
+//! of a room for the count of all rooms. The same session's later requests queue behind, to keep their order. Other sessions are not
+//! delayed.
 
 use std::collections::BTreeMap;
 
@@ -11,6 +12,7 @@ use super::{Home, HomeOutput};
 use crate::delivery::request::{Request, RequestKind};
 use crate::home::barrier::Unlogged;
 use crate::incarnation::Incarnation;
+use crate::room_quota::{Claim, CountQuery, ReplicaCount, RoomCount};
 use crate::shard::Shard;
 
 /// The timeout of a retraction's archive lookup, in milliseconds. When it expires, the room looks for the message only in its
@@ -26,7 +28,22 @@ pub struct LookingUp {
     number: u64,
 }
 
-/// Queues of requests, by session id. Each queue begins with a retraction that waits for an archive lookup.
+/// A count of rooms, for which a creation waits.
+#[derive(Clone, PartialEq, Debug)]
+pub struct Counting {
+    /// The question for the other nodes.
+    pub query: CountQuery,
+    session: u64,
+}
+
+/// What a request has waited for.
+#[derive(Default)]
+pub(super) struct Found {
+    pub revisions: Option<Vec<Revision>>,
+    pub counted: Option<(RoomCount, Claim)>,
+}
+
+/// Queues of requests, by session id. Each queue begins with the request that waits.
 #[derive(Debug, Default)]
 pub(super) struct Lookups(BTreeMap<u64, Vec<Held>>);
 
@@ -37,6 +54,14 @@ struct Held {
     context: Context,
     /// The start of the archive lookup's timeout, in monotonic milliseconds. `None` until a tick finds this request in the queue.
     since: Option<u64>,
+    /// `Some` if the request waits for a count of rooms.
+    claim: Option<Claim>,
+}
+
+impl Held {
+    fn new(from: Incarnation, request: &Request, context: &Context) -> Held {
+        Held { from, request: request.clone(), context: context.clone(), since: None, claim: None }
+    }
 }
 
 impl Lookups {
@@ -50,27 +75,54 @@ impl Home {
     /// them may be a correction of the retracted message.
     pub(super) fn look_up(&mut self, lookup: Box<Lookup>, Asking { request, at }: Asking<'_>, context: &Context) {
         let (session, number) = (request.session.id, request.number);
-        self.lookups.0.insert(
-            session,
-            vec![Held { from: Incarnation::of(at), request: request.clone(), context: context.clone(), since: None }],
-        );
+        self.lookups.0.insert(session, vec![Held::new(Incarnation::of(at), request, context)]);
         let unlogged = Unlogged { looking_up: Some(LookingUp { lookup, session, number }), ..Unlogged::default() };
         self.barrier.push(unlogged, self.ahead.proposed());
     }
 
-    /// Queues a request if its session is waiting for an archive lookup, and returns whether it did. `EdgeEnds` concerns all
-    /// sessions of an edge, so it is queued if any of them is waiting.
+    /// Holds a creation until the rooms are counted. The node times out its own questions, so the home needs no timeout.
+    pub(super) fn count_rooms(
+        &mut self,
+        shard: &Shard,
+        Asking { request, at }: Asking<'_>,
+        context: &Context,
+        out: &mut Vec<HomeOutput>,
+    ) {
+        let (session, creator) = (request.session.id, request.session.jid.to_bare());
+        let by_domain = context.service.domains.is_foreign(&creator);
+        let claim = shard.quota.as_ref().map(|quota| quota.claim(self.me.node, creator, by_domain));
+        out.extend(claim.iter().map(|claim| HomeOutput::Count(Counting { query: claim.query.clone(), session })));
+        self.lookups.0.insert(session, vec![Held { claim, ..Held::new(Incarnation::of(at), request, context) }]);
+    }
+
+    /// Decides the creation that waited for the count `asked`. `answers` are those of the other nodes.
+    pub fn counted(
+        &mut self,
+        shard: &Shard,
+        asked: &Counting,
+        answers: Vec<ReplicaCount>,
+        rooms_max: u64,
+        out: &mut Vec<HomeOutput>,
+    ) {
+        let Some(first) = self.lookups.0.get_mut(&asked.session).and_then(|held| held.first_mut()) else { return };
+        let Some(claim) = first.claim.take_if(|claim| claim.query == asked.query) else { return };
+        let rooms = claim.count(answers);
+        first.context.rooms_full = rooms.all >= rooms_max;
+        self.go_on(shard, asked.session, Found { revisions: None, counted: Some((rooms, claim)) }, out);
+    }
+
+    /// Queues a request if its session is waiting, and returns whether it did. `EdgeEnds` concerns all sessions of an edge, so it is
+    /// queued if any of them is waiting.
     pub(super) fn holds_back(&mut self, from: Incarnation, request: &Request, context: &Context) -> bool {
-        let mut all = self.lookups.0.iter_mut();
-        let follows = |(session, held): &(&u64, &mut Vec<Held>)| match request.kind {
-            RequestKind::EdgeEnds => held.iter().any(|held| held.from == from),
-            _ => **session == request.session.id,
+        let queue = match request.kind {
+            RequestKind::EdgeEnds => self.lookups.0.values_mut().find(|held| held.iter().any(|held| held.from == from)),
+            _ => self.lookups.0.get_mut(&request.session.id),
         };
-        let Some((_, held)) = all.find(follows) else { return false };
+        let Some(held) = queue else { return false };
         if !held.iter().any(|held| {
             held.from == from && held.request.session.id == request.session.id && held.request.number == request.number
         }) {
-            held.push(Held { from, request: request.clone(), context: context.clone(), since: None });
+            held.push(Held::new(from, request, context));
         }
         true
     }
@@ -79,14 +131,14 @@ impl Home {
     /// monotonic time in milliseconds.
     pub(super) fn give_up_lookups(&mut self, shard: &Shard, now: u64, out: &mut Vec<HomeOutput>) {
         let is_late = |(session, held): (&u64, &mut Vec<Held>)| {
-            (now >= *held.first_mut()?.since.get_or_insert(now) + LOOKUP_MS_MAX).then_some(*session)
+            let first = held.first_mut().filter(|first| first.claim.is_none())?;
+            (now >= *first.since.get_or_insert(now) + LOOKUP_MS_MAX).then_some(*session)
         };
         for session in self.lookups.0.iter_mut().filter_map(is_late).collect::<Vec<u64>>() {
             for Held { from, request, context, .. } in self.lookups.0.remove(&session).unwrap_or_default() {
-                // `EdgeEnds` concerns all sessions of an edge. Queue it again if one of them is still waiting for an archive
-                // lookup.
-                if request.kind != RequestKind::EdgeEnds || !self.holds_back(from, &request, &context) {
-                    self.judge(shard, from, (&request, Some(Vec::new())), &context, out);
+                // An earlier request of the queue may be waiting by now, or for `EdgeEnds` another session.
+                if !self.holds_back(from, &request, &context) {
+                    self.judge(shard, from, (&request, Found { revisions: Some(Vec::new()), counted: None }), &context, out);
                 }
             }
         }
@@ -97,14 +149,14 @@ impl Home {
     pub fn looked_up(&mut self, shard: &Shard, asked: &LookingUp, revisions: Vec<Revision>, out: &mut Vec<HomeOutput>) {
         let first = self.lookups.0.get(&asked.session).and_then(|held| held.first());
         if first.is_some_and(|first| first.request.number == asked.number) {
-            self.go_on(shard, asked.session, revisions, out);
+            self.go_on(shard, asked.session, Found { revisions: Some(revisions), counted: None }, out);
         }
     }
 
-    fn go_on(&mut self, shard: &Shard, session: u64, revisions: Vec<Revision>, out: &mut Vec<HomeOutput>) {
+    fn go_on(&mut self, shard: &Shard, session: u64, found: Found, out: &mut Vec<HomeOutput>) {
         let mut held = self.lookups.0.remove(&session).into_iter().flatten();
         if let Some(Held { from, request, context, .. }) = held.next() {
-            self.judge(shard, from, (&request, Some(revisions)), &context, out);
+            self.judge(shard, from, (&request, found), &context, out);
         }
         held.for_each(|Held { from, request, context, .. }| self.request(shard, from, &request, &context, out));
     }

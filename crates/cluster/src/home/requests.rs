@@ -2,10 +2,10 @@
 
 use conclave_accounts::features;
 use conclave_accounts::sessions::{self, BoundSession, BoundSessions, SessionChange, SessionRefusal, SessionRequest};
-use conclave_muc::archive::Revision;
 use conclave_muc::{Change, Context, Effect, Origin, Outcome, RequestBody, Room};
 use conclave_xmpp::{Attachment, BareJid, Condition, Element, Encoded, Jid, Session, Stanza, StanzaError, Timestamp};
 
+use super::lookups::Found;
 use super::{ENTRY_BYTES_MAX, Home, HomeOutput, budgets, full_disk};
 use crate::delivery::answer::{Answer, Verdict};
 use crate::delivery::frame::Direct;
@@ -13,6 +13,7 @@ use crate::delivery::request::Request;
 use crate::home::barrier::Unlogged;
 use crate::home::questions::Settled;
 use crate::incarnation::Incarnation;
+use crate::room_quota::{Claim, RoomCount};
 use crate::shard::Shard;
 use crate::shard::entry::ShardChange;
 use crate::{gateway, journal};
@@ -29,7 +30,7 @@ impl Home {
         &mut self,
         shard: &Shard,
         (room, stanza): (&BareJid, &Stanza),
-        revisions: Option<Vec<Revision>>,
+        Found { revisions, counted }: Found,
         asking: Asking<'_>,
         context: &Context,
         out: &mut Vec<HomeOutput>,
@@ -53,8 +54,11 @@ impl Home {
                 let error = self.refuse_for_disk();
                 self.refuse(room, stanza, asking, &error, out);
             }
+            Ok(Outcome::Log(_)) if judged.is_absent() && counted.is_none() && shard.quota.is_some() => {
+                self.count_rooms(shard, asking, context, out);
+            }
             Ok(outcome) => match self.check_pace(&judged, &outcome, stanza, &request.session, context) {
-                Ok(()) => self.carry_out_within_budgets(shard, (&judged, stanza), outcome, asking, context, out),
+                Ok(()) => self.carry_out_within_budgets(shard, (&judged, stanza), (outcome, counted), asking, context, out),
                 Err(error) => self.refuse_pace(room, stanza, asking, &error, out),
             },
             Err(refusal) => {
@@ -70,17 +74,18 @@ impl Home {
         &mut self,
         shard: &Shard,
         (judged, stanza): (&Room, &Stanza),
-        outcome: Outcome,
+        (outcome, counted): (Outcome, Option<(RoomCount, Claim)>),
         asking: Asking<'_>,
         context: &Context,
         out: &mut Vec<HomeOutput>,
     ) {
         let (room, proposed) = (judged.jid(), self.ahead.proposed());
-        match budgets::reserve(shard, judged, &outcome, &asking.request.session.jid.to_bare(), &context.service) {
+        let ((rooms, claim), asker) = (counted.unzip(), asking.request.session.jid.to_bare());
+        match budgets::reserve(shard, judged, (&outcome, &rooms.unwrap_or_default()), &asker, &context.service) {
             Ok(reserved) => {
                 self.carry_out(shard, (room, stanza), outcome, asking, context, out);
                 if self.ahead.proposed() > proposed {
-                    self.ahead.keep(reserved);
+                    self.ahead.keep(reserved, claim);
                 }
             }
             Err(error) => self.refuse(room, stanza, asking, &error, out),

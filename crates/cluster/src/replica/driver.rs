@@ -17,11 +17,12 @@ use conclave_xmpp::{BareJid, Encoded, StanzaError, Timestamp};
 use super::Replica;
 use crate::delivery::request::{Request, RequestKind};
 use crate::edge::Bounce;
-use crate::home::{self, AccountRead, Directory, HomeSettings, LookingUp, ReadResult, Reading};
+use crate::home::{self, AccountRead, Counting, Directory, HomeSettings, LookingUp, ReadResult, Reading};
 use crate::incarnation::Incarnation;
 use crate::ledger::Ledger;
 use crate::meta::DeletedAccount;
 use crate::meta::lives::Lives;
+use crate::room_quota::{ReplicaCount, RoomQuota};
 use crate::wire::Undecodable;
 use crate::wire::delivery::{Subscribe, ToEdge, ToHome};
 use subscriptions::Subscriber;
@@ -68,6 +69,8 @@ pub enum ReplicaDriverOutput<O> {
     Read(Reading),
     /// Find a message and its corrections in the archive files, and pass them to [`ReplicaDriver::looked_up`].
     LookUp(LookingUp),
+    /// Ask the other nodes for their rooms. Call [`ReplicaDriver::counted`] even if none answers.
+    Count(Counting),
     /// Read from an account's archive or from the state store, and pass the result to [`ReplicaDriver::account_was_read`].
     ReadAccount(Box<AccountRead>),
     /// Send this batch of envelopes to the home of a shard, and pass its answer to [`ReplicaDriver::envelopes_heard`].
@@ -87,7 +90,7 @@ pub enum KnownLeader<O> {
     Nobody,
 }
 
-/// What the driver needs to know with each event: the current time, and which capacity limits have been reached.
+/// What the driver needs to know with each event: the current time, and whether a disk is full.
 #[derive(Clone, Copy, Debug)]
 pub struct Moment {
     /// This node's monotonic time, in milliseconds.
@@ -95,8 +98,6 @@ pub struct Moment {
     /// The wall-clock time. It is used for entry timestamps, for rate limits in rooms, and to unlock rooms that were never
     /// configured.
     pub time: Timestamp,
-    /// Whether the service has its maximum number of rooms.
-    pub rooms_full: bool,
     /// Whether any node with a replica of this shard has a full disk.
     pub disk_full: bool,
 }
@@ -154,6 +155,11 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         self.replica.count_in(ledger);
     }
 
+    /// See [`Replica::count_rooms_in`].
+    pub fn count_rooms_in(&mut self, quota: Arc<RoomQuota>, shard: u16) {
+        self.replica.count_rooms_in(quota, shard);
+    }
+
     /// The next output for the caller to execute.
     pub fn next_output(&mut self) -> Option<ReplicaDriverOutput<O>> {
         self.out.pop_front()
@@ -208,6 +214,12 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
     /// not be read.
     pub fn looked_up(&mut self, asked: &LookingUp, revisions: Vec<Revision>, at: Moment) {
         self.replica.looked_up(asked, revisions, &mut self.decided);
+        self.work(at);
+    }
+
+    /// Handles the other nodes' answers to a count of rooms. `rooms_max` is the limit of the service.
+    pub fn counted(&mut self, asked: &Counting, answers: Vec<ReplicaCount>, rooms_max: u64, at: Moment) {
+        self.replica.counted(asked, answers, rooms_max, &mut self.decided);
         self.work(at);
     }
 
@@ -427,6 +439,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
                 (home::HomeOutput::ReadAccount(read), _) => self.out.push_back(ReplicaDriverOutput::ReadAccount(read)),
                 (home::HomeOutput::Envelopes(to, batch), _) => self.out.push_back(ReplicaDriverOutput::Envelopes(to, batch)),
                 (home::HomeOutput::Push(to, request), _) => self.out.push_back(ReplicaDriverOutput::Push(to, request)),
+                (home::HomeOutput::Count(asked), _) => self.out.push_back(ReplicaDriverOutput::Count(asked)),
                 (home::HomeOutput::LookUp(asked), _) => self.out.push_back(ReplicaDriverOutput::LookUp(asked)),
                 (home::HomeOutput::Read(reading), _) => self.out.push_back(ReplicaDriverOutput::Read(reading)),
             }
@@ -437,10 +450,9 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
 
     /// Passes queued requests to the home until it reaches its limit of entries in flight.
     fn pass_requests_to_home(&mut self, at: Moment) {
-        // A placeholder: the home fills in the shard clock.
+        // Placeholders: the home fills in the shard clock and `rooms_full`.
         let clock = ClockTime::default();
-        let context =
-            Context { now: at.time, clock, service: self.service.clone(), rooms_full: at.rooms_full, disk_full: at.disk_full };
+        let context = Context { now: at.time, clock, service: self.service.clone(), rooms_full: false, disk_full: at.disk_full };
         while self.replica.has_capacity()
             && let Some((from, stream_id, request)) = self.requests.pop_front()
         {

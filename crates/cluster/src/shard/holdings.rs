@@ -1,4 +1,4 @@
-//! Updates the node's ledger of account budgets when the rooms of this shard change.
+//! Updates the node's ledger of account budgets and its quota of rooms when the rooms of this shard change.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -7,12 +7,13 @@ use conclave_muc::{Change, Effect, Holdings, Room, SeatChange};
 use conclave_xmpp::{BareJid, FullJid};
 
 use super::Shard;
-use crate::ledger::{Ledger, Part, RoomCount};
+use crate::ledger::{Ledger, Part};
+use crate::room_quota::ShardQuota;
 
 impl Shard {
-    /// What the home reports to the nodes without a replica of this shard.
-    pub fn counted_rooms(&self) -> RoomCount {
-        RoomCount { rooms: self.rooms.len(), by_domain: self.holdings.by_domain.clone() }
+    pub(crate) fn count_rooms_in(&mut self, quota: Option<ShardQuota>) {
+        quota.as_ref().inspect(|quota| quota.reset(self.applied, self.rooms.values().map(creator)));
+        self.quota = quota;
     }
 
     /// Counts the budget usage of this shard's rooms in `ledger`, and removes it from the former ledger.
@@ -32,6 +33,11 @@ impl Shard {
             seats.insert(&seat.session.jid);
         }
         note(&mut self.holdings, before, after, seats.into_iter());
+        match (&self.quota, before.is_absent(), after.is_absent()) {
+            (Some(quota), true, false) => quota.add(self.applied, creator(after), 1),
+            (Some(quota), false, true) => quota.add(self.applied, creator(before), -1),
+            _ => {}
+        }
     }
 
     pub(super) fn forget_creator(&mut self, account: &BareJid) {
@@ -40,8 +46,16 @@ impl Shard {
             self.dirty.room(jid, room);
             room.forget_creator();
             note(&mut self.holdings, &before, room, std::iter::empty());
+            if let Some(quota) = &self.quota {
+                quota.add(self.applied, None, 1);
+                quota.add(self.applied, Some(account), -1);
+            }
         }
     }
+}
+
+fn creator(room: &Room) -> Option<&BareJid> {
+    room.held_for_creator().map(|(creator, _)| creator)
 }
 
 fn seat_of(effect: &Effect) -> Option<&FullJid> {

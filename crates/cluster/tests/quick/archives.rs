@@ -49,10 +49,10 @@ fn a_home_begins_another_activation_when_the_feature_level_rises() {
     let settings = |feature_level| HomeSettings { grace_ms: 1000, sessions_per_account_max: 10, feature_level };
     let mut driver = ReplicaDriver::new(HERE, settings(3), Arc::default(), 0);
     let proposed = |driver: &mut ReplicaDriver<u8>, now| {
-        driver.tick(Moment { now, time: Timestamp(now), rooms_full: false, disk_full: false });
+        driver.tick(Moment { now, time: Timestamp(now), disk_full: false });
         std::iter::from_fn(|| driver.next_output()).filter(|output| matches!(output, ReplicaDriverOutput::Propose { .. })).count()
     };
-    driver.note_leader(KnownLeader::Us(1), Moment { now: 0, time: Timestamp(0), rooms_full: false, disk_full: false });
+    driver.note_leader(KnownLeader::Us(1), Moment { now: 0, time: Timestamp(0), disk_full: false });
     assert_eq!(proposed(&mut driver, 1), 1);
     driver.set(settings(3), Arc::default());
     assert_eq!(proposed(&mut driver, 2), 0);

@@ -31,6 +31,7 @@ mod phones;
 mod purity;
 mod released_log;
 mod resumed;
+mod room_quota;
 mod samples;
 mod searching;
 mod stored_room;

@@ -59,7 +59,7 @@ fn a_home_logs_the_clock_gaps_of_its_node() {
         if is_confirmed {
             driver.set(settings, Arc::default());
         }
-        driver.note_leader(KnownLeader::Us(1), Moment { now: 0, time: Timestamp(YEAR), rooms_full: false, disk_full: false });
+        driver.note_leader(KnownLeader::Us(1), Moment { now: 0, time: Timestamp(YEAR), disk_full: false });
         let logged = std::iter::from_fn(|| driver.next_output()).find_map(|output| match output {
             ReplicaDriverOutput::Propose { entry, .. } => Some(log::decode(&entry).unwrap().tombstone_delay_ms),
             _ => None,

@@ -1,7 +1,6 @@
 //! Connects this node to the homes of all shards. The home of a shard is the replica that leads its Raft group. An edge is this
 //! node's client-facing side of a shard.
 
-mod creators;
 mod fast_tokens;
 mod pushes;
 mod remote;
@@ -114,7 +113,6 @@ impl Hub {
             "the task that replicates the session journal",
             replication::run(hub.journal.clone(), hub.sessions.clone(), hub.peers.clone(), hub.own.id),
         );
-        vital::spawn("the task that counts the rooms of accounts", creators::count(Arc::downgrade(&hub), shared.replicas));
         hub.peers.standby.open(&hub);
         hub
     }

@@ -17,7 +17,7 @@ use conclave_config::{AccountsAt, AdminsInRooms, RoomCreation, ServiceTerms, Set
 pub struct HomeTerms {
     pub service: Arc<Service>,
     pub home: HomeSettings,
-    /// The maximum number of rooms, summed over all shards that have a replica on this node.
+    /// The maximum number of rooms, summed over all shards.
     pub rooms_max: usize,
     pub turn_secret_file: Option<PathBuf>,
     /// After this time without a heartbeat, meta declares a node dead.

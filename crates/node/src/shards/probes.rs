@@ -1,4 +1,4 @@
-//! Each node asks all others once a second for their time, their disks and their rooms: see `proto/probe.proto`.
+//! Each node asks all others once a second for their time and their disks: see `proto/probe.proto`.
 
 mod room_counts;
 mod time;
@@ -6,7 +6,7 @@ mod time_repair;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use conclave_muc::ClockGaps;
@@ -17,6 +17,7 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 use tonic::{Request, Response, Status};
 
+use crate::locks::Locked;
 use crate::membership::Cluster;
 use crate::shards::shard_task::Replicas;
 use crate::telemetry::alarms::{Alarm, Alarms};
@@ -56,6 +57,8 @@ struct Probing {
     time: Time,
     /// The other nodes whose disks are full.
     full: watch::Sender<BTreeSet<u32>>,
+    /// The nodes at which a count of rooms has timed out. No count waits for them until they answer a probe.
+    silent: Mutex<BTreeSet<u32>>,
     /// Whether the node has compared its clock with those of the reachable peers at least once.
     compared: watch::Sender<bool>,
 }
@@ -71,7 +74,7 @@ impl Probes {
     /// Creates the state for probes. Also checks the system clock against the last time that the node saved in `dir`.
     pub fn new(dir: &Path, alarms: Alarms, replicas: Arc<Replicas>) -> Probes {
         let (full, compared) = (watch::Sender::default(), watch::Sender::default());
-        Probes(Arc::new(Probing { alarms, replicas, time: Time::start(dir), full, compared }))
+        Probes(Arc::new(Probing { alarms, replicas, time: Time::start(dir), full, silent: Mutex::default(), compared }))
     }
 
     /// Waits for the first comparison of the clocks. Only then may [`ticks::wall_clock`] be used for the timestamps of log
@@ -97,8 +100,11 @@ impl Probes {
         loop {
             let peers = peers(&cluster);
             reports.retain(|node, _| peers.contains(node));
-            let mut asked: FuturesUnordered<_> = peers.iter().map(|node| probe(&cluster, &self.0.replicas, *node)).collect();
+            let mut asked: FuturesUnordered<_> = peers.iter().map(|node| probe(&cluster, *node)).collect();
             while let Some((node, report)) = asked.next().await {
+                if report.is_some() {
+                    self.0.silent.locked().remove(&node);
+                }
                 record(&mut reports, node, report);
                 // Do not wait for all replies if a majority already agrees with this node's clock. Startup waits for the first
                 // call of `judge`, so a frozen peer would otherwise delay it.
@@ -157,17 +163,14 @@ fn client(cluster: &Cluster, node: u32) -> Option<ProbeClient<conclave_raft::Cha
     cluster.raft().channel(NodeId(node.into())).map(ProbeClient::new)
 }
 
-async fn probe(cluster: &Cluster, replicas: &Replicas, node: u32) -> (u32, Option<Report>) {
-    let shards = cluster.meta().borrow().shards();
-    let request = wire::ReportRequest { rooms_of: room_counts::wanted(replicas, shards) };
+async fn probe(cluster: &Cluster, node: u32) -> (u32, Option<Report>) {
     let sent = ticks::monotonic_ms();
-    let reply = timeout(ANSWER_MAX, async { client(cluster, node)?.report(request).await.ok() }).await;
+    let reply = timeout(ANSWER_MAX, async { client(cluster, node)?.report(wire::ReportRequest {}).await.ok() }).await;
     let round_trip = ticks::monotonic_ms() - sent;
     // Discard a reply that took longer than `ANSWER_MAX`. `timeout` alone is not enough: after this process was suspended, it can
     // return a late reply.
     let reply = reply.ok().flatten().filter(|_| u128::from(round_trip.unsigned_abs()) <= ANSWER_MAX.as_millis());
-    reply.iter().flat_map(|reply| &reply.get_ref().rooms).for_each(|rooms| room_counts::note(replicas, rooms));
-    let report = reply.map(Response::into_inner).map(|wire::ReportReply { time_ms, disk_full, .. }| Report {
+    let report = reply.map(Response::into_inner).map(|wire::ReportReply { time_ms, disk_full }| Report {
         offset: time_ms.saturating_sub(sent + round_trip / 2),
         disk_full,
         slow: u32::from(round_trip > ROUND_TRIP_MAX_MS),
@@ -177,10 +180,13 @@ async fn probe(cluster: &Cluster, replicas: &Replicas, node: u32) -> (u32, Optio
 
 #[tonic::async_trait]
 impl wire::probe_server::Probe for Probes {
-    async fn report(&self, request: Request<wire::ReportRequest>) -> Result<Response<wire::ReportReply>, Status> {
+    async fn report(&self, _: Request<wire::ReportRequest>) -> Result<Response<wire::ReportReply>, Status> {
         let disk_full = self.0.alarms.is_raised(Alarm::DiskFull);
-        let rooms = request.get_ref().rooms_of.iter().filter_map(|shard| room_counts::report(&self.0.replicas, *shard)).collect();
-        Ok(Response::new(wire::ReportReply { time_ms: self.0.time.opinion_ms(), disk_full, rooms }))
+        Ok(Response::new(wire::ReportReply { time_ms: self.0.time.opinion_ms(), disk_full }))
+    }
+
+    async fn count_rooms(&self, request: Request<wire::CountRequest>) -> Result<Response<wire::CountReply>, Status> {
+        Ok(Response::new(room_counts::answer(&self.0.replicas.quota, request.into_inner())))
     }
 
     async fn repair_time(&self, request: Request<wire::RepairRequest>) -> Result<Response<wire::RepairReply>, Status> {

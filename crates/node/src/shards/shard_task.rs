@@ -11,15 +11,15 @@ use std::future::{Future, pending};
 use std::ops::ControlFlow;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use conclave_cluster::Incarnation;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::edge::Bounce;
-use conclave_cluster::home::{AccountRead, Directory, LookingUp, ReadResult, Reading};
+use conclave_cluster::home::{AccountRead, Counting, Directory, LookingUp, ReadResult, Reading};
 use conclave_cluster::meta::{Meta, Placement, last_change};
 use conclave_cluster::replica::driver::{self, Moment, ReplicaDriver, ReplicaDriverOutput};
+use conclave_cluster::room_quota::ReplicaCount;
 use conclave_cluster::wire::delivery::ToHome;
 use conclave_muc::archive::Revision;
 use conclave_raft::{Applied, Group, Leader, Leadership, Step};
@@ -61,6 +61,11 @@ pub enum ToShard {
         asked: LookingUp,
         revisions: Vec<Revision>,
     },
+    /// The other nodes' answers to a count of rooms.
+    Counted {
+        asked: Counting,
+        answers: Vec<ReplicaCount>,
+    },
     /// The result of a read for an account.
     AccountWasRead {
         read: Box<AccountRead>,
@@ -100,8 +105,8 @@ pub struct ShardContext {
     pub envelopes: mpsc::UnboundedSender<Dispatch>,
     pub cleared: mpsc::Sender<Cleared>,
     pub terms: watch::Receiver<HomeTerms>,
-    /// The total number of rooms in the shards that have a replica on this node.
-    pub rooms: Arc<AtomicUsize>,
+    /// The queue of the task that counts rooms. Each count names the shard that waits for it.
+    pub counts: mpsc::Sender<(u16, Counting)>,
     pub metrics: Arc<Metrics>,
     pub archives: Archives,
     pub files: Arc<Files>,
@@ -117,9 +122,9 @@ pub fn start(shared: ShardContext, shard: u16, group: Group, applied: Applied) {
     let me = *shared.me.borrow();
     let mut driver = ReplicaDriver::new(me, terms.home, terms.service, ticks::now());
     driver.count_in(shared.replicas.ledger.clone());
+    driver.count_rooms_in(shared.replicas.quota.clone(), shard);
     let task = ShardTask {
         driver,
-        rooms_max: terms.rooms_max,
         reading_values: Arc::default(),
         shared,
         shard,
@@ -130,7 +135,6 @@ pub fn start(shared: ShardContext, shard: u16, group: Group, applied: Applied) {
         barrier: None,
         proposed_at: VecDeque::new(),
         bounced: VecDeque::new(),
-        rooms_counted: 0,
         rests: false,
         tend_at: Instant::now() + TEND,
     };
@@ -157,7 +161,6 @@ struct ShardTask {
     shard: u16,
     group: Group,
     driver: ReplicaDriver<Leadership>,
-    rooms_max: usize,
     /// Held during a read of large values. The store serves one read at a time, so further threads would only wait.
     reading_values: Arc<Mutex<()>>,
     proposals: Proposals,
@@ -169,7 +172,6 @@ struct ShardTask {
     proposed_at: VecDeque<Instant>,
     /// Undelivered stanzas wait here while the queue of the bounce task is full. A node's crash can cause many bounces at once.
     bounced: VecDeque<Bounce>,
-    rooms_counted: usize,
     /// Whether the task is idle: no event has arrived since the last tick, and no work is due. An idle task ticks at the slower
     /// `REST` interval.
     rests: bool,
@@ -226,7 +228,6 @@ impl ShardTask {
         }
         self.publish(None);
         self.shared.files.note_replica(self.shard, None);
-        self.count_rooms(0);
         let (me, meta) = (self.shared.me.borrow().node, self.shared.meta.borrow());
         let is_of_this_node = |placement: &Placement| placement.target.contains(&me) || placement.voters.contains(&me);
         if !meta.placement(self.shard).is_some_and(is_of_this_node) {
@@ -251,8 +252,7 @@ impl ShardTask {
             Event::Meta => self.note_meta(),
             Event::Terms => {
                 self.note_directory();
-                let HomeTerms { home, service, rooms_max, .. } = self.shared.terms.borrow().clone();
-                self.rooms_max = rooms_max;
+                let HomeTerms { home, service, .. } = self.shared.terms.borrow().clone();
                 self.driver.set(home, service);
             }
             Event::Me => {
@@ -268,14 +268,8 @@ impl ShardTask {
     }
 
     fn moment(&self) -> Moment {
-        let rooms_full = self.shared.rooms.load(Ordering::Relaxed) + self.shared.replicas.ledger.remote_rooms() >= self.rooms_max;
         let has_replica = |node| self.shared.meta.borrow().placement(self.shard).is_some_and(|at| at.voters.contains(&node));
-        Moment {
-            now: ticks::now(),
-            time: ticks::wall_clock(),
-            rooms_full,
-            disk_full: self.shared.probes.is_disk_full(has_replica),
-        }
+        Moment { now: ticks::now(), time: ticks::wall_clock(), disk_full: self.shared.probes.is_disk_full(has_replica) }
     }
 
     fn hear(&mut self, word: ToShard) {
@@ -295,6 +289,7 @@ impl ShardTask {
             }
             ToShard::RewindTime => self.driver.rewind_time(self.moment()),
             ToShard::LookedUp { asked, revisions } => self.driver.looked_up(&asked, revisions, self.moment()),
+            ToShard::Counted { asked, answers } => self.counted(&asked, answers),
             ToShard::WasRead { reading, stanzas } => self.driver.was_read(reading, stanzas, self.moment()),
         }
     }
@@ -344,7 +339,6 @@ impl ShardTask {
         let shard = self.driver.replica().shard();
         let (rooms, occupants) = (shard.room_count(), shard.occupant_count());
         let serves = self.driver.replica().serves().is_some();
-        self.shared.replicas.note_rooms(self.shard, shard.counted_rooms());
         let figures = ReplicaFigures {
             epoch: shard.epoch(),
             applied: shard.applied(),
@@ -414,6 +408,7 @@ impl ShardTask {
                     _ = self.shared.envelopes.send(Dispatch { from: self.shard, to, batch: Box::new(RequestKind::Push(request)) })
                 }
                 ReplicaDriverOutput::LookUp(asked) => self.look_up(asked),
+                ReplicaDriverOutput::Count(asked) => self.count_rooms(asked),
             }
         }
         self.give_back();

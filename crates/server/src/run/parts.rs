@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::sync::atomic::AtomicUsize;
 use std::time::Duration;
 
 use conclave_cluster::Incarnation;
@@ -118,7 +117,7 @@ pub(super) async fn start(
         meta: cluster.meta(),
         lives: conclave_node::membership::watches::lives(cluster.meta()),
         terms: terms.clone(),
-        rooms: Arc::new(AtomicUsize::new(0)),
+        counts: probes.start_counting(cluster.clone()),
         metrics: metrics.clone(),
         archives: archives.clone(),
         files: files.clone(),

@@ -218,34 +218,24 @@ fn an_account_that_sends_all_that_its_limits_allow_fills_no_node_and_silences_no
     println!("the nodes took at most {:?} MiB", processes.map(peak_mib));
 }
 
+/// With five nodes, none has replicas of all shards.
 #[test]
-fn rooms_count_also_in_shards_that_have_no_replica_at_their_home() {
+fn bursts_at_five_nodes_exceed_no_limit_on_rooms() {
     const ROOMS_MAX: usize = 30;
     let dev = CONCLAVE.dev(&["--nodes", "5"]);
-    dev.on(1, &["settings", "set", "rooms_per_account_max", &ROOMS_MAX.to_string()]);
-    let mut client = RawClient::after(addresses(&dev)[0], 4, "user", "1");
-    let is_created = |room: &usize| {
-        let answer = client.ask(&join(&format!("r{room}"), 0, 0), "</presence>");
-        // A burst gains the time in which other nodes hear of its rooms, so this client keeps to a pace.
-        thread::sleep(Duration::from_millis(30));
-        answer.contains("code='201'")
-    };
-    // By its own replicas alone, each home would allow five thirds of the limit.
-    let created = (0..2 * ROOMS_MAX).filter(is_created).count();
-    println!("the account created {created} rooms");
-    assert!((ROOMS_MAX..=ROOMS_MAX * 4 / 3).contains(&created));
-
-    // No node has replicas of all these rooms. Each attempt leaves again, so that their number stays.
-    dev.on(1, &["settings", "set", "rooms_max", &created.to_string()]);
-    let mut other = RawClient::after(addresses(&dev)[1], 4, "user2", "1");
-    let mut can_create = |room: usize| {
-        let is_created = other.ask(&join(&format!("more{room}"), 0, 0), "</presence>").contains("code='201'");
-        if is_created {
-            other.ask(&format!("<presence to='more{room}@conference.localhost/0' type='unavailable'/>"), "</presence>");
+    let mut stayers = Vec::new();
+    for (user, setting, value) in [("user", "rooms_per_account_max", ROOMS_MAX), ("user2", "rooms_max", ROOMS_MAX + 10)] {
+        // The command returns when the node at which it runs knows the value.
+        (1..=5).for_each(|node| drop(dev.on(node, &["settings", "set", setting, &value.to_string()])));
+        let log_in = |(node, address): (usize, SocketAddr)| RawClient::after(address, 4, user, &node.to_string());
+        let mut clients: Vec<_> = addresses(&dev).into_iter().enumerate().map(log_in).collect();
+        for (node, client) in clients.iter_mut().enumerate() {
+            (0..ROOMS_MAX).for_each(|room| client.send(&join(&format!("{user}-{node}-{room}"), 0, 0)));
         }
-        is_created
-    };
-    within(STEP_LIMIT, "all homes refuse rooms", || (!(0..ROOMS_MAX).any(&mut can_create)).then_some(()));
-    dev.on(1, &["settings", "set", "rooms_max", &(created + 1).to_string()]);
-    (0..5).for_each(|room| within(STEP_LIMIT, "no room counts twice", || can_create(room).then_some(())));
+        let created =
+            |client: &mut RawClient| (0..ROOMS_MAX).filter(|_| client.until("</presence>").contains("code='201'")).count();
+        let created: usize = clients.iter_mut().map(created).sum();
+        assert_eq!(created, if stayers.is_empty() { ROOMS_MAX } else { 10 }, "{setting}");
+        stayers.push(clients);
+    }
 }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use conclave_cluster::delivery::EncodedFrame;
 use conclave_cluster::delivery::answer::{Answer, Verdict};
 use conclave_cluster::delivery::request::{Request, RequestKind};
-use conclave_cluster::home::{HomeOutput, HomeSettings};
+use conclave_cluster::home::{Counting, HomeOutput, HomeSettings};
 use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_cluster::{Frame, Incarnation, Lives, Replica};
 use conclave_muc::archive::{self, ArchivedMessage, InMemory};
@@ -31,6 +31,8 @@ pub struct Bench {
     pub frames: Vec<EncodedFrame>,
     /// The last frame, logged or not.
     pub last_frame: EncodedFrame,
+    /// The counts of rooms that the test has yet to answer.
+    pub counts: VecDeque<Counting>,
     kept: Vec<ArchivedMessage>,
 }
 
@@ -67,6 +69,7 @@ impl Bench {
             number: 0,
             frames: Vec::new(),
             last_frame: EncodedFrame::default(),
+            counts: VecDeque::new(),
             kept: Vec::new(),
         };
         bench.run(|replica, out| replica.living(Lives::new([(HERE, true)], 1), out));
@@ -205,6 +208,7 @@ impl Bench {
                     let Ok(revisions) = archive::look_up(&asked.lookup, &InMemory(self.kept()));
                     delivered.extend(self.run(|replica, out| replica.looked_up(&asked, revisions, out)));
                 }
+                HomeOutput::Count(asked) => self.counts.push_back(asked),
                 HomeOutput::Letter(letter) => delivered.push(format!("letter: {}", told(&letter))),
                 HomeOutput::Push(_, request) => {
                     delivered.extend(request.accounts().iter().map(|member| format!("woken: {member}")))

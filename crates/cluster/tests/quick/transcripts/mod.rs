@@ -150,7 +150,7 @@ impl Play {
     }
 
     fn at(&self) -> Moment {
-        Moment { now: self.now, time: Timestamp(1_000_000 + self.now), rooms_full: false, disk_full: false }
+        Moment { now: self.now, time: Timestamp(1_000_000 + self.now), disk_full: false }
     }
 
     fn start(&mut self, nodes: u32) {
@@ -313,6 +313,7 @@ impl Play {
             ReplicaDriverOutput::Push(to, _) => self.say(&format!("  node {node} wakes members in shard {to}")),
             ReplicaDriverOutput::Cleared(account, _) => self.say(&format!("  node {node} has cleared {account}")),
             ReplicaDriverOutput::Envelopes(to, _) => self.say(&format!("  node {node} has envelopes for shard {to}")),
+            ReplicaDriverOutput::Count(_) => self.say(&format!("  node {node} counts rooms")),
             ReplicaDriverOutput::Read(_) | ReplicaDriverOutput::ReadAccount(_) | ReplicaDriverOutput::LookUp(_) => {
                 self.say(&format!("  node {node} reads an archive"))
             }

@@ -1,29 +1,81 @@
-//! With more than three nodes, no node has a replica of every shard. Probes bring the other shards' counts of rooms, for the limits
-//! of the service. A shard without a reachable home keeps its last count.
+//! Asks the other nodes for their rooms before a home of this node creates one. [`conclave_cluster::room_quota`] has the rules.
 
-use std::sync::Arc;
+use std::time::Duration;
 
-use conclave_cluster::ledger::RoomCount;
+use conclave_cluster::home::Counting;
+use conclave_cluster::room_quota::{CountQuery, ReplicaCount, RoomCount, RoomQuota, Ticket};
 use conclave_xmpp::BareJid;
+use futures_util::future::join_all;
+use futures_util::{StreamExt as _, stream};
+use tokio::sync::mpsc;
+use tokio::time::timeout;
 
-use super::wire::{DomainRooms, ShardRooms};
-use crate::shards::shard_task::Replicas;
+use super::wire::{CountReply, CountRequest, DomainRooms, ShardRooms};
+use super::{Probes, client, peers};
+use crate::locks::Locked;
+use crate::membership::Cluster;
+use crate::shards::shard_task::ToShard;
+use crate::vital;
 
-/// The shards without a replica on this node.
-pub(super) fn wanted(replicas: &Replicas, shards: u16) -> Vec<u32> {
-    (0..shards).filter(|shard| replicas.get(*shard).is_none()).map(u32::from).collect()
-}
+/// How long a creation waits for a node. It is just above the longest round trip at which a cluster works.
+const ANSWER_MAX: Duration = Duration::from_millis(500);
 
-/// The rooms of `shard`, if its home is on this node.
-pub(super) fn report(replicas: &Replicas, shard: u32) -> Option<ShardRooms> {
-    let RoomCount { rooms, by_domain } = replicas.rooms_at_home(shard.try_into().ok()?)?;
-    let domains = by_domain.iter().map(|(domain, rooms)| DomainRooms { domain: domain.to_string(), rooms: *rooms }).collect();
-    Some(ShardRooms { shard, rooms: rooms as u64, domains })
-}
+/// The maximum number of counts in flight. It bounds the calls on the connections that Raft uses too.
+const IN_FLIGHT_MAX: usize = 128;
 
-pub(super) fn note(replicas: &Replicas, ShardRooms { shard, rooms, domains }: &ShardRooms) {
-    let by_domain = Arc::new(domains.iter().map(|of| (BareJid::from_stored(&of.domain), of.rooms)).collect());
-    if let Ok(shard) = u16::try_from(*shard) {
-        replicas.note_remote_rooms(shard, RoomCount { rooms: *rooms as usize, by_domain });
+/// The maximum number of counts that wait for their turn: about a second's work. A further creation counts only this node's rooms.
+const WAITING_MAX: usize = 4096;
+
+impl Probes {
+    /// Starts the task that counts, and returns its queue. The task answers in order, so the first who asks for a room creates it.
+    pub fn start_counting(&self, cluster: Cluster) -> mpsc::Sender<(u16, Counting)> {
+        let ((queue, mut waiting), probes) = (mpsc::channel(WAITING_MAX), self.clone());
+        vital::spawn("the task that counts rooms", async move {
+            let waiting = stream::poll_fn(|context| waiting.poll_recv(context));
+            let mut counts = waiting.map(|(shard, asked)| probes.count(&cluster, shard, asked)).buffered(IN_FLIGHT_MAX);
+            while let Some((shard, counted)) = counts.next().await {
+                // If the replica has stopped, the edge retries at the next home.
+                drop(probes.0.replicas.get(shard).map(|inbox| inbox.send(counted)));
+            }
+        });
+        queue
     }
+
+    async fn count(&self, cluster: &Cluster, shard: u16, asked: Counting) -> (u16, ToShard) {
+        let peers = peers(cluster).into_iter().filter(|node| !self.0.silent.locked().contains(node));
+        let replies = join_all(peers.map(|node| self.ask(cluster, node, &asked.query))).await;
+        let answers = replies.into_iter().flatten().flat_map(|reply| reply.shards).filter_map(from_wire).collect();
+        (shard, ToShard::Counted { asked, answers })
+    }
+
+    async fn ask(&self, cluster: &Cluster, node: u32, query: &CountQuery) -> Option<CountReply> {
+        let CountQuery { ticket, creator, by_domain } = query;
+        let request =
+            CountRequest { clock: ticket.clock, node: ticket.node, creator: creator.to_string(), by_domain: *by_domain };
+        let Ok(reply) = timeout(ANSWER_MAX, client(cluster, node)?.count_rooms(request)).await else {
+            self.0.silent.locked().insert(node);
+            return None;
+        };
+        Some(reply.ok()?.into_inner())
+    }
+}
+
+pub(super) fn answer(quota: &RoomQuota, CountRequest { clock, node, creator, by_domain }: CountRequest) -> CountReply {
+    let query = CountQuery { ticket: Ticket { clock, node }, creator: BareJid::from_stored(&creator), by_domain };
+    CountReply { shards: quota.answer(&query).into_iter().map(to_wire).collect() }
+}
+
+fn to_wire(ReplicaCount { shard, index, has_pending, rooms }: ReplicaCount) -> ShardRooms {
+    let domains = rooms.by_domain.into_iter().map(|(domain, rooms)| DomainRooms { domain: domain.to_string(), rooms }).collect();
+    ShardRooms { shard: shard.into(), rooms: rooms.all, domains, of_creator: rooms.of_creator, index, has_pending }
+}
+
+fn from_wire(ShardRooms { shard, rooms, domains, of_creator, index, has_pending }: ShardRooms) -> Option<ReplicaCount> {
+    let by_domain = domains.iter().map(|of| (BareJid::from_stored(&of.domain), of.rooms)).collect();
+    Some(ReplicaCount {
+        shard: shard.try_into().ok()?,
+        index,
+        has_pending,
+        rooms: RoomCount { all: rooms, of_creator, by_domain },
+    })
 }

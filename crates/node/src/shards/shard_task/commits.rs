@@ -1,7 +1,5 @@
 //! How the replica applies the entries that the log commits.
 
-use std::sync::atomic::Ordering;
-
 use conclave_raft::{Applied, Step};
 use tracing::error;
 
@@ -14,7 +12,6 @@ impl ShardTask {
         self.step(first);
         std::iter::from_fn(|| applied.try_next()).take(EVENTS_AT_ONCE).for_each(|step| self.step(step));
         self.archive();
-        self.count_rooms(self.driver.replica().shard().room_count());
     }
 
     /// Passes the records of all applied entries to the archive in one job. It must precede each read and each checkpoint.
@@ -83,15 +80,5 @@ impl ShardTask {
             metrics.commits.inc();
             metrics.commit_seconds.observe(at.elapsed());
         }
-    }
-
-    pub(super) fn count_rooms(&mut self, now: usize) {
-        let rooms = &self.shared.rooms;
-        if now > self.rooms_counted {
-            rooms.fetch_add(now - self.rooms_counted, Ordering::Relaxed);
-        } else {
-            rooms.fetch_sub(self.rooms_counted - now, Ordering::Relaxed);
-        }
-        self.rooms_counted = now;
     }
 }

@@ -1,7 +1,8 @@
-//! The reads that a home asks for. They run in other tasks, so that the disk does not delay the shard.
+//! The reads that a home asks for. They run in other tasks, so that neither the disk nor a peer delays the shard.
 
 use conclave_accounts::Serial;
-use conclave_cluster::home::{AccountRead, LookingUp, ReadJob, ReadResult, Reading};
+use conclave_cluster::home::{AccountRead, Counting, LookingUp, ReadJob, ReadResult, Reading};
+use conclave_cluster::room_quota::ReplicaCount;
 use conclave_cluster::shard::values;
 use conclave_raft::{Group, LARGE_PREFIX};
 use conclave_xmpp::archive::Retention;
@@ -40,6 +41,17 @@ impl ShardTask {
         self.when_done(
             async move { ToShard::LookedUp { revisions: archives.look_up(shard, (*asked.lookup).clone()).await, asked } },
         );
+    }
+
+    pub(super) fn count_rooms(&mut self, asked: Counting) {
+        if let Err(full) = self.shared.counts.try_send((self.shard, asked)) {
+            self.counted(&full.into_inner().1, Vec::new());
+        }
+    }
+
+    pub(super) fn counted(&mut self, asked: &Counting, answers: Vec<ReplicaCount>) {
+        let rooms_max = self.shared.terms.borrow().rooms_max as u64;
+        self.driver.counted(asked, answers, rooms_max, self.moment());
     }
 
     /// Spawns `read`, an archive query, and sends the result to this shard's task. If the replica stops first, the result is

@@ -1,7 +1,8 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
-use conclave_cluster::ledger::{Ledger, RoomCount};
+use conclave_cluster::ledger::Ledger;
+use conclave_cluster::room_quota::RoomQuota;
 use tokio::sync::mpsc;
 
 use super::ToShard;
@@ -12,7 +13,7 @@ use crate::locks::Locked;
 pub struct Replicas {
     inboxes: RwLock<BTreeMap<u16, mpsc::UnboundedSender<ToShard>>>,
     figures: Mutex<BTreeMap<u16, ReplicaFigures>>,
-    rooms: Mutex<BTreeMap<u16, RoomCount>>,
+    pub(crate) quota: Arc<RoomQuota>,
     /// Counts the rooms, seats and affiliations of each account in these replicas, to enforce the limits per account.
     pub(crate) ledger: Arc<Ledger>,
 }
@@ -45,26 +46,6 @@ impl Replicas {
 
     pub(super) fn put(&self, shard: u16, inbox: mpsc::UnboundedSender<ToShard>) {
         self.inboxes.write().unwrap_or_else(PoisonError::into_inner).insert(shard, inbox);
-        self.ledger.note_remote(shard, None);
-    }
-
-    /// The rooms of a shard whose home is on this node.
-    pub(crate) fn rooms_at_home(&self, shard: u16) -> Option<RoomCount> {
-        self.figures.locked().get(&shard).filter(|figures| figures.serves)?;
-        self.rooms.locked().get(&shard).cloned()
-    }
-
-    pub(super) fn note_rooms(&self, shard: u16, count: RoomCount) {
-        self.rooms.locked().insert(shard, count);
-    }
-
-    /// Counts the rooms that another node has reported, unless a local replica has started meanwhile.
-    pub(crate) fn note_remote_rooms(&self, shard: u16, count: RoomCount) {
-        // The lock keeps `put` out, so no shard counts twice.
-        let inboxes = self.inboxes.read().unwrap_or_else(PoisonError::into_inner);
-        if inboxes.get(&shard).is_none_or(|inbox| inbox.is_closed()) {
-            self.ledger.note_remote(shard, Some(count));
-        }
     }
 
     /// Stores the statistics of a shard's replica, or removes them if `figures` is `None`. Returns the previous statistics.
