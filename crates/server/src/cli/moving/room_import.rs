@@ -18,8 +18,8 @@ use crate::admin::operations::room_moves::{ImportMessages, ImportRoom, ImportSte
 use crate::admin::{AdminRequest, AdminResponse, IMPORT_BYTES_MAX};
 use crate::cli::args::WhichNode;
 
-/// A batch is sent when it has this size, so that long messages do not fill the home's log.
-const BATCH_BYTES: usize = 256 * 1024;
+/// A batch is sent when it has this size. The nodes parse a batch as a whole, into several times its size.
+const BATCH_BYTES: usize = 48 * 1024;
 
 /// About what the archive stores for a message besides its content: ids, addresses, the record's header and its index row.
 const RECORD_BYTES: u64 = 256;
