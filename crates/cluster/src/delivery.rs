@@ -181,13 +181,13 @@ fn events(effects: &[Routed]) -> Vec<RoomEvent> {
                 only,
             }),
             Effect::List { to, list } => {
-                let send = |presence| RoomEvent::Send {
+                let send = |stanza| RoomEvent::Send {
                     to: Audience::Session(to.clone()),
                     shown_nick: None,
-                    views: Views::Same(presence),
+                    views: Views::Same(stanza),
                     only,
                 };
-                views.iter().for_each(|view| events.extend(list.presences(view).map(send)));
+                views.iter().for_each(|view| events.extend(list.stanzas(view).map(send)));
             }
         }
     }

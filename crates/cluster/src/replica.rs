@@ -97,6 +97,11 @@ impl Replica {
         self.shard.count_rooms_in(Some(ShardQuota { quota, shard }));
     }
 
+    /// Sets the memory for the frames from which sessions resume. Each session of the shard adds to it.
+    pub fn set_ring_bytes(&mut self, bytes: usize) {
+        self.shard.ring.bytes_max = bytes;
+    }
+
     /// Uses these settings from now on. A session that is already detached keeps its grace period.
     pub fn set(&mut self, settings: HomeSettings) {
         self.settings = settings;
@@ -121,7 +126,9 @@ impl Replica {
     /// Replaces the shard's state with the stored `records`. `index` is the last log entry that was applied to them.
     pub fn restore(&mut self, index: Option<u64>, records: &[(impl AsRef<[u8]>, impl AsRef<[u8]>)]) -> Result<(), Undecodable> {
         let (ledger, quota) = (self.shard.holdings.ledger().clone(), self.shard.quota.clone());
+        let ring_bytes = self.shard.ring.bytes_max;
         self.shard = Shard::read(index, records)?;
+        self.set_ring_bytes(ring_bytes);
         self.shard.count_in(ledger);
         self.shard.count_rooms_in(quota);
         self.home = None;

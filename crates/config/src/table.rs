@@ -361,6 +361,9 @@ settings! {
     /// Number of Raft log entries that a shard keeps before its last checkpoint. A replica that lags further behind gets a
     /// snapshot instead. A node that is short of disk space keeps fewer.
     log_entries_kept: u64 = 1_000, number(0..=10_000_000, "entries"), Node, Failover + 1;
+    /// Memory for the recent deliveries of each shard with a replica on this node. The clients of a crashed node resume from them.
+    /// Allow 1 KiB for each short message that a shard gets until they are back.
+    resume_buffer_bytes: usize = 8_388_608, number(8_388_608..=1_073_741_824, "bytes"), Node, Failover + 1;
     /// How long a session can be resumed after its connection breaks (XEP-0198); 0 turns XEP-0198 off. Meanwhile the session
     /// stays in its rooms, and its stanzas are queued up to the queue limits. If its node dies, `detach_grace_ms` applies
     /// instead.

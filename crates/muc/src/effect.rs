@@ -10,8 +10,8 @@ use crate::affiliation::Affiliation;
 use crate::change::{Actor, Destruction, Private};
 use crate::features::versions::NamedVersions;
 use crate::occupant::{Occupant, Seat};
-use crate::occupant_list::OccupantList;
 use crate::role::Role;
+use crate::stanza_list::StanzaList;
 use crate::status::StatusCode;
 
 /// One consequence of a change to a room. Effects must be delivered in the order in which the room returned them.
@@ -26,12 +26,12 @@ pub enum Effect {
         /// The data from which the stanza is encoded.
         what: What,
     },
-    /// Send a seated session the presences of the other occupants.
+    /// Send a seated session several stanzas.
     List {
         /// The receiver.
         to: Session,
-        /// The occupants.
-        list: Box<OccupantList>,
+        /// The stanzas.
+        list: StanzaList,
     },
 }
 

@@ -75,7 +75,7 @@ impl OccupantList {
     }
 
     /// The presences for a receiver with this view, in the order of the nicks.
-    pub fn presences(&self, view: View) -> impl Iterator<Item = Encoded> {
+    pub(crate) fn presences(&self, view: View) -> impl Iterator<Item = Encoded> {
         let mut all: Vec<_> = counted(self.of_shown_roles.iter().flatten()).filter(|(nick, _)| **nick != self.own).collect();
         all.sort_by_key(|(nick, _)| *nick);
         all.into_iter().map(move |(_, listed)| self.presence(listed, view == View::RealJids))

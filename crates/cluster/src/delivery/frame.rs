@@ -1,7 +1,7 @@
 //! Frames carry committed entries and answers from the home to the edges.
 
 use conclave_accounts::{BoundSession, Delivery, Profile, Replaced};
-use conclave_muc::{Audience, Effect, Origin, SeatChange, Seated, Seats, View, What};
+use conclave_muc::{Audience, Effect, Origin, SeatChange, Seated, Seats, StanzaList, View, What};
 use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{Attachment, BareJid, Encoded, Session, Timestamp};
 
@@ -245,7 +245,8 @@ impl Frame {
     }
 
     /// The approximate memory that the frame holds, in bytes. This includes data shared with the room, because the frame may keep
-    /// that data alive after the room has dropped it.
+    /// that data alive after the room has dropped it. The content of lists is left out: a ring has already counted it in the frames
+    /// that added it, or else the room had it when the ring began.
     pub fn weight(&self) -> usize {
         let effects = self.sections.iter().flat_map(|section| &section.effects);
         let effects: usize = effects.map(|routed| EFFECT_BYTES + said(&routed.effect)).sum();
@@ -255,6 +256,18 @@ impl Frame {
             Direct::Profile(..) | Direct::Replaced(_) | Direct::Ended(_) | Direct::Moved { .. } => EFFECT_BYTES,
         };
         size_of::<Frame>() + effects + self.direct.iter().map(direct).sum::<usize>()
+    }
+
+    /// What the frame's lists add to its weight when it is encoded for an edge.
+    pub(crate) fn weight_of_lists(&self) -> usize {
+        let weight = |routed: &Routed| match &routed.effect {
+            Effect::List { list: StanzaList::Occupants(list), .. } => LISTED_BYTES * list.references(),
+            Effect::List { list: StanzaList::History(messages), .. } => {
+                messages.iter().map(|message| EFFECT_BYTES + message.content.as_str().len()).sum()
+            }
+            Effect::Send { .. } | Effect::Seat(_) => 0,
+        };
+        self.sections.iter().flat_map(|section| &section.effects).map(weight).sum()
     }
 
     fn apply(&mut self, change: &SeatChange, seats: &mut Seats<Attachment>) {
@@ -290,13 +303,12 @@ fn said(effect: &Effect) -> usize {
         Effect::Send { what: What::Private { private, .. }, .. } => private.content.as_str().len(),
         Effect::Send { what: What::Presence(shown), .. } => shown.presence.as_str().len(),
         Effect::Send { what: What::Stanza(stanza), .. } => stanza.rest.len(),
-        Effect::List { list, .. } => LISTED_BYTES * list.references(),
-        Effect::Send { .. } | Effect::Seat(_) => 0,
+        Effect::List { list: StanzaList::History(messages), .. } => size_of_val(&**messages),
+        Effect::List { .. } | Effect::Send { .. } | Effect::Seat(_) => 0,
     }
 }
 
-/// What each line of an occupant list weighs. The list shares its memory with the room, but the ring must also bound the work of
-/// sending its frames again. The lists of 1,000 joins to one room fit into a ring.
+/// What each line of an occupant list weighs; its bytes are cached. An edge can catch up with the lists of 1,000 joins to one room.
 const LISTED_BYTES: usize = 16;
 
 /// The estimated size of an effect without its client-supplied content.

@@ -160,6 +160,11 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         self.replica.count_rooms_in(quota, shard);
     }
 
+    /// See [`Replica::set_ring_bytes`].
+    pub fn set_ring_bytes(&mut self, bytes: usize) {
+        self.replica.set_ring_bytes(bytes);
+    }
+
     /// The next output for the caller to execute.
     pub fn next_output(&mut self) -> Option<ReplicaDriverOutput<O>> {
         self.out.pop_front()

@@ -153,7 +153,7 @@ fn follow(session: &Session, seats: &mut Seats<()>, routed: &Routed, said: &mut 
             said.extend(routed.only.map(|_| Outgoing::Stanza(what.encode(View::Plain))));
         }
         Effect::List { to, list } => {
-            seats.each(&Audience::Session(to.clone()), None, |(), view| said.extend(list.presences(view).map(Outgoing::Stanza)))
+            seats.each(&Audience::Session(to.clone()), None, |(), view| said.extend(list.stanzas(view).map(Outgoing::Stanza)))
         }
         Effect::Send { to, what } => seats.each(to, what.shown_nick(), |(), view| said.push(Outgoing::Stanza(what.encode(view)))),
     }

@@ -10,11 +10,10 @@ use conclave_xmpp::{Jid, Session};
 use crate::delivery::frame::Frame;
 use crate::planted::{self, Bug};
 
-/// The maximum number of frames for an edge, and in the ring of a shard without sessions. At 200 messages a second, that covers about
-/// 80 seconds.
+/// The maximum number of frames with which an edge catches up. At 200 messages a second, that covers about 80 seconds.
 const FRAMES_MAX: usize = 16_384;
 
-/// The maximum total memory of the frames of a shard without sessions, in bytes. So many bytes of the newest frames always stay whole.
+/// The maximum weight of those frames in a shard without sessions, in bytes. It is also the least memory of a ring.
 const WEIGHT_MAX: usize = 8 * 1024 * 1024;
 
 /// The frames that each session of the shard adds to the ring's bound. After a crash, each session resumes, or leaves and joins.
@@ -50,6 +49,12 @@ pub struct Ring {
     compacted_weight: usize,
     /// No frame after this index lacks a stanza.
     whole_after: u64,
+    /// The memory for the frames of a shard without sessions, if that is above `WEIGHT_MAX`.
+    pub(crate) bytes_max: usize,
+    /// The weight of all frames so far, with their lists.
+    sent: u64,
+    /// An edge can catch up with the frames from this value of `sent` on.
+    resent_from: u64,
 }
 
 #[derive(Debug)]
@@ -57,6 +62,8 @@ struct Kept {
     index: u64,
     frame: Arc<Frame>,
     weight: usize,
+    /// `Ring::sent` before this frame.
+    sent_before: u64,
     /// The id of the newcomer whose stanzas were removed from the frame.
     lacks: Option<u64>,
 }
@@ -75,13 +82,17 @@ impl Ring {
             indexes.extend((indexes.back() != Some(&index)).then_some(index));
         });
         self.weight += weight;
-        self.frames.push_back(Kept { index, frame, weight, lacks: None });
-        let frames_max = if planted::is(Bug::RingTooShort) { 4 } else { FRAMES_MAX + sessions * FRAMES_PER_SESSION };
+        let (sent_before, bytes_max, for_sessions) = (self.sent, self.bytes_max.max(WEIGHT_MAX), sessions * WEIGHT_PER_SESSION);
+        self.sent += (weight + frame.weight_of_lists()) as u64;
+        self.resent_from = self.sent.saturating_sub((WEIGHT_MAX + for_sessions) as u64).min(sent_before);
+        self.frames.push_back(Kept { index, frame, weight, sent_before, lacks: None });
+        let frames_max = bytes_max / (WEIGHT_MAX / FRAMES_MAX) + sessions * FRAMES_PER_SESSION;
+        let frames_max = if planted::is(Bug::RingTooShort) { 4 } else { frames_max };
         while self.frames.len() > frames_max {
             self.drop_first();
         }
-        while self.weight > WEIGHT_MAX + sessions * WEIGHT_PER_SESSION && self.frames.len() > 1 {
-            if self.weight - self.compacted_weight > WEIGHT_MAX && self.compacted + 1 < self.frames.len() {
+        while self.weight > bytes_max + for_sessions && self.frames.len() > 1 {
+            if self.weight - self.compacted_weight > bytes_max && self.compacted + 1 < self.frames.len() {
                 self.compact_next();
             } else {
                 self.drop_first();
@@ -126,7 +137,9 @@ impl Ring {
 
     /// An edge needs whole frames, and no more than its stream can buffer.
     fn edge_floor(&self) -> u64 {
-        self.frames.iter().nth_back(FRAMES_MAX).map_or(self.floor, |kept| kept.index).max(self.whole_after)
+        let too_heavy = self.frames.partition_point(|kept| kept.sent_before < self.resent_from);
+        let left_out = too_heavy.max(self.frames.len().saturating_sub(FRAMES_MAX));
+        self.frames.range(..left_out).next_back().map_or(self.floor, |kept| kept.index).max(self.whole_after)
     }
 
     fn count_until(&self, index: u64) -> usize {
@@ -139,8 +152,8 @@ impl Ring {
         indexes.into_iter().flatten().filter_map(|index| self.frames.get(self.count_until(index - 1)))
     }
 
-    /// The newcomer's own stanzas, such as the history, are most of a join's weight. Without them only the newcomer cannot resume from before its
-    /// join; without the frame nobody can.
+    /// A join can be heavy with the newcomer's own stanzas, such as the presences of absent members. Without them only the newcomer
+    /// cannot resume from before its join; without the frame nobody can.
     fn compact_next(&mut self) {
         let kept = &mut self.frames[self.compacted];
         if let Some(newcomer) = receivers::newcomer(&kept.frame) {
@@ -221,6 +234,9 @@ mod tests {
         let mut ring = Ring::starting_after(0);
         (1..=10).for_each(|index| ring.push(heavy(index), 0));
         assert_eq!(ring.frames.len(), 3);
+        ring.bytes_max = 2 * WEIGHT_MAX;
+        (11..=20).for_each(|index| ring.push(heavy(index), 0));
+        assert_eq!((ring.frames.len(), ring.all_of(1).0), (7, 17), "a larger ring sends an edge no more");
     }
 
     #[test]

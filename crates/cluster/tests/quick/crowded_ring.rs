@@ -5,6 +5,8 @@ use std::sync::Arc;
 use conclave_cluster::Incarnation;
 use conclave_cluster::delivery::request::{Request, RequestKind, Resume};
 use conclave_cluster::home::HomeOutput;
+use conclave_cluster::replica::Subscription;
+use conclave_cluster::wire::delivery::Subscribe;
 use conclave_muc::Service;
 use conclave_xmpp::{BareJid, Session, Stanza};
 
@@ -65,7 +67,14 @@ fn what_newcomers_are_sent_does_not_push_out_what_an_occupant_missed() {
     bench.ask_each("ann", vec![say(&"x".repeat(10_000)); 20]);
     (1_000..1_100).for_each(|number| enter(&mut bench, number, "r@c"));
     assert_eq!(missed(&bench, 0, after), Some(120));
-    assert_eq!(missed(&bench, 1_000, after), None, "the ring is bounded, and gives no stream with a gap");
+    assert_eq!(missed(&bench, 1_000, after), Some(20 + 1_001 + 1 + 99), "a join that was under way stays whole");
     assert_eq!(missed(&bench, 1_000, after + 21), Some(99));
     assert_eq!(missed(&bench, 1_099, after), Some(1_100 + 20 + 1));
+    let mut catches_up = |after| {
+        let (after, lives) = (Some(after), vec![1]);
+        let subscribe =
+            Subscribe { shard: 0, incarnation: 1, lives, after, away_from_home: false, asked_others: false, astray: false };
+        bench.replica.subscribe(THERE, &subscribe, &mut Vec::new()) != Subscription::Missing
+    };
+    assert!(!catches_up(after) && catches_up(after + 100), "an edge is sent a bounded amount");
 }

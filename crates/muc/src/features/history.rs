@@ -10,6 +10,7 @@ use crate::effect::{Effect, GroupchatMessage, View, What};
 use crate::features::retention;
 use crate::request::Context;
 use crate::room::{Existing, Room};
+use crate::stanza_list::StanzaList;
 
 /// The maximum size of a room's history in bytes: a few thousand lines. It is limited because a newcomer gets it in one burst.
 const HISTORY_BYTES_MAX: usize = 512 * 1024;
@@ -66,7 +67,7 @@ fn asked_for(stanza: &Presence, config: &RoomConfig, now: Timestamp) -> HistoryW
 }
 
 /// The newest history messages that fit the client's limits in `wish` (count, characters and age), oldest first.
-pub(crate) fn replay<'a>(existing: &'a Existing, wish: &HistoryWish, to: &FullJid) -> impl Iterator<Item = What> + use<'a> {
+pub(crate) fn replay(existing: &Existing, wish: &HistoryWish, to: &FullJid) -> Option<StanzaList> {
     let kept: Vec<&Arc<GroupchatMessage>> = existing.history.iter().collect();
     let recent = |message: &&&Arc<GroupchatMessage>| wish.since.is_none_or(|since| message.time >= since);
     let mut room_left = wish.chars;
@@ -84,7 +85,7 @@ pub(crate) fn replay<'a>(existing: &'a Existing, wish: &HistoryWish, to: &FullJi
     let mut chosen: Vec<Arc<GroupchatMessage>> =
         newest_first.take_while(|message| fits(message)).map(|message| Arc::clone(message)).collect();
     chosen.reverse();
-    chosen.into_iter().map(|message| What::Message { message, delayed: true })
+    (!chosen.is_empty()).then(|| StanzaList::History(chosen.into()))
 }
 
 /// §7.2.14: `maxchars` counts the characters of the complete stanza, as its receiver gets it.

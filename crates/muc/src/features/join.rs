@@ -21,6 +21,7 @@ use crate::refusal::{By, Refusal};
 use crate::render::cleaned;
 use crate::request::{Context, RoomRequest};
 use crate::room::{Existing, Outcome, Room, addressed_nick};
+use crate::stanza_list::StanzaList;
 use crate::status::StatusCode;
 
 /// The size limit for an occupant's presence. It is needed because the room stores all presences and sends them to each newcomer
@@ -158,7 +159,8 @@ pub(crate) fn apply(room: &mut Room, join: &Join, entry: &Entry) -> Vec<Effect> 
     effects.extend(news.to_others(existing, &shown, former.as_deref()));
     effects.extend(own_presence(&shown, newcomer, entry.presence_id(newcomer), codes, news));
     effects.extend(existing.avatar().map(|hash| Effect::answer(newcomer, avatar::presence(&jid, hash))));
-    effects.extend(history::replay(existing, &join.history, &newcomer.jid).map(|what| Effect::to_session(newcomer, what)));
+    effects
+        .extend(history::replay(existing, &join.history, &newcomer.jid).map(|list| Effect::List { to: newcomer.clone(), list }));
     effects.push(Effect::to_session(newcomer, subject::current(&jid, existing)));
     effects
 }
@@ -203,7 +205,7 @@ fn take_seat(existing: &mut Existing, join: &Join) -> Arc<Occupant> {
 
 /// §7.2.2: sends one session the presences of all other occupants that the room shows.
 pub(crate) fn occupant_list(room: &BareJid, existing: &Existing, own: &Nick, to: &Session) -> Option<Effect> {
-    OccupantList::of(room, existing, own).map(|list| Effect::List { to: to.clone(), list: Box::new(list) })
+    OccupantList::of(room, existing, own).map(|list| Effect::List { to: to.clone(), list: StanzaList::Occupants(Box::new(list)) })
 }
 
 /// §7.2.4: sends the newcomer the presences of affiliated users who are not in the room, if the room is configured to show them.

@@ -16,6 +16,7 @@ use crate::effect::{Audience, Effect, SeatChange, Shown, View, What};
 use crate::occupant::Seat;
 use crate::role::Role;
 use crate::room::Existing;
+use crate::stanza_list::StanzaList;
 use crate::status::StatusCode;
 pub use affiliations::{AffiliationVersions, Reaffiliated};
 pub use presences::{PresenceChange, PresenceVersions};
@@ -172,7 +173,7 @@ impl Rewriting<'_> {
             Effect::Send { to, what: What::Presence(shown) } if is_own(&to, &shown) => self.send_own(to, *shown),
             // A joining client gets one presence per occupant, and may disconnect halfway through. It must not cache a version
             // for an incomplete list, so these presences carry none.
-            Effect::List { ref to, .. }
+            Effect::List { ref to, list: StanzaList::Occupants(_) }
             | Effect::Send { to: Audience::Session(ref to), what: What::Presence(_) | What::Absent { .. } } => {
                 if !(self.has_list && Some(to) == newcomer) {
                     self.out.push(effect);

@@ -107,6 +107,8 @@ pub struct ShardContext {
     pub terms: watch::Receiver<HomeTerms>,
     /// The queue of the task that counts rooms. Each count names the shard that waits for it.
     pub counts: mpsc::Sender<(u16, Counting)>,
+    /// The setting `resume_buffer_bytes`.
+    pub ring_bytes: usize,
     pub metrics: Arc<Metrics>,
     pub archives: Archives,
     pub files: Arc<Files>,
@@ -123,6 +125,7 @@ pub fn start(shared: ShardContext, shard: u16, group: Group, applied: Applied) {
     let mut driver = ReplicaDriver::new(me, terms.home, terms.service, ticks::now());
     driver.count_in(shared.replicas.ledger.clone());
     driver.count_rooms_in(shared.replicas.quota.clone(), shard);
+    driver.set_ring_bytes(shared.ring_bytes);
     let task = ShardTask {
         driver,
         reading_values: Arc::default(),

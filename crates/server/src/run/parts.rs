@@ -117,6 +117,7 @@ pub(super) async fn start(
         meta: cluster.meta(),
         lives: conclave_node::membership::watches::lives(cluster.meta()),
         terms: terms.clone(),
+        ring_bytes: settings.limits.resume_buffer_bytes,
         counts: probes.start_counting(cluster.clone()),
         metrics: metrics.clone(),
         archives: archives.clone(),

@@ -295,7 +295,7 @@ fn told(letter: &Letter) -> String {
 pub fn sent(frame: &Frame) -> Vec<String> {
     let stanza = |effect: &Effect| match effect {
         Effect::Send { what, .. } => vec![format!("{:?}", what.encode(View::Plain))],
-        Effect::List { list, .. } => list.presences(View::Plain).map(|presence| format!("{presence:?}")).collect(),
+        Effect::List { list, .. } => list.stanzas(View::Plain).map(|stanza| format!("{stanza:?}")).collect(),
         Effect::Seat(_) => Vec::new(),
     };
     let reply = |answer: &Answer| match &answer.verdict {

@@ -233,9 +233,9 @@ impl Stage {
             match effect {
                 Effect::Seat(change) => self.seats.apply(change, |session| Some(session.jid.clone())),
                 Effect::List { to, list } => {
-                    let mut presences = Vec::new();
-                    self.seats.each(&Audience::Session(to.clone()), None, |_, view| presences.extend(list.presences(view)));
-                    presences.iter().for_each(|presence| self.write(&to.jid, presence));
+                    let mut stanzas = Vec::new();
+                    self.seats.each(&Audience::Session(to.clone()), None, |_, view| stanzas.extend(list.stanzas(view)));
+                    stanzas.iter().for_each(|stanza| self.write(&to.jid, stanza));
                 }
                 Effect::Send { to, what } => {
                     let mut receivers = Vec::new();
