@@ -83,7 +83,7 @@ impl Disk {
         let state = self.state.clone();
         let forgotten = tokio::task::spawn_blocking(move || state.forget(group.0)).await;
         if let Ok(Err(error)) = forgotten {
-            tracing::error!(%group, %error, "could not remove the state of a group");
+            tracing::error!(%group, error = %fatal::explained(&error), "could not remove the state of a group");
         }
     }
 

@@ -6,7 +6,7 @@
 use std::fmt::Display;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
-use std::sync::Mutex;
+use std::sync::{Mutex, OnceLock};
 
 use rustix::io::Errno;
 
@@ -23,6 +23,22 @@ pub(crate) fn set_unfinished(dir: Option<PathBuf>) {
     *held(&UNFINISHED) = dir;
 }
 
+type Diagnosis = Box<dyn Fn() -> Option<String> + Send + Sync>;
+
+static DIAGNOSIS: OnceLock<Diagnosis> = OnceLock::new();
+
+/// Registers the search for a path of the data directory that the process cannot use. Many errors do not name their path. Only the
+/// first call counts.
+pub fn diagnose_refusals(diagnosis: impl Fn() -> Option<String> + Send + Sync + 'static) {
+    let _ = DIAGNOSIS.set(Box::new(diagnosis));
+}
+
+/// The text of an error in the data directory. After a refusal, it also names the path and the command that mends it.
+pub fn explained(error: &dyn Display) -> String {
+    let diagnosis = DIAGNOSIS.get().filter(|_| Cause::of(error) == Cause::Refused).and_then(|diagnosis| diagnosis());
+    diagnosis.map_or_else(|| error.to_string(), |diagnosis| format!("{error}; {diagnosis}"))
+}
+
 /// The cause of a failed file operation. It selects the advice for the operator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Cause {
@@ -30,6 +46,8 @@ pub enum Cause {
     Full,
     /// The process or the system has no file descriptor left.
     OpenFiles,
+    /// The permissions of a path forbid the operation.
+    Refused,
     /// Any other I/O error.
     Disk,
 }
@@ -46,6 +64,8 @@ impl Cause {
             Cause::Full
         } else if names(Errno::MFILE) || names(Errno::NFILE) {
             Cause::OpenFiles
+        } else if names(Errno::ACCESS) {
+            Cause::Refused
         } else {
             Cause::Disk
         }
@@ -61,6 +81,7 @@ impl Cause {
                 "Exiting, because too many files are open. Raise the limit (`LimitNOFILE`, `ulimit -n`) or lower \
                  `connections_max`, then restart the node."
             }
+            Cause::Refused => "Exiting. Mend the permissions, then restart the node.",
             Cause::Disk => {
                 "Exiting, because the data on disk is uncertain after a failed write. Fix the disk, then restart the node."
             }
@@ -72,10 +93,12 @@ impl Cause {
 ///
 /// Nothing unwinds and no destructor runs, so no caller can mistake the failed operation for a success.
 pub fn stop(file: &Path, what: &str, error: &dyn Display) -> ! {
-    let cause = Cause::of(error);
+    let (cause, error) = (Cause::of(error), explained(error));
     match cause {
         Cause::OpenFiles => tracing::error!(name: "open_files_exhausted", file = %file.display(), %error, "could not {what}"),
-        Cause::Full | Cause::Disk => tracing::error!(name: "disk_failed", file = %file.display(), %error, "could not {what}"),
+        Cause::Full | Cause::Refused | Cause::Disk => {
+            tracing::error!(name: "disk_failed", file = %file.display(), %error, "could not {what}")
+        }
     }
     // Write to stderr directly: a tracing subscriber may buffer or be absent. One write keeps the line in one piece.
     let unfinished = held(&UNFINISHED).take();
@@ -100,7 +123,7 @@ mod tests {
     #[test]
     fn a_lack_of_space_or_of_descriptors_is_no_bad_disk() {
         let causes = [(Errno::NOSPC, Cause::Full), (Errno::MFILE, Cause::OpenFiles), (Errno::NFILE, Cause::OpenFiles)];
-        for (errno, cause) in causes.into_iter().chain([(Errno::IO, Cause::Disk)]) {
+        for (errno, cause) in causes.into_iter().chain([(Errno::ACCESS, Cause::Refused), (Errno::IO, Cause::Disk)]) {
             let error = io::Error::from(errno);
             assert_eq!((Cause::of(&error), Cause::of(&format!("sled: {error:?}"))), (cause, cause));
             assert_eq!(cause.advice().contains("Fix the disk"), cause == Cause::Disk);

@@ -28,7 +28,9 @@ impl Memory for PeerMemory {
             match self.0.set(PEERS, node.0, encode(&peer), done) {
                 Ok(()) => drop(synced.await),
                 // The record is far below the log's size limit, so this happens only if the log is closed.
-                Err(error) => tracing::error!(%node, %error, "could not store a peer's identity"),
+                Err(error) => {
+                    tracing::error!(%node, error = %crate::fatal::explained(&error), "could not store a peer's identity")
+                }
             }
         })
     }

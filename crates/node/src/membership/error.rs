@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use conclave_cluster::meta::MetaRefusal;
+use conclave_config::Need;
 
 use super::join::SecretError;
 
@@ -41,7 +42,7 @@ pub enum ClusterError {
 
 #[derive(Debug, thiserror::Error)]
 pub enum IdentityError {
-    #[error("could not {0} {path}: {2}", path = .1.display())]
+    #[error("could not {0} {path}: {why}", path = .1.display(), why = Need::Own(.1.parent().unwrap_or(.1)).explain(.1, .2))]
     File(&'static str, PathBuf, io::Error),
     #[error(
         "{path}: {1}. This file holds the node's identity and cannot be regenerated: restore it, or let the node rejoin with an \

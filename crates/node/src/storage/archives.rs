@@ -27,7 +27,7 @@ use conclave_cluster::Shard;
 use conclave_cluster::home::{ArchiveJob, ReadResult};
 use conclave_muc::archive::{Archived, Lookup, Query, Retention, Revision, answer, look_up};
 use conclave_raft::Pair;
-use conclave_raft::fatal::Cause;
+use conclave_raft::fatal::{Cause, explained};
 use conclave_xmpp::{Condition, Encoded, ErrorKind, StanzaError, Timestamp};
 use tokio::sync::{Mutex, Semaphore, oneshot};
 use tracing::{error, warn};
@@ -207,7 +207,7 @@ impl Archives {
                 warn!(name: "open_files_exhausted", shard, "an archive cannot be read now: {damage}");
                 return StanzaError::wait("the server has too many open files; retry later");
             }
-            error!(name: "archive_damaged", shard, "an archive cannot be read: {damage}");
+            error!(name: "archive_damaged", shard, "an archive cannot be read: {}", explained(&damage));
             StanzaError::new(Condition::InternalServerError).kind(ErrorKind::Wait).text(
                 "this part of the archive is missing here or damaged; retry later, after it has been fetched from another node",
             )

@@ -16,15 +16,18 @@ mod survey;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::path::Path;
+use std::ops::Range;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
+use bytes::Bytes;
 use conclave_accounts::files::{CopyFate, FileId, FileRecord, FileRecords, FileStage, LogPosition};
 use conclave_config::{Need, Settings};
 use conclave_files::{Blob, Bucket, Space, Store};
 use conclave_raft::PeerState;
 use conclave_raft::directory::Volume;
+use conclave_raft::fatal::explained;
 use tokio::sync::Semaphore;
 use tracing::warn;
 
@@ -47,6 +50,8 @@ pub struct Files {
     pub(crate) bucket: Option<Bucket>,
     /// The slots with an upload under way at this node, each with its shard.
     pub(crate) uploading: Mutex<BTreeSet<(u16, LogPosition)>>,
+    /// The node's data directory.
+    dir: PathBuf,
     cluster: Cluster,
     me: u32,
     replicas: Mutex<BTreeMap<u16, ReplicaFiles>>,
@@ -89,6 +94,7 @@ impl Files {
             store: store.clone(),
             bucket,
             uploading: Mutex::default(),
+            dir: settings.dir.clone(),
             cluster: cluster.clone(),
             me: cluster.me().borrow().node,
             replicas: Mutex::default(),
@@ -125,7 +131,19 @@ impl Files {
 
     /// Logs that the node could not `what`.
     pub(crate) fn note_failure(&self, what: &str, cause: &io::Error) {
-        self.failures.note(format!("could not {what}: {cause}"), |text, times| warn!(name: "file_failed", times, "{text}"));
+        self.failures
+            .note(format!("could not {what}: {cause}"), |text, times| warn!(name: "file_failed", times, "{}", explained(&text)));
+    }
+
+    /// Reads a piece of this node's copy. It logs a refusal, which the copy of another node would hide.
+    async fn read_here(&self, blob: Blob, range: Range<u64>) -> io::Result<Bytes> {
+        self.store.read(blob, range).await.inspect_err(|cause| {
+            if cause.kind() == io::ErrorKind::PermissionDenied {
+                let why = Need::Own(&self.dir).explain(&self.dir.join(DIR).join(blob.to_string()), cause);
+                self.failures
+                    .note(format!("could not read a file: {why}"), |text, times| warn!(name: "file_failed", times, "{text}"));
+            }
+        })
     }
 
     /// The present and future voters in the order in which to ask them: this node first, and those without a connection last.

@@ -59,7 +59,7 @@ impl Outgoing {
             let written = tokio::task::spawn_blocking(move || {
                 // A failure, such as a full disk, is only logged. This node does not need the file itself, and the transfer to
                 // the peer will be retried.
-                let failed = |error| tracing::error!(dir = %dir.display(), %error, "could not write a snapshot of group {group}");
+                let failed = |error| tracing::error!(dir = %dir.display(), error = %crate::fatal::explained(&error), "could not write a snapshot of group {group}");
                 SnapshotFile::try_write(&dir, group, index, note, frozen).map_err(failed).ok()
             });
             if let Ok(Some(file)) = written.await {

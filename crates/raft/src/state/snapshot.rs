@@ -140,7 +140,7 @@ struct Kept {
 impl Drop for Kept {
     fn drop(&mut self) {
         if let Err(error) = std::fs::remove_file(&self.path) {
-            tracing::warn!(path = %self.path.display(), %error, "could not delete a snapshot that is no longer needed");
+            tracing::warn!(path = %self.path.display(), error = %crate::fatal::explained(&error), "could not delete a snapshot that is no longer needed");
         }
     }
 }

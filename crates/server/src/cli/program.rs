@@ -62,6 +62,8 @@ fn serve_node(serve: &Serve) -> Result<(), Box<dyn Error>> {
     }
     logging::init(&settings.log, settings.log_format);
     run::data_directory::check(&settings.dir)?;
+    let dir = settings.dir.clone();
+    conclave_raft::fatal::diagnose_refusals(move || run::data_directory::check(&dir).err());
     // Fail if the data directory is empty and the settings forbid creating a new node. If `seeds` is not set, no later step of
     // the startup checks this.
     conclave_node::membership::member(&settings)?;

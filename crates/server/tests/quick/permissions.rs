@@ -6,9 +6,9 @@ use std::fs::{self, File, Permissions};
 use std::os::unix::fs::{PermissionsExt, chown};
 use std::os::unix::process::CommandExt;
 use std::path::Path;
-use std::process::Command;
+use std::process::{Child, Command, Stdio};
 
-use conclave_testkit::{Execute, WITHOUT_TLS};
+use conclave_testkit::{Execute, STEP_LIMIT, WITHOUT_TLS, within};
 use rustix::process::geteuid;
 
 use crate::common::CONCLAVE;
@@ -17,13 +17,17 @@ const OTHER_USER: u32 = 65532;
 
 /// Returns all that the command prints.
 fn unprivileged(dir: &Path, line: &str) -> String {
+    command(dir, line).execute().outcome().1
+}
+
+fn command(dir: &Path, line: &str) -> Command {
     // The program's own path may lead through a directory that only root can enter.
     let mut command = Command::new("/proc/self/fd/0");
     command.stdin(File::open(CONCLAVE.0).unwrap()).args(line.split(' ')).current_dir(dir).env("CONCLAVE_CONFIG", "settings");
     if geteuid().is_root() {
         command.uid(OTHER_USER).gid(OTHER_USER);
     }
-    command.execute().outcome().1
+    command
 }
 
 #[test]
@@ -74,4 +78,32 @@ fn a_refusal_names_the_command_that_mends_it() {
     // The directory above a new one keeps its owner.
     assert!(unprivileged(dir, "serve --dir empty/new").contains(&format!("`install -d -m 700 -o {user} ")));
     shell("chmod 700 empty data");
+}
+
+/// Kills a process when a test ends.
+struct Running(Child);
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        let _ = (self.0.kill(), self.0.wait());
+    }
+}
+
+#[test]
+fn a_refusal_while_the_node_runs_names_the_command_too() {
+    let (me, root) = (geteuid().as_raw(), tempfile::tempdir().unwrap());
+    let (dir, archive) = (root.path(), root.path().canonicalize().unwrap().join("data/archive"));
+    chown(dir, (me == 0).then_some(OTHER_USER), None).unwrap();
+    fs::write(dir.join("settings"), format!("dir = 'data'\n{WITHOUT_TLS}")).unwrap();
+    let mut node = Running(command(dir, "serve").stderr(File::create(dir.join("log")).unwrap()).spawn().unwrap());
+    let create = || command(dir, "room create garden --owner romeo@localhost").execute().outcome().0.then_some(());
+    within(STEP_LIMIT, "the node serves", create);
+
+    chown(&archive, Some(me), None).unwrap();
+    fs::set_permissions(&archive, Permissions::from_mode(0o0)).unwrap();
+    let _say = Running(command(dir, "room say garden hello").stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap());
+    within(STEP_LIMIT, "the node exits", || node.0.try_wait().unwrap());
+    fs::set_permissions(&archive, Permissions::from_mode(0o700)).unwrap();
+    let said = fs::read_to_string(dir.join("log")).unwrap();
+    assert!(said.contains(&format!("{} belongs to user {me} ", archive.display())) && said.contains("run `ch"), "{said}");
 }

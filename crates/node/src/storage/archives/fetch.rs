@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use conclave_archive::write_sparse;
 use conclave_raft::directory::check_room;
+use conclave_raft::fatal::{Cause, explained};
 use conclave_raft::{Channel, NodeId};
 use tokio::time::{Instant, sleep, timeout};
 use tonic::{Code, Request, Response, Status};
@@ -117,6 +118,9 @@ impl Archives {
                 Ok(()) => {
                     info!(name: "archive_fetched", shard, "the archive is complete again; fetched from node {node}");
                     return true;
+                }
+                Err(why) if Cause::of(&why) == Cause::Refused => {
+                    warn!(shard, node, "cannot fetch the archive: {}", explained(&why))
                 }
                 Err(why) => debug!(shard, node, "cannot fetch the archive: {why}"),
             }

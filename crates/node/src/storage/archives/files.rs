@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use conclave_archive::{Archive, ArchiveReader, Damage, Record};
-use conclave_raft::fatal::stop;
+use conclave_raft::fatal::{explained, stop};
 use conclave_xmpp::Timestamp;
 use tracing::{error, info, warn};
 
@@ -75,9 +75,9 @@ impl Files {
         // Verify the next segment. Damage is only logged here, because `fetch_missing` repairs it from another node.
         match archive.next_to_verify().map(|name| archive.verify(&name)) {
             Some(Err(damage)) if archive.damaged().iter().any(|known| known.file == damage.file) => {
-                error!(name: "archive_damaged", shard, "an archive is damaged: {damage}");
+                error!(name: "archive_damaged", shard, "an archive is damaged: {}", explained(&damage));
             }
-            Some(Err(failure)) => warn!(shard, "could not verify an archive: {failure}"),
+            Some(Err(failure)) => warn!(shard, "could not verify an archive: {}", explained(&failure)),
             Some(Ok(())) | None => {}
         }
     }

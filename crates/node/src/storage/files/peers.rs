@@ -84,7 +84,7 @@ impl files_server::Files for FilesService {
 
     async fn read(&self, request: Request<wire::ReadRequest>) -> Reply<wire::Piece> {
         let wire::ReadRequest { blob, offset, end } = request.into_inner();
-        Ok(Response::new(wire::Piece { bytes: self.files()?.store.read(parse(&blob)?, offset..end).await.map_err(status)? }))
+        Ok(Response::new(wire::Piece { bytes: self.files()?.read_here(parse(&blob)?, offset..end).await.map_err(status)? }))
     }
 
     async fn lacks(&self, request: Request<wire::Blobs>) -> Reply<wire::Blobs> {
@@ -122,7 +122,7 @@ impl Files {
 
     pub(super) async fn read_at(&self, node: u32, lane: Lane, blob: Blob, range: Range<u64>) -> io::Result<Bytes> {
         if node == self.me {
-            return self.store.read(blob, range).await;
+            return self.read_here(blob, range).await;
         }
         let lane = self.lanes.locked().entry((node, lane)).or_insert_with(|| Arc::new(Semaphore::new(PIECES_MAX))).clone();
         let mut client = self.client(node)?;
