@@ -7,7 +7,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use Greed::*;
-use conclave_testkit::{Dev, STEP_LIMIT, within};
+use conclave_testkit::Dev;
 
 use crate::common::{CONCLAVE, RawClient};
 

@@ -35,7 +35,9 @@ impl Probes {
             let mut counts = waiting.map(|(shard, asked)| probes.count(&cluster, shard, asked)).buffered(IN_FLIGHT_MAX);
             while let Some((shard, counted)) = counts.next().await {
                 // If the replica has stopped, the edge retries at the next home.
-                drop(probes.0.replicas.get(shard).map(|inbox| inbox.send(counted)));
+                if let Some(inbox) = probes.0.replicas.get(shard) {
+                    let _ = inbox.send(counted);
+                }
             }
         });
         queue
