@@ -1,5 +1,7 @@
 //! Requests to a room, and the context in which the room decides them.
 
+use std::sync::Arc;
+
 use conclave_xmpp::{Attachment, Condition, Element, Iq, Session, Stanza, Timestamp};
 
 use crate::archive::Revision;
@@ -31,12 +33,19 @@ pub struct RoomRequest {
 #[derive(Clone, Debug)]
 pub enum RequestBody {
     /// A stanza to the room or to one of its occupants.
-    Stanza(Stanza),
+    Stanza(Arc<Stanza>),
     /// The session leaves every room: it ended, or it sent an unavailable presence without a `to`.
     Gone {
         /// The child elements of the session's unavailable presence.
         presence: Vec<Element>,
     },
+}
+
+impl RequestBody {
+    /// The stanza, if the request is one.
+    pub fn stanza(&self) -> Option<&Stanza> {
+        if let RequestBody::Stanza(stanza) = self { Some(stanza) } else { None }
+    }
 }
 
 /// An IQ get or set to a room's bare JID, with everything that is needed to decide it. The caller has already checked that the
@@ -73,7 +82,7 @@ pub struct Context {
     /// The current time on the shard clock, which measures durations.
     pub clock: ClockTime,
     /// The settings of the service.
-    pub service: std::sync::Arc<Service>,
+    pub service: Arc<Service>,
     /// Whether the service has reached its maximum number of rooms.
     pub rooms_full: bool,
     /// Whether the disk of a replica is full.
@@ -82,7 +91,7 @@ pub struct Context {
 
 impl Context {
     /// The context of a room that no home holds, such as one in a dry run.
-    pub fn outside_a_cluster(service: std::sync::Arc<Service>, now: Timestamp) -> Context {
+    pub fn outside_a_cluster(service: Arc<Service>, now: Timestamp) -> Context {
         Context { now, clock: ClockTime::default(), service, rooms_full: false, disk_full: false }
     }
 

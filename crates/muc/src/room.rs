@@ -142,9 +142,11 @@ impl Room {
         guests::check(self, request, &context.service)?;
         match &request.what {
             RequestBody::Gone { presence } => Ok(leave::gone(self, request, presence, None)),
-            RequestBody::Stanza(Stanza::Presence(presence)) => self.decide_presence(presence, request, context),
-            RequestBody::Stanza(Stanza::Message(message)) => self.decide_message(message, request, context),
-            RequestBody::Stanza(Stanza::Iq(iq)) => self.decide_iq(iq, request, context),
+            RequestBody::Stanza(stanza) => match &**stanza {
+                Stanza::Presence(presence) => self.decide_presence(presence, request, context),
+                Stanza::Message(message) => self.decide_message(message, request, context),
+                Stanza::Iq(iq) => self.decide_iq(iq, request, context),
+            },
         }
     }
 

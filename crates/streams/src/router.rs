@@ -100,7 +100,7 @@ fn in_context<T>(requests: &Requests, has_account_features: bool, route: impl Fn
 /// `admin`, and records `admin` as the actor.
 async fn run_command(hub: &Arc<Hub>, admin: &BareJid, plan: CommandPlan) -> Result<Encoded, StanzaError> {
     for (done, (room, request)) in plan.requests.iter().enumerate() {
-        let answer = ask_as(hub, admin, hub.shard_of(room), RequestKind::Room(room.clone(), request.stanza(room))).await;
+        let answer = ask_as(hub, admin, hub.shard_of(room), RequestKind::Room(room.clone(), request.stanza(room).into())).await;
         commands::check_answer(room, &answer.unwrap_or_default(), done)?;
     }
     Ok(plan.result)

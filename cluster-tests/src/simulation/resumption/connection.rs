@@ -194,6 +194,6 @@ impl Process {
             held.shards.borrow_mut().insert(shard);
         }
         let room = BareJid::parse(ROOMS[usize::from(shard)]).expect("it is a bare JID");
-        self.ask(held, shard, RequestKind::Room(room, stanza), Some(begun));
+        self.ask(held, shard, RequestKind::Room(room, stanza.into()), Some(begun));
     }
 }

@@ -135,7 +135,7 @@ impl World {
         }
         let stanza = Stanza::from_element(stanza).unwrap_or_else(|error| panic!("{error:?}"));
         let room = BareJid::parse(&room).unwrap_or_else(|error| panic!("{error}"));
-        self.ask(client, RequestKind::Room(room, stanza));
+        self.ask(client, RequestKind::Room(room, stanza.into()));
     }
 
     pub(super) fn ask(&mut self, at: usize, kind: RequestKind) {

@@ -1,5 +1,7 @@
 //! Requests of sessions, which an edge passes on to a home.
 
+use std::sync::Arc;
+
 use conclave_accounts::fast::TokenRequest;
 use conclave_accounts::features::export::ExportCursor;
 use conclave_accounts::features::import::ImportRequest;
@@ -30,7 +32,7 @@ pub struct Request {
 #[derive(Clone, PartialEq, Debug)]
 pub enum RequestKind {
     /// A stanza to a room or to one of its occupants.
-    Room(BareJid, Stanza),
+    Room(BareJid, Arc<Stanza>),
     /// The session leaves all rooms of the shard, because it has ended or has sent an unavailable presence without `to`. The
     /// elements are the payloads of that last presence.
     LeaveRooms(Vec<Element>),
@@ -133,7 +135,8 @@ impl RequestKind {
     /// Returns the stanza to bounce if this request fails.
     pub fn stanza(&self) -> Option<&Stanza> {
         match self {
-            RequestKind::Room(_, stanza) | RequestKind::User(_, stanza) | RequestKind::Accounts(stanza) => Some(stanza),
+            RequestKind::Room(_, stanza) => Some(stanza),
+            RequestKind::User(_, stanza) | RequestKind::Accounts(stanza) => Some(stanza),
             RequestKind::Remote(remote) => Some(&remote.stanza),
             RequestKind::LeaveRooms(_)
             | RequestKind::Session(_)
@@ -182,25 +185,28 @@ impl Request {
 
     /// Whether a later request can supersede this one, which is true only for a plain presence update.
     pub fn may_be_superseded(&self) -> bool {
-        matches!(&self.kind, RequestKind::Room(_, Stanza::Presence(presence)) if is_update(presence))
+        self.presence_update().is_some()
     }
 
     /// Whether this request makes `earlier` unnecessary. That is so if both update the same occupant's presence, because only the
     /// newer presence matters.
     pub fn supersedes(&self, earlier: &Request) -> bool {
-        match (&self.kind, &earlier.kind) {
-            (RequestKind::Room(room, Stanza::Presence(newer)), RequestKind::Room(other, Stanza::Presence(older))) => {
-                self.session == earlier.session
-                    && room == other
-                    && newer.head.to == older.head.to
-                    && [newer, older].into_iter().all(is_update)
-            }
-            _ => false,
-        }
+        let updates = self.presence_update().zip(earlier.presence_update());
+        self.session == earlier.session
+            && updates.is_some_and(|((room, newer), (other, older))| room == other && newer.head.to == older.head.to)
+    }
+
+    fn presence_update(&self) -> Option<(&BareJid, &Presence)> {
+        let (RequestKind::Room(room, _), Stanza::Presence(presence)) = (&self.kind, self.kind.stanza()?) else { return None };
+        is_update(presence).then_some((room, presence))
     }
 
     /// Converts the request to a `RoomRequest`, the input of `Room::decide`.
-    pub(crate) fn as_room_request(&self, attachment: conclave_xmpp::Attachment, stanza: Stanza) -> conclave_muc::RoomRequest {
+    pub(crate) fn as_room_request(
+        &self,
+        attachment: conclave_xmpp::Attachment,
+        stanza: Arc<Stanza>,
+    ) -> conclave_muc::RoomRequest {
         let (session, number, floor) = (self.session.clone(), self.number, self.floor);
         conclave_muc::RoomRequest { session, attachment, number, floor, what: RequestBody::Stanza(stanza), revisions: None }
     }
@@ -218,7 +224,13 @@ mod tests {
     fn request(id: u64, stanza: &str) -> Request {
         let session = Session { jid: FullJid::parse("ann@h/1").unwrap(), id };
         let stanza = Stanza::from_text(stanza.as_bytes()).unwrap();
-        Request { session, generation: 0, number: 1, floor: 1, kind: RequestKind::Room(BareJid::parse("r@c").unwrap(), stanza) }
+        Request {
+            session,
+            generation: 0,
+            number: 1,
+            floor: 1,
+            kind: RequestKind::Room(BareJid::parse("r@c").unwrap(), stanza.into()),
+        }
     }
 
     #[test]

@@ -22,7 +22,7 @@ const NS: &str = "urn:conclave:parked:1";
 pub fn parking_notice(room: &BareJid, is_parked: bool) -> RequestKind {
     let head = Head { to: Some(room.clone().into()), id: Some("parking".into()), ..Head::default() };
     let payloads = is_parked.then(|| Element::new("parked", NS)).into_iter().collect();
-    RequestKind::Room(room.clone(), Stanza::Iq(Iq { head, kind: IqKind::Result, payloads }))
+    RequestKind::Room(room.clone(), Stanza::Iq(Iq { head, kind: IqKind::Result, payloads }).into())
 }
 
 pub(super) fn says_parked(stanza: &Stanza) -> bool {

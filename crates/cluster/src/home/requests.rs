@@ -1,5 +1,7 @@
 //! The home decides each request of a session, and then logs it, answers it or relays it.
 
+use std::sync::Arc;
+
 use conclave_accounts::features;
 use conclave_accounts::sessions::{self, BoundSession, BoundSessions, SessionChange, SessionRefusal, SessionRequest};
 use conclave_muc::{Change, Context, Effect, Origin, Outcome, RequestBody, Room};
@@ -29,7 +31,7 @@ impl Home {
     pub(super) fn ask_room(
         &mut self,
         shard: &Shard,
-        (room, stanza): (&BareJid, &Stanza),
+        (room, stanza): (&BareJid, &Arc<Stanza>),
         Found { revisions, counted }: Found,
         asking: Asking<'_>,
         context: &Context,

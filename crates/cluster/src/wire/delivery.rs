@@ -347,7 +347,7 @@ fn decode_kind(kind: proto::request::Ask, session: &Session) -> Decoded<RequestK
     let (attachment, has_state) = (Attachment::default(), matches!(kind, From::RebindWithState(_)));
     let bind = |options| RequestKind::Session(SessionRequest::Bind { session: session.clone(), attachment, options });
     Ok(match kind {
-        From::Room(to) => RequestKind::Room(BareJid::from_stored(&to.room), stanza(&to.stanza)?),
+        From::Room(to) => RequestKind::Room(BareJid::from_stored(&to.room), stanza(&to.stanza)?.into()),
         From::User(text) => {
             let stanza = stanza(&text)?;
             RequestKind::User(stanza.head().to.clone().ok_or_else(|| Undecodable::lacks("an addressee"))?, stanza)

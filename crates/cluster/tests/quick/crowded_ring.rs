@@ -38,7 +38,7 @@ fn commit(bench: &mut Bench, edge: Incarnation, session: Session, kind: RequestK
 
 fn enter(bench: &mut Bench, number: u64, room: &str) {
     let presence = Stanza::from_element(join("").with("to", &format!("{room}/{number}"))).unwrap();
-    commit(bench, THERE, guest(number), RequestKind::Room(BareJid::parse(room).unwrap(), presence));
+    commit(bench, THERE, guest(number), RequestKind::Room(BareJid::parse(room).unwrap(), presence.into()));
 }
 
 fn missed(bench: &Bench, number: u64, after: u64) -> Option<usize> {

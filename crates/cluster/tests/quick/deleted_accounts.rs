@@ -84,7 +84,7 @@ fn a_session_of_a_deleted_account_is_not_taken_for_the_next_one() {
     );
     assert!(bench.log.is_empty());
 
-    let kind = RequestKind::Room(bench.room.clone(), Stanza::from_element(join("Ann")).unwrap());
+    let kind = RequestKind::Room(bench.room.clone(), Stanza::from_element(join("Ann")).unwrap().into());
     bench.repeat(&Request { session: Session { id: 9000, ..former }, generation: 3, number: 1, floor: 1, kind });
     assert!(bench.commit_all().iter().any(|sent| sent.contains("from='r@c/Ann'")));
     assert_ne!(id(&bench), former_id);

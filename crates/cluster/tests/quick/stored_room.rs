@@ -53,8 +53,8 @@ impl Kept {
         let decided = self.room.decide(&request, &context);
         assert_eq!(self.reread().decide(&request, &context), decided);
         if let Ok(Outcome::Log(change) | Outcome::Letters { first: Some(change), .. }) = decided {
-            let iq = match &request.what {
-                RequestBody::Stanza(Stanza::Iq(iq)) => iq.head.id.clone(),
+            let iq = match request.what.stanza() {
+                Some(Stanza::Iq(iq)) => iq.head.id.clone(),
                 _ => None,
             };
             self.happen(Some(Origin { session, attachment, number: 1, floor: 1, iq, presence: None }), change);
@@ -268,7 +268,9 @@ fn play(kept: &mut Kept, steps: Vec<Step>) {
     let place = |who: usize, ids: &[u64]| Attachment((who as u64 + ids[who]) % 3);
     for step in steps {
         match step {
-            Step::Says { who, stanza } => kept.ask(session(&ids, who), place(who, &ids), RequestBody::Stanza(parse(&stanza))),
+            Step::Says { who, stanza } => {
+                kept.ask(session(&ids, who), place(who, &ids), RequestBody::Stanza(parse(&stanza).into()))
+            }
             Step::Gone { who } => kept.ask(session(&ids, who), place(who, &ids), RequestBody::Gone { presence: Vec::new() }),
             Step::BoundAnew { who } => ids[who] += 1,
             Step::Detach { place } => kept.happen(None, Change::Detach { attachment: Attachment(place) }),
@@ -318,7 +320,7 @@ proptest! {
 
 fn says(kept: &mut Kept, jid: &str, stanza: &str) {
     let session = Session { jid: FullJid::parse(jid).unwrap(), id: 1 };
-    kept.ask(session, Attachment(1), RequestBody::Stanza(parse(stanza)));
+    kept.ask(session, Attachment(1), RequestBody::Stanza(parse(stanza).into()));
 }
 
 #[test]

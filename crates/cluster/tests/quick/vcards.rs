@@ -136,7 +136,7 @@ fn a_room_names_an_account_only_for_a_get_of_an_occupant_at_level_4() {
         }
         bench.commit_all();
         let iq = format!("<iq type='{kind}' id='v' to='r@c/Ann'><vCard xmlns='vcard-temp'/></iq>");
-        let kind = RequestKind::Room(bench.room.clone(), Stanza::from_text(iq.as_bytes()).unwrap());
+        let kind = RequestKind::Room(bench.room.clone(), Stanza::from_text(iq.as_bytes()).unwrap().into());
         assert_eq!(verdict(&mut bench, who, 9, kind), if is_named { Verdict::AskAccount(ann()) } else { Verdict::Done });
     }
 }

@@ -7,7 +7,7 @@ use crate::affiliation::Affiliation;
 use crate::config::{ConfigField, RoomConfig, unknown_choice};
 use crate::features::non_groupchat::said;
 use crate::refusal::Refusal;
-use crate::request::{RequestBody, RoomRequest, Service};
+use crate::request::{RoomRequest, Service};
 use crate::role::Role;
 use crate::room::{Existing, Room};
 
@@ -75,7 +75,7 @@ pub(crate) fn barred() -> Refusal {
 
 /// Refuses the messages and IQs that a guest may not send to a room.
 pub(crate) fn check(room: &Room, request: &RoomRequest, service: &Service) -> Result<(), Refusal> {
-    let (RequestBody::Stanza(stanza), true) = (&request.what, service.is_guest(&request.session.jid)) else { return Ok(()) };
+    let (Some(stanza), true) = (request.what.stanza(), service.is_guest(&request.session.jid)) else { return Ok(()) };
     let is_barred = room.existing.as_deref().is_some_and(|existing| existing.config.guests.is_none());
     let is_for_room = stanza.head().to.as_ref().is_none_or(|to| to.resource().is_none());
     let needs_account = || Refusal::not_allowed("a guest may not invite, decline or register; log in with an account");

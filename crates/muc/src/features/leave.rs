@@ -11,7 +11,7 @@ use crate::effect::{Audience, Effect, SeatChange, Shown, What};
 use crate::features::{destroy, message, presence};
 use crate::occupant::{Occupant, Seat};
 use crate::render::cleaned;
-use crate::request::{RequestBody, RoomRequest};
+use crate::request::RoomRequest;
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
 use crate::status::StatusCode;
@@ -35,7 +35,7 @@ pub(crate) fn gone(room: &Room, request: &RoomRequest, presence: &[Element], lan
 pub(crate) fn bounced(room: &Room, payloads: &[Element], request: &RoomRequest) -> Outcome {
     let error = payloads.iter().find(|payload| payload.is("error", ns::CLIENT));
     let condition = error.map_or(Condition::UndefinedCondition, StanzaError::condition_of);
-    if !is_final(condition) && !matches!(request.what, RequestBody::Stanza(Stanza::Presence(_))) {
+    if !is_final(condition) && !matches!(request.what.stanza(), Some(Stanza::Presence(_))) {
         return Outcome::Nothing;
     }
     let text = error.and_then(|error| error.child("text", ns::STANZA_ERRORS));

@@ -10,7 +10,7 @@ use crate::change::Destruction;
 use crate::features::join;
 use crate::percent;
 use crate::refusal::{By, Refusal};
-use crate::request::{Context, RequestBody, RoomRequest};
+use crate::request::{Context, RoomRequest};
 use crate::room::{Existing, Room};
 
 /// The lifetime of a room tombstone: 31 days, as on other servers. Users who visit once a month thus learn that the room is gone.
@@ -106,14 +106,14 @@ impl Room {
     /// Whether a request is allowed although the room has a tombstone. Leaves are allowed, and operators may recreate the room
     /// with a join or a command. Former owners may not recreate it: by destroying it, they sent its occupants elsewhere.
     fn passes(&self, request: &RoomRequest, context: &Context) -> bool {
-        match &request.what {
-            RequestBody::Gone { .. } => true,
-            RequestBody::Stanza(_) if self.is_asked_by_its_service(request) => true,
-            RequestBody::Stanza(Stanza::Presence(presence)) => {
+        match request.what.stanza() {
+            None => true,
+            Some(_) if self.is_asked_by_its_service(request) => true,
+            Some(Stanza::Presence(presence)) => {
                 let is_admin = || context.service.admins.contains(&request.session.jid.to_bare());
                 presence.kind == PresenceKind::Unavailable || (join::is_asked_for(presence) && is_admin())
             }
-            RequestBody::Stanza(_) => false,
+            Some(_) => false,
         }
     }
 }

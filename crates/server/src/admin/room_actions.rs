@@ -64,7 +64,7 @@ impl NotDone {
 
 /// Sends a request to the home of a room. Returns the response once the request is committed.
 pub async fn ask(hub: &Arc<Hub>, room: &BareJid, request: &ServiceRequest) -> Result<Option<Element>, NotDone> {
-    let ask = |stanza| RequestKind::Room(room.clone(), stanza);
+    let ask = |stanza| RequestKind::Room(room.clone(), Arc::new(stanza));
     Ok(payloads(&exchange(hub, &hub.service_domain, room, request.stanza(room), ask).await?, room)?.into_iter().next())
 }
 
@@ -74,7 +74,8 @@ pub async fn ask_with_retries(hub: &Arc<Hub>, room: &BareJid, request: &ServiceR
     let deadline = Instant::now() + RETRIES_MAX;
     loop {
         let answer =
-            ask_as(hub, &hub.service_domain, hub.shard_of(room), RequestKind::Room(room.clone(), request.stanza(room))).await;
+            ask_as(hub, &hub.service_domain, hub.shard_of(room), RequestKind::Room(room.clone(), request.stanza(room).into()))
+                .await;
         match payloads(&answer.map_err(|cause| NotDone::Unknown(cause.to_string()))?, room) {
             Err(NotDone::Unknown(_) | NotDone::Refused { condition: Condition::ResourceConstraint, .. })
                 if Instant::now() < deadline =>

@@ -80,7 +80,7 @@ impl Bench {
 
     /// Sends a request to the room. Keeps the proposals, and returns what is delivered at once.
     pub fn ask(&mut self, who: &str, stanza: Element) -> Vec<String> {
-        let kind = RequestKind::Room(self.room.clone(), Stanza::from_element(stanza).unwrap());
+        let kind = RequestKind::Room(self.room.clone(), Stanza::from_element(stanza).unwrap().into());
         self.put(who, kind)
     }
 
@@ -109,7 +109,7 @@ impl Bench {
 
     /// Like `ask`, for any room, and from a session on another edge.
     pub fn ask_by(&mut self, edge: Incarnation, who: &str, room: &str, stanza: Element) -> Vec<String> {
-        let kind = RequestKind::Room(BareJid::parse(room).unwrap(), Stanza::from_element(stanza).unwrap());
+        let kind = RequestKind::Room(BareJid::parse(room).unwrap(), Stanza::from_element(stanza).unwrap().into());
         self.put_by(edge, session(who), kind)
     }
 
@@ -264,7 +264,7 @@ pub fn item(jid: &str, affiliation: &str) -> Element {
 }
 
 pub fn to_room(stanza: Element) -> RequestKind {
-    RequestKind::Room(BareJid::parse("r@c").unwrap(), Stanza::from_element(stanza).unwrap())
+    RequestKind::Room(BareJid::parse("r@c").unwrap(), Stanza::from_element(stanza).unwrap().into())
 }
 
 /// A request of a session whose earlier requests are all answered.

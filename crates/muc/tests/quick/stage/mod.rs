@@ -95,7 +95,7 @@ impl Stage {
                 "BOUND ANEW" => *self.ids.entry(who.to_owned()).or_insert(1) += 1,
                 // From now on `who` is the session that was bound before.
                 "FORMER" => *self.ids.entry(who.to_owned()).or_insert(1) -= 1,
-                stanza => self.ask(who, RequestBody::Stanza(parse(stanza))),
+                stanza => self.ask(who, RequestBody::Stanza(parse(stanza).into())),
             }
         }
         std::mem::take(&mut self.out)
@@ -111,7 +111,7 @@ impl Stage {
 
     /// Lets the service itself ask, and returns what was sent because of that.
     pub fn serve(&mut self, request: &ServiceRequest) -> String {
-        self.ask(SERVICE, RequestBody::Stanza(request.stanza(&self.room.jid().clone())));
+        self.ask(SERVICE, RequestBody::Stanza(request.stanza(&self.room.jid().clone()).into()));
         std::mem::take(&mut self.out)
     }
 
@@ -176,9 +176,9 @@ impl Stage {
         };
         match self.room.decide(&request, &context) {
             Ok(Outcome::Log(change)) => {
-                let (iq, presence) = match &request.what {
-                    RequestBody::Stanza(Stanza::Iq(iq)) => (iq.head.id.clone(), None),
-                    RequestBody::Stanza(Stanza::Presence(presence)) => (None, presence.head.id.clone()),
+                let (iq, presence) = match request.what.stanza() {
+                    Some(Stanza::Iq(iq)) => (iq.head.id.clone(), None),
+                    Some(Stanza::Presence(presence)) => (None, presence.head.id.clone()),
                     _ => (None, None),
                 };
                 self.index += 1;

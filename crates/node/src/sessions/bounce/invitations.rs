@@ -26,8 +26,11 @@ pub(super) fn to_inviter(stanza: &Stanza, invitee: &Jid, rooms: &BareJid, why: U
     };
     let head = Head { to: Some(inviter.clone()), id: head.id.clone(), ..Head::default() };
     let error = Stanza::Message(Message { head, kind: MessageKind::Error, payloads: vec![error.to_element()] });
-    let (from, kind) =
-        if at == room { (rooms, RequestKind::Room(room.clone(), error)) } else { (&room, RequestKind::User(inviter, error)) };
+    let (from, kind) = if at == room {
+        (rooms, RequestKind::Room(room.clone(), error.into()))
+    } else {
+        (&room, RequestKind::User(inviter, error))
+    };
     Some(WayBack { from: from.with_resource("node").ok()?, at, kind })
 }
 

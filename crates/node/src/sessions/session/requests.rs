@@ -121,7 +121,7 @@ impl Requests {
                 .reply(stanza.error_reply(&StanzaError::wait("the other nodes cannot be reached at the moment; try again")));
         }
         let turn = self.turn_for(rooms::may_get_long_reply(&stanza)).await;
-        let answer = self.hub.ask(&self.handle, shard, RequestKind::Room(room, stanza), turn);
+        let answer = self.hub.ask(&self.handle, shard, RequestKind::Room(room, stanza.into()), turn);
         self.entering.extend(enters.then_some(answer));
     }
 
@@ -240,7 +240,12 @@ impl Requests {
         } else if !self.shards.is_empty() {
             let unread = self.handle.outbound().with(|backlog| backlog.whole()).stanzas;
             for (room, error) in bounce::whispers(&self.handle.session, &self.hub.service_domain, unread.into()) {
-                drop(self.hub.ask(&self.handle, self.hub.shard_of(&room), RequestKind::Room(room, error), Turn::default()));
+                drop(self.hub.ask(
+                    &self.handle,
+                    self.hub.shard_of(&room),
+                    RequestKind::Room(room, error.into()),
+                    Turn::default(),
+                ));
             }
         }
         self.leave_rooms(&[]).await;

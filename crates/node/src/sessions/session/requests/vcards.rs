@@ -36,7 +36,8 @@ impl Requests {
     /// account, and then queries the account's home.
     pub(super) async fn ask_account_through(&self, room: BareJid, iq: Iq) {
         let (turn, hub, handle) = (self.turn().await, self.hub.clone(), self.handle.clone());
-        let judged = hub.ask(&handle, hub.shard_of(&room), RequestKind::Room(room, Stanza::Iq(iq.clone())), Default::default());
+        let judged =
+            hub.ask(&handle, hub.shard_of(&room), RequestKind::Room(room, Stanza::Iq(iq.clone()).into()), Default::default());
         tokio::spawn(async move {
             // Only `AskAccount` needs more work. In all other cases, the room or the edge has already answered the client.
             if let Ok(Some(Verdict::AskAccount(account))) = judged.await {
