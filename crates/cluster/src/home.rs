@@ -288,7 +288,9 @@ impl Home {
 
     /// Whether the home has capacity for another request.
     pub fn has_capacity(&self) -> bool {
-        self.ahead.len() < IN_FLIGHT_MAX && self.ahead.bytes() < IN_FLIGHT_BYTES_MAX && self.barrier.len() < IN_FLIGHT_MAX
+        self.ahead.len() + self.lookups.len() < IN_FLIGHT_MAX
+            && self.ahead.bytes() < IN_FLIGHT_BYTES_MAX
+            && self.barrier.len() < IN_FLIGHT_MAX
     }
 
     /// Handles an entry that is committed and applied, and releases the answers that waited for it. Returns false if the entry

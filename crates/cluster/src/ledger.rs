@@ -78,6 +78,12 @@ impl Part {
         }
     }
 
+    /// Fails if an account has reached its limit of rooms in this node's replicas alone. No other node need be asked then.
+    pub fn check_rooms(&self, account: &BareJid, budgets: Budgets) -> Result<(), StanzaError> {
+        let mut sums = self.ledger.sums();
+        budgets.admit(sums.here.of(account), Holdings { rooms: 1, ..Holdings::default() }).inspect_err(|_| sums.refused += 1)
+    }
+
     /// Reserves the additional usage `more` for an account, or fails if that would exceed `budgets`. The reservation lasts until
     /// the returned `Part` is dropped. `rooms` is what the account has created in all shards, or 0 if they were not counted.
     pub fn reserve(&self, account: &BareJid, more: Holdings, rooms: u64, budgets: Budgets) -> Result<Part, StanzaError> {

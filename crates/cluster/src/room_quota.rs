@@ -4,7 +4,7 @@
 //! pending creations with a lower ticket. The question also advances that node's clock, so its later creations get higher tickets.
 //! Of any two creations, one thus counts the other, and neither waits for the other.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use conclave_xmpp::BareJid;
@@ -61,7 +61,16 @@ pub struct RoomQuota(Mutex<Counts>);
 struct Counts {
     clock: u64,
     shards: BTreeMap<u16, ShardRooms>,
-    pending: BTreeMap<Ticket, (u16, BareJid)>,
+    pending: BTreeMap<Ticket, Creation>,
+    /// The number of each shard's rooms at the last count. It stands in while none of the shard's replicas answers.
+    last_counted: BTreeMap<u16, u64>,
+}
+
+#[derive(Debug)]
+struct Creation {
+    shard: u16,
+    room: BareJid,
+    creator: BareJid,
 }
 
 #[derive(Debug, Default)]
@@ -79,7 +88,7 @@ pub(crate) struct ShardQuota {
     pub shard: u16,
 }
 
-/// A pending creation. It counts until it is dropped.
+/// A pending creation. It counts until it is dropped, or its room exists.
 #[derive(Debug)]
 pub(crate) struct Claim {
     quota: Arc<RoomQuota>,
@@ -93,12 +102,14 @@ impl RoomQuota {
         counts.clock = counts.clock.max(query.ticket.clock);
         let mut answers: BTreeMap<_, _> =
             counts.shards.iter().map(|(shard, rooms)| (*shard, rooms.answer(*shard, query))).collect();
-        for (_, (shard, creator)) in counts.pending.range(..query.ticket) {
+        // Many users may join one absent room at once.
+        let (mut all, mut of_creator, mut by_domain) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
+        for (_, Creation { shard, room, creator }) in counts.pending.range(..query.ticket) {
             let Some(ReplicaCount { has_pending, rooms, .. }) = answers.get_mut(shard) else { continue };
             *has_pending = true;
-            rooms.all += 1;
-            rooms.of_creator += u64::from(*creator == query.creator);
-            if query.by_domain {
+            rooms.all += u64::from(all.insert(room));
+            rooms.of_creator += u64::from(*creator == query.creator && of_creator.insert(room));
+            if query.by_domain && by_domain.insert((creator.domain(), room)) {
                 add(&mut rooms.by_domain, domain_of(creator), 1);
             }
         }
@@ -135,18 +146,19 @@ impl ShardQuota {
     }
 
     /// Records that the entry at `index` has created a room (`rooms` is 1) or ended one (-1).
-    pub fn add(&self, index: u64, creator: Option<&BareJid>, rooms: i64) {
+    pub fn add(&self, index: u64, room: &BareJid, creator: Option<&BareJid>, rooms: i64) {
         let mut counts = self.quota.counts();
+        counts.pending.retain(|_, creation| rooms < 0 || creation.room != *room);
         let shard = counts.shards.entry(self.shard).or_default();
         shard.index = index;
         shard.add(creator, rooms);
     }
 
-    pub fn claim(&self, node: u32, creator: BareJid, by_domain: bool) -> Claim {
+    pub fn claim(&self, node: u32, room: BareJid, creator: BareJid, by_domain: bool) -> Claim {
         let mut counts = self.quota.counts();
         counts.clock += 1;
         let ticket = Ticket { clock: counts.clock, node };
-        counts.pending.insert(ticket, (self.shard, creator.clone()));
+        counts.pending.insert(ticket, Creation { shard: self.shard, room, creator: creator.clone() });
         Claim { quota: self.quota.clone(), query: CountQuery { ticket, creator, by_domain } }
     }
 }
@@ -157,9 +169,10 @@ impl Claim {
         answers.extend(self.quota.answer(&self.query));
         answers.sort_by_key(|answer| std::cmp::Reverse((answer.shard, answer.has_pending, answer.index)));
         answers.dedup_by_key(|answer| answer.shard);
-        let mut sum = RoomCount::default();
+        let last_counted = &mut self.quota.counts().last_counted;
+        last_counted.extend(answers.iter().map(|answer| (answer.shard, answer.rooms.all)));
+        let mut sum = RoomCount { all: last_counted.values().sum(), ..RoomCount::default() };
         for ReplicaCount { rooms, .. } in answers {
-            sum.all += rooms.all;
             sum.of_creator += rooms.of_creator;
             rooms.by_domain.into_iter().for_each(|(domain, rooms)| *sum.by_domain.entry(domain).or_default() += rooms);
         }

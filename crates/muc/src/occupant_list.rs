@@ -69,9 +69,14 @@ impl OccupantList {
         })
     }
 
-    /// How many occupants and wearers of hats the list refers to.
-    pub fn references(&self) -> usize {
-        self.of_shown_roles.iter().map(ListedOccupants::size).chain(self.hats.values().map(|hat| hat.wearers.len())).sum()
+    /// How many occupants the list refers to.
+    pub fn occupants(&self) -> usize {
+        self.of_shown_roles.iter().map(ListedOccupants::size).sum()
+    }
+
+    /// How many wearers of hats the list refers to. Each change of a hat copies them, so the list may be alone in keeping them.
+    pub fn wearers(&self) -> usize {
+        self.hats.values().map(|hat| hat.wearers.len()).sum()
     }
 
     /// The presences for a receiver with this view, in the order of the nicks.

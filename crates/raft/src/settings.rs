@@ -78,7 +78,7 @@ pub struct Sizes {
     /// The size of a log segment, in bytes; smaller on a nearly full disk. The log grows and shrinks by whole segments.
     pub segment_bytes: u64,
     /// The size in bytes of the cache of recent log entries. All groups share it, to replicate and apply entries from memory.
-    /// Only a replica that lags needs older entries, and reads them from the log's files.
+    /// Older entries are read from the log's files.
     pub tail_bytes: usize,
 }
 
@@ -103,7 +103,7 @@ impl Default for Sizes {
             checkpoint_interval: Duration::from_secs(10),
             keep_entries: 1000,
             segment_bytes: 16 * 1024 * 1024,
-            tail_bytes: 8 * 1024 * 1024,
+            tail_bytes: 16 * 1024 * 1024,
         }
     }
 }

@@ -245,8 +245,8 @@ impl Frame {
     }
 
     /// The approximate memory that the frame holds, in bytes. This includes data shared with the room, because the frame may keep
-    /// that data alive after the room has dropped it. The content of lists is left out: a ring has already counted it in the frames
-    /// that added it, or else the room had it when the ring began.
+    /// that data alive after the room has dropped it. The messages and presences of lists are left out, because
+    /// many frames share them. The frames that added them count them.
     pub fn weight(&self) -> usize {
         let effects = self.sections.iter().flat_map(|section| &section.effects);
         let effects: usize = effects.map(|routed| EFFECT_BYTES + said(&routed.effect)).sum();
@@ -261,7 +261,7 @@ impl Frame {
     /// What the frame's lists add to its weight when it is encoded for an edge.
     pub(crate) fn weight_of_lists(&self) -> usize {
         let weight = |routed: &Routed| match &routed.effect {
-            Effect::List { list: StanzaList::Occupants(list), .. } => LISTED_BYTES * list.references(),
+            Effect::List { list: StanzaList::Occupants(list), .. } => LISTED_BYTES * list.occupants(),
             Effect::List { list: StanzaList::History(messages), .. } => {
                 messages.iter().map(|message| EFFECT_BYTES + message.content.as_str().len()).sum()
             }
@@ -304,7 +304,8 @@ fn said(effect: &Effect) -> usize {
         Effect::Send { what: What::Presence(shown), .. } => shown.presence.as_str().len(),
         Effect::Send { what: What::Stanza(stanza), .. } => stanza.rest.len(),
         Effect::List { list: StanzaList::History(messages), .. } => size_of_val(&**messages),
-        Effect::List { .. } | Effect::Send { .. } | Effect::Seat(_) => 0,
+        Effect::List { list: StanzaList::Occupants(list), .. } => size_of::<BareJid>() * list.wearers(),
+        Effect::Send { .. } | Effect::Seat(_) => 0,
     }
 }
 

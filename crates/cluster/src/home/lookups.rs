@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 
 use conclave_muc::Context;
 use conclave_muc::archive::{Lookup, Revision};
+use conclave_xmpp::BareJid;
 
 use super::requests::Asking;
 use super::{Home, HomeOutput};
@@ -65,6 +66,10 @@ impl Held {
 }
 
 impl Lookups {
+    pub fn len(&self) -> usize {
+        self.0.len()
+    }
+
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
@@ -84,13 +89,14 @@ impl Home {
     pub(super) fn count_rooms(
         &mut self,
         shard: &Shard,
+        room: &BareJid,
         Asking { request, at }: Asking<'_>,
         context: &Context,
         out: &mut Vec<HomeOutput>,
     ) {
         let (session, creator) = (request.session.id, request.session.jid.to_bare());
         let by_domain = context.service.domains.is_foreign(&creator);
-        let claim = shard.quota.as_ref().map(|quota| quota.claim(self.me.node, creator, by_domain));
+        let claim = shard.quota.as_ref().map(|quota| quota.claim(self.me.node, room.clone(), creator, by_domain));
         out.extend(claim.iter().map(|claim| HomeOutput::Count(Counting { query: claim.query.clone(), session })));
         self.lookups.0.insert(session, vec![Held { claim, ..Held::new(Incarnation::of(at), request, context) }]);
     }

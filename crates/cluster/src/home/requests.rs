@@ -57,7 +57,11 @@ impl Home {
                 self.refuse(room, stanza, asking, &error, out);
             }
             Ok(Outcome::Log(_)) if judged.is_absent() && counted.is_none() && shard.quota.is_some() => {
-                self.count_rooms(shard, asking, context, out);
+                let creator = request.session.jid.to_bare();
+                match shard.holdings.check_rooms(&creator, context.service.budgets_of(&creator)) {
+                    Ok(()) => self.count_rooms(shard, room, asking, context, out),
+                    Err(error) => self.refuse(room, stanza, asking, &error.by(room.domain()), out),
+                }
             }
             Ok(outcome) => match self.check_pace(&judged, &outcome, stanza, &request.session, context) {
                 Ok(()) => self.carry_out_within_budgets(shard, (&judged, stanza), (outcome, counted), asking, context, out),

@@ -34,8 +34,8 @@ impl Shard {
         }
         note(&mut self.holdings, before, after, seats.into_iter());
         match (&self.quota, before.is_absent(), after.is_absent()) {
-            (Some(quota), true, false) => quota.add(self.applied, creator(after), 1),
-            (Some(quota), false, true) => quota.add(self.applied, creator(before), -1),
+            (Some(quota), true, false) => quota.add(self.applied, after.jid(), creator(after), 1),
+            (Some(quota), false, true) => quota.add(self.applied, after.jid(), creator(before), -1),
             _ => {}
         }
     }
@@ -47,8 +47,8 @@ impl Shard {
             room.forget_creator();
             note(&mut self.holdings, &before, room, std::iter::empty());
             if let Some(quota) = &self.quota {
-                quota.add(self.applied, None, 1);
-                quota.add(self.applied, Some(account), -1);
+                quota.add(self.applied, jid, None, 1);
+                quota.add(self.applied, jid, Some(account), -1);
             }
         }
     }

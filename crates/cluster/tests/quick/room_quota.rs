@@ -124,3 +124,20 @@ fn a_room_counts_after_a_restart_and_until_it_ends_and_a_lost_creation_does_not(
     home.commit_all();
     assert_eq!(rooms(), [(0, 0)]);
 }
+
+#[test]
+fn a_crowd_at_one_absent_room_counts_once_and_a_silent_shard_keeps_its_count() {
+    let mut nodes = [0, 1].map(|number| node(number, Limited::Service));
+    (1..=9).for_each(|number| drop(nodes[0].home.ask(&"u".repeat(number), join(&number.to_string()))));
+    nodes[1].quota.answer(&nodes[0].home.counts[8].query);
+    for room in 0..LIMIT {
+        nodes[1].home.ask_by(HERE, "ann", &format!("r{room}@c"), join("").with("to", &format!("r{room}@c/A")));
+        // Only the first count reaches the other node.
+        if room == 0 {
+            count(&mut nodes, 1, Limited::Service);
+        }
+        count(&mut nodes[1..], 0, Limited::Service);
+        nodes[1].home.commit_all();
+    }
+    assert_eq!(nodes[1].home.replica.shard().room_count() as u64, LIMIT - 1);
+}

@@ -57,7 +57,7 @@ struct Probing {
     time: Time,
     /// The other nodes whose disks are full.
     full: watch::Sender<BTreeSet<u32>>,
-    /// The nodes at which a count of rooms has timed out. No count waits for them until they answer a probe.
+    /// The nodes at which a count of rooms has timed out. No count waits for them until they answer a probe quickly.
     silent: Mutex<BTreeSet<u32>>,
     /// Whether the node has compared its clock with those of the reachable peers at least once.
     compared: watch::Sender<bool>,
@@ -102,7 +102,7 @@ impl Probes {
             reports.retain(|node, _| peers.contains(node));
             let mut asked: FuturesUnordered<_> = peers.iter().map(|node| probe(&cluster, *node)).collect();
             while let Some((node, report)) = asked.next().await {
-                if report.is_some() {
+                if report.as_ref().is_some_and(|report| report.slow == 0) {
                     self.0.silent.locked().remove(&node);
                 }
                 record(&mut reports, node, report);

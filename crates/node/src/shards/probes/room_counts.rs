@@ -23,7 +23,7 @@ const ANSWER_MAX: Duration = Duration::from_millis(500);
 /// The maximum number of counts in flight. It bounds the calls on the connections that Raft uses too.
 const IN_FLIGHT_MAX: usize = 128;
 
-/// The maximum number of counts that wait for their turn: about a second's work. A further creation counts only this node's rooms.
+/// The maximum number of counts that wait for their turn: about a second's work. A further creation asks no other node.
 const WAITING_MAX: usize = 4096;
 
 impl Probes {
