@@ -96,12 +96,13 @@ fn a_refusal_while_the_node_runs_names_the_command_too() {
     chown(dir, (me == 0).then_some(OTHER_USER), None).unwrap();
     fs::write(dir.join("settings"), format!("dir = 'data'\n{WITHOUT_TLS}")).unwrap();
     let mut node = Running(command(dir, "serve").stderr(File::create(dir.join("log")).unwrap()).spawn().unwrap());
-    let create = || command(dir, "room create garden --owner romeo@localhost").execute().outcome().0.then_some(());
+    let create = || command(dir, "room create garden --dir data").execute().outcome().0.then_some(());
     within(STEP_LIMIT, "the node serves", create);
 
     chown(&archive, Some(me), None).unwrap();
     fs::set_permissions(&archive, Permissions::from_mode(0o0)).unwrap();
-    let _say = Running(command(dir, "room say garden hello").stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap());
+    let _say =
+        Running(command(dir, "room say garden hello --dir data").stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap());
     within(STEP_LIMIT, "the node exits", || node.0.try_wait().unwrap());
     fs::set_permissions(&archive, Permissions::from_mode(0o700)).unwrap();
     let said = fs::read_to_string(dir.join("log")).unwrap();
