@@ -78,18 +78,18 @@ impl Part {
         }
     }
 
-    /// Fails if an account has reached its limit of rooms in this node's replicas alone. No other node need be asked then.
+    /// Fails if an account has reached its limit of rooms in this node's replicas alone. A follower may still hold an ended room.
     pub fn check_rooms(&self, account: &BareJid, budgets: Budgets) -> Result<(), StanzaError> {
         let mut sums = self.ledger.sums();
         budgets.admit(sums.here.of(account), Holdings { rooms: 1, ..Holdings::default() }).inspect_err(|_| sums.refused += 1)
     }
 
     /// Reserves the additional usage `more` for an account, or fails if that would exceed `budgets`. The reservation lasts until
-    /// the returned `Part` is dropped. `rooms` is what the account has created in all shards, or 0 if they were not counted.
-    pub fn reserve(&self, account: &BareJid, more: Holdings, rooms: u64, budgets: Budgets) -> Result<Part, StanzaError> {
+    /// the returned `Part` is dropped. `rooms` is what the account has created in all shards, if they were counted.
+    pub fn reserve(&self, account: &BareJid, more: Holdings, rooms: Option<u64>, budgets: Budgets) -> Result<Part, StanzaError> {
         let mut sums = self.ledger.sums();
         let held = sums.here.of(account);
-        budgets.admit(Holdings { rooms: held.rooms.max(rooms), ..held }, more).inspect_err(|_| sums.refused += 1)?;
+        budgets.admit(Holdings { rooms: rooms.unwrap_or(held.rooms), ..held }, more).inspect_err(|_| sums.refused += 1)?;
         sums.here.change(account, |held| held + more);
         Ok(Part { ledger: self.ledger.clone(), own: ByAccount([(account.clone(), more)].into()) })
     }

@@ -154,6 +154,11 @@ impl ShardQuota {
         shard.add(creator, rooms);
     }
 
+    /// Whether `creator` has a pending creation at any home of this node.
+    pub fn has_pending(&self, creator: &BareJid) -> bool {
+        self.quota.counts().pending.values().any(|creation| creation.creator == *creator)
+    }
+
     pub fn claim(&self, node: u32, room: BareJid, creator: BareJid, by_domain: bool) -> Claim {
         let mut counts = self.quota.counts();
         counts.clock += 1;

@@ -13,7 +13,7 @@ use crate::shard::Shard;
 pub(super) fn reserve(
     shard: &Shard,
     room: &Room,
-    (outcome, counted): (&Outcome, &RoomCount),
+    (outcome, counted): (&Outcome, Option<&RoomCount>),
     asker: &BareJid,
     service: &Service,
 ) -> Result<Option<Part>, StanzaError> {
@@ -23,10 +23,11 @@ pub(super) fn reserve(
     if more == Holdings::default() {
         return Ok(None);
     }
-    if more.rooms > 0 && service.domains.is_foreign(asker) {
+    if let Some(counted) = counted.filter(|_| more.rooms > 0 && service.domains.is_foreign(asker)) {
         check_domain(counted, asker, service).map_err(|error| error.by(room.jid().domain()))?;
     }
-    shard.holdings.reserve(asker, more, counted.of_creator, budgets).map(Some).map_err(|error| error.by(room.jid().domain()))
+    let rooms = counted.map(|counted| counted.of_creator);
+    shard.holdings.reserve(asker, more, rooms, budgets).map(Some).map_err(|error| error.by(room.jid().domain()))
 }
 
 /// A foreign domain makes addresses for free, so it has a limit of rooms as a whole.

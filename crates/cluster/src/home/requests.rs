@@ -58,7 +58,11 @@ impl Home {
             }
             Ok(Outcome::Log(_)) if judged.is_absent() && counted.is_none() && shard.quota.is_some() => {
                 let creator = request.session.jid.to_bare();
-                match shard.holdings.check_rooms(&creator, context.service.budgets_of(&creator)) {
+                // An account at its limit gets one count at a time, so that it cannot fill the node's queue.
+                let is_in_burst = shard.quota.as_ref().is_some_and(|quota| quota.has_pending(&creator));
+                let budgets = context.service.budgets_of(&creator);
+                let checked = if is_in_burst { shard.holdings.check_rooms(&creator, budgets) } else { Ok(()) };
+                match checked {
                     Ok(()) => self.count_rooms(shard, room, asking, context, out),
                     Err(error) => self.refuse(room, stanza, asking, &error.by(room.domain()), out),
                 }
@@ -87,7 +91,7 @@ impl Home {
     ) {
         let (room, proposed) = (judged.jid(), self.ahead.proposed());
         let ((rooms, claim), asker) = (counted.unzip(), asking.request.session.jid.to_bare());
-        match budgets::reserve(shard, judged, (&outcome, &rooms.unwrap_or_default()), &asker, &context.service) {
+        match budgets::reserve(shard, judged, (&outcome, rooms.as_ref()), &asker, &context.service) {
             Ok(reserved) => {
                 self.carry_out(shard, (room, stanza), outcome, asking, context, out);
                 if self.ahead.proposed() > proposed {

@@ -141,3 +141,25 @@ fn a_crowd_at_one_absent_room_counts_once_and_a_silent_shard_keeps_its_count() {
     }
     assert_eq!(nodes[1].home.replica.shard().room_count() as u64, LIMIT - 1);
 }
+
+#[test]
+fn rooms_that_only_a_lagging_follower_still_has_refuse_a_burst_but_not_its_first_creation() {
+    let create = |node: &mut Node, room| {
+        node.home.ask_by(HERE, "ann", &format!("r{room}@c"), join("").with("to", &format!("r{room}@c/A")))
+    };
+    let (mut nodes, ledger) = ([0, 1, 2].map(|number| node(number, Limited::Account)), Arc::default());
+    nodes.iter_mut().for_each(|node| node.home.replica.count_in(Arc::clone(&ledger)));
+    // The first replica plays the follower: its rooms are in the ledger, and in no answer.
+    for room in 0..LIMIT {
+        create(&mut nodes[0], room);
+        count(&mut nodes[..1], 0, Limited::Account);
+        nodes[0].home.commit_all();
+    }
+    let quota = nodes[1].quota.clone();
+    nodes[2].home.replica.count_rooms_in(quota, 2);
+    create(&mut nodes[1], LIMIT);
+    let refused = [create(&mut nodes[2], LIMIT + 1), nodes[2].home.commit_all()].concat().concat();
+    assert!(nodes[2].home.counts.is_empty() && refused.contains("error"), "{refused}");
+    count(&mut nodes[1..2], 0, Limited::Account);
+    assert!(nodes[1].home.commit_all().concat().contains("201"));
+}
