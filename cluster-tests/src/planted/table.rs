@@ -192,8 +192,8 @@ pub const PLANTED: &[Planted] = &[
         name: "incarnation-ignored",
         what: "A restarted node is treated as if it had never crashed.",
         proofs: &[
-            simulated("a_node_that_is_taken_for_dead_by_mistake_goes_on_without_a_gap", 76, "I15"),
-            judged(Rooms, 84, "I14"),
+            simulated("a_node_that_is_taken_for_dead_by_mistake_goes_on_without_a_gap", 77, "I15"),
+            judged(Rooms, 178, "I14"),
         ],
     },
     Planted {

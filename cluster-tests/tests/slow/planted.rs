@@ -213,7 +213,10 @@ fn is_broken(promise: &str, why: &str) -> bool {
 fn judge_finds(name: &str, profile: Profile, first: u64, promise: &str) {
     let judged = |seed: u64| -> Judgement { judge(&play(profile, seed)) };
     let finds = |seed: &u64| matches!(with(name, || judged(*seed)).verdict(promise), Some(InvariantVerdict::Fail(_)));
-    let seed = (first..first + SEEDS).find(finds).unwrap_or_else(|| panic!("no seed finds {promise} broken"));
+    // The run without the bug must pass, and cannot if the seed's traffic leaves an invariant untested.
+    let is_conclusive = |seed: &u64| judged(*seed).outcome != RunJudgement::Inconclusive;
+    let seed =
+        (first..first + SEEDS).filter(finds).find(is_conclusive).unwrap_or_else(|| panic!("no seed finds {promise} broken"));
     say(name, first, seed);
     let whole = judged(seed);
     assert!(whole.outcome == RunJudgement::Pass, "without the bug:\n{whole}");
