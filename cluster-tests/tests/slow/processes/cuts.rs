@@ -91,15 +91,15 @@ async fn never_in_silence(passage: Passage, meta: Meta) {
     let mut scene = Scene::set(meta).await;
     let what = format!("{passage:?}, meta {meta:?}: home {}, edge {}, third {}", scene.home, scene.edge, scene.third);
     scene.cluster.cut(scene.home, scene.edge, passage);
-    let told = scene.talk_while_cut(&what).await;
+    let mut told = Vec::from_iter(scene.talk_while_cut(&what).await);
     scene.cluster.mend();
-    scene.all_hear_each_other_again(told.as_ref().map(|(nick, _)| *nick)).await;
+    scene.all_hear_each_other_again(&mut told).await;
     // I15: an occupant that was not told that it is out never left for the others. An occupant that was told leaves once.
     for client in [&mut scene.near, &mut scene.middle, &mut scene.far] {
         let passed = client.passed();
         for nick in [NEAR, MIDDLE, FAR] {
             let left = passed.iter().filter(|stanza| is_presence_of(stanza, &scene.room, nick) && is_unavailable(stanza)).count();
-            let may = usize::from(told.as_ref().is_some_and(|(told, _)| *told == nick));
+            let may = usize::from(told.iter().any(|(told, _)| *told == nick));
             assert!(left <= may, "{what}: {} saw {nick} leave {left} times; told: {told:?}", client.jid());
         }
     }
@@ -164,27 +164,36 @@ impl Scene {
     }
 
     /// The connection between the nodes is whole again. The occupant that was told that it is out enters again. The others have
-    /// missed nothing.
-    async fn all_hear_each_other_again(&mut self, out: Option<&'static str>) {
-        for (nick, node, user, client) in [
-            (NEAR, self.home, "user", &mut self.near),
-            (MIDDLE, self.third, "user2", &mut self.middle),
-            (FAR, self.edge, "user3", &mut self.far),
-        ] {
-            if out == Some(nick) {
-                *client = let_in_again(&self.cluster.door(node), user).await;
-                client.enter(&self.room, nick).await;
-            }
+    /// missed nothing. A node may learn only now that it was declared dead, and then resets the sessions that have expired.
+    async fn all_hear_each_other_again(&mut self, told: &mut Vec<(&'static str, String)>) {
+        for (nick, _) in told.iter() {
+            self.enter_again(nick).await;
         }
         let start = Instant::now();
         for nick in [NEAR, MIDDLE, FAR] {
             for attempt in 0.. {
                 match self.said(nick, &format!("{nick}-after-{attempt}")).await.unwrap() {
                     (_, Outcome::Heard) => break,
-                    (who, outcome) => assert!(start.elapsed() < LIMIT, "the wire is whole, and still: {who} {outcome:?}"),
+                    (who, Outcome::Told(why)) => {
+                        let may = who != MIDDLE && why.contains("has missed stanzas") && told.iter().all(|(out, _)| *out != who);
+                        assert!(may, "the wire is whole, and {who} is told {why}; before: {told:?}");
+                        told.push((who, why));
+                        self.enter_again(who).await;
+                    }
+                    (who, Outcome::Wait) => assert!(start.elapsed() < LIMIT, "the wire is whole, and {who} must still wait"),
                 }
             }
         }
+    }
+
+    async fn enter_again(&mut self, nick: &str) {
+        let (node, user, client) = match nick {
+            NEAR => (self.home, "user", &mut self.near),
+            MIDDLE => (self.third, "user2", &mut self.middle),
+            _ => (self.edge, "user3", &mut self.far),
+        };
+        *client = let_in_again(&self.cluster.door(node), user).await;
+        client.enter(&self.room, nick).await;
     }
 }
 

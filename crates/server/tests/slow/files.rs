@@ -141,7 +141,12 @@ fn an_upload_during_a_move_needs_a_majority_of_the_future_voters() {
     client.upload(web, b"before");
     let slot = client.slot(6, "").unwrap();
     AdminClient::connect(&dir(staying)).unwrap().obtain(&AdminRequest::Remove(RemoveNode { node: leaving as u32 })).unwrap();
-    within(STEP_LIMIT, "the move", || (server.dev.status(staying)?["groups"][1]["learners"][0] == new).then_some(()));
+    poll(STEP_LIMIT, Duration::from_millis(50), || {
+        let groups = server.dev.status(staying).unwrap_or_default()["groups"].take();
+        // The new replica is a learner only for a moment.
+        let has_new = |role: &str| groups[1][role].as_array().is_some_and(|nodes| nodes.contains(&new.into()));
+        if has_new("learners") || has_new("voters") { Ok(()) } else { Err(format!("no move from {leaving} to {new}: {groups}")) }
+    });
     slot.put(web, b"during").is(503, "");
     unblock_drafts(&dir(new));
     slot.put(web, b"during").is(201, "");
