@@ -182,11 +182,21 @@ impl Meta {
         let follows: Vec<MetaChange> = follows.collect();
         follows.iter().for_each(|change| after.apply(change));
         changes.extend(follows);
-        let named = |node: &u32| {
-            after.placements.values().any(|placement| placement.voters.contains(node) || placement.target.contains(node))
-        };
-        let gone = after.nodes.iter().filter(|(node, entry)| entry.state == NodeState::Leaving && !named(node));
-        changes.extend(gone.map(|(node, _)| MetaChange::Forget(*node)));
+        changes.extend(after.leaving_without_shards().map(MetaChange::Forget));
+    }
+
+    /// The nodes in state `Leaving` that no shard uses.
+    pub fn leaving_without_shards(&self) -> impl Iterator<Item = u32> {
+        let leaving = self.nodes.iter().filter(|(_, entry)| entry.state == NodeState::Leaving).map(|(node, _)| *node);
+        leaving.filter(|node| !self.placements.values().any(|at| at.voters.contains(node) || at.target.contains(node)))
+    }
+
+    /// Whether `change` forgets a registered node that is among the `voters` of meta's Raft group, or is about to be. Such a
+    /// change must wait: a forgotten node exits, and the group may need its vote to replace it.
+    pub fn forgets_voter(&self, change: &MetaChange, voters: impl FnOnce() -> Vec<u32>) -> bool {
+        let MetaChange::Forget(node) = change else { return false };
+        let is_registered = self.nodes.get(node).is_some_and(|entry| entry.incarnation != 0);
+        is_registered && (self.meta_voters().contains(node) || voters().contains(node))
     }
 }
 

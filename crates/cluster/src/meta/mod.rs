@@ -98,8 +98,8 @@ pub struct Authority {
 pub struct Placement {
     /// The ids of the nodes that should have a replica of the shard, ascending.
     pub target: Vec<u32>,
-    /// The ids of the shard's Raft voters, in ascending order. The shard's leader reports them. Empty until the Raft group is
-    /// created.
+    /// The ids of the shard's Raft voters, in ascending order. The shard's leader reports them, and adds a new voter just
+    /// before its promotion. Empty until the Raft group is created.
     pub voters: Vec<u32>,
     /// The node that must create the shard's Raft group; `None` once the group exists.
     pub maker: Option<u32>,

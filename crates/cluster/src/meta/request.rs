@@ -88,7 +88,7 @@ pub enum MetaRequest {
     Made {
         /// The shard whose Raft group is reported.
         shard: u16,
-        /// The ids of the current voters of the shard's Raft group.
+        /// The ids of the current voters of the shard's Raft group, and of a learner that is about to be promoted.
         voters: Vec<u32>,
     },
     /// A request that concerns user accounts.

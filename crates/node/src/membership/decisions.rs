@@ -9,7 +9,7 @@ use conclave_cluster::wire::meta as codec;
 use conclave_raft::{GroupRefusal, Leader, Leadership, NodeId, NotCommitted};
 use tokio::time::timeout;
 
-use super::Inner;
+use super::{Inner, number_of};
 use crate::locks::Locked;
 
 /// How long the leader waits for its own replica to apply committed entries.
@@ -74,7 +74,11 @@ async fn propose(inner: &Inner, leadership: Leadership, request: &MetaRequest) -
     if !meta.has_begun() && !matches!(request, MetaRequest::Begin { .. }) {
         return Outcome::Unknown("the first node has not initialized the cluster yet".to_owned());
     }
-    let decided = meta.decide(&with_wishes(inner, request));
+    let mut decided = meta.decide(&with_wishes(inner, request));
+    if let Ok((changes, _)) = &mut decided {
+        let voters = || inner.meta_group.status().voters.into_iter().filter_map(number_of).collect();
+        changes.retain(|change| !meta.forgets_voter(change, voters));
+    }
     if let (MetaRequest::DrainWhenSafe { node, .. }, Ok(_)) = (request, &decided) {
         inner.stop_wishes.locked().granted(*node);
     }

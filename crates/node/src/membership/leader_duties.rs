@@ -70,7 +70,10 @@ async fn improve(inner: &Inner, group: &Group, shard: Option<u16>, leaving: &mut
             leaving.linger(&mut view, inner.now(), LINGER);
         }
         let Some(step) = view.next_step() else {
-            let is_known = report(inner, &meta, shard, &view.voters).await;
+            let is_known = match shard {
+                Some(shard) => report(inner, &meta, shard, &view.voters).await,
+                None => finish_removals(inner, &meta, &view.voters).await,
+            };
             return match (view.voters == view.wanted_voters, is_known && view.learners == wanted_learners) {
                 (false, _) => Members::Voters,
                 (true, false) => Members::Others,
@@ -82,7 +85,12 @@ async fn improve(inner: &Inner, group: &Group, shard: Option<u16>, leaving: &mut
         {
             debug!(shard, ?step, "keeping the replica until the others have fetched its archive and its files");
             // That can take hours. Meanwhile uploads must count the present voters.
-            report(inner, &meta, Some(shard), &view.voters).await;
+            report(inner, &meta, shard, &view.voters).await;
+            return Members::Voters;
+        }
+        if let (Some(shard), MembershipStep::Promote(new) | MembershipStep::Replace { new, .. }) = (shard, step)
+            && !announce_voter(inner, shard, &view.voters, new).await
+        {
             return Members::Voters;
         }
         match take(group, step).await {
@@ -159,15 +167,31 @@ pub(super) fn caught_up(inner: &Inner, status: &ReplicaStatus) -> BTreeSet<u32> 
     has_all.filter_map(|(node, _)| number_of(*node)).chain([inner.node]).collect()
 }
 
-/// Records the group's voters in meta. Returns `true` if meta was already up to date.
-async fn report(inner: &Inner, meta: &Meta, shard: Option<u16>, voters: &BTreeSet<u32>) -> bool {
-    let Some((shard, placement)) = shard.and_then(|shard| Some((shard, meta.placement(shard)?))) else { return true };
-    if placement.voters.iter().copied().collect::<BTreeSet<u32>>() == *voters {
-        return true;
+/// Records the shard's voters in meta. Returns `true` if meta was already up to date.
+async fn report(inner: &Inner, meta: &Meta, shard: u16, voters: &BTreeSet<u32>) -> bool {
+    let is_known = meta.placement(shard).is_none_or(|placement| placement.voters.iter().eq(voters));
+    if !is_known {
+        tell_meta(inner, MetaRequest::Made { shard, voters: voters.iter().copied().collect() }).await;
     }
-    let request = MetaRequest::Made { shard, voters: voters.iter().copied().collect() };
-    if let Err(error) = requests::ask(inner, &request, ASK_MAX).await {
-        debug!(shard, %error, "could not record the shard's voters in meta; retrying");
-    }
+    is_known
+}
+
+/// Records `new` as a voter before its promotion, and returns whether the shard still wants it. Otherwise meta could complete a
+/// removal of that node, which would exit with a vote that the shard needs.
+async fn announce_voter(inner: &Inner, shard: u16, voters: &BTreeSet<u32>, new: u32) -> bool {
+    tell_meta(inner, MetaRequest::Made { shard, voters: voters.iter().copied().chain([new]).collect() }).await
+        && inner.meta().placement(shard).is_some_and(|placement| placement.target.contains(&new))
+}
+
+/// Completes the removals that have waited only for a change of meta's `voters`. Returns `true` if there was none.
+async fn finish_removals(inner: &Inner, meta: &Meta, voters: &BTreeSet<u32>) -> bool {
+    let Some(node) = meta.leaving_without_shards().find(|node| !voters.contains(node)) else { return true };
+    tell_meta(inner, MetaRequest::Remove { node }).await;
     false
+}
+
+/// Returns whether meta accepted the request, and this node has applied it.
+async fn tell_meta(inner: &Inner, request: MetaRequest) -> bool {
+    let done = requests::ask(inner, &request, ASK_MAX).await;
+    done.inspect_err(|error| debug!(?request, %error, "could not record a change of voters in meta; retrying")).is_ok()
 }

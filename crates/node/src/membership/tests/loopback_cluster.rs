@@ -89,12 +89,16 @@ impl LoopbackCluster {
     }
 
     pub fn prepared(nodes: u32) -> LoopbackCluster {
+        LoopbackCluster::with_shards(nodes, SHARDS)
+    }
+
+    pub fn with_shards(nodes: u32, shards: u16) -> LoopbackCluster {
         let mut cluster = LoopbackCluster::new();
         let held: Vec<_> = (1..=nodes).map(|_| free_port(cluster.host).unwrap()).collect();
         cluster.addresses = (1..=nodes).zip(held.iter().map(|port| port.local_addr().unwrap())).collect();
         drop(held);
         let dirs: Vec<_> = cluster.addresses.iter().map(|(node, address)| (cluster.dir(*node), address.to_string())).collect();
-        prepare(&dirs, Some(SHARDS)).unwrap();
+        prepare(&dirs, Some(shards)).unwrap();
         cluster
     }
 
@@ -252,7 +256,11 @@ impl LoopbackCluster {
                 let meta = cluster.0.meta();
                 let voters: BTreeSet<u32> =
                     meta.placement(shard).map(|placement| placement.voters.iter().copied().collect()).unwrap_or_default();
-                voters == nodes && reached(&cluster.0).is_superset(&nodes)
+                let promotes = self.leads(shard).and_then(|leader| self.node(leader).group(shard)).is_none_or(|group| {
+                    let status = group.status();
+                    !status.learners.is_empty() || status.committed != status.last
+                });
+                voters == nodes && !promotes && reached(&cluster.0).is_superset(&nodes)
             })
         };
         let led =

@@ -1,0 +1,65 @@
+//! A removed node exits. So meta must not forget a node that votes in a group, or is about to.
+
+use conclave_cluster::meta::MetaRequest;
+use conclave_raft::NodeId;
+use tokio::sync::watch;
+
+use super::loopback_cluster::{LoopbackCluster, SHARDS};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_that_is_removed_while_replicas_move_to_it_stays_while_it_votes() {
+    let mut cluster = LoopbackCluster::running(3).await;
+    let (release, released) = watch::channel(false);
+    let (hold, mut held) = watch::channel(0);
+    for node in 1..=3 {
+        let (released, hold) = (released.clone(), hold.clone());
+        cluster.node(node).guard_removals(Box::new(move |_, _, _, _| {
+            let mut released = released.clone();
+            hold.send_modify(|held| *held += 1);
+            Box::pin(async move { released.wait_for(|released| *released).await.is_ok() })
+        }));
+    }
+    cluster.join(4).await;
+    cluster.within("three of the twelve replicas are about to move", held.wait_for(|held| *held == 3)).await.unwrap();
+    cluster.node(1).ask(MetaRequest::Remove { node: 4 }).await.unwrap();
+    release.send_replace(true);
+
+    cluster.within("node 4 hears that it was removed", cluster.node(4).failed()).await;
+    let leaders = || (0..SHARDS).filter_map(|shard| Some(cluster.node(cluster.leads(shard)?).group(shard)?.status()));
+    let is_dropped = || {
+        let without = leaders().filter(|status| {
+            assert!(!status.voters.contains(&NodeId(4)), "the removed node votes: {status:?}");
+            !status.learners.contains(&NodeId(4))
+        });
+        without.count() == usize::from(SHARDS)
+    };
+    cluster.until("all shards have dropped node 4", is_dropped).await;
+    cluster.kill(4).await;
+    cluster.settled(&[1, 2, 3]).await;
+    cluster.end_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn meta_keeps_its_majority_when_a_voter_without_shards_is_removed_beside_a_dead_one() {
+    let mut cluster = LoopbackCluster::with_shards(5, 1);
+    for (node, starting) in [1, 2, 3].map(|node| (node, cluster.starting(node))) {
+        cluster.started(node, starting).await;
+    }
+    cluster.start(4).await;
+    cluster.start(5).await;
+    cluster.everywhere(|meta| meta.placement(0).is_some_and(|at| at.voters == at.target)).await;
+    cluster.until("the first three vote in meta", || (1..=5).all(|by| cluster.vote_in_meta(by) == [1, 2, 3].into())).await;
+    let replicas = cluster.node(1).0.meta().placement(0).unwrap().target.clone();
+    let removed = (1..=3).find(|node| !replicas.contains(node)).expect("a voter of meta has no shard");
+    let (dead, stays) = (removed % 3 + 1, (removed + 1) % 3 + 1);
+    cluster.kill(dead).await;
+
+    cluster.node(stays).ask(MetaRequest::Remove { node: removed }).await.unwrap();
+    let mut meta = cluster.node(stays).meta();
+    cluster.within("meta forgets the node", meta.wait_for(|meta| !meta.nodes().contains_key(&removed))).await.unwrap();
+    assert!(!cluster.vote_in_meta(stays).contains(&removed));
+    cluster.within("the node hears that it was removed", cluster.node(removed).failed()).await;
+    cluster.kill(removed).await;
+    cluster.node(stays).invite(cluster.free_address().to_string()).await.unwrap();
+    cluster.end_all().await;
+}
