@@ -191,12 +191,13 @@ impl Meta {
         leaving.filter(|node| !self.placements.values().any(|at| at.voters.contains(node) || at.target.contains(node)))
     }
 
-    /// Whether `change` forgets a registered node that is among the `voters` of meta's Raft group, or is about to be. Such a
-    /// change must wait: a forgotten node exits, and the group may need its vote to replace it.
-    pub fn forgets_voter(&self, change: &MetaChange, voters: impl FnOnce() -> Vec<u32>) -> bool {
-        let MetaChange::Forget(node) = change else { return false };
-        let is_registered = self.nodes.get(node).is_some_and(|entry| entry.incarnation != 0);
-        is_registered && (self.meta_voters().contains(node) || voters().contains(node))
+    /// Whether `change` would forget a registered node too early. A forgotten node exits, so it must first leave the `voters` of
+    /// meta's Raft group, and be a learner there to hear of its removal. The leader sees to both, and then repeats `Remove`.
+    pub fn forgets_early(&self, request: &MetaRequest, change: &MetaChange, voters: impl FnOnce() -> Vec<u32>) -> bool {
+        let MetaChange::Forget(node) = *change else { return false };
+        let Some(entry) = self.nodes.get(&node).filter(|entry| entry.incarnation != 0) else { return false };
+        let is_repeated = entry.state == NodeState::Leaving && *request == MetaRequest::Remove { node };
+        !is_repeated || voters().contains(&node)
     }
 }
 

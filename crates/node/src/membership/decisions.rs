@@ -77,7 +77,7 @@ async fn propose(inner: &Inner, leadership: Leadership, request: &MetaRequest) -
     let mut decided = meta.decide(&with_wishes(inner, request));
     if let Ok((changes, _)) = &mut decided {
         let voters = || inner.meta_group.status().voters.into_iter().filter_map(number_of).collect();
-        changes.retain(|change| !meta.forgets_voter(change, voters));
+        changes.retain(|change| !meta.forgets_early(request, change, voters));
     }
     if let (MetaRequest::DrainWhenSafe { node, .. }, Ok(_)) = (request, &decided) {
         inner.stop_wishes.locked().granted(*node);

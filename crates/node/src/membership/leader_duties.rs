@@ -183,7 +183,7 @@ async fn announce_voter(inner: &Inner, shard: u16, voters: &BTreeSet<u32>, new: 
         && inner.meta().placement(shard).is_some_and(|placement| placement.target.contains(&new))
 }
 
-/// Completes the removals that have waited only for a change of meta's `voters`. Returns `true` if there was none.
+/// Completes the removal of a node that has no shards and is not among meta's `voters`. Returns `true` if there was none.
 async fn finish_removals(inner: &Inner, meta: &Meta, voters: &BTreeSet<u32>) -> bool {
     let Some(node) = meta.leaving_without_shards().find(|node| !voters.contains(node)) else { return true };
     tell_meta(inner, MetaRequest::Remove { node }).await;

@@ -20,7 +20,7 @@ async fn a_node_that_is_removed_while_replicas_move_to_it_stays_while_it_votes()
         }));
     }
     cluster.join(4).await;
-    cluster.within("three of the twelve replicas are about to move", held.wait_for(|held| *held == 3)).await.unwrap();
+    cluster.within("three of the twelve replicas are about to move", held.wait_for(|held| *held >= 3)).await.unwrap();
     cluster.node(1).ask(MetaRequest::Remove { node: 4 }).await.unwrap();
     release.send_replace(true);
 
