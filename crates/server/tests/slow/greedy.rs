@@ -7,9 +7,10 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use Greed::*;
-use conclave_testkit::Dev;
+use conclave_testkit::{Dev, within};
+use serde_json::Value;
 
-use crate::common::{CONCLAVE, RawClient};
+use crate::common::{CONCLAVE, LIMIT, RawClient};
 
 const SHORT_SECONDS: u64 = 12;
 const SHORT_MIB_MAX: u64 = 512;
@@ -223,6 +224,11 @@ fn an_account_that_sends_all_that_its_limits_allow_fills_no_node_and_silences_no
 fn bursts_at_five_nodes_exceed_no_limit_on_rooms() {
     const ROOMS_MAX: usize = 30;
     let dev = CONCLAVE.dev(&["--nodes", "5"]);
+    // A new cluster moves most homes, and the creations of a home that is being replaced may exceed a limit.
+    within(3 * LIMIT, "homes on their preferred nodes", || {
+        let is_settled = |group: &Value| group["preferred"].is_null() || group["preferred"] == group["leader"];
+        dev.status(1)?["groups"].as_array()?.iter().all(is_settled).then_some(())
+    });
     let mut stayers = Vec::new();
     for (user, setting, value) in [("user", "rooms_per_account_max", ROOMS_MAX), ("user2", "rooms_max", ROOMS_MAX + 10)] {
         // The command returns when the node at which it runs knows the value.
@@ -235,7 +241,7 @@ fn bursts_at_five_nodes_exceed_no_limit_on_rooms() {
         let created =
             |client: &mut RawClient| (0..ROOMS_MAX).filter(|_| client.until("</presence>").contains("code='201'")).count();
         let created: usize = clients.iter_mut().map(created).sum();
-        assert_eq!(created, if stayers.is_empty() { ROOMS_MAX } else { 10 }, "{setting}");
+        assert_eq!(created, if stayers.is_empty() { ROOMS_MAX } else { 10 }, "{setting}\n{}", dev.said());
         stayers.push(clients);
     }
 }

@@ -9,6 +9,7 @@ use futures_util::future::join_all;
 use futures_util::{StreamExt as _, stream};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
+use tracing::warn;
 
 use super::wire::{CountReply, CountRequest, DomainRooms, ShardRooms};
 use super::{Probes, client, peers};
@@ -55,7 +56,9 @@ impl Probes {
         let request =
             CountRequest { clock: ticket.clock, node: ticket.node, creator: creator.to_string(), by_domain: *by_domain };
         let Ok(reply) = timeout(ANSWER_MAX, client(cluster, node)?.count_rooms(request)).await else {
-            self.0.silent.locked().insert(node);
+            if self.0.silent.locked().insert(node) {
+                warn!(node, "a count of rooms timed out; until the node answers again, creations can exceed a limit");
+            }
             return None;
         };
         Some(reply.ok()?.into_inner())
