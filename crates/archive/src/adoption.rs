@@ -15,6 +15,7 @@ use crate::damage::Damage;
 use crate::disk::{self, File};
 use crate::index::SegmentSummary;
 use crate::index::live::Live;
+use crate::index::stored::Stored;
 use crate::salvage::read_what_is_left;
 use crate::segment::{ArchiveSegment, Index};
 use crate::segment_file::Scan;
@@ -36,8 +37,15 @@ impl Archive {
     }
 
     fn adopt(&mut self, first: u64, file: &Path) -> io::Result<()> {
-        let summary = Live::of_whole(file, first)?.summary();
+        let live = Live::of_whole(file, first)?;
+        let summary = live.summary();
         self.sync()?;
+
+        let precedes_tail = self.tail.as_ref().is_some_and(|tail| summary.last.0 < tail.segment.first);
+        if precedes_tail && self.touched(&self.shared.view().segments, &summary).is_empty() {
+            return self.insert(first, file, &live);
+        }
+
         if let Some(lost) = self.lost_on_the_way(&summary)? {
             self.set_missing(self.missing().max(Some(lost)))?;
         }
@@ -45,6 +53,19 @@ impl Archive {
         disk::rename(file, &names::path(&self.dir, first, names::GOT))?;
         disk::sync_dir(&self.dir)?;
         self.place(&summary).inspect_err(|_| self.is_unfinished = true)
+    }
+
+    /// Adds a closed segment that overlaps no other, without reading the others. Nearly all segments of a gap are of this kind.
+    fn insert(&mut self, first: u64, file: &Path, live: &Live) -> io::Result<()> {
+        let path = names::path(&self.dir, first, names::SEGMENT);
+        File::open_to_write(file)?.sync()?;
+        // The segment comes first: a start rebuilds a missing index, but takes an index without its segment for damage.
+        disk::rename(file, &path)?;
+        disk::sync_dir(&self.dir)?;
+
+        let index = Index::Stored(Stored::write(&path.with_extension(names::INDEX), live)?);
+        self.shared.change_view(|view| view.insert(ArchiveSegment { first, path, index }));
+        self.sync()
     }
 
     /// Finishes adding a segment from another replica, if a crash interrupted that.

@@ -56,6 +56,13 @@ impl SegmentsSnapshot {
         owners.into_iter().for_each(|(owner, count)| *closed.entry(owner).or_default() += u64::from(count));
     }
 
+    /// Adds a segment that overlaps no other.
+    pub fn insert(&mut self, segment: ArchiveSegment) {
+        self.count_closed(&segment);
+        let at = self.segments.partition_point(|other| other.first < segment.first);
+        self.segments.insert(at, Arc::new(segment));
+    }
+
     /// Puts `segment` in place of the segment that starts at the same log index.
     pub fn replace(&mut self, segment: ArchiveSegment) {
         let Ok(at) = self.place(segment.first) else { return };

@@ -60,6 +60,18 @@ fn a_replica_that_began_anywhere_becomes_whole() {
     }
 }
 
+#[test]
+fn filling_a_gap_loads_the_archive_no_more_often_if_the_gap_is_longer() {
+    let loads = [30, 120].map(|count| {
+        let (whole_dir, whole) = example(count);
+        let (dir, mut archive) = example(0);
+        follow(&mut archive, dir.path(), &whole);
+        assert_equal(&mut archive, dir.path(), &whole, whole_dir.path());
+        archive.layout
+    });
+    assert_eq!(loads[0], loads[1]);
+}
+
 /// The replica was ahead of the one that it asks, or behind it.
 #[test]
 fn a_replica_keeps_what_the_other_one_lacks() {
