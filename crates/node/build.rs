@@ -13,10 +13,16 @@ fn main() -> Result<(), Box<dyn Error>> {
         "probe.proto",
         "gateway.proto",
         "files.proto",
+        "inventory.proto",
     ]
     .map(|name| proto.join(name));
     files.iter().for_each(|file| println!("cargo::rerun-if-changed={}", file.display()));
     let descriptors = protox::compile(files, [&proto])?;
-    tonic_prost_build::configure().bytes(".conclave.backup.v1").bytes(".conclave.files.v1").compile_fds(descriptors)?;
+    tonic_prost_build::configure()
+        .bytes(".conclave.backup.v1")
+        .bytes(".conclave.files.v1")
+        .message_attribute(".conclave.inventory.v1", "#[derive(serde::Serialize, serde::Deserialize)] #[serde(default)]")
+        .message_attribute(".conclave.inventory.v1.NodeInventory", "#[derive(Eq)]")
+        .compile_fds(descriptors)?;
     Ok(())
 }

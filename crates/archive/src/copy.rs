@@ -13,12 +13,10 @@ use crate::sync_mark::Synced;
 use crate::{Position, Record, names};
 
 impl ArchiveReader {
-    /// The names of the damaged segments, which [`segments`](Self::segments) leaves out.
+    /// The names of the damaged segments, which [`segments`](Self::segments) leaves out. It never waits for the writer.
     pub fn damaged_segments(&self) -> Vec<String> {
-        let _files = reading(&self.shared.files);
-        let view = self.shared.view();
-        let damaged = view.segments.iter().filter(|segment| self.shared.damage_of(&segment.path).is_some());
-        damaged.map(|segment| names::segment_name(segment.first)).collect()
+        let first = |damage: &Damage| names::segment_first(damage.file.file_name()?.to_str()?);
+        self.shared.damaged().iter().filter_map(first).map(names::segment_name).collect()
     }
 
     /// All records of a segment.

@@ -47,9 +47,14 @@ impl Archive {
     /// Removes the gap. Call this once all missing records have been fetched or have expired. Advances `self.last` at least to
     /// the end of the gap.
     pub fn close_gap(&mut self) -> io::Result<()> {
+        self.narrow_gap(None)
+    }
+
+    /// Like [`close_gap`](Self::close_gap), but the records up to the index `rest` stay missing.
+    pub fn narrow_gap(&mut self, rest: Option<u64>) -> io::Result<()> {
         self.last = self.last.max(self.missing().map(|upto| (upto, 0)));
         self.sync()?;
-        self.set_missing(None)
+        self.set_missing(rest)
     }
 
     /// The log index up to which this archive may lack records; `None` if it has no gap.

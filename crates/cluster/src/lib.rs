@@ -17,6 +17,7 @@
 #![warn(missing_docs)]
 
 pub mod clocks;
+pub mod copy_pace;
 pub mod delivery;
 pub mod edge;
 pub mod gateway;
@@ -33,6 +34,7 @@ pub mod replica;
 pub mod room_quota;
 pub mod routing;
 pub mod shard;
+pub mod wholeness;
 pub mod wire;
 
 pub use delivery::EncodedFrame;

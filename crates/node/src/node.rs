@@ -18,11 +18,13 @@ use crate::sessions::resumption::parking::Parking;
 use crate::sessions::session::handle::EndCause;
 use crate::sessions::session::table::SessionTable;
 use crate::sessions::transfers::Transfers;
+use crate::shards::inventory::Inventories;
 use crate::shards::probes::Probes;
 use crate::shards::shard_task::Replicas;
 use crate::storage::archives::Archives;
 use crate::telemetry::about::About;
 use crate::telemetry::metrics::Metrics;
+use crate::telemetry::stop_wait::StopWait;
 use conclave_config::{Addresses, Settings};
 
 /// How long a stopping node waits for its client connections to close. It is short enough for a single-node cluster to exit
@@ -48,6 +50,7 @@ pub struct Node {
     pub hub: Arc<Hub>,
     pub replicas: Arc<Replicas>,
     pub archives: Archives,
+    pub inventories: Inventories,
     pub transfers: Arc<Transfers>,
     pub probes: Probes,
     pub metrics: Arc<Metrics>,
@@ -67,6 +70,7 @@ pub struct Node {
     pub streams_ended: OnceCell<()>,
     /// How long a drained node keeps serving its clients, so that load balancers notice the drain first.
     pub linger_seconds: AtomicU32,
+    pub stop_wait: StopWait,
 }
 
 impl Node {

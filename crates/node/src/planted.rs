@@ -19,5 +19,7 @@ switch::bugs! {
         FileUncopied = "file-uncopied",
         /// Planted bug: a client's archive queries do not wait for space in its outbound queue.
         PageTorn = "page-torn",
+        /// Planted bug: a replica counts as whole although it lacks archived messages or files.
+        WholeByLogAlone = "whole-by-log-alone",
     }
 }

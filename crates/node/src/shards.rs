@@ -2,6 +2,7 @@
 
 pub mod delivery;
 pub mod home_terms;
+pub mod inventory;
 pub mod letters;
 pub mod probes;
 pub mod shard_task;

@@ -4,3 +4,4 @@ pub mod about;
 pub mod alarms;
 pub mod logging;
 pub mod metrics;
+pub mod stop_wait;

@@ -180,7 +180,8 @@ impl Running {
             // Replacing the socket is safe now: this process holds the directory's lock, so no other node uses the directory.
             None => admin::listener::bind(&socket).map_err(|cause| StartError::Admin(socket.clone(), cause))?,
         };
-        let Parts { cluster, accounts, sessions, hub, replicas, archives, transfers, probes, forwarding, metrics } = parts;
+        let Parts { cluster, accounts, sessions, hub, replicas, archives, inventories, transfers, probes, forwarding, metrics } =
+            parts;
         let certificate = tls.clone();
         let certificate_end = Box::new(move || certificate.as_ref()?.borrow().end());
         let node = Node {
@@ -192,6 +193,7 @@ impl Running {
             hub,
             replicas,
             archives,
+            inventories,
             transfers,
             probes,
             metrics,
@@ -204,6 +206,7 @@ impl Running {
             connections,
             streams_ended: OnceCell::new(),
             linger_seconds: AtomicU32::new(0),
+            stop_wait: Default::default(),
         };
         let running = Running { node: Arc::new(node), _socket: socket };
         tokio::spawn(admin::listener::serve(admin, running.node.clone()));

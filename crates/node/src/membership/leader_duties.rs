@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use conclave_cluster::meta::membership::{GroupView, Leaving, MembershipStep};
 use conclave_cluster::meta::{Meta, MetaRequest};
+use conclave_cluster::wholeness::LAG_MAX;
 use conclave_raft::{Group, GroupRefusal, Leader, NotCommitted, PeerState, ReplicaStatus};
 use tokio::time::sleep_until;
 use tracing::{debug, info, warn};
@@ -13,9 +14,6 @@ use tracing::{debug, info, warn};
 use super::balance::Calm;
 use super::{ASK_MAX, Inner, number_of, raft_id, requests};
 use crate::ticks;
-
-/// A replica that lags by at most this many entries counts as caught up.
-pub(crate) const LAG_MAX: u64 = 100;
 
 /// How long meta keeps replicating to a removed node, so that the node learns of its removal. Its connection outlasts this time.
 const LINGER: Duration = Duration::from_secs(2);

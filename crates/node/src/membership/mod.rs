@@ -59,7 +59,6 @@ use tracing::warn;
 pub use creation::{init, prepare};
 pub use error::{ClusterError, IdentityError, InviteError, JoinError, MetaError};
 pub use join::{SecretError, check_secret};
-pub(crate) use leader_duties::LAG_MAX;
 pub use settings::{ClusterSettings, ClusterTiming, member};
 pub use startup::raft_dir;
 pub use token::{JoinToken, join};

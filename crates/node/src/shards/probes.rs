@@ -6,9 +6,11 @@ mod time_repair;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use conclave_cluster::copy_pace::COMMIT_SLOW;
 use conclave_muc::ClockGaps;
 use conclave_raft::NodeId;
 use futures_util::StreamExt as _;
@@ -20,7 +22,9 @@ use tonic::{Request, Response, Status};
 use crate::locks::Locked;
 use crate::membership::Cluster;
 use crate::shards::shard_task::Replicas;
+use crate::storage::refill::Refill;
 use crate::telemetry::alarms::{Alarm, Alarms};
+use crate::telemetry::metrics::{Histogram, Totals};
 use crate::ticks;
 pub use time::FILE as TIME_FILE;
 use time::Time;
@@ -57,6 +61,8 @@ struct Probing {
     time: Time,
     /// The other nodes whose disks are full.
     full: watch::Sender<BTreeSet<u32>>,
+    /// Whether the homes on this node committed slowly during the last round of probes.
+    commits_slowly: AtomicBool,
     /// The nodes at which a count of rooms has timed out. No count waits for them until they answer a probe quickly.
     silent: Mutex<BTreeSet<u32>>,
     /// Whether the node has compared its clock with those of the reachable peers at least once.
@@ -66,6 +72,7 @@ struct Probing {
 struct Report {
     offset: i64,
     disk_full: bool,
+    commits_slowly: bool,
     /// How many of the latest probes of this peer in a row took longer than `ROUND_TRIP_MAX_MS`.
     slow: u32,
 }
@@ -74,7 +81,15 @@ impl Probes {
     /// Creates the state for probes. Also checks the system clock against the last time that the node saved in `dir`.
     pub fn new(dir: &Path, alarms: Alarms, replicas: Arc<Replicas>) -> Probes {
         let (full, compared) = (watch::Sender::default(), watch::Sender::default());
-        Probes(Arc::new(Probing { alarms, replicas, time: Time::start(dir), full, silent: Mutex::default(), compared }))
+        Probes(Arc::new(Probing {
+            alarms,
+            replicas,
+            time: Time::start(dir),
+            full,
+            commits_slowly: AtomicBool::new(false),
+            silent: Mutex::default(),
+            compared,
+        }))
     }
 
     /// Waits for the first comparison of the clocks. Only then may [`ticks::wall_clock`] be used for the timestamps of log
@@ -94,8 +109,10 @@ impl Probes {
         self.0.alarms.is_raised(Alarm::DiskFull) || self.0.full.borrow().iter().copied().any(has_replica)
     }
 
-    /// Probes the other nodes for as long as the process runs.
-    pub async fn run(self, cluster: Cluster) {
+    /// Probes the other nodes for as long as the process runs. Slows `refill` down while the `commits` here, or those of a peer,
+    /// take long.
+    pub async fn run(self, cluster: Cluster, commits: Histogram, refill: Refill) {
+        let mut commits_before = Totals::default();
         let mut reports = BTreeMap::new();
         loop {
             let peers = peers(&cluster);
@@ -113,6 +130,11 @@ impl Probes {
                 }
             }
             self.judge(&reports, peers.len() + 1);
+
+            let commits_slowly = commits.take_mean(&mut commits_before) > COMMIT_SLOW;
+            self.0.commits_slowly.store(commits_slowly, Ordering::Relaxed);
+            refill.adjust_pace(commits_slowly || reports.values().any(|report| report.commits_slowly));
+
             self.0.time.save_if_due(peers.is_empty()).await;
             tokio::time::sleep_until(ticks::next(INTERVAL)).await;
         }
@@ -170,9 +192,10 @@ async fn probe(cluster: &Cluster, node: u32) -> (u32, Option<Report>) {
     // Discard a reply that took longer than `ANSWER_MAX`. `timeout` alone is not enough: after this process was suspended, it can
     // return a late reply.
     let reply = reply.ok().flatten().filter(|_| u128::from(round_trip.unsigned_abs()) <= ANSWER_MAX.as_millis());
-    let report = reply.map(Response::into_inner).map(|wire::ReportReply { time_ms, disk_full }| Report {
+    let report = reply.map(Response::into_inner).map(|wire::ReportReply { time_ms, disk_full, commits_slowly }| Report {
         offset: time_ms.saturating_sub(sent + round_trip / 2),
         disk_full,
+        commits_slowly,
         slow: u32::from(round_trip > ROUND_TRIP_MAX_MS),
     });
     (node, report)
@@ -182,7 +205,8 @@ async fn probe(cluster: &Cluster, node: u32) -> (u32, Option<Report>) {
 impl wire::probe_server::Probe for Probes {
     async fn report(&self, _: Request<wire::ReportRequest>) -> Result<Response<wire::ReportReply>, Status> {
         let disk_full = self.0.alarms.is_raised(Alarm::DiskFull);
-        Ok(Response::new(wire::ReportReply { time_ms: self.0.time.opinion_ms(), disk_full }))
+        let commits_slowly = self.0.commits_slowly.load(Ordering::Relaxed);
+        Ok(Response::new(wire::ReportReply { time_ms: self.0.time.opinion_ms(), disk_full, commits_slowly }))
     }
 
     async fn count_rooms(&self, request: Request<wire::CountRequest>) -> Result<Response<wire::CountReply>, Status> {
@@ -202,7 +226,8 @@ mod tests {
     fn a_peer_is_slow_after_ten_slow_answers_in_a_row() {
         let mut reports = BTreeMap::new();
         for (answers, slow, found) in [(9, 1, None), (1, 0, None), (9, 1, None), (1, 1, Some(2)), (1, 0, None)] {
-            (0..answers).for_each(|_| record(&mut reports, 2, Some(Report { offset: 0, disk_full: false, slow })));
+            (0..answers)
+                .for_each(|_| record(&mut reports, 2, Some(Report { offset: 0, disk_full: false, commits_slowly: false, slow })));
             assert_eq!(slow_peer(&reports), found);
         }
     }

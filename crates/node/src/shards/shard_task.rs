@@ -355,9 +355,10 @@ impl ShardTask {
                 .oldest()
                 .map_or(0, |oldest| self.driver.replica().time().0.saturating_sub(oldest.0) / 1000),
         };
-        self.publish(Some(figures));
         let files = ReplicaFiles { records: shard.accounts().files.clone(), applied: shard.position(), is_home: serves };
         self.shared.files.note_replica(self.shard, Some(files));
+        // An inventory expects the files to be as new as the applied index.
+        self.publish(Some(figures));
     }
 
     /// Publishes the replica's statistics. `figures` is `None` when the replica stops. The room and occupant metrics count only

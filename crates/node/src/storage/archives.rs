@@ -8,11 +8,14 @@ mod cleanup;
 mod copy;
 mod fetch;
 mod files;
+mod gaps;
 mod names;
+mod offer;
 mod records;
 mod source;
 #[cfg(test)]
 pub(crate) mod tests;
+mod transfer;
 mod wipe;
 
 use std::path::{Path, PathBuf};
@@ -32,14 +35,17 @@ use conclave_xmpp::{Condition, Encoded, ErrorKind, StanzaError, Timestamp};
 use tokio::sync::{Mutex, Semaphore, oneshot};
 use tracing::{error, warn};
 
+use crate::storage::refill::Refill;
 pub use accepted_loss::accept_loss;
 pub use copy::{Copied, Copying};
-pub use fetch::ArchivesServer;
 use files::Files;
+pub(crate) use gaps::ArchiveState;
+use gaps::{Gaps, Lack};
 use names::Named;
 pub(crate) use names::{Owner, OwnerNames};
 pub(crate) use records::{Wipe, is_message, records_of};
 use source::{Account, Room, Source, Unreadable};
+pub use transfer::ArchivesServer;
 pub(crate) use wipe::repeat_wipes;
 
 pub const DIR: &str = "archive";
@@ -70,6 +76,10 @@ pub struct Archives {
     looking_up: Arc<Semaphore>,
     /// Held while a segment is fetched for a backup, so that only one is fetched at a time.
     copying: Arc<Mutex<()>>,
+    /// Held while an archive is repaired. Shards take turns, so that the first ones are whole early.
+    fetching: Arc<Mutex<()>>,
+    gaps: Arc<Gaps>,
+    pub refill: Refill,
     disk_bytes: Arc<AtomicU64>,
     disk_reserve: Arc<AtomicU64>,
 }
@@ -87,14 +97,6 @@ pub(crate) struct Found {
     pub reader: ArchiveReader,
     /// The log index of the newest record, even if that record has been deleted; 0 if there never was one.
     pub last: u64,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Lack {
-    /// The log index up to which the archive lacks records; `None` if it lacks none.
-    pub upto: Option<u64>,
-    /// The names of the damaged segments.
-    pub damaged: Vec<String>,
 }
 
 impl Archives {
@@ -118,6 +120,9 @@ impl Archives {
             reading: Arc::new(Semaphore::new(READING_MAX)),
             looking_up: Arc::new(Semaphore::new(READING_MAX)),
             copying: Arc::default(),
+            fetching: Arc::default(),
+            gaps: Arc::default(),
+            refill: Refill::default(),
             disk_bytes,
             disk_reserve: Arc::default(),
         })
@@ -126,7 +131,11 @@ impl Archives {
     /// Call when a replica starts or installs a snapshot. `archived` comes from the replica's state: it is the log index of the
     /// last archived message, or 0 if there is none.
     pub fn begin(&self, shard: u16, archived: u64) {
-        self.run(move |files| files.begin(shard, archived));
+        let slot = self.gaps.reopen(shard);
+        self.run(move |files| {
+            files.begin(shard, archived);
+            slot.get_or_init(|| files.reader(shard));
+        });
     }
 
     /// Queues what a log entry adds to the shard's archive. The archive ignores duplicates from a log replay after a restart.
@@ -171,6 +180,7 @@ impl Archives {
 
     /// Deletes an archive, because its replica has moved to another node.
     pub fn forget(&self, shard: u16) {
+        self.gaps.forget(shard);
         self.run(move |files| files.forget(shard));
     }
 

@@ -33,12 +33,14 @@ use tracing::warn;
 
 use crate::locks::Locked;
 use crate::membership::{Cluster, raft_id};
+use crate::storage::refill::Refill;
 use crate::storage::space::reserve_bytes;
 use crate::telemetry::logging::Seldom;
 use crate::telemetry::metrics::Metrics;
 use crate::vital;
 pub use download::Download;
 pub use peers::FilesService;
+pub(crate) use survey::MissingFiles;
 
 pub const DIR: &str = "files";
 
@@ -58,6 +60,9 @@ pub struct Files {
     surveys: tokio::sync::Mutex<BTreeMap<u16, survey::Survey>>,
     /// The store's room at the last survey.
     room: AtomicU64,
+    /// The size of the files that the node had yet to fetch at the last survey.
+    missing_bytes: AtomicU64,
+    refill: Refill,
     fetches: Semaphore,
     /// By node: limits the pieces under way from it.
     lanes: Mutex<BTreeMap<(u32, peers::Lane), Arc<Semaphore>>>,
@@ -85,6 +90,7 @@ impl Files {
         bucket: Option<Bucket>,
         cluster: &Cluster,
         metrics: &Metrics,
+        refill: Refill,
     ) -> Result<Arc<Files>, String> {
         let (dir, reserve, path) = (settings.dir.clone(), settings.limits.disk_reserve_bytes, settings.dir.join(DIR));
         let store = Store::open(path.clone(), move || space(&dir, reserve))
@@ -99,6 +105,8 @@ impl Files {
             me: cluster.me().borrow().node,
             replicas: Mutex::default(),
             surveys: Default::default(),
+            missing_bytes: AtomicU64::new(0),
+            refill,
             fetches: Semaphore::new(FETCHES_MAX),
             lanes: Mutex::default(),
             failures: Seldom::default(),
@@ -113,6 +121,10 @@ impl Files {
     /// How many more bytes of files the disk can take.
     pub(crate) fn room(&self) -> u64 {
         self.room.load(Ordering::Relaxed)
+    }
+
+    pub fn missing_bytes(&self) -> u64 {
+        self.missing_bytes.load(Ordering::Relaxed)
     }
 
     /// Publishes the state of a replica; `None` when it stops.

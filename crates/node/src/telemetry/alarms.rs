@@ -17,6 +17,8 @@ pub enum Alarm {
     DiskFull,
     /// A part of an archive is missing on this node, and no other node has supplied a copy.
     ArchiveDamaged,
+    /// A command waits until a node can be stopped safely.
+    StopWaits,
     /// The wall clock is far from the cluster's time.
     ClockWrong,
     /// The newest timestamp of a shard is in the future.
@@ -29,9 +31,10 @@ pub enum Alarm {
     OpenFiles,
 }
 
-const NAMES: [(Alarm, &str); 7] = [
+const NAMES: [(Alarm, &str); 8] = [
     (Alarm::DiskFull, "disk_full"),
     (Alarm::ArchiveDamaged, "archive_damaged"),
+    (Alarm::StopWaits, "stop_waits"),
     (Alarm::ClockWrong, "clock_wrong"),
     (Alarm::TimeAhead, "time_ahead"),
     (Alarm::NoStandby, "no_standby"),

@@ -25,7 +25,7 @@ use prometheus_client::registry::{Registry, Unit};
 use rustix::fs::{StatVfs, statvfs};
 
 pub use format::Format;
-pub use histogram::Histogram;
+pub use histogram::{Histogram, Totals};
 pub use reasons::{Reasons, Refused, SessionEnd, TurnedAway};
 pub use samples::ShardFigures;
 

@@ -1,11 +1,14 @@
 //! The status of the cluster, and the trait through which a node changes its membership.
 
 mod health;
+mod replicas;
 #[cfg(test)]
 mod tests;
+pub mod units;
 mod warnings;
 
 use conclave_node::sessions::gateway_state::GatewayStatus;
+use conclave_node::shards::inventory::NodeInventory;
 use conclave_node::telemetry::about::NodeEvent;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -135,6 +138,10 @@ pub struct NodeLine {
     #[serde(default)]
     #[schemars(skip)]
     pub figures: Option<NodeFigures>,
+    /// What its replicas have and lack. Null: the node does not run, or its version does not report that.
+    #[serde(default)]
+    #[schemars(skip)]
+    pub inventory: Option<NodeInventory>,
 }
 
 /// What a node reports about itself.
@@ -194,6 +201,7 @@ impl NodeLine {
             clients_at: vec![format!("10.0.0.{node}:5222")],
             http: None,
             figures: None,
+            inventory: None,
         }
     }
 }
@@ -227,6 +235,10 @@ pub struct GroupLine {
     pub voters: Vec<u32>,
     /// The nodes whose replicas are catching up.
     pub learners: Vec<u32>,
+    /// The nodes that are to become voters. Meta's other learners stay learners for good.
+    #[serde(default)]
+    #[schemars(skip)]
+    pub incoming: Vec<u32>,
     /// The index of the last committed entry. Null: the leader did not answer.
     pub committed: Option<u64>,
     /// Index of the last entry that the leader has applied. Null: the leader did not answer.
@@ -246,6 +258,16 @@ pub struct Behind {
 }
 
 impl GroupLine {
+    /// Whether `node` has a replica of the group, or is about to get one.
+    pub fn has(&self, node: u32) -> bool {
+        [&self.voters, &self.learners, &self.incoming].iter().any(|nodes| nodes.contains(&node))
+    }
+
+    /// Whether the group is getting another voter. Older nodes report only learners, which in a shard are all future voters.
+    pub fn is_moving(&self) -> bool {
+        !self.incoming.is_empty() || self.shard.is_some() && !self.learners.is_empty()
+    }
+
     /// Whether the group's leader answered the status request. Another node's report of a leader does not count, as it may be
     /// stale.
     pub fn is_led(&self) -> bool {

@@ -1,11 +1,14 @@
 //! The implementation of `Membership` for a running node.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use conclave_cluster::meta::{MetaRequest, NodeEntry, NodeState};
+use conclave_node::shards::inventory::NodeInventory;
 use conclave_node::telemetry::about::EVENTS_MAX;
 use conclave_node::{Node, ticks};
 use conclave_raft::{Group, NodeId};
+use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
 
 use super::cluster::{ClusterStatus, GroupLine, Membership, NodeFigures, NodeLine, NodeStands, Upgraded};
@@ -82,24 +85,47 @@ pub async fn overview(node: &Node, events: usize) -> (ClusterStatus, Vec<NodeEve
 }
 
 pub(super) async fn cluster_status_now(node: &Node) -> ClusterStatus {
-    let Gathered { groups: mut by_leaders, nodes: mut answered } = node_states::gather(node.cluster.raft()).await;
+    let (gathered, mut inventories) = tokio::join!(node_states::gather(node.cluster.raft()), inventories(node));
+    let Gathered { groups: mut by_leaders, nodes: mut answered } = gathered;
     let me = node.cluster.me().borrow().node;
     answered.insert(me, Some(NodeFigures::of(node).await));
+
     let meta = node.cluster.meta().borrow().clone();
-    let nodes = meta.nodes().iter().map(|(number, entry)| node_line(*number, entry, answered.remove(number))).collect();
+    let nodes = meta.nodes().iter().map(|(number, entry)| {
+        let line = node_line(*number, entry, answered.remove(number));
+        // A node that has joined since the question has reported nothing, which is not the same as an older version.
+        let inventory = inventories.remove(number).unwrap_or_else(|| Some(NodeInventory::default()));
+        NodeLine { inventory: inventory.filter(|_| entry.runs()), ..line }
+    });
+    let nodes = nodes.collect();
+
     let mut line = |shard: Option<u16>, group: Option<Group>, voters: Vec<u32>, home: Option<u32>| {
         let number = shard.map_or(0, |shard| u32::from(shard) + 1);
         by_leaders.remove(&number).unwrap_or_else(|| group_line(shard, group.as_ref(), voters, home))
     };
     let preferred = meta.preferred_homes();
-    let of_meta = line(None, node.cluster.meta_group(), meta.meta_voters(), None);
+    let of_meta = with_incoming(line(None, node.cluster.meta_group(), meta.meta_voters(), None), meta.meta_voters());
     let shards = (0..meta.shards()).map(|shard| {
-        let voters = meta.placement(shard).map(|placement| placement.voters.clone()).unwrap_or_default();
-        let line = line(Some(shard), node.cluster.group(shard), voters, node.hub.home_of(shard));
-        GroupLine { preferred: preferred.get(&shard).copied(), ..line }
+        let placement = meta.placement(shard).cloned().unwrap_or_default();
+        let line = line(Some(shard), node.cluster.group(shard), placement.voters, node.hub.home_of(shard));
+        GroupLine { preferred: preferred.get(&shard).copied(), ..with_incoming(line, placement.target) }
     });
+
     let groups = std::iter::once(of_meta).chain(shards).collect();
     ClusterStatus::new(meta.cluster().to_owned(), me, meta.feature_level(), nodes, groups)
+}
+
+/// Asks all running nodes what their replicas have.
+async fn inventories(node: &Node) -> BTreeMap<u32, Option<NodeInventory>> {
+    let meta = node.cluster.meta().borrow().clone();
+    let running: Vec<u32> = meta.nodes().iter().filter(|(_, entry)| entry.runs()).map(|(number, _)| *number).collect();
+    let answers = join_all(running.iter().map(|number| node.inventories.of(node.cluster.raft(), *number, None))).await;
+    running.into_iter().zip(answers).collect()
+}
+
+fn with_incoming(line: GroupLine, mut wanted_voters: Vec<u32>) -> GroupLine {
+    wanted_voters.retain(|node| !line.voters.contains(node));
+    GroupLine { incoming: wanted_voters, ..line }
 }
 
 /// Builds a node's row in the cluster status. `answer` is `None` if the node did not respond, and `Some(None)` if it responded
@@ -118,7 +144,18 @@ fn node_line(node: u32, entry: &NodeEntry, answer: Option<Option<NodeFigures>>) 
     };
     let NodeEntry { version, incarnation, peer, clients: clients_at, http, .. } = entry.clone();
     let figures = answer.flatten();
-    NodeLine { node, stands, version, feature_level: entry.speaks(), incarnation, peer, clients_at, http, figures }
+    NodeLine {
+        node,
+        stands,
+        version,
+        feature_level: entry.speaks(),
+        incarnation,
+        peer,
+        clients_at,
+        http,
+        figures,
+        inventory: None,
+    }
 }
 
 /// Describes a group from the local replica's state. This is the fallback when the leader does not respond. The result names an

@@ -267,6 +267,7 @@ fn line(leader: NodeId, group: wire::Group) -> Option<(u32, GroupLine)> {
         preferred: None,
         voters: nodes(group.voters),
         learners: nodes(group.learners),
+        incoming: Vec::new(),
         committed: group.committed,
         applied: group.applied,
         behind: behind.collect(),

@@ -42,6 +42,7 @@ pub enum AdminRequest {
     CanStop(safe_stop::CanStop),
     DrainWhenSafe(safe_stop::DrainWhenSafe),
     Linger(safe_stop::Linger),
+    StopWaits(safe_stop::StopWaits),
     Events,
     /// Requests a backup. The admin socket's listener handles this itself, because it streams the backup after the response.
     Backup,
@@ -247,6 +248,7 @@ impl AdminRequest {
             Self::CanStop(request) => Ok(request.run(target.node()).await),
             Self::DrainWhenSafe(request) => Ok(request.run(target.node()).await),
             Self::Linger(request) => Ok(request.run(target.node())),
+            Self::StopWaits(request) => Ok(request.run(target.node())),
             Self::Events => Ok(events::answer(target.node()).await),
             Self::FileDelete(request) => request.run(target.node()).await,
             Self::Backup | Self::BackupWithFiles => {

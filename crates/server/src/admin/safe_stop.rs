@@ -1,10 +1,11 @@
 //! Decides whether a node can be stopped safely, and drains the node once that is safe.
 //!
-//! Each group's leader knows whether the group keeps a quorum without the node. Meta lets only one node drain at a time.
+//! Each of its groups must keep a quorum of whole replicas. Meta lets only one node drain at a time.
 
 use std::sync::atomic::Ordering;
 
 use conclave_cluster::meta::{MetaRefusal, MetaRequest};
+use conclave_cluster::wholeness::Wholeness;
 use conclave_node::Node;
 use conclave_node::membership::MetaError;
 use serde::{Deserialize, Serialize};
@@ -12,9 +13,6 @@ use serde::{Deserialize, Serialize};
 use super::cluster::{ClusterHealth, ClusterStatus, GroupLine, NodeStands, named};
 use super::cluster_of_node::cluster_status_now;
 use super::{AdminError, AdminResponse};
-
-/// A replica that lags by at most this many entries counts as up to date, because it catches up almost at once.
-const LAG_MAX: u64 = 100;
 
 /// Nodes that support this feature level understand `MetaRequest::DrainWhenSafe`. The request changes no stored format, so the
 /// cluster's level need not be raised first. It is enough that all nodes support the level.
@@ -44,6 +42,22 @@ impl Linger {
         let seconds = self.seconds;
         node.linger_seconds.store(seconds, Ordering::Relaxed);
         AdminResponse::Obeyed { text: format!("clients stay connected for {seconds} s after this node starts to drain") }
+    }
+}
+
+/// Tells the local node why a command waits to stop `node`. No reasons mean that the wait is over.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct StopWaits {
+    pub node: u32,
+    pub reasons: Vec<String>,
+}
+
+impl StopWaits {
+    pub(super) fn run(self, node: &Node) -> AdminResponse {
+        let text = format!("the stop of node {} waits, and forcing it is not safe: {}", self.node, self.reasons.join("; "));
+        node.stop_wait.set(&node.metrics.alarms, (!self.reasons.is_empty()).then_some(text));
+        AdminResponse::Decided
     }
 }
 
@@ -104,7 +118,7 @@ impl ClusterStatus {
     }
 
     /// Lists the reasons why `node` should not stop now. `is_enough(left, voters)` says whether a Raft group can do without it.
-    /// `left` is the number of other up-to-date voters, and `voters` is the number of all voters.
+    /// `left` is the number of other whole voters, and `voters` is the number of all voters.
     fn reasons_to_stay(&self, node: u32, is_enough: fn(usize, usize) -> bool) -> Vec<String> {
         let Some(line) = self.nodes.iter().find(|line| line.node == node) else {
             return vec![format!("there is no node {node}")];
@@ -134,9 +148,16 @@ impl ClusterStatus {
             }
         };
         find(&|group| !group.is_led(), "without a reachable leader");
-        find(&|group| !group.learners.is_empty(), "with replicas still being added");
+        find(&GroupLine::is_moving, "with replicas still being added");
         let lacks = |group: &GroupLine| group.is_led() && !is_enough(self.left_without(node, group), group.voters.len());
         find(&lacks, "would have no quorum of up-to-date replicas");
+
+        let is_awaited = |other: &u32| {
+            let mut shared = self.groups.iter().filter(|group| group.voters.contains(&node) && group.has(*other));
+            *other != node && shared.any(|group| group.is_moving() || lacks(group))
+        };
+        let awaited = self.nodes.iter().map(|line| line.node).filter(is_awaited);
+        reasons.extend(awaited.flat_map(|other| self.shortfalls(other)));
         reasons
     }
 
@@ -148,11 +169,11 @@ impl ClusterStatus {
         self.health != ClusterHealth::Unavailable && self.faults().len() <= usize::from(two_serve)
     }
 
-    /// Counts the voters of `group`, other than `node`, that are serving and up to date.
+    /// Counts the voters of `group`, other than `node`, that are serving and whole.
     fn left_without(&self, node: u32, group: &GroupLine) -> usize {
-        let is_behind = |voter: u32| group.behind.iter().any(|behind| behind.node == voter && behind.entries > LAG_MAX);
+        let is_whole = |voter: u32| self.wholeness(group, voter) == Wholeness::Whole;
         let serves = |voter: u32| self.nodes.iter().any(|line| line.node == voter && line.stands == NodeStands::Serving);
-        group.voters.iter().filter(|voter| **voter != node && serves(**voter) && !is_behind(**voter)).count()
+        group.voters.iter().filter(|voter| **voter != node && serves(**voter) && is_whole(**voter)).count()
     }
 
     /// Whether meta has a leader.
@@ -166,10 +187,10 @@ impl ClusterStatus {
         behind.map(|behind| behind.entries).max().unwrap_or(0)
     }
 
-    /// Whether a node is serving and its replicas are up to date.
+    /// Whether a node is serving and its replicas are whole.
     pub fn has_caught_up(&self, node: u32) -> bool {
         let serves = self.nodes.iter().any(|line| line.node == node && line.stands == NodeStands::Serving);
-        serves && self.are_leaders_heard() && self.lag_of(node) <= LAG_MAX
+        serves && self.are_leaders_heard() && self.groups_where(node, |replica| replica != Wholeness::Whole).is_empty()
     }
 }
 
@@ -215,6 +236,16 @@ mod tests {
         status.nodes.pop();
         (status.health, status.reasons) = (ClusterHealth::Degraded, vec!["one more failure".to_owned()]);
         assert!(status.is_settled());
+    }
+
+    #[test]
+    fn a_voter_of_meta_waits_only_for_a_learner_that_is_to_vote() {
+        let mut status = status([NodeStands::Serving; 3], &[]);
+        status.groups[0].learners = vec![4, 5];
+        assert!(status.against_stopping(1).is_empty());
+
+        status.groups[0].incoming = vec![5];
+        assert_eq!(status.against_stopping(1), ["meta with replicas still being added"]);
     }
 
     #[test]

@@ -3,6 +3,7 @@
 mod drain;
 mod events;
 mod figures;
+mod polling;
 mod remove;
 mod roll;
 mod startup;
@@ -65,9 +66,9 @@ pub enum ClusterCommand {
     Wait {
         /// The node number
         node: Option<u32>,
-        /// The timeout, in seconds
-        #[arg(long, value_name = "SECONDS", default_value_t = 600)]
-        timeout: u64,
+        /// The timeout, in seconds [default: 600 without progress]
+        #[arg(long, value_name = "SECONDS")]
+        timeout: Option<u64>,
     },
     /// Do a rolling restart or upgrade: drain each node in turn, run a command, and wait until the node is back
     #[command(after_help = roll::HELP)]
@@ -75,16 +76,7 @@ pub enum ClusterCommand {
     /// Show recent cluster events, such as failovers and their causes
     Events(AsJson),
     /// Permanently remove a node; its number is never reused
-    Remove {
-        /// The node number
-        node: u32,
-        /// Wait until its replicas have moved to other nodes and the node can be deleted
-        #[arg(long)]
-        wait: bool,
-        /// The timeout for --wait, in seconds
-        #[arg(long, value_name = "SECONDS", default_value_t = 600, requires = "wait")]
-        timeout: u64,
-    },
+    Remove(remove::ClusterRemove),
     /// Raise the feature level to the highest that all nodes support; run this after upgrading all of them. Nodes of older
     /// versions can then no longer join or rejoin
     Upgrade,
@@ -133,10 +125,10 @@ pub fn run(cluster: &ClusterArgs, out: &mut impl Write) -> Result<(), CliError> 
         ClusterCommand::Drain(drain) => drain::drain(drain, node, out),
         ClusterCommand::Undrain { request, timeout } => drain::undrain(request, *timeout, node, out),
         ClusterCommand::CanStop { node: number } => drain::can_stop(*number, node, out),
-        ClusterCommand::Wait { node: number, timeout } => wait::wait(*number, *timeout, node, out),
+        ClusterCommand::Wait { node: number, timeout } => wait::wait(*number, polling::Timeout::of(*timeout), node, out),
         ClusterCommand::Roll(roll) => roll::roll(roll, node, out),
         ClusterCommand::Events(form) => events::show(form, node, out),
-        ClusterCommand::Remove { node: number, wait, timeout } => remove::remove(*number, wait.then_some(*timeout), node, out),
+        ClusterCommand::Remove(asked) => remove::remove(asked, node, out),
         ClusterCommand::Upgrade => upgrade(node, out),
         ClusterCommand::RepairTime(request) => obey(node, &AdminRequest::RepairTime(request.clone()), out),
         ClusterCommand::AcceptLoss { archives } => accept_loss(node, *archives, out),

@@ -21,13 +21,14 @@ use conclave_node::sessions::transfers::Transfers;
 use conclave_node::sessions::{edge_task, envelopes, letters};
 use conclave_node::shards::delivery::replica_end::DeliveryService;
 use conclave_node::shards::home_terms::HomeTerms;
+use conclave_node::shards::inventory::{Inventories, InventoryServer};
 use conclave_node::shards::letters::Posted;
 use conclave_node::shards::probes::{ProbeServer, Probes};
 use conclave_node::shards::shard_task::{Cleared, Replicas};
 use conclave_node::shards::{home_terms, shard_task};
 use conclave_node::storage::archives::{self, Archives, ArchivesServer};
 use conclave_node::storage::files::{self, Files, FilesService};
-use conclave_node::storage::{self, space};
+use conclave_node::storage::space;
 use conclave_node::telemetry::metrics::Metrics;
 use conclave_node::vital;
 use conclave_streams::clients;
@@ -48,6 +49,7 @@ pub(super) struct Parts {
     pub hub: Arc<Hub>,
     pub replicas: Arc<Replicas>,
     pub archives: Archives,
+    pub inventories: Inventories,
     pub transfers: Arc<Transfers>,
     pub probes: Probes,
     pub forwarding: Forwarding,
@@ -77,10 +79,12 @@ pub(super) async fn start(
     let standby = Standby::default();
     let probes = Probes::new(&settings.dir, metrics.alarms.clone(), replicas.clone());
     let forwarding = Forwarding::default();
+    let inventories = Inventories { replicas: replicas.clone(), archives: archives.clone(), files: files_service.clone() };
     let services = Routes::new(DeliveryService::new(replicas.clone(), metrics.clone()))
         .add_service(standby.service())
         .add_service(forwarding.service())
         .add_service(files_service.server())
+        .add_service(InventoryServer::new(inventories.clone()))
         .add_service(ProbeServer::new(probes.clone()))
         .add_service(StandingServer::new(standing.clone()))
         .add_service(ArchivesServer::new(archives.clone()));
@@ -92,12 +96,16 @@ pub(super) async fn start(
     }
     let waits = |why| health.waits(why);
     let cluster = Cluster::start_telling(cluster_settings, services, Box::new(on_replica), &waits).await?;
-    storage::guard_removals(&cluster, archives.clone(), files_service.clone());
-    let files = Files::start(settings, bucket, &cluster, &metrics).map_err(ClusterError::Failed)?;
+    inventories.clone().guard_removals(&cluster);
+    let files = Files::start(settings, bucket, &cluster, &metrics, archives.refill.clone()).map_err(ClusterError::Failed)?;
     files_service.open(&files);
+    register_missing_bytes(&metrics, archives.clone(), &files);
     space::watch(settings, &cluster, &archives, &metrics, probes.clock_gaps());
     standing.open(cluster.raft());
-    vital::spawn("the probes of the other nodes", probes.clone().run(cluster.clone()));
+    vital::spawn(
+        "the probes of the other nodes",
+        probes.clone().run(cluster.clone(), metrics.commit_seconds.clone(), archives.refill.clone()),
+    );
     probes.compared().await;
     let sessions = Arc::new(clients::session_table(&settings.limits, cluster.me().borrow().node, metrics.clone()));
     let accounts = Arc::new(AccountStore::new(cluster.clone(), settings.domain.clone(), settings.password_iterations));
@@ -143,7 +151,13 @@ pub(super) async fn start(
     vital::spawn("the delivery between accounts", envelopes::carry(Arc::downgrade(&hub), replicas.clone(), dispatched));
     health::count(&metrics, &cluster, &replicas);
     let transfers = Transfers::start(files, hub.clone());
-    Ok(Parts { cluster, accounts, sessions, hub, replicas, archives, transfers, probes, forwarding, metrics })
+    Ok(Parts { cluster, accounts, sessions, hub, replicas, archives, inventories, transfers, probes, forwarding, metrics })
+}
+
+fn register_missing_bytes(metrics: &Metrics, archives: Archives, files: &Arc<Files>) {
+    let files = Arc::downgrade(files);
+    let help = "Size of the archives and uploaded files that this node has yet to fetch from the others";
+    metrics.register_bytes("missing", help, move || Some(archives.missing_bytes() + files.upgrade()?.missing_bytes()));
 }
 
 /// The capacity of the queue of letters from rooms to accounts. Rate limits bound how fast the queue fills.

@@ -15,7 +15,7 @@ const OPEN: &str = "<iq type='set' id='o' to='annals@conference.localhost'><quer
      <x xmlns='jabber:x:data' type='submit'><field var='muc#roomconfig_persistentroom'><value>1</value></field></x></query></iq>";
 
 /// Returns the owner, who is in the room.
-fn make_room(node: &Serving) -> RawClient {
+pub fn make_room(node: &Serving) -> RawClient {
     CONCLAVE.at(&node.dir, &["user", "add", "user"]).env("CONCLAVE_PASSWORD", "password").execute().success();
     let mut owner = log_in(node);
     owner.enter("annals", "Ada");
@@ -23,16 +23,16 @@ fn make_room(node: &Serving) -> RawClient {
     owner
 }
 
-fn log_in(node: &Serving) -> RawClient {
+pub fn log_in(node: &Serving) -> RawClient {
     node.bind("user", "annals")
 }
 
-fn texts(client: &mut RawClient) -> String {
+pub fn texts(client: &mut RawClient) -> String {
     client.archive("annals").into_iter().map(|(_, text)| text).collect::<Vec<_>>().join(" ")
 }
 
 /// The files of all archives below a data directory, without those that only this node needs.
-fn files(data: &Path) -> BTreeMap<String, Vec<u8>> {
+pub fn files(data: &Path) -> BTreeMap<String, Vec<u8>> {
     let mut all = BTreeMap::new();
     for shard in std::fs::read_dir(data.join("archive")).into_iter().flatten().flatten() {
         for file in std::fs::read_dir(shard.path()).into_iter().flatten().flatten() {
@@ -113,7 +113,7 @@ fn the_last_node_with_an_archive_stays_until_another_one_has_fetched_it() {
 }
 
 /// The only segment of a node, when a checkpoint has synced all of it. Before that, the log would bring its messages again.
-fn synced_segment(node: &Serving) -> std::path::PathBuf {
+pub fn synced_segment(node: &Serving) -> std::path::PathBuf {
     poll(3 * LIMIT, Duration::from_millis(50), || {
         for (name, bytes) in files(&node.dir) {
             let path = node.dir.join("archive").join(name);

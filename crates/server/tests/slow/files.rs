@@ -116,7 +116,7 @@ fn an_upload_needs_a_majority_and_missing_or_damaged_copies_are_fetched() {
 #[test]
 fn a_node_leaves_only_when_the_others_have_its_files() {
     let [old_dir, new_dir] = [(); 2].map(|()| tempfile::tempdir().unwrap());
-    // The repair needs a second for these bytes, so the Raft log is much faster.
+    // The Raft log arrives long before these bytes.
     let (mut old, film) = (serve(old_dir.path(), "", &[]), bytes(20 * MIB));
     let slot = uploader(&old).upload(web(&old), &film);
     let peer = free_port(own_host()).unwrap().local_addr().unwrap().to_string();

@@ -27,3 +27,4 @@ mod push;
 mod released;
 mod rolling;
 mod watching;
+mod wholeness;

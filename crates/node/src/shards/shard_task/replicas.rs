@@ -3,16 +3,19 @@ use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
 use conclave_cluster::ledger::Ledger;
 use conclave_cluster::room_quota::RoomQuota;
+use conclave_cluster::wholeness::AppliedHistory;
 use tokio::sync::mpsc;
 
 use super::ToShard;
 use crate::locks::Locked;
+use crate::ticks;
 
 /// The inboxes and latest statistics of the shard replicas on this node. Edges subscribe through the inboxes.
 #[derive(Debug, Default)]
 pub struct Replicas {
     inboxes: RwLock<BTreeMap<u16, mpsc::UnboundedSender<ToShard>>>,
     figures: Mutex<BTreeMap<u16, ReplicaFigures>>,
+    applied: Mutex<BTreeMap<u16, AppliedHistory>>,
     pub(crate) quota: Arc<RoomQuota>,
     /// Counts the rooms, seats and affiliations of each account in these replicas, to enforce the limits per account.
     pub(crate) ledger: Arc<Ledger>,
@@ -44,6 +47,11 @@ impl Replicas {
         self.figures.locked().clone()
     }
 
+    /// See [`AppliedHistory::earlier`].
+    pub(crate) fn applied_earlier(&self, shard: u16) -> u64 {
+        self.applied.locked().get(&shard).map_or(0, |history| history.earlier(ticks::now()))
+    }
+
     pub(super) fn put(&self, shard: u16, inbox: mpsc::UnboundedSender<ToShard>) {
         self.inboxes.write().unwrap_or_else(PoisonError::into_inner).insert(shard, inbox);
     }
@@ -52,8 +60,14 @@ impl Replicas {
     pub(super) fn note(&self, shard: u16, figures: Option<ReplicaFigures>) -> Option<ReplicaFigures> {
         let mut all = self.figures.locked();
         match figures {
-            Some(figures) => all.insert(shard, figures),
-            None => all.remove(&shard),
+            Some(figures) => {
+                self.applied.locked().entry(shard).or_default().note(figures.applied, ticks::now());
+                all.insert(shard, figures)
+            }
+            None => {
+                self.applied.locked().remove(&shard);
+                all.remove(&shard)
+            }
         }
     }
 }

@@ -52,7 +52,10 @@ impl Freeing {
     }
 
     pub fn count_appended(&mut self, shard: u16, records: &[Record]) {
-        let bytes: u64 = records.iter().map(|record| RECORD_BYTES + record.body.len() as u64).sum();
+        self.count_added(shard, records.iter().map(|record| RECORD_BYTES + record.body.len() as u64).sum());
+    }
+
+    pub fn count_added(&mut self, shard: u16, bytes: u64) {
         *self.bytes.entry(shard).or_default() += bytes;
         self.total.fetch_add(bytes, Ordering::Relaxed);
     }

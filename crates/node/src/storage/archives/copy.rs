@@ -4,14 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use conclave_archive::{Record, records_in};
-use conclave_raft::{Channel, NodeId, RaftNode};
+use conclave_cluster::wholeness::LAG_MAX;
+use conclave_raft::{NodeId, RaftNode};
 use tokio::task::spawn_blocking;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
-use super::fetch::{ANSWER_MAX, PIECE_BYTES, Unreceived, list, receive, wire};
+use super::transfer::{Destination, PeerArchive, Unreceived, list, wire};
 use super::{Archives, Found};
-use crate::membership::LAG_MAX;
-use wire::archives_client::ArchivesClient;
 
 /// How many times a backup asks the replicas for archive data. Retries help if a replica is lagging or restarting. After the last
 /// attempt, the backup fails or continues with an incomplete archive.
@@ -50,7 +49,7 @@ struct Replica {
 
 enum Way {
     Here(conclave_archive::ArchiveReader),
-    There(ArchivesClient<Channel>),
+    There(Box<PeerArchive>),
 }
 
 impl Archives {
@@ -109,11 +108,9 @@ impl Archives {
                 self.ask(move |files| files.find(shard)).await.flatten().ok_or("this node has no replica of the shard")?;
             return Ok(Replica::here(node, found));
         }
-        let channel = raft.channel(node).ok_or("it is no longer a peer")?;
-        let mut client = ArchivesClient::new(channel).max_decoding_message_size(2 * PIECE_BYTES);
-        let asked = timeout(ANSWER_MAX, client.list(wire::ListRequest { shard: shard.into() })).await;
-        let has = asked.map_err(|_| "request timed out")?.map_err(|status| status.message().to_owned())?.into_inner();
-        Ok(Replica::of(node, Way::There(client), has))
+        let peer = PeerArchive::list(raft, node, shard).await?;
+        let has = peer.has.clone();
+        Ok(Replica::of(node, Way::There(Box::new(peer)), has))
     }
 }
 
@@ -200,10 +197,10 @@ impl<'a> Copying<'a> {
                 let (reader, name) = (reader.clone(), name.to_owned());
                 spawn_blocking(move || reader.records(&name)).await
             }
-            Way::There(client) => {
+            Way::There(peer) => {
                 let _alone = self.archives.copying.lock().await;
                 let file = self.archives.dir.join("copied");
-                receive(client, self.shard, segment, &file, 0).await?;
+                peer.receive(segment, Destination { path: file.clone(), keep_free: 0 }, &self.archives.refill, |_| ()).await?;
                 let name = name.to_owned();
                 spawn_blocking(move || {
                     let records = records_in(&file, &name);

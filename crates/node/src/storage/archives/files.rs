@@ -3,18 +3,17 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use conclave_archive::{Archive, ArchiveReader, Damage, Record};
+use conclave_archive::{Archive, ArchiveReader, Record};
 use conclave_raft::fatal::{explained, stop};
 use conclave_xmpp::Timestamp;
 use tracing::{error, info, warn};
 
+use super::Found;
 use super::cleanup::{Freeing, Pending};
 use super::names::{Named, OwnerNames};
+use super::offer::first_of;
 use super::records::Wipe;
 use super::wipe::{repeat_wipes, wipe};
-use super::{Found, Lack};
-
-const SEGMENT: &str = ".seg";
 
 pub(super) struct Files {
     pub dir: PathBuf,
@@ -122,39 +121,32 @@ impl Files {
         }
     }
 
-    /// Lists each shard whose archive has missing records or damaged segments, together with what it lacks.
-    pub fn lacks(&self) -> Vec<(u16, Lack)> {
-        let lack = |archive: &Archive| {
-            let named = |damage: &Damage| Some(damage.file.file_name()?.to_str()?.to_owned());
-            let segments: Vec<String> = archive.damaged().iter().filter_map(named).collect();
-            Lack { upto: archive.missing(), damaged: segments.into_iter().filter(|name| name.ends_with(SEGMENT)).collect() }
-        };
-        let all = self.shards.iter().map(|(shard, archive)| (*shard, lack(archive)));
-        all.filter(|(_, lack)| *lack != Lack::default()).collect()
-    }
-
     /// Installs a segment that was fetched from another replica.
     pub fn adopt(&mut self, shard: u16, name: &str, file: &Path) -> Result<(), String> {
-        let (dir, archive) = self.of(shard);
+        // Opening the archive again would make one of this segment alone, without a record of its gap.
+        let archive = self.shards.get_mut(&shard).ok_or("the replica has moved to another node")?;
+        let bytes = std::fs::metadata(file).map_or(0, |file| file.len());
         archive.adopt_segment(name, file).map_err(|damage| damage.to_string())?;
-        // The fetched segment may hold messages that the peer had not wiped yet, so repeat all wipes. Skip this while the archive
-        // has a gap. Nothing reads the segment then, and `Files::complete` will repeat the wipes.
-        if archive.missing().is_none() {
-            repeat_wipes(archive).unwrap_or_else(|cause| stop(dir, "wipe messages in", &cause));
+
+        // The fetched segment may hold messages that the peer had not wiped yet, so repeat all wipes. Skip this for a segment in a
+        // gap. Nothing reads it there, and `Files::narrow_gap` will repeat the wipes.
+        if archive.missing() < Some(first_of(name)) {
+            repeat_wipes(archive).unwrap_or_else(|cause| stop(&self.dir, "wipe messages in", &cause));
+            self.measure(shard);
+        } else {
+            self.freeing.count_added(shard, bytes);
         }
-        self.measure(shard);
         Ok(())
     }
 
-    /// Marks the archive's gap as filled, if the gap still ends at log index `upto`. The fetched segments may contain `Wipe`
-    /// records for messages in other segments, so all stored `Wipe`s are executed again first.
-    pub fn complete(&mut self, shard: u16, upto: Option<u64>) {
-        let (dir, archive) = self.of(shard);
-        if upto.is_some() && archive.missing() == upto {
-            repeat_wipes(archive).unwrap_or_else(|cause| stop(dir, "wipe messages in", &cause));
-            archive.close_gap().unwrap_or_else(|cause| stop(dir, "mark the archive as complete in", &cause));
-            self.measure(shard);
-        }
+    /// Lets the archive's gap end at the log index `rest`, or closes it, if it still ends at `upto`. The fetched segments may contain
+    /// `Wipe` records for messages in other segments, so all stored `Wipe`s are executed again first.
+    pub fn narrow_gap(&mut self, shard: u16, upto: u64, rest: Option<u64>) {
+        let Some(archive) = self.shards.get_mut(&shard).filter(|archive| archive.missing() == Some(upto)) else { return };
+
+        repeat_wipes(archive).unwrap_or_else(|cause| stop(&self.dir, "wipe messages in", &cause));
+        archive.narrow_gap(rest).unwrap_or_else(|cause| stop(&self.dir, "mark the archive as complete in", &cause));
+        self.measure(shard);
     }
 
     pub fn of(&mut self, shard: u16) -> (&Path, &mut Archive) {

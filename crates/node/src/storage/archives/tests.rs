@@ -44,7 +44,12 @@ async fn fetch(archives: &Archives, whole: &Archives, first: u64, upto: u64) {
         std::fs::write(&file, reader.read_segment(&name, 0, 1 << 20).unwrap()).unwrap();
         archives.ask(move |files| files.adopt(7, &name, &file)).await.unwrap().unwrap();
     }
-    archives.ask(move |files| files.complete(7, Some(upto))).await.unwrap();
+    archives.ask(move |files| files.narrow_gap(7, upto, None)).await.unwrap();
+}
+
+async fn lacks_of(archives: &Archives) -> Vec<(u16, Lack)> {
+    let lack = archives.ask(|files| Lack::of(&files.reader(7))).await.unwrap();
+    Vec::from_iter((!lack.is_empty()).then_some((7, lack)))
 }
 
 fn start() -> (tempfile::TempDir, Archives) {
@@ -98,11 +103,11 @@ async fn an_archive_with_a_gap_says_so_until_it_has_the_rest() {
     archives.begin(7, 5);
     archives.keep(7, &[kept(9, "c")]);
     assert!(said(&archives).await.unwrap_err().text.unwrap().contains("is missing here"));
-    let lacks = archives.ask(|files| files.lacks()).await.unwrap();
+    let lacks = lacks_of(&archives).await;
     assert_eq!(lacks, [(7, Lack { upto: Some(5), damaged: Vec::new() })]);
     fetch(&archives, &whole, 0, 5).await;
     assert_eq!(said(&archives).await.unwrap(), "abc");
-    assert_eq!(archives.ask(|files| files.lacks()).await.unwrap(), []);
+    assert_eq!(lacks_of(&archives).await, []);
 }
 
 #[tokio::test]
@@ -148,7 +153,7 @@ async fn damage_is_found_and_named_and_old_messages_go() {
     bytes[at] ^= 1;
     std::fs::write(&file, &bytes).unwrap();
     archives.tend(7, None);
-    let lacks = archives.ask(|files| files.lacks()).await.unwrap();
+    let lacks = lacks_of(&archives).await;
     let name = file.file_name().unwrap().to_str().unwrap().to_owned();
     assert_eq!(lacks, [(7, Lack { upto: None, damaged: vec![name] })]);
     assert!(said(&archives).await.is_err());
@@ -158,9 +163,9 @@ async fn damage_is_found_and_named_and_old_messages_go() {
 async fn a_gap_of_messages_that_are_too_old_stays_closed() {
     let (_dir, archives) = start();
     archives.begin(7, 5);
-    archives.ask(move |files| files.complete(7, Some(5))).await.unwrap();
+    archives.ask(move |files| files.narrow_gap(7, 5, None)).await.unwrap();
     archives.begin(7, 5);
-    assert_eq!(archives.ask(|files| files.lacks()).await.unwrap(), []);
+    assert_eq!(lacks_of(&archives).await, []);
 }
 
 #[test]

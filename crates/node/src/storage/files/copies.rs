@@ -9,7 +9,7 @@ use conclave_accounts::files::CopyFate;
 use conclave_files::{Blob, Draft};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{StreamExt, TryFutureExt};
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 use super::peers::NAMES_MAX;
 use super::{Download, Files};
@@ -32,6 +32,15 @@ impl Quorum {
     fn is_met_by(&self, holders: &[u32]) -> bool {
         self.0.iter().all(|voters| voters.iter().filter(|node| holders.contains(node)).count() > voters.len() / 2)
     }
+}
+
+/// Why a node copies a file.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Purpose {
+    /// Another node waits for the copy.
+    Upload,
+    /// The copy gives way to talk.
+    Repair,
 }
 
 impl Files {
@@ -64,8 +73,8 @@ impl Files {
         Ok(())
     }
 
-    /// Copies a blob from `sources` to this disk, unless no record will ever name it. It pauses for `pause_per_byte` after each piece.
-    pub(super) async fn fetch(self: &Arc<Self>, blob: Blob, sources: Vec<u32>, pause_per_byte: Duration) -> io::Result<()> {
+    /// Copies a blob from `sources` to this disk, unless no record will ever name it.
+    pub(super) async fn fetch(self: &Arc<Self>, blob: Blob, sources: Vec<u32>, purpose: Purpose) -> io::Result<()> {
         let fate = self.replicas.locked().get(&blob.shard).map(|state| state.fate(&blob));
         if self.store.has(&blob) || fate == Some(CopyFate::Garbage) {
             return Ok(());
@@ -74,13 +83,19 @@ impl Files {
         let mut draft = Draft::begin(&self.store, blob).await?;
         let mut download = Download::for_copy(self, blob, sources);
         while let Some(piece) = download.next().await? {
-            let pause = pause_per_byte * piece.len() as u32;
+            let bytes = piece.len() as u64;
             draft.write(piece).await?;
-            if !pause.is_zero() {
-                sleep(pause).await;
+            if purpose == Purpose::Repair {
+                self.refill.count_received(bytes);
+                self.refill.pause_after(bytes).await;
             }
         }
-        draft.keep().await
+
+        draft.keep().await?;
+        if purpose == Purpose::Repair {
+            self.refill.count_kept(blob.size);
+        }
+        Ok(())
     }
 
     /// Whether a majority of `staying` has each of the shard's files that this node has.

@@ -1,6 +1,6 @@
 //! The calls of `proto/files.proto`, at both ends. A call to this node itself needs no connection.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
 use std::ops::Range;
 use std::sync::{Arc, OnceLock};
@@ -14,7 +14,8 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout;
 use tonic::{Code, Request, Response, Status};
 
-use super::Files;
+use super::copies::Purpose;
+use super::{Files, MissingFiles};
 use crate::locks::Locked;
 use crate::membership::{number_of, raft_id};
 use wire::files_client::FilesClient;
@@ -65,6 +66,12 @@ impl FilesService {
         files.may_go(shard, old, staying).await
     }
 
+    /// What each replica on this node lacks. A starting node has no replicas yet.
+    pub(crate) async fn missing(&self) -> BTreeMap<u16, MissingFiles> {
+        let Some(files) = self.0.get() else { return BTreeMap::new() };
+        files.missing().await
+    }
+
     fn files(&self) -> Result<&Arc<Files>, Status> {
         self.0.get().ok_or_else(|| Status::unavailable("the node is starting"))
     }
@@ -78,7 +85,7 @@ impl files_server::Files for FilesService {
             return Err(Status::unavailable("the node has no replica of the shard"));
         }
         let sources = [request.get_ref().from].into_iter().chain(files.sources(blob.shard)).collect();
-        files.fetch(blob, sources, Duration::ZERO).await.map_err(status)?;
+        files.fetch(blob, sources, Purpose::Upload).await.map_err(status)?;
         Ok(Response::new(wire::Done {}))
     }
 
@@ -114,7 +121,7 @@ impl Files {
     /// Has `node` copy a blob from this node.
     pub(super) async fn fetch_at(self: Arc<Self>, node: u32, blob: Blob) -> io::Result<()> {
         if node == self.me {
-            return self.fetch(blob, self.sources(blob.shard), Duration::ZERO).await;
+            return self.fetch(blob, self.sources(blob.shard), Purpose::Upload).await;
         }
         let request = wire::FetchRequest { blob: blob.to_string(), from: self.me };
         answer(node, time_for(blob), self.client(node)?.fetch(request)).await.map(drop)

@@ -9,14 +9,12 @@ use conclave_files::Blob;
 use tokio::time::{sleep, sleep_until};
 
 use super::Files;
+use super::copies::Purpose;
 use super::peers::NAMES_MAX;
 use super::survey::{Gap, LOOK};
 use crate::locks::Locked;
 use crate::planted::{self, Bug};
 use crate::ticks;
-
-/// Limits a repair to 20 MB/s of network and disk bandwidth.
-const PAUSE_PER_BYTE: Duration = Duration::from_nanos(50);
 
 /// The pause after a round, for each file that is still missing. After a restore without files, all are, for weeks.
 const PAUSE_PER_MISSING: Duration = Duration::from_millis(1);
@@ -97,7 +95,7 @@ impl Files {
 
     async fn repair_from(self: &Arc<Self>, node: u32, blobs: Vec<Blob>) {
         for blob in blobs {
-            let Err(cause) = self.fetch(blob, vec![node], PAUSE_PER_BYTE).await else { continue };
+            let Err(cause) = self.fetch(blob, vec![node], Purpose::Repair).await else { continue };
             self.note_failure("fetch a missing file", &cause);
             // The node is gone, and each further call would wait for its timeout.
             if cause.kind() == ErrorKind::Other {

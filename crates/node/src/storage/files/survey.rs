@@ -40,6 +40,17 @@ pub(super) enum Gap {
     Lost,
 }
 
+/// The files that a replica lacks.
+#[derive(Default)]
+pub(crate) struct MissingFiles {
+    /// How many it has yet to fetch.
+    pub count: u64,
+    /// The size of those.
+    pub bytes: u64,
+    /// How many further ones no voter has.
+    pub lost: u64,
+}
+
 impl Files {
     /// Deletes the blobs that no record names, for as long as the node runs.
     pub(super) async fn sweep(self: Arc<Self>) {
@@ -50,17 +61,36 @@ impl Files {
                 self.remove(blob).await;
             }
             self.room.store(self.store.room(), Ordering::Relaxed);
+
+            let missing_bytes = self.surveys.lock().await.values().map(|survey| self.count_gaps(survey).bytes).sum();
+            self.missing_bytes.store(missing_bytes, Ordering::Relaxed);
         }
     }
 
     /// How many files this node has yet to fetch, and how many it lacks together with all other voters.
     pub async fn missing_and_lost(self: &Arc<Self>) -> (u64, u64) {
-        let surveys = self.survey().await;
-        surveys.values().flat_map(|survey| &survey.gaps).fold((0, 0), |(missing, lost), (blob, gap)| match gap {
-            Gap::New if self.store.is_receiving(blob) => (missing, lost),
-            Gap::New | Gap::Repairable => (missing + 1, lost),
-            Gap::Lost => (missing, lost + 1),
-        })
+        let shards = self.missing().await;
+        (shards.values().map(|missing| missing.count).sum(), shards.values().map(|missing| missing.lost).sum())
+    }
+
+    /// What each replica on this node lacks.
+    pub(super) async fn missing(self: &Arc<Self>) -> BTreeMap<u16, MissingFiles> {
+        self.survey().await.iter().map(|(shard, survey)| (*shard, self.count_gaps(survey))).collect()
+    }
+
+    fn count_gaps(&self, survey: &Survey) -> MissingFiles {
+        let mut missing = MissingFiles::default();
+        for (blob, gap) in &survey.gaps {
+            match gap {
+                Gap::New if self.store.is_receiving(blob) => {}
+                Gap::New | Gap::Repairable => {
+                    missing.count += 1;
+                    missing.bytes += blob.size;
+                }
+                Gap::Lost => missing.lost += 1,
+            }
+        }
+        missing
     }
 
     /// Repeats the comparison for each shard that has changed.

@@ -26,7 +26,22 @@ struct Counts {
     micros: AtomicU64,
 }
 
+/// The totals of a histogram at one moment.
+#[derive(Default)]
+pub struct Totals {
+    count: u64,
+    micros: u64,
+}
+
 impl Histogram {
+    /// The mean of the durations since `totals`, which it then brings up to date. Zero if there were none.
+    pub fn take_mean(&self, totals: &mut Totals) -> Duration {
+        let count = self.0.buckets.iter().map(|bucket| bucket.load(Ordering::Relaxed)).sum();
+        let micros = self.0.micros.load(Ordering::Relaxed);
+        let before = std::mem::replace(totals, Totals { count, micros });
+        Duration::from_micros((micros - before.micros).checked_div(count - before.count).unwrap_or(0))
+    }
+
     pub fn observe(&self, took: Duration) {
         // The cast is safe: 64 bits of microseconds cover more than 500,000 years.
         let micros = took.as_micros() as u64;

@@ -1,9 +1,8 @@
 //! How healthy a cluster is, and why.
 
-use super::{ClusterHealth, ClusterStatus, GroupLine, NodeLine, NodeStands, named};
+use conclave_cluster::wholeness::BEHIND_MAX;
 
-/// How many entries a replica may lag before the status reports it: a few seconds of traffic on a busy shard.
-const BEHIND_MAX: u64 = 10_000;
+use super::{ClusterHealth, ClusterStatus, GroupLine, NodeLine, NodeStands, named};
 
 /// The number of voters in a Raft group. In a cluster with fewer nodes, every node votes.
 const VOTERS: usize = 3;
@@ -16,7 +15,7 @@ impl ClusterStatus {
         status.judge_leaders();
         status.judge_nodes();
         status.judge_replicas();
-        status.judge_files();
+        status.judge_contents();
         status.judge_alarms();
         status
     }
@@ -117,12 +116,17 @@ impl ClusterStatus {
         }
     }
 
-    fn judge_files(&mut self) {
-        let text =
-            |missing| format!("has yet to fetch {missing} of the uploaded files; if that lasts, check the free disk space");
-        for text in self.by_text(|_, figures| Vec::from_iter((figures.files_missing > 0).then(|| text(figures.files_missing)))) {
-            self.say(ClusterHealth::Degraded, text);
-        }
+    fn judge_contents(&mut self) {
+        let mut texts: Vec<String> = self.nodes.iter().flat_map(|line| self.shortfalls(line.node)).collect();
+
+        // An older node reports only this count.
+        texts.extend(self.by_text(|line, figures| match figures.files_missing {
+            missing @ 1.. if line.inventory.is_none() => {
+                vec![format!("has yet to fetch {missing} of the uploaded files; if that lasts, check the free disk space")]
+            }
+            _ => Vec::new(),
+        }));
+        texts.into_iter().for_each(|text| self.say(ClusterHealth::Degraded, text));
     }
 
     fn judge_alarms(&mut self) {

@@ -3,10 +3,8 @@
 use conclave_node::storage::space;
 use conclave_xmpp::Timestamp;
 
+use super::units::{DAY, HOUR};
 use super::{ClusterStatus, NodeFigures, NodeLine, NodeStands};
-
-const HOUR: u64 = 60 * 60;
-const DAY: u64 = 24 * HOUR;
 
 /// The status warns when the last backup is this many seconds old: a daily backup is then two hours overdue.
 const BACKUP_AGE_MAX: u64 = 26 * HOUR;
@@ -23,6 +21,7 @@ impl ClusterStatus {
             self.nodes.iter().filter(|line| !matches!(line.stands, NodeStands::Invited | NodeStands::Silent | NodeStands::Down));
         self.may_stop = runs.map(|line| line.node).filter(|node| self.against_stopping(*node).is_empty()).collect();
         self.warnings = self.by_text(|line, figures| figures.warnings(&line.version, time));
+        self.warnings.extend(self.by_text(|line, _| Vec::from_iter(line.gap_warning())));
         if let Some(age) = last_backup.map(|last| time.saturating_sub(last)).filter(|age| *age >= BACKUP_AGE_MAX) {
             let text = format!("the last backup is {} hours old; check that the backup job still runs", age / HOUR);
             self.warnings.push(text);

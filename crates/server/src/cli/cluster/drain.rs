@@ -1,24 +1,22 @@
 //! `conclave cluster can-stop`, `drain` and `undrain`.
 
+use std::cell::Cell;
 use std::io::Write;
 use std::thread::sleep;
-use std::time::{Duration, Instant};
 
 use clap::Args;
 
+use super::polling::{AGAIN, Pending, Timeout, Waiting, poll};
 use super::say;
-use super::wait::{Pending, look, poll};
+use super::wait::look;
 use crate::admin::after_drain::AfterDrain;
 use crate::admin::call::{CliError, obtain};
 use crate::admin::cluster::{ClusterStatus, NodeLine};
 use crate::admin::operations::cluster::DrainNode;
 use crate::admin::operations::undrain::Undrain;
-use crate::admin::safe_stop::{CanStop, DrainWhenSafe, Linger};
+use crate::admin::safe_stop::{CanStop, DrainWhenSafe, Linger, StopWaits};
 use crate::admin::{AdminRequest, AdminResponse};
 use crate::cli::args::WhichNode;
-
-/// The interval at which a CLI command polls the node while it waits for the cluster.
-pub(super) const AGAIN: Duration = Duration::from_secs(1);
 
 #[derive(Args, Debug)]
 pub struct ClusterDrain {
@@ -28,7 +26,7 @@ pub struct ClusterDrain {
     /// Drain the local node
     #[arg(long = "self")]
     pub itself: bool,
-    /// First wait until it is safe: the other replicas have caught up, and no other node is unavailable
+    /// First wait until it is safe: the other replicas have all entries, archives and files, and no other node is unavailable
     #[arg(long)]
     pub when_safe: bool,
     /// Fail /readyz first, so that load balancers react, and disconnect clients this many seconds later. Local node only
@@ -69,7 +67,7 @@ pub(super) fn drain(asked: &ClusterDrain, which: &WhichNode, out: &mut impl Writ
         obtain(which, &AdminRequest::Linger(Linger { seconds: asked.linger }))?;
     }
     if asked.when_safe {
-        drain_when_safe(number, None, which, out)?;
+        drain_when_safe(number, Timeout::NONE, which, out)?;
     } else {
         obtain(which, &AdminRequest::Drain(DrainNode { node: number }))?;
     }
@@ -77,23 +75,18 @@ pub(super) fn drain(asked: &ClusterDrain, which: &WhichNode, out: &mut impl Writ
         let said = format!("node {number} is draining; it is done when `conclave cluster status` shows `drained`");
         return say(out, &said);
     }
-    await_drained(number, which)?;
-    match after_drain(number, asked.when_safe, u64::MAX, which, out)? {
+    await_drained(number, Timeout::NONE, which)?;
+    match after_drain(number, asked.when_safe, Timeout::NONE, which, out)? {
         AfterDrain::Safe => say(out, &format!("node {number} is drained; it can be stopped")),
         AfterDrain::NobodyServes => say(out, &format!("no other node serves clients, so node {number} can be stopped")),
         AfterDrain::Wait(reasons) | AfterDrain::Harm(reasons) => Err(CliError::NotNow(not_safe(number, &reasons))),
     }
 }
 
-/// Asks to drain node `number`, and retries until draining is safe. Prints the reasons for waiting. Gives up after `seconds`, if
-/// set.
-pub(super) fn drain_when_safe(
-    number: u32,
-    seconds: Option<u64>,
-    which: &WhichNode,
-    out: &mut impl Write,
-) -> Result<(), CliError> {
-    let (began, mut said) = (Instant::now(), Vec::new());
+/// Asks to drain node `number`, and retries until draining is safe. Prints the reasons for waiting.
+pub(super) fn drain_when_safe(number: u32, timeout: Timeout, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
+    let notice = WaitNotice::new(number, which);
+    let mut waiting = Waiting::begin(timeout);
     loop {
         let AdminResponse::Drains { waits, .. } = obtain(which, &AdminRequest::DrainWhenSafe(DrainWhenSafe { node: number }))?
         else {
@@ -102,46 +95,83 @@ pub(super) fn drain_when_safe(
         if waits.is_empty() {
             return Ok(());
         }
-        if let Some(seconds) = seconds.filter(|seconds| began.elapsed() >= Duration::from_secs(*seconds)) {
-            return Err(CliError::NotNow(format!(
-                "timed out after {seconds} s waiting to drain node {number} safely: {}",
-                waits.join("; ")
-            )));
+
+        let why = waits.join("; ");
+        if waiting.has_timed_out() {
+            let seconds = timeout.seconds;
+            return Err(CliError::NotNow(format!("timed out after {seconds} s waiting to drain node {number} safely: {why}")));
         }
-        if waits != said {
-            say(out, &format!("waiting to drain node {number}: {}", waits.join("; ")))?;
-            said = waits;
-        }
+
+        notice.send(&waits);
+        waiting.say(out, &format!("waiting to drain node {number}: {why}"))?;
         sleep(AGAIN);
     }
 }
 
 /// Waits until a node that is being drained has no clients any more.
-pub(super) fn await_drained(number: u32, which: &WhichNode) -> Result<(), CliError> {
+pub(super) fn await_drained(number: u32, timeout: Timeout, which: &WhichNode) -> Result<(), CliError> {
+    let notice = WaitNotice::new(number, which);
+    let waiting = Waiting::begin(timeout);
     loop {
         match obtain(which, &AdminRequest::DrainWhenSafe(DrainWhenSafe { node: number }))? {
             AdminResponse::Drains { is_done: true, .. } => return Ok(()),
-            AdminResponse::Drains { .. } => sleep(AGAIN / 5),
+            AdminResponse::Drains { waits, .. } => notice.send(&waits),
             _ => return Err(CliError::strange()),
         }
+
+        if waiting.has_timed_out() {
+            let seconds = timeout.seconds;
+            return Err(CliError::NotNow(format!("timed out after {seconds} s: node {number} is still draining; read its log")));
+        }
+        sleep(AGAIN / 5);
     }
 }
 
-/// Reports whether a drained node can be stopped safely. With `when_safe`, first waits up to `seconds` for temporary obstacles to
-/// clear.
+/// Reports whether a drained node can be stopped safely. With `when_safe`, first waits for temporary obstacles to clear.
 ///
 /// Kubernetes stops a pod as soon as its preStop hook returns, even with an error. So the hook must wait instead of failing.
 pub(super) fn after_drain(
     number: u32,
     when_safe: bool,
-    seconds: u64,
+    timeout: Timeout,
     which: &WhichNode,
     out: &mut impl Write,
 ) -> Result<AfterDrain, CliError> {
-    poll(seconds, out, || match status(which).map(|status| (status.after_drain(number, when_safe), status)) {
-        Ok((AfterDrain::Wait(reasons), status)) => Err(Pending::new(not_safe(number, &reasons), &status)),
+    let notice = WaitNotice::new(number, which);
+    poll(timeout, out, || match status(which).map(|status| (status.after_drain(number, when_safe), status)) {
+        Ok((AfterDrain::Wait(reasons), status)) => {
+            notice.send(&reasons);
+            Err(Pending::new(not_safe(number, &reasons), &status))
+        }
         other => Ok(other.map(|(verdict, _)| verdict)),
     })?
+}
+
+/// Has the local node show why this command waits, until it is dropped.
+struct WaitNotice<'a> {
+    node: u32,
+    which: &'a WhichNode,
+    is_shown: Cell<bool>,
+}
+
+impl<'a> WaitNotice<'a> {
+    fn new(node: u32, which: &'a WhichNode) -> Self {
+        WaitNotice { node, which, is_shown: Cell::new(false) }
+    }
+
+    fn send(&self, reasons: &[String]) {
+        let was_shown = self.is_shown.replace(!reasons.is_empty());
+        if was_shown || !reasons.is_empty() {
+            // An older node refuses the request. That must not end the wait.
+            let _ = obtain(self.which, &AdminRequest::StopWaits(StopWaits { node: self.node, reasons: reasons.to_vec() }));
+        }
+    }
+}
+
+impl Drop for WaitNotice<'_> {
+    fn drop(&mut self) {
+        self.send(&[]);
+    }
 }
 
 fn not_safe(number: u32, reasons: &[String]) -> String {
@@ -156,7 +186,7 @@ pub(super) fn undrain(request: &Undrain, seconds: u64, which: &WhichNode, out: &
     let Some(ending) = ending else { return say(out, &format!("node {number} is not drained")) };
     // A node reports its statistics (`figures`) only when it has fully started.
     let is_back = |line: &NodeLine| line.node == number && line.incarnation > ending && line.figures.is_some();
-    poll(seconds, out, || match look(which)? {
+    poll(Timeout::of(Some(seconds)), out, || match look(which)? {
         status if status.nodes.iter().any(is_back) => Ok(()),
         status => Err(Pending::new(format!("node {number} is restarting"), &status)),
     })?;

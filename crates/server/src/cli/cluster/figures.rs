@@ -1,10 +1,7 @@
 //! Formats a node's statistics as short, readable cells of the status table.
 
+use crate::admin::cluster::units::{bytes, span};
 use crate::admin::cluster::{NodeFigures, NodeLine, NodeStands, day};
-
-const MINUTE: u64 = 60;
-const HOUR: u64 = 60 * MINUTE;
-const DAY: u64 = 24 * HOUR;
 
 /// The node's uptime, sessions, rooms, free disk space and certificate expiry. `now` is in Unix seconds.
 pub(super) fn cells(node: &NodeLine, now: u64) -> [String; 5] {
@@ -28,26 +25,6 @@ fn disk(figures: &NodeFigures) -> String {
     match (figures.disk_free, figures.free_hundredths()) {
         (Some(free), Some(hundredths)) => format!("{} ({hundredths} %)", bytes(free)),
         _ => "unknown".to_owned(),
-    }
-}
-
-/// Formats a duration in at most two units.
-fn span(seconds: u64) -> String {
-    match seconds {
-        0..MINUTE => format!("{seconds} s"),
-        MINUTE..HOUR => format!("{} min", seconds / MINUTE),
-        HOUR..DAY => format!("{} h {} min", seconds / HOUR, seconds % HOUR / MINUTE),
-        _ => format!("{} d {} h", seconds / DAY, seconds % DAY / HOUR),
-    }
-}
-
-/// Formats a byte count in decimal units: 1 GB is 1000 MB.
-fn bytes(bytes: u64) -> String {
-    let units = [("TB", 1_000_000_000_000), ("GB", 1_000_000_000), ("MB", 1_000_000)];
-    match units.into_iter().find(|(_, size)| bytes >= *size) {
-        Some((unit, size)) if bytes < 10 * size => format!("{}.{} {unit}", bytes / size, bytes % size * 10 / size),
-        Some((unit, size)) => format!("{} {unit}", bytes / size),
-        None => format!("{} kB", bytes / 1000),
     }
 }
 

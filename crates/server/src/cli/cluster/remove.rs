@@ -2,7 +2,11 @@
 
 use std::io::Write;
 
-use super::wait::{poll, settled};
+use clap::Args;
+
+use super::drain::status;
+use super::polling::{Timeout, poll};
+use super::wait::settled;
 use super::{decide, say};
 use crate::admin::call::CliError;
 use crate::admin::cluster::ClusterStatus;
@@ -10,11 +14,32 @@ use crate::admin::operations::cluster::RemoveNode;
 use crate::admin::{AdminRequest, identity};
 use crate::cli::args::WhichNode;
 
-/// Removes a node from the cluster. `wait` is how many seconds to wait for a healthy cluster without that node.
+#[derive(Args, Debug)]
+pub struct ClusterRemove {
+    /// The node number
+    pub node: u32,
+    /// Wait until its replicas have moved to other nodes and the node can be deleted
+    #[arg(long)]
+    pub wait: bool,
+    /// The timeout for --wait, in seconds [default: 600 without progress]
+    #[arg(long, value_name = "SECONDS", requires = "wait")]
+    pub timeout: Option<u64>,
+    /// Remove a node that is down even if it has the only copy of archived messages or files
+    #[arg(long)]
+    pub accept_loss: bool,
+}
+
+/// Removes a node from the cluster.
 ///
 /// The command may be connected to the very node that it removes. That node exits, so the command reads the confirmation from the
 /// node's data directory.
-pub(super) fn remove(number: u32, wait: Option<u64>, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
+pub(super) fn remove(asked: &ClusterRemove, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
+    let number = asked.node;
+    if !asked.accept_loss {
+        check_last_copies(number, which)?;
+    }
+
+    let wait = asked.wait.then(|| Timeout::of(asked.timeout));
     let dir = which.directory()?;
     let has_left = || identity::removed(&dir) == Some(number);
     let said = format!("node {number} is being removed; delete its directory when `conclave cluster status` no longer lists it");
@@ -23,11 +48,21 @@ pub(super) fn remove(number: u32, wait: Option<u64>, which: &WhichNode, out: &mu
         (Err(_), _) if has_left() => {}
         (Err(error), _) => return Err(error),
         (Ok(()), None) => return Ok(()),
-        (Ok(()), Some(seconds)) => {
-            poll(seconds, out, || if has_left() { Ok(()) } else { settled(which, |status| is_gone(status, number)).map(drop) })?;
+        (Ok(()), Some(timeout)) => {
+            poll(timeout, out, || if has_left() { Ok(()) } else { settled(which, |status| is_gone(status, number)).map(drop) })?;
         }
     }
     say(out, &format!("node {number} is removed; its directory can be deleted"))
+}
+
+/// A running node stays until the others are whole. One that is down goes at once, with whatever only it has.
+fn check_last_copies(number: u32, which: &WhichNode) -> Result<(), CliError> {
+    // Without a status, the request for the removal fails too, and says why.
+    let Some(shards) = status(which).ok().and_then(|status| status.only_whole_at(number)) else { return Ok(()) };
+    Err(CliError::NotNow(format!(
+        "node {number} may have the only copy of archived messages or files of {shards}, which the other replicas lack. Start \
+         it, and repeat this command. If its disk is lost, add --accept-loss"
+    )))
 }
 
 /// Returns an error while the status still lists the node. The error includes the faults of other nodes, because those may block

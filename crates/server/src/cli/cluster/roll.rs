@@ -7,8 +7,9 @@ use std::process::Command;
 use clap::Args;
 
 use super::drain::{after_drain, await_drained, drain_when_safe, status};
+use super::polling::Timeout;
 use super::say;
-use super::wait::until;
+use super::wait::{caught_up, until};
 use crate::admin::call::CliError;
 use crate::admin::cluster::{ClusterStatus, NodeLine, NodeStands};
 use crate::cli::args::WhichNode;
@@ -33,9 +34,9 @@ pub struct ClusterRoll {
     /// The version that each node must run afterwards
     #[arg(long, value_name = "VERSION")]
     pub to: Option<String>,
-    /// The timeout for each node to restart and catch up, in seconds
-    #[arg(long, value_name = "SECONDS", default_value_t = 600)]
-    pub timeout: u64,
+    /// The timeout for each node to restart and catch up, in seconds [default: 600 without progress]
+    #[arg(long, value_name = "SECONDS")]
+    pub timeout: Option<u64>,
 }
 
 pub(super) fn roll(asked: &ClusterRoll, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
@@ -76,6 +77,7 @@ fn in_turn(status: &ClusterStatus) -> Vec<NodeLine> {
 
 fn restart(node: &NodeLine, asked: &ClusterRoll, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let number = node.node;
+    let timeout = Timeout::of(asked.timeout);
     let command = filled_in(&asked.run, node)?;
     // Only the other nodes must be up. Node `number` may still be drained or stopped from an interrupted `cluster roll`.
     let others_serve = |status: &ClusterStatus| {
@@ -83,12 +85,14 @@ fn restart(node: &NodeLine, asked: &ClusterRoll, which: &WhichNode, out: &mut im
         down.map_or(Ok(()), |line| Err(format!("node {} is down", line.node)))
     };
     if node.stands == NodeStands::Serving {
-        until(asked.timeout, which, out, others_serve)?;
-        drain_when_safe(number, Some(asked.timeout), which, out)?;
-        await_drained(number, which)?;
+        until(timeout, which, out, others_serve)?;
+        drain_when_safe(number, timeout, which, out)?;
+    }
+    if !node.is_away() {
+        await_drained(number, timeout, which)?;
         // Wait for temporary obstacles to a safe stop to clear. Permanent ones do not prevent the restart. For example, stopping
         // a node is never safe in a cluster of two.
-        after_drain(number, true, asked.timeout, which, out)?;
+        after_drain(number, true, timeout, which, out)?;
     }
     say(out, &format!("node {number} is drained; running: {command}"))?;
     let ended = Command::new("/bin/sh").arg("-c").arg(&command).status();
@@ -106,11 +110,10 @@ fn restart(node: &NodeLine, asked: &ClusterRoll, which: &WhichNode, out: &mut im
         }
         match &asked.to {
             Some(version) if *version != line.version => Err(format!("node {number} runs {}, not {version}", line.version)),
-            _ if status.has_caught_up(number) => Ok(()),
-            _ => Err(format!("node {number} is catching up")),
+            _ => caught_up(status, number),
         }
     };
-    let status = until(asked.timeout, which, out, is_back)?;
+    let status = until(timeout, which, out, is_back)?;
     let version = status.nodes.iter().find(|line| line.node == number).map_or("", |line| &line.version);
     say(out, &format!("node {number} runs {version} and has caught up"))
 }

@@ -2,6 +2,8 @@
 
 use std::fmt::Write as _;
 
+use conclave_cluster::wholeness::Wholeness;
+
 use super::figures;
 use crate::admin::cluster::{ClusterHealth, ClusterStatus, GroupLine, NodeLine, NodeStands, ranges, utc};
 use crate::cli::terminal::{self, escaped};
@@ -149,8 +151,16 @@ fn behind(group: &GroupLine, status: &ClusterStatus) -> String {
     }
     let is_away = |node: u32| status.nodes.iter().any(|line| line.node == node && line.is_away());
     let away = group.voters.iter().filter(|node| is_away(**node)).map(|node| format!("node {node} is unreachable"));
-    let late = group.behind.iter().filter(|behind| !is_away(behind.node));
-    let late = late.map(|behind| format!("node {} by {}", behind.node, behind.entries));
+    let present = group.voters.iter().chain(&group.learners).copied().filter(|node| !is_away(*node));
+    let late = present.filter_map(|node| match status.wholeness(group, node) {
+        Wholeness::Loading => Some(format!("node {node} is loading")),
+        Wholeness::Fetching => Some(format!("node {node} is fetching")),
+        Wholeness::Unapplied(entries) | Wholeness::Unstored(entries) => Some(format!("node {node} by {entries}")),
+        Wholeness::Whole => {
+            let behind = group.behind.iter().find(|behind| behind.node == node)?;
+            Some(format!("node {node} by {}", behind.entries))
+        }
+    });
     let all: Vec<String> = away.chain(late).collect();
     if all.is_empty() { "none".to_owned() } else { all.join(", ") }
 }

@@ -4,9 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use NodeStands::{Down, Drained, Serving};
+use conclave_node::shards::inventory::Gaps;
 use conclave_node::telemetry::alarms::Alarm;
 
 use super::*;
+
+const GAP: Option<Gaps> = Some(Gaps { archive_missing: true, archive_lost: false, files_missing: 0, bytes: 80_000_000 });
 
 /// Every drain is over at once. `script` gets whether a drain was asked for, and how many statuses were since.
 fn scripted_cluster(script: impl Fn(bool, usize) -> ClusterStatus + Send + 'static) -> tempfile::TempDir {
@@ -79,6 +82,23 @@ fn a_roll_passes_alarms_and_advises_no_removal() {
         all nodes are done
     "#]]
     .assert_eq(&typed("roll --to 0.2.0 --run true --timeout 20 --dir DIR", dir.path()));
+}
+
+#[test]
+fn a_repeated_roll_restarts_its_drained_node_only_when_that_is_safe() {
+    let dir = scripted_cluster(|_, _| ClusterStatus::for_tests(&[Serving, Drained, Serving]).with_gaps(&[None, None, GAP]));
+    let said = typed("roll --run true --timeout 0 --dir DIR", dir.path());
+    assert!(!said.contains("running:") && said.contains("archives of shard 0 (80 MB left, about 2 s at 40 MB/s)"), "{said}");
+}
+
+#[test]
+fn a_removal_refuses_to_drop_the_last_copy_of_an_archive() {
+    let dir = scripted_cluster(|is_asked, _| {
+        assert!(!is_asked);
+        ClusterStatus::for_tests(&[Serving, Serving, Down]).with_gaps(&[GAP; 2])
+    });
+    let said = typed("remove 3 --dir DIR", dir.path());
+    assert!(said.starts_with("not done: node 3 may have the only copy") && said.contains("--accept-loss"), "{said}");
 }
 
 #[test]

@@ -1,0 +1,139 @@
+//! Tells other nodes what the replicas here have and lack, and asks them the same: see `proto/inventory.proto`.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use conclave_cluster::wholeness::{GroupReplicas, ReplicaReport};
+use conclave_raft::{NodeId, PeerState, RaftNode};
+use futures_util::future::join_all;
+use tokio::time::timeout;
+use tonic::{Code, Request, Response, Status};
+
+use crate::membership::{Cluster, number_of, raft_id};
+use crate::planted::{self, Bug};
+use crate::shards::shard_task::Replicas;
+use crate::storage::archives::{ArchiveState, Archives};
+use crate::storage::files::{FilesService, MissingFiles};
+
+#[allow(missing_docs, clippy::all)]
+mod wire {
+    tonic::include_proto!("conclave.inventory.v1");
+}
+
+use wire::inventory_client::InventoryClient;
+pub use wire::inventory_server::InventoryServer;
+pub use wire::{Gaps, NodeInventory, ReplicaInventory};
+
+/// The timeout for a node's inventory. The status waits as long for a frozen node anyway.
+const ANSWER_MAX: Duration = Duration::from_secs(1);
+
+/// The parts of a node that store the data of shards.
+#[derive(Clone)]
+pub struct Inventories {
+    pub replicas: Arc<Replicas>,
+    pub archives: Archives,
+    pub files: FilesService,
+}
+
+impl Inventories {
+    /// The inventory of any node, for one shard or for all. `None` if the node's version has none.
+    ///
+    /// A node that does not answer gets an empty one, so none of its replicas counts as whole.
+    pub async fn of(&self, raft: &RaftNode, node: u32, shard: Option<u16>) -> Option<NodeInventory> {
+        let request = wire::ReportRequest { shard: shard.map(u32::from) };
+        if raft_id(node) == raft.id() {
+            return Some(self.local(request).await);
+        }
+
+        let Some(channel) = raft.channel(raft_id(node)) else { return Some(NodeInventory::default()) };
+        match timeout(ANSWER_MAX, InventoryClient::new(channel).report(request)).await {
+            Ok(Ok(reply)) => Some(reply.into_inner()),
+            Ok(Err(status)) if status.code() == Code::Unimplemented => None,
+            Ok(Err(_)) | Err(_) => Some(NodeInventory::default()),
+        }
+    }
+
+    /// Delays the removal of a shard's voter until the remaining ones are whole.
+    pub fn guard_removals(self, cluster: &Cluster) {
+        cluster.guard_removals(Box::new(move |raft, shard, old, staying| {
+            let stores = self.clone();
+            // The last two checks protect the last copies where inventories do not: at older nodes, and if no replica is whole.
+            Box::pin(async move {
+                stores.can_spare(raft, shard, old, staying).await
+                    && stores.archives.may_go(raft, shard, old, staying).await
+                    && stores.files.allows_removal(shard, old, staying).await
+            })
+        }));
+    }
+
+    async fn can_spare(&self, raft: &RaftNode, shard: u16, old: NodeId, staying: &[NodeId]) -> bool {
+        let Some(old) = number_of(old) else { return true };
+        // A voter that is down does not become whole by waiting.
+        let peers = raft.peers();
+        let runs = |node: &NodeId| {
+            *node == raft.id() || peers.iter().any(|peer| peer.node == *node && peer.state == PeerState::Connected)
+        };
+        let staying: Vec<u32> = staying.iter().copied().filter(runs).filter_map(number_of).collect();
+
+        let report = |node| async move { Some((node, self.of(raft, node, Some(shard)).await?.report(shard))) };
+        let reports = join_all(staying.iter().copied().chain([old]).map(report)).await;
+        GroupReplicas { reports: reports.into_iter().flatten().collect(), ..GroupReplicas::default() }.can_spare(old, &staying)
+    }
+
+    async fn local(&self, request: wire::ReportRequest) -> NodeInventory {
+        // Read the applied indexes first. Archives and files then know of every gap up to them.
+        let mut figures = self.replicas.figures();
+        figures.retain(|shard, figures| figures.applied > 0 && request.shard.is_none_or(|asked| asked == u32::from(*shard)));
+        let files = self.files.missing().await;
+
+        let replicas = figures.into_iter().filter_map(|(shard, figures)| {
+            Some(ReplicaInventory {
+                shard: shard.into(),
+                applied: figures.applied,
+                applied_earlier: self.replicas.applied_earlier(shard).min(figures.applied),
+                gaps: gaps(self.archives.state(shard)?, files.get(&shard)?),
+            })
+        });
+        NodeInventory {
+            replicas: replicas.collect(),
+            fetched_bytes: self.archives.refill.kept_bytes(),
+            bytes_per_second: self.archives.refill.bytes_per_second(),
+            failure: self.archives.fetch_failure(),
+        }
+    }
+}
+
+fn gaps(archive: ArchiveState, files: &MissingFiles) -> Option<Gaps> {
+    if planted::is(Bug::WholeByLogAlone) {
+        return None;
+    }
+
+    let of_files = Gaps { files_missing: files.count, bytes: files.bytes, ..Gaps::default() };
+    match archive {
+        ArchiveState::Complete => (files.count > 0).then_some(of_files),
+        ArchiveState::Missing { bytes } => Some(Gaps { archive_missing: true, bytes: bytes + files.bytes, ..of_files }),
+        ArchiveState::Lost => Some(Gaps { archive_lost: true, ..of_files }),
+    }
+}
+
+impl NodeInventory {
+    pub fn replica(&self, shard: u16) -> Option<&ReplicaInventory> {
+        let at = self.replicas.binary_search_by_key(&u32::from(shard), |replica| replica.shard).ok()?;
+        self.replicas.get(at)
+    }
+
+    pub fn report(&self, shard: u16) -> ReplicaReport {
+        self.replica(shard).map_or(ReplicaReport::Loading, |replica| ReplicaReport::Loaded {
+            applied: replica.applied,
+            applied_earlier: replica.applied_earlier,
+            is_fetching: replica.gaps.is_some_and(|gaps| gaps.archive_missing || gaps.files_missing > 0),
+        })
+    }
+}
+
+#[tonic::async_trait]
+impl wire::inventory_server::Inventory for Inventories {
+    async fn report(&self, request: Request<wire::ReportRequest>) -> Result<Response<NodeInventory>, Status> {
+        Ok(Response::new(self.local(request.into_inner()).await))
+    }
+}

@@ -1,0 +1,114 @@
+//! What the archives of this node lack, and how their repair stands. Nothing here waits for the writer thread, which may be busy.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, OnceLock};
+
+use conclave_archive::ArchiveReader;
+
+use crate::locks::Locked;
+
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Lack {
+    /// The log index up to which the archive lacks records; `None` if it lacks none.
+    pub upto: Option<u64>,
+    /// The names of the damaged segments.
+    pub damaged: Vec<String>,
+}
+
+impl Lack {
+    pub(super) fn of(reader: &ArchiveReader) -> Lack {
+        Lack { upto: reader.missing(), damaged: reader.damaged_segments() }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.upto.is_none() && self.damaged.is_empty()
+    }
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum ArchiveState {
+    Complete,
+    /// Another replica may have the missing part. `bytes` is 0 until one has listed its segments.
+    Missing {
+        bytes: u64,
+    },
+    /// A part is missing, and all other voters have answered that they lack it too.
+    Lost,
+}
+
+/// The progress of one archive's repair.
+#[derive(Default)]
+pub(super) struct Repair {
+    pub bytes_left: u64,
+    /// What the archive lacked after it had got all that the other voters have.
+    pub lost: Option<Lack>,
+    /// Why the last attempt failed.
+    pub failure: Option<String>,
+    /// Whether enough attempts have failed for an alarm.
+    pub is_stuck: bool,
+}
+
+#[derive(Default)]
+pub(super) struct Gaps {
+    /// By shard. A slot is empty until the writer has compared the archive with the replica's newest state.
+    readers: Mutex<BTreeMap<u16, Arc<OnceLock<ArchiveReader>>>>,
+    /// The shards whose repair is under way.
+    pub repairs: Mutex<BTreeMap<u16, Repair>>,
+}
+
+impl Gaps {
+    /// Hides the shard's archive until the returned slot is filled.
+    pub fn reopen(&self, shard: u16) -> Arc<OnceLock<ArchiveReader>> {
+        let slot = Arc::new(OnceLock::new());
+        self.readers.locked().insert(shard, slot.clone());
+        slot
+    }
+
+    pub fn forget(&self, shard: u16) {
+        self.readers.locked().remove(&shard);
+    }
+
+    pub fn reader(&self, shard: u16) -> Option<ArchiveReader> {
+        self.readers.locked().get(&shard)?.get().cloned()
+    }
+
+    /// `None` unless the archive is open and lacks a part.
+    pub fn lack(&self, shard: u16) -> Option<Lack> {
+        Some(Lack::of(&self.reader(shard)?)).filter(|lack| !lack.is_empty())
+    }
+
+    pub fn lacking_shards(&self) -> Vec<u16> {
+        let shards: Vec<u16> = self.readers.locked().keys().copied().collect();
+        shards.into_iter().filter(|shard| self.lack(*shard).is_some()).collect()
+    }
+
+    pub fn update(&self, shard: u16, change: impl FnOnce(&mut Repair)) {
+        if let Some(repair) = self.repairs.locked().get_mut(&shard) {
+            change(repair);
+        }
+    }
+}
+
+impl super::Archives {
+    /// `None` unless the shard's archive is open.
+    pub(crate) fn state(&self, shard: u16) -> Option<ArchiveState> {
+        let lack = Lack::of(&self.gaps.reader(shard)?);
+        if lack.is_empty() {
+            return Some(ArchiveState::Complete);
+        }
+
+        Some(match self.gaps.repairs.locked().get(&shard) {
+            Some(repair) if repair.lost == Some(lack) => ArchiveState::Lost,
+            repair => ArchiveState::Missing { bytes: repair.map_or(0, |repair| repair.bytes_left) },
+        })
+    }
+
+    pub fn missing_bytes(&self) -> u64 {
+        self.gaps.repairs.locked().values().map(|repair| repair.bytes_left).sum()
+    }
+
+    /// Why a repair that can still succeed has failed so far.
+    pub(crate) fn fetch_failure(&self) -> Option<String> {
+        self.gaps.repairs.locked().values().filter(|repair| repair.lost.is_none()).find_map(|repair| repair.failure.clone())
+    }
+}

@@ -1,0 +1,171 @@
+//! Which replicas are whole, and how far the others have come.
+
+use conclave_cluster::wholeness::{GroupReplicas, Wholeness};
+use conclave_node::shards::inventory::{Gaps, NodeInventory};
+
+use super::units::{bytes, span};
+use super::{ClusterStatus, GroupLine, NodeLine, named};
+
+impl ClusterStatus {
+    /// Whether the replica of `group` on `node` is whole. The health and all commands that wait or stop ask this.
+    pub fn wholeness(&self, group: &GroupLine, node: u32) -> Wholeness {
+        let report = |line: &NodeLine| Some((line.node, line.inventory.as_ref()?.report(group.shard?)));
+        let replicas = GroupReplicas {
+            committed: group.committed.unwrap_or(0),
+            unstored: group.behind.iter().map(|behind| (behind.node, behind.entries)).collect(),
+            reports: self.nodes.iter().filter(|line| group.has(line.node)).filter_map(report).collect(),
+        };
+        replicas.wholeness(node)
+    }
+
+    /// The groups in which the replica of `node` is as `matches` says.
+    pub(crate) fn groups_where(&self, node: u32, matches: impl Fn(Wholeness) -> bool) -> Vec<Option<u16>> {
+        let groups = self.groups.iter().filter(|group| group.has(node) && matches(self.wholeness(group, node)));
+        groups.map(|group| group.shard).collect()
+    }
+
+    /// Says what the replicas of a running node lack, by its own report.
+    pub fn shortfalls(&self, node: u32) -> Vec<String> {
+        let line = self.nodes.iter().find(|line| line.node == node && !line.is_away());
+        let Some(inventory) = line.and_then(|line| line.inventory.as_ref()) else { return Vec::new() };
+        let mut texts = Vec::new();
+
+        let loading = self.groups_where(node, |replica| replica == Wholeness::Loading);
+        if !loading.is_empty() {
+            texts.push(format!("node {node}: has yet to load {}", named(&loading)));
+        }
+
+        let applying = self.groups_where(node, |replica| matches!(replica, Wholeness::Unapplied(_)));
+        if !applying.is_empty() {
+            texts.push(format!("node {node}: has yet to apply the log of {}", named(&applying)));
+        }
+
+        if !self.groups_where(node, |replica| replica == Wholeness::Fetching).is_empty() {
+            texts.push(format!("node {node}: has yet to fetch {} ({})", missing(inventory), progress(inventory)));
+        }
+        texts
+    }
+
+    /// A number that rises while replicas that are not whole fetch archives or files.
+    pub fn fetched_bytes(&self) -> u64 {
+        let inventories = self.nodes.iter().filter_map(|line| line.inventory.as_ref());
+        inventories.map(|inventory| inventory.fetched_bytes).sum()
+    }
+
+    /// Names the shards of which the absent `node` may have the only whole replica; `None` if there are none.
+    pub fn only_whole_at(&self, node: u32) -> Option<String> {
+        self.nodes.iter().find(|line| line.node == node && line.is_away())?;
+
+        let others_fetch = |group: &&GroupLine| {
+            let mut others = group.voters.iter().filter(|voter| **voter != node);
+            group.is_led() && group.has(node) && others.all(|voter| self.wholeness(group, *voter) == Wholeness::Fetching)
+        };
+        let shards: Vec<Option<u16>> = self.groups.iter().filter(others_fetch).map(|group| group.shard).collect();
+        (!shards.is_empty()).then(|| named(&shards))
+    }
+}
+
+impl NodeLine {
+    /// The warning about gaps that hold up no command.
+    pub(super) fn gap_warning(&self) -> Option<String> {
+        let Some(inventory) = &self.inventory else {
+            return Some(format!(
+                "version {} does not report missing archives; replace no disk until all are upgraded",
+                self.version
+            ));
+        };
+
+        let lost = shards_with(inventory, |gaps| gaps.archive_lost)?;
+        Some(format!(
+            "no replica has a part of the archive of {lost}; restore a backup, or give that part up with `conclave cluster \
+             accept-loss --archives`"
+        ))
+    }
+}
+
+fn shards_with(inventory: &NodeInventory, matches: fn(Gaps) -> bool) -> Option<String> {
+    let replicas = inventory.replicas.iter().filter(|replica| replica.gaps.is_some_and(matches));
+    let shards: Vec<Option<u16>> = replicas.map(|replica| replica.shard.try_into().ok()).collect();
+    (!shards.is_empty()).then(|| named(&shards))
+}
+
+fn total(inventory: &NodeInventory, of: fn(Gaps) -> u64) -> u64 {
+    inventory.replicas.iter().filter_map(|replica| replica.gaps).map(of).sum()
+}
+
+fn missing(inventory: &NodeInventory) -> String {
+    let files = total(inventory, |gaps| gaps.files_missing);
+    let files = (files > 0).then(|| format!("{files} of the uploaded files"));
+    let archives = shards_with(inventory, |gaps| gaps.archive_missing).map(|shards| format!("archives of {shards}"));
+    Vec::from_iter(files.into_iter().chain(archives)).join(" and ")
+}
+
+fn progress(inventory: &NodeInventory) -> String {
+    let left = total(inventory, |gaps| gaps.bytes);
+    let size = if left == 0 { "the size is not known".to_owned() } else { format!("{} left", bytes(left.max(1000))) };
+
+    match (inventory.bytes_per_second, &inventory.failure) {
+        (0, Some(why)) => format!("{size}; the last attempt failed at {why}"),
+        (0, None) => format!("{size}; if that lasts, check the node's log and free disk space"),
+        _ if left == 0 => "checking what has arrived".to_owned(),
+        (speed, _) => format!("{size}, about {} at {}/s", span(left.div_ceil(speed)), bytes(speed)),
+    }
+}
+
+#[cfg(test)]
+impl ClusterStatus {
+    /// The same cluster, whose nodes report these gaps in shard 0, and fetch 40 MB a second.
+    pub(crate) fn with_gaps(mut self, gaps: &[Option<Gaps>]) -> ClusterStatus {
+        for (line, gaps) in self.nodes.iter_mut().zip(gaps) {
+            let replica =
+                conclave_node::shards::inventory::ReplicaInventory { shard: 0, applied: 9, applied_earlier: 9, gaps: *gaps };
+            line.inventory = Some(NodeInventory { replicas: vec![replica], bytes_per_second: 40_000_000, ..Default::default() });
+        }
+        ClusterStatus::new(self.cluster, self.told_by, self.feature_level, self.nodes, self.groups)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::NodeStands::{Down, Serving};
+    use super::*;
+
+    const ARCHIVE: Gaps = Gaps { archive_missing: true, archive_lost: false, files_missing: 0, bytes: 5_000_000_000 };
+    const FILES: Gaps = Gaps { archive_missing: false, files_missing: 7, ..ARCHIVE };
+    const LOST: Gaps = Gaps { archive_missing: false, archive_lost: true, files_missing: 0, bytes: 0 };
+
+    #[test]
+    fn a_replica_that_fetches_holds_up_the_stop_of_the_others() {
+        for (gaps, what) in [(ARCHIVE, "archives of shard 0"), (FILES, "7 of the uploaded files")] {
+            let mut status = ClusterStatus::for_tests(&[Serving; 3]).with_gaps(&[None, None, Some(gaps)]);
+            status.look_ahead(0, None);
+
+            let reason = format!("node 3: has yet to fetch {what} (5.0 GB left, about 2 min at 40 MB/s)");
+            assert_eq!(status.reasons, [&*reason]);
+            assert_eq!(status.against_stopping(1), ["shard 0 would have no quorum of up-to-date replicas", &reason]);
+            assert_eq!(status.may_stop, [3]);
+            assert!(!status.is_settled() && !status.has_caught_up(3) && status.has_caught_up(1));
+        }
+    }
+
+    #[test]
+    fn a_gap_that_no_replica_can_fill_and_an_older_node_only_warn() {
+        let mut status = ClusterStatus::for_tests(&[Serving; 3]).with_gaps(&[Some(LOST); 2]);
+        status.look_ahead(0, None);
+
+        assert!(status.is_settled());
+        assert_eq!(status.may_stop, [1, 2, 3]);
+        assert!(status.nodes[0].gap_warning().unwrap().starts_with("no replica has a part of the archive of shard 0;"));
+        assert!(status.nodes[2].gap_warning().unwrap().starts_with("version 0.1.0 does not report"));
+    }
+
+    #[test]
+    fn an_absent_node_is_needed_while_all_other_replicas_fetch() {
+        let needed = |third, second| {
+            ClusterStatus::for_tests(&[Serving, Serving, third]).with_gaps(&[Some(ARCHIVE), second]).only_whole_at(3)
+        };
+        assert_eq!(needed(Down, Some(ARCHIVE)).as_deref(), Some("shard 0"));
+        assert_eq!(needed(Down, None), None);
+        assert_eq!(needed(Serving, Some(ARCHIVE)), None, "a running node hands its data over first");
+    }
+}

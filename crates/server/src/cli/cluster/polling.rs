@@ -1,0 +1,135 @@
+//! The loop in which commands wait for the cluster.
+
+use std::io::Write;
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use super::say;
+use crate::admin::call::CliError;
+use crate::admin::cluster::ClusterStatus;
+
+/// The interval at which a command polls the node.
+pub(super) const AGAIN: Duration = Duration::from_secs(1);
+
+/// How often a command prints a reason of which only the figures change. A fetch can take hours.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(10);
+
+/// The timeout without `--timeout`, in seconds. It covers the start of a large node.
+const STALL_SECONDS_MAX: u64 = 600;
+
+#[derive(Clone, Copy)]
+pub(super) struct Timeout {
+    pub seconds: u64,
+    /// Whether the time starts again when a replica has fetched more.
+    follows_progress: bool,
+}
+
+impl Timeout {
+    pub const NONE: Timeout = Timeout { seconds: u64::MAX, follows_progress: false };
+
+    /// The timeout for a value of `--timeout`.
+    pub fn of(flag: Option<u64>) -> Timeout {
+        Timeout { seconds: flag.unwrap_or(STALL_SECONDS_MAX), follows_progress: flag.is_none() }
+    }
+}
+
+/// The reason why a command is still waiting for the cluster.
+#[derive(Default)]
+pub(super) struct Pending {
+    /// The command prints it whenever it changes.
+    pub why: String,
+    /// Advice such as "remove the node". It is printed only after the wait times out. Until then, the node may just be
+    /// restarting.
+    pub advice: Vec<String>,
+    /// See [`ClusterStatus::fetched_bytes`].
+    pub fetched_bytes: Option<u64>,
+}
+
+impl Pending {
+    pub fn new(why: String, status: &ClusterStatus) -> Pending {
+        let advice = status.faults().into_iter().filter(|fault| !why.contains(fault)).collect();
+        Pending { why, advice, fetched_bytes: Some(status.fetched_bytes()) }
+    }
+}
+
+/// The state of one wait.
+pub(super) struct Waiting {
+    timeout: Timeout,
+    since: Instant,
+    /// The highest count so far. A node that is silent for a moment lowers the count, and its return is no progress.
+    fetched_bytes: Option<u64>,
+    /// The last printed line.
+    said: String,
+    said_at: Instant,
+}
+
+impl Waiting {
+    pub fn begin(timeout: Timeout) -> Waiting {
+        let now = Instant::now();
+        Waiting { timeout, since: now, fetched_bytes: None, said: String::new(), said_at: now }
+    }
+
+    pub fn has_timed_out(&self) -> bool {
+        self.since.elapsed().as_secs() >= self.timeout.seconds
+    }
+
+    fn note_progress(&mut self, fetched_bytes: Option<u64>) {
+        if self.timeout.follows_progress && fetched_bytes > self.fetched_bytes {
+            self.fetched_bytes = fetched_bytes;
+            self.since = Instant::now();
+        }
+    }
+
+    /// Prints `line` if it is news.
+    pub fn say(&mut self, out: &mut impl Write, line: &str) -> Result<(), CliError> {
+        let words = |line: &str| line.replace(|letter: char| letter.is_ascii_digit(), "");
+        let is_due = self.said_at.elapsed() >= PROGRESS_INTERVAL || words(line) != words(&self.said);
+        if line == self.said || !is_due {
+            return Ok(());
+        }
+
+        self.said = line.to_owned();
+        self.said_at = Instant::now();
+        say(out, line)
+    }
+}
+
+/// Calls `look` until it succeeds or the time is up, and prints the reasons for waiting.
+pub(super) fn poll<T>(timeout: Timeout, out: &mut impl Write, look: impl Fn() -> Result<T, Pending>) -> Result<T, CliError> {
+    let mut waiting = Waiting::begin(timeout);
+    loop {
+        let Pending { why, advice, fetched_bytes } = match look() {
+            Ok(found) => return Ok(found),
+            Err(pending) => pending,
+        };
+
+        waiting.note_progress(fetched_bytes);
+        if waiting.has_timed_out() {
+            let all: Vec<String> = [why].into_iter().chain(advice).collect();
+            return Err(CliError::NotNow(format!("timed out after {} s: {}", timeout.seconds, all.join("; "))));
+        }
+
+        waiting.say(out, &format!("waiting: {why}"))?;
+        sleep(AGAIN);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn progress_restarts_only_the_default_timeout() {
+        for (flag, fetched_bytes, restarts) in
+            [(None, Some(6), true), (None, Some(5), false), (None, None, false), (Some(600), Some(6), false)]
+        {
+            let mut waiting = Waiting::begin(Timeout::of(flag));
+            waiting.note_progress(Some(5));
+            waiting.since -= AGAIN;
+            let before = waiting.since;
+
+            waiting.note_progress(fetched_bytes);
+            assert_eq!(waiting.since > before, restarts, "{flag:?}, {fetched_bytes:?}");
+        }
+    }
+}

@@ -1,0 +1,130 @@
+//! The status and the commands count a replica as behind while it lacks an archive that another one has.
+
+use std::fs;
+use std::path::PathBuf;
+use std::process::Stdio;
+use std::time::Duration;
+
+use conclave_server::admin::cluster::ClusterStatus;
+use conclave_testkit::{Finished, Serving, poll};
+use rustix::process::Signal;
+
+use crate::archive::{files, log_in, make_room, synced_segment, texts};
+use crate::common::CONCLAVE;
+use crate::rolling::{LIMIT, Machines};
+
+/// Nodes with one shard, whose archive has messages that no log has any more.
+struct Site {
+    machines: Machines,
+    nodes: Vec<Serving>,
+}
+
+impl Site {
+    fn new(count: usize) -> Site {
+        let mut site = Site { machines: Machines::new(count), nodes: Vec::new() };
+        for machine in 0..count {
+            site.nodes.push(site.start(machine).listening());
+        }
+        site.run(0, "wait --timeout 90").success();
+
+        let mut owner = make_room(&site.nodes[0]);
+        ["night", "rain", "door"].iter().for_each(|text| owner.say("annals", text));
+        site.nodes[..3].iter().for_each(|node| drop(synced_segment(node)));
+        site
+    }
+
+    fn start(&self, machine: usize) -> Serving {
+        self.machines.start_with(machine, 1, "shards = 1\ninitial_nodes = 1\n[limits]\nlog_entries_kept = 0\n")
+    }
+
+    fn run(&self, machine: usize, words: &str) -> Finished {
+        self.machines.command(machine, &Vec::from_iter(words.split(' '))).output().unwrap().into()
+    }
+
+    /// Stops a node, and deletes its archive. Its state then names messages that it lacks, as after a snapshot.
+    fn lose_archive(&mut self, machine: usize) {
+        self.nodes[machine].end(Signal::TERM);
+        fs::remove_dir_all(self.nodes[machine].dir.join("archive/0")).unwrap();
+    }
+
+    /// Makes each fetch of a node fail, until the returned directory is removed.
+    fn block_fetches(&self, machine: usize) -> PathBuf {
+        let obstacle = self.nodes[machine].dir.join("archive/0.fetched");
+        fs::create_dir(&obstacle).unwrap();
+        obstacle
+    }
+
+    #[track_caller]
+    fn await_status(&self, part: &str) -> ClusterStatus {
+        poll(LIMIT, Duration::from_millis(100), || {
+            let status = CONCLAVE.run(&self.nodes[1].dir, &["cluster", "status", "--json"]).stdout;
+            if status.contains(part) { Ok(serde_json::from_str(&status).unwrap()) } else { Err(status) }
+        })
+    }
+}
+
+#[test]
+fn no_command_releases_a_node_while_another_lacks_the_archive() {
+    let mut site = Site::new(3);
+    site.lose_archive(2);
+    let obstacle = site.block_fetches(2);
+    site.nodes[2] = site.start(2).listening();
+
+    let lack = "node 3: has yet to fetch archives of shard 0 (1 kB left; the last attempt failed at copying from node";
+    site.await_status(lack);
+    for words in ["can-stop 1", "wait --timeout 0", "wait 3 --timeout 0", "roll --run true --timeout 0"] {
+        let (agrees, said) = site.run(0, words).outcome();
+        assert!(!agrees && said.contains(lack), "{words}: {said}");
+    }
+
+    let mut hook = site.machines.command(0, &["drain", "--self", "--when-safe", "--wait"]).stdout(Stdio::null()).spawn().unwrap();
+    site.await_status("node 1: the stop of node 1 waits");
+    assert!(site.nodes[0].await_said("the stop of node 1 waits").contains(lack));
+
+    fs::remove_dir(obstacle).unwrap();
+    assert!(hook.wait().unwrap().success());
+    assert_eq!(files(&site.nodes[2].dir), files(&site.nodes[0].dir));
+    assert!(!site.run(1, "status --json").success().contains("stop_waits"));
+}
+
+#[test]
+fn a_voter_leaves_only_when_its_successor_has_the_archive() {
+    let site = Site::new(4);
+    let obstacle = site.block_fetches(3);
+    site.run(1, "remove 3").success();
+
+    site.await_status("the last attempt failed");
+    let (is_removed, said) = site.run(1, "remove 3 --wait --timeout 1").outcome();
+    assert!(!is_removed && said.contains("node 3 still has replicas; node 4: has yet to fetch archives"), "{said}");
+    assert!(!files(&site.nodes[2].dir).is_empty());
+
+    fs::remove_dir(obstacle).unwrap();
+    site.run(1, "wait --timeout 90").success();
+    assert_eq!(files(&site.nodes[3].dir), files(&site.nodes[0].dir));
+}
+
+#[test]
+fn a_gap_that_no_node_can_fill_holds_nothing_up_and_the_rest_is_still_copied() {
+    let mut site = Site::new(3);
+    (0..3).for_each(|machine| site.lose_archive(machine));
+    site.nodes = (0..3).map(|machine| site.start(machine)).collect();
+    site.run(0, "wait --timeout 90").success();
+    site.await_status("nodes 1, 2, 3: no replica has a part of the archive of shard 0");
+    site.run(0, "can-stop 3").success();
+
+    let mut owner = log_in(&site.nodes[0]);
+    owner.enter("annals", "Ada");
+    owner.say("annals", "another door");
+    synced_segment(&site.nodes[2]);
+    site.lose_archive(2);
+    site.nodes[2] = site.start(2).listening();
+    site.nodes[2].await_said("will be fetched");
+    site.run(0, "wait 3 --timeout 90").success();
+    assert_eq!(files(&site.nodes[2].dir), files(&site.nodes[0].dir));
+
+    site.nodes[2].end(Signal::TERM);
+    site.run(2, "accept-loss --archives").success();
+    site.nodes[2] = site.start(2).listening();
+    site.nodes[..2].iter().for_each(|node| drop(node.await_said("the archive is complete again")));
+    assert_eq!(texts(&mut log_in(&site.nodes[0])), "another door");
+}
