@@ -136,3 +136,90 @@ tests:
         expr: ALERTS{alertstate="firing"}
         exp_samples:
           - {labels: 'ALERTS{alertname="ConclaveOutboxStuck",alertstate="firing",severity="page",job="conclave"}', value: 1}
+
+  - name: a pod restarts, then it vanishes, and then all do
+    interval: 1m
+    input_series:
+      - {series: 'up{job="conclave",instance="a"}', values: '1x20 stale'}
+      - {series: 'up{job="conclave",instance="b"}', values: '1x20 stale'}
+      - {series: 'up{job="conclave",instance="c"}', values: '1x2 stale _x2 1x4 stale'}
+      - {series: 'conclave_shard_applied_index{job="conclave",shard="0",instance="a"}', values: '1x20 stale'}
+      - {series: 'conclave_shard_applied_index{job="conclave",shard="0",instance="b"}', values: '1x20 stale'}
+      - {series: 'conclave_shard_applied_index{job="conclave",shard="0",instance="c"}', values: '1x2 stale _x2 1x4 stale'}
+    promql_expr_test:
+      - {eval_time: 5m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
+      - eval_time: 18m
+        expr: count without (alertstate, job) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {labels: '{alertname="ConclaveNodeGone",severity="page"}', value: 1}
+      - eval_time: 30m
+        expr: count without (alertstate, job) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {labels: '{alertname="ConclaveClusterGone",severity="page"}', value: 1}
+
+  - name: a node that was removed before its pod went
+    interval: 1m
+    input_series:
+      - {series: 'up{job="conclave",instance="a"}', values: '1x20'}
+      - {series: 'up{job="conclave",instance="b"}', values: '1x20'}
+      - {series: 'up{job="conclave",instance="c"}', values: '1x20'}
+      - {series: 'up{job="conclave",instance="d"}', values: '1x5 stale'}
+      - {series: 'conclave_shard_applied_index{job="conclave",shard="0",instance="a"}', values: '1x20'}
+      - {series: 'conclave_shard_applied_index{job="conclave",shard="0",instance="b"}', values: '1x20'}
+      - {series: 'conclave_shard_applied_index{job="conclave",shard="0",instance="c"}', values: '_x3 1x17'}
+      - {series: 'conclave_shard_applied_index{job="conclave",shard="0",instance="d"}', values: '1x4 stale'}
+    promql_expr_test:
+      - {eval_time: 20m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
+
+  - name: a stop that waits for long, beside one of a rolling update
+    interval: 1m
+    input_series:
+      - {series: 'conclave_alarm{job="conclave",instance="a",alarm="stop_waits"}', values: '1x20'}
+      - {series: 'conclave_alarm{job="conclave",instance="b",alarm="stop_waits"}', values: '1x8 0x12'}
+    promql_expr_test:
+      - {eval_time: 8m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
+      - eval_time: 11m
+        expr: count without (alertstate, job) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {labels: '{alertname="ConclaveStopWaits",severity="page",instance="a",alarm="stop_waits"}', value: 1}
+
+  - name: dependencies page, but push services and a backup without files do not
+    interval: 1m
+    input_series:
+      - {series: 'conclave_alarm{job="conclave",instance="a",alarm="data_directory_failing"}', values: '1x9 0'}
+      - {series: 'conclave_alarm{job="conclave",instance="a",alarm="bucket_failing"}', values: '1x9 0'}
+      - {series: 'conclave_alarm{job="conclave",instance="a",alarm="ldap_failing"}', values: '1x9 0'}
+      - {series: 'conclave_alarm{job="conclave",instance="a",alarm="issuer_failing"}', values: '1x9 0'}
+      - {series: 'conclave_alarm{job="conclave",instance="a",alarm="host_failing"}', values: '1x9 0'}
+      - {series: 'conclave_alarm{job="conclave",instance="a",alarm="dns_failing"}', values: '1x9 0'}
+      - {series: 'conclave_alarm{job="conclave",instance="a",alarm="certificate_failing"}', values: '1x9 0'}
+      - {series: 'conclave_alarm{job="conclave",instance="a",alarm="push_failing"}', values: '1x9 0'}
+      - {series: 'conclave_alarm{job="conclave",instance="a",alarm="backup_incomplete"}', values: '1x9 0'}
+    promql_expr_test:
+      - {eval_time: 90s, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
+      - eval_time: 6m
+        expr: count without (alertstate, job) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {labels: '{alertname="ConclaveDependencyDown",severity="page",instance="a",alarm="data_directory_failing"}', value: 1}
+          - {labels: '{alertname="ConclaveDependencyDown",severity="page",instance="a",alarm="bucket_failing"}', value: 1}
+          - {labels: '{alertname="ConclaveDependencyDown",severity="page",instance="a",alarm="ldap_failing"}', value: 1}
+          - {labels: '{alertname="ConclaveDependencyDown",severity="page",instance="a",alarm="issuer_failing"}', value: 1}
+          - {labels: '{alertname="ConclaveDependencyDown",severity="page",instance="a",alarm="host_failing"}', value: 1}
+          - {labels: '{alertname="ConclaveDependencyDown",severity="page",instance="a",alarm="dns_failing"}', value: 1}
+          - {labels: '{alertname="ConclaveDependencyDown",severity="page",instance="a",alarm="certificate_failing"}', value: 1}
+          - {labels: '{alertname="ConclavePushFails",severity="ticket"}', value: 1}
+          - {labels: '{alertname="ConclaveBackupIncomplete",severity="ticket"}', value: 1}
+      - {eval_time: 10m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
+
+  - name: requests that keep failing, beside a short outage and the faults of strangers
+    interval: 1m
+    input_series:
+      - {series: 'conclave_dependency_failures_total{job="conclave",dependency="bucket"}', values: '0+1x40'}
+      - {series: 'conclave_dependency_failures_total{job="conclave",dependency="ldap"}', values: '0x20 500x20'}
+      - {series: 'conclave_dependency_failures_total{job="conclave",dependency="dns"}', values: '0+9x40'}
+      - {series: 'conclave_dependency_failures_total{job="conclave",dependency="push"}', values: '0+9x40'}
+    promql_expr_test:
+      - eval_time: 35m
+        expr: count without (alertstate, job) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {labels: '{alertname="ConclaveDependencyErrors",severity="ticket",dependency="bucket"}', value: 1}

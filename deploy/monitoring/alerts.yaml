@@ -24,6 +24,44 @@ groups:
             Check the node's log and restart it. If it is lost permanently, `conclave cluster remove NODE --wait` on another
             node moves its replicas, and a new node can take its place.
 
+      # A pod without an address is no target, so its `up` ends and never becomes 0. A node that was removed properly has left its
+      # replicas to others.
+      - alert: ConclaveNodeGone
+        expr: >-
+          count by (namespace, job) (up{job=~".*conclave.*"})
+          < max_over_time(count by (namespace, job) (up{job=~".*conclave.*"})[1d:1m])
+          and on (namespace, job) count by (namespace, job, shard) (conclave_shard_applied_index) < 3
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "a node of {{ $labels.job }} has vanished from the targets, and shards lack a replica"
+          description: >-
+            `conclave cluster status` names the node. In Kubernetes, look for a pod that is pending or evicted. If `replicas` was
+            lowered before the node was removed, raise it again.
+
+      - alert: ConclaveClusterGone
+        expr: >-
+          count by (namespace, job) (last_over_time(up{job=~".*conclave.*"}[1d]))
+          unless count by (namespace, job) (up{job=~".*conclave.*"})
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "all nodes of {{ $labels.job }} have vanished from the targets"
+          description: >-
+            Check the pods, their volumes and the scrape configuration. If you have deleted the cluster on purpose, silence this
+            alert for a day.
+
+      # In a rolling update, a node waits only until the previous one has caught up.
+      - alert: ConclaveStopWaits
+        expr: conclave_alarm{alarm="stop_waits"} == 1
+        for: 10m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.instance }} has waited for ten minutes until it is safe to stop"
+          description: >-
+            `conclave cluster status` says what it waits for. Mend that before the pod's grace period ends: Kubernetes then stops
+            the node, safe or not.
+
       - alert: ConclaveDeliverySlow
         expr: histogram_quantile(0.99, sum by (namespace, job, le) (rate(conclave_delivery_seconds_bucket[5m]))) > 1
         for: 5m
@@ -141,13 +179,43 @@ groups:
             Somebody guesses passwords, or a client retries an old one. The event `login_failed` names addresses and accounts.
 
       - alert: ConclaveAlarm
-        expr: conclave_alarm == 1
+        expr: conclave_alarm{alarm!~"stop_waits|backup_incomplete|.*_failing"} == 1
         for: 1m
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} has raised the alarm {{ $labels.alarm }}"
           description: >-
             `conclave cluster status` says what is wrong, and what to do.
+
+      - alert: ConclaveDependencyDown
+        expr: conclave_alarm{alarm=~".*_failing",alarm!="push_failing"} == 1
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "something that {{ $labels.instance }} depends on does not work: {{ $labels.alarm }}"
+          description: >-
+            `conclave cluster status` gives the cause. The alarm ends by itself when the node's probe succeeds again.
+
+      # Users choose their push services, so this must not page.
+      - alert: ConclavePushFails
+        expr: max by (namespace, job) (conclave_alarm{alarm="push_failing"}) == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "a push service takes no pushes, so phones are not woken"
+          description: >-
+            `conclave cluster status` names the service. Check federation and the certificate, or the component.
+
+      # Some push services and some domains of other servers are always broken.
+      - alert: ConclaveDependencyErrors
+        expr: sum by (namespace, job, dependency) (rate(conclave_dependency_failures_total{dependency!~"push|dns"}[10m])) > 0
+        for: 30m
+        labels: {severity: ticket}
+        annotations:
+          summary: "requests keep failing: {{ $labels.dependency }}"
+          description: >-
+            Without an alarm, only some requests fail. The events `file_failed`, `login_source_unavailable` and `stream_failed`
+            have the causes.
 
       - alert: ConclaveCertificateExpires
         expr: min by (namespace, job) (conclave_certificate_expiry_timestamp_seconds) - time() < 14 * 86400
@@ -167,6 +235,16 @@ groups:
           summary: "the last backup is {{ $value | humanizeDuration }} old"
           description: >-
             Look at the timer or the job that runs `conclave backup create`. A cluster that never had a backup raises no alert.
+
+      - alert: ConclaveBackupIncomplete
+        expr: max by (namespace, job) (conclave_alarm{alarm="backup_incomplete"}) == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "the last backup lacks the uploaded files, because they did not fit"
+          description: >-
+            `conclave cluster status` says how much space it needs. Enlarge the backups' volume or keep fewer of them, and back up
+            again.
 
       - alert: ConclaveUpgradeUnfinished
         expr: max by (namespace, job) (conclave_feature_level_possible) > max by (namespace, job) (conclave_feature_level)

@@ -6,6 +6,7 @@ pub mod driver;
 
 use std::sync::Arc;
 
+use conclave_accounts::features::push::PushOutcome;
 use conclave_muc::archive::{Archived, Revision};
 use conclave_muc::{ClockGaps, Context, Service};
 use conclave_xmpp::{BareJid, Encoded, StanzaError, Timestamp};
@@ -213,6 +214,11 @@ impl Replica {
     /// The epoch of the current activation; `None` unless this replica is the home and already serves requests.
     pub fn serves(&self) -> Option<u64> {
         self.home.as_ref().and_then(Home::epoch)
+    }
+
+    /// Returns the outcomes of the home's pushes since the last call.
+    pub fn take_push_outcomes(&mut self) -> Vec<PushOutcome> {
+        self.home.as_mut().map(Home::take_push_outcomes).unwrap_or_default()
     }
 
     /// Returns and resets the home's counts of refused requests.

@@ -34,6 +34,9 @@ const IDLE_CONNECTIONS_MAX: usize = 4;
 /// Stores close idle connections after about 20 s, and a request that meets the closing fails.
 const IDLE_MAX: Duration = Duration::from_secs(5);
 
+/// The prefix of the objects that probes write. No file has this id.
+const PROBES: &str = "probe/";
+
 /// A client of one bucket.
 pub struct Bucket {
     bucket: rusty_s3::Bucket,
@@ -73,6 +76,26 @@ impl Bucket {
             return Err(io::Error::other("the S3 server answered with another length than the requested one"));
         }
         Ok(object)
+    }
+
+    /// Checks that the server knows the bucket and accepts the keys. Changes nothing.
+    pub async fn probe_listing(&self) -> io::Result<()> {
+        let mut listing = self.bucket.list_objects_v2(Some(&self.keys));
+        listing.with_prefix(PROBES);
+        send(self.client.get(listing.sign(SIGNED_FOR)), ANSWER_MAX).await.map(drop)
+    }
+
+    /// Writes, reads and deletes a tiny object. Each node has its own, so that their probes do not disturb each other.
+    pub async fn probe_object(&self, node: u32) -> io::Result<()> {
+        const BODY: &str = "probe";
+        let key = format!("{PROBES}{node}");
+
+        let url = self.bucket.put_object(Some(&self.keys), &key).sign(SIGNED_FOR);
+        send(self.client.put(url).body(BODY), ANSWER_MAX).await?;
+
+        let read = async { self.get(&key, 0..BODY.len() as u64).await?.text().await }.await;
+        let deleted = self.delete(&key).await;
+        read.and(deleted)
     }
 
     /// Deletes an object, if it exists.

@@ -107,7 +107,8 @@ impl Discovery {
         });
     }
 
-    async fn fetch(&self) -> Result<Vec<Key>, String> {
+    /// Asks the issuer, and leaves the cache alone.
+    pub async fn fetch(&self) -> Result<Vec<Key>, String> {
         let document = http::json(&self.url, self.client.get(self.url.clone())).await?;
         if document["issuer"] != self.issuer {
             return Err(format!("{} names the issuer {}, but `token_issuer` is {:?}", self.url, document["issuer"], self.issuer));

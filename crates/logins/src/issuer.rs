@@ -85,6 +85,19 @@ impl Issuer {
         findings
     }
 
+    /// Checks that the keys can be had now, whatever is cached, and that the issuer answers introspections.
+    pub async fn check(&self) -> Result<(), String> {
+        match &self.discovery {
+            Some(discovery) => discovery.fetch().await?,
+            None => self.keys_in_files().await?,
+        };
+
+        if let Some(endpoint) = &self.introspection {
+            endpoint.ask("probe").await?;
+        }
+        Ok(())
+    }
+
     async fn signed_claims(&self, token: &str) -> Result<Value, LoginError> {
         let unsupported = |_| LoginError::refused("the token is unsigned, or its header or algorithm is not supported");
         let header = jsonwebtoken::decode_header(token).map_err(unsupported)?;

@@ -85,6 +85,12 @@ impl Directory {
         findings
     }
 
+    /// Checks that at least one server lets the node search, which is enough for logins.
+    pub async fn check(&self) -> Result<(), String> {
+        let failures: Vec<String> = self.probe().await.into_iter().filter_map(Result::err).collect();
+        if failures.len() < self.urls.len() { Ok(()) } else { Err(failures.join("; ")) }
+    }
+
     /// Each server gets a share of the time for its search. Only one gets the password, because each wrong bind counts towards the
     /// directory's lockout.
     async fn ask_any(&self, account: &BareJid, password: &str) -> Result<String, LoginError> {

@@ -2,6 +2,8 @@
 
 pub mod about;
 pub mod alarms;
+pub mod dependencies;
 pub mod logging;
 pub mod metrics;
+pub mod push_services;
 pub mod stop_wait;

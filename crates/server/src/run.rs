@@ -1,6 +1,7 @@
 //! Starts, runs and stops one node.
 
 pub(crate) mod data_directory;
+mod dependencies;
 pub mod drain;
 mod error;
 pub mod health;
@@ -187,7 +188,7 @@ impl Running {
         let node = Node {
             settings,
             cluster,
-            outside: OutsideLogins::start(sources, accounts.clone(), metrics.alarms.clone()),
+            outside: OutsideLogins::start(sources, accounts.clone(), metrics.clone()),
             accounts,
             sessions,
             hub,
@@ -215,10 +216,12 @@ impl Running {
         }
         vital::spawn("the account deletion watcher", clients::end_deleted(running.node.clone()));
         vital::spawn("the drain watcher", drain::follow(running.node.clone()));
+        tokio::spawn(running.node.ended.clone().run_until_cancelled_owned(admin::backup::alarm::follow(running.node.clone())));
         tokio::spawn(admin::events::record(running.node.clone()));
         if let Some(renewal) = renewal {
             let hangups = signal(SignalKind::hangup()).map_err(StartError::Signals)?;
-            tokio::spawn(running.node.ended.clone().run_until_cancelled_owned(renewal.follow(hangups)));
+            let renewing = renewal.follow(hangups, running.node.metrics.clone());
+            tokio::spawn(running.node.ended.clone().run_until_cancelled_owned(renewing));
         }
         let caught_up = health.clone().follow_replicas(running.node.clone());
         tokio::spawn(running.node.ended.clone().run_until_cancelled_owned(caught_up));
@@ -228,7 +231,9 @@ impl Running {
         let entrances = [(c2s, Entrance::StartTls), (c2s_tls, Entrance::DirectTls), (websocket, web)];
         let entrances =
             entrances.into_iter().flat_map(|(listeners, entrance)| listeners.into_iter().zip(std::iter::repeat(entrance)));
-        gateway::start(&running.node, Transport::start(&running.node, setup, &forwarding, for_peers));
+        let transport = Transport::start(&running.node, setup, &forwarding, for_peers);
+        vital::spawn("the probes of the dependencies", dependencies::watch_all(running.node.clone(), transport.clone()));
+        gateway::start(&running.node, transport);
         clients::take(&running.node, tls.as_ref(), entrances);
         health.serves(&running.node);
         given_up.disarm();

@@ -1,12 +1,16 @@
 //! A name server on loopback, with the records that a test gives it. It asks no other server.
 
 use std::net::{IpAddr, SocketAddr, UdpSocket};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 const A: u8 = 1;
 const AAAA: u8 = 28;
 const SRV: u8 = 33;
+
+/// The response code SERVFAIL.
+const SERVER_FAILURE: u8 = 2;
 
 const HEADER_BYTES: usize = 12;
 
@@ -17,23 +21,33 @@ type Record = (Vec<u8>, Vec<u8>);
 pub struct NameServer {
     pub address: SocketAddr,
     records: Arc<Mutex<Vec<Record>>>,
+    is_failing: Arc<AtomicBool>,
 }
 
 impl NameServer {
     pub fn start() -> NameServer {
         let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
         socket.set_read_timeout(Some(Duration::from_millis(200))).unwrap();
-        let server = NameServer { address: socket.local_addr().unwrap(), records: Arc::default() };
+        let server = NameServer { address: socket.local_addr().unwrap(), records: Arc::default(), is_failing: Arc::default() };
         let records = Arc::downgrade(&server.records);
+        let is_failing = server.is_failing.clone();
         std::thread::spawn(move || {
             let mut query = [0; 512];
             while let Some(records) = records.upgrade() {
                 if let Ok((length, client)) = socket.recv_from(&mut query) {
-                    socket.send_to(&answer(&query[..length], &records.lock().unwrap()), client).unwrap();
+                    let mut response = answer(&query[..length], &records.lock().unwrap());
+                    if is_failing.load(Ordering::Relaxed) {
+                        response[3] |= SERVER_FAILURE;
+                    }
+                    socket.send_to(&response, client).unwrap();
                 }
             }
         });
         server
+    }
+
+    pub fn set_failing(&self, is_failing: bool) {
+        self.is_failing.store(is_failing, Ordering::Relaxed);
     }
 
     pub fn add_address(&self, name: &str, address: IpAddr) {

@@ -10,7 +10,7 @@ use conclave_xmpp::{BareJid, Condition, Element, Fragment, Jid, Limit, Session, 
 
 use super::{AccountFeature, bad_request, jid_of};
 use crate::{AccountData, AccountIq, DataChange, Decision};
-pub use notifications::PushId;
+pub use notifications::{PushId, PushOutcome};
 pub use wakes::PushRequest;
 pub(crate) use wakes::{note_arrival, wake_session};
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use conclave_accounts::byte_rate::ByteRate;
-use conclave_accounts::features::push::{PushId, PushRequest};
+use conclave_accounts::features::push::{PushId, PushOutcome, PushRequest};
 use conclave_accounts::{AccountStep, DataChange, Decision};
 use conclave_muc::ClockTime;
 use conclave_xmpp::{BareJid, Iq, StanzaError};
@@ -22,12 +22,23 @@ const ANSWER_MS_MAX: u64 = 60_000;
 /// the whole domain.
 const REGISTRATIONS_PER_MINUTE: u64 = 20;
 
+/// The most outcomes that wait for the node's next tick. Monitoring does not need more to see an outage.
+const OUTCOMES_MAX: usize = 4096;
+
 #[derive(Debug, Default)]
 pub(super) struct Pushes {
     pub deadlines: Endings,
     /// The account of each recent push.
     recent: BTreeMap<PushId, BareJid>,
     added: BTreeMap<BareJid, ByteRate>,
+    outcomes: Vec<PushOutcome>,
+}
+
+impl Pushes {
+    fn note_outcomes(&mut self, outcomes: Vec<PushOutcome>) {
+        self.outcomes.extend(outcomes);
+        self.outcomes.truncate(OUTCOMES_MAX);
+    }
 }
 
 fn registrations(steps: &[AccountStep]) -> impl Iterator<Item = &BareJid> {
@@ -35,6 +46,11 @@ fn registrations(steps: &[AccountStep]) -> impl Iterator<Item = &BareJid> {
 }
 
 impl Home {
+    /// Returns the outcomes of pushes since the last call.
+    pub fn take_push_outcomes(&mut self) -> Vec<PushOutcome> {
+        std::mem::take(&mut self.pushes.outcomes)
+    }
+
     /// Follows a committed entry of this activation.
     pub(super) fn note_pushes(&mut self, shard: &Shard, change: &ShardChange) {
         match change {
@@ -61,7 +77,9 @@ impl Home {
         while self.has_capacity()
             && let Some(account) = self.pushes.deadlines.over(self.clock)
         {
-            self.decide(shard, out, |decision| decision.tend_pushes(&account));
+            let mut outcomes = Vec::new();
+            self.decide(shard, out, |decision| outcomes = decision.tend_pushes(&account));
+            self.pushes.note_outcomes(outcomes);
         }
         while let Some(oldest) =
             self.pushes.recent.first_entry().filter(|oldest| oldest.key().sent + ANSWER_MS_MAX <= self.clock.0)
@@ -87,7 +105,9 @@ impl Home {
 
     pub(super) fn take_push_answer(&mut self, shard: &Shard, id: PushId, answer: &Iq, out: &mut Vec<HomeOutput>) {
         if let Some(account) = self.pushes.recent.remove(&id) {
-            self.decide(shard, out, |decision| decision.push_answered(&account, id, answer));
+            let mut outcomes = Vec::new();
+            self.decide(shard, out, |decision| outcomes = decision.push_answered(&account, id, answer));
+            self.pushes.note_outcomes(outcomes);
         }
     }
 

@@ -9,6 +9,7 @@ mod subscriptions;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use conclave_accounts::features::push::PushOutcome;
 use conclave_accounts::features::push::PushRequest;
 use conclave_muc::archive::{Archived, Revision};
 use conclave_muc::{ClockTime, Context, Letter, Service};
@@ -178,6 +179,11 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
     /// The replica that this driver runs.
     pub fn replica(&self) -> &Replica {
         &self.replica
+    }
+
+    /// Returns the outcomes of the home's pushes since the last call.
+    pub fn take_push_outcomes(&mut self) -> Vec<PushOutcome> {
+        self.replica.take_push_outcomes()
     }
 
     /// Returns and resets the home's counts of refused requests.

@@ -13,8 +13,10 @@ use tracing::{debug, info, warn};
 
 use super::account_invitations::now;
 use super::accounts::{AccountError, AccountStore};
-use crate::telemetry::alarms::{Alarm, Alarms};
+use crate::telemetry::alarms::Alarm;
+use crate::telemetry::dependencies::Dependency;
 use crate::telemetry::logging::Seldom;
+use crate::telemetry::metrics::Metrics;
 
 pub use conclave_logins::LoginError;
 
@@ -24,7 +26,7 @@ const TURN_MAX: Duration = Duration::from_secs(5);
 pub struct OutsideLogins {
     sources: Sources,
     accounts: Arc<AccountStore>,
-    alarms: Alarms,
+    metrics: Arc<Metrics>,
     /// First logins take turns, so that a crowd does not delay meta's decisions about nodes.
     turn: Semaphore,
     refused: Seldom<String>,
@@ -56,12 +58,12 @@ enum Judge<'a> {
 
 impl OutsideLogins {
     /// Contacts the sources in the background, so that one that is down does not stop the node.
-    pub fn start(sources: Sources, accounts: Arc<AccountStore>, alarms: Alarms) -> Arc<OutsideLogins> {
+    pub fn start(sources: Sources, accounts: Arc<AccountStore>, metrics: Arc<Metrics>) -> Arc<OutsideLogins> {
         if let (true, Err(cause)) = (sources.directory.is_some() || sources.issuer.is_some(), accounts.check_level()) {
             warn!("logins by LDAP and by tokens are off: {cause}");
         }
         let (refused, unavailable) = Default::default();
-        let logins = Arc::new(OutsideLogins { sources, accounts, alarms, turn: Semaphore::new(1), refused, unavailable });
+        let logins = Arc::new(OutsideLogins { sources, accounts, metrics, turn: Semaphore::new(1), refused, unavailable });
         let probing = logins.clone();
         tokio::spawn(async move {
             for finding in probing.sources.probe().await {
@@ -72,6 +74,20 @@ impl OutsideLogins {
             }
         });
         logins
+    }
+
+    /// Probes the directory, if there is one. The error is the text of its alarm.
+    pub async fn probe_directory(&self) -> Result<(), String> {
+        let Some(directory) = self.directory() else { return Ok(()) };
+        let checked = directory.check().await;
+        checked.map_err(|cause| format!("logins by LDAP fail: {cause}; check the directory and the `ldap_` settings"))
+    }
+
+    /// Probes the issuer, if there is one. The error is the text of its alarm.
+    pub async fn probe_issuer(&self) -> Result<(), String> {
+        let Some(issuer) = self.issuer() else { return Ok(()) };
+        let checked = issuer.check().await;
+        checked.map_err(|cause| format!("the issuer of tokens fails: {cause}; check the issuer and the `token_` settings"))
     }
 
     pub fn has_ldap(&self) -> bool {
@@ -127,16 +143,17 @@ impl OutsideLogins {
 
     async fn by_directory(&self, directory: &Directory, jid: &BareJid, password: &str) -> Result<Verified, LoginError> {
         let jid = self.accounts.account(jid.as_str()).map_err(failure)?;
-        let source = Source::Ldap(directory.verify(&jid, password).await?);
+        let subject = directory.verify(&jid, password).await.inspect_err(|error| self.count(Dependency::Ldap, error))?;
+        let source = Source::Ldap(subject);
         Ok(Verified { account: self.admit(&jid, source).await.map_err(failure)?, jid, valid_for: None })
     }
 
     async fn by_token(&self, claimed: Option<&BareJid>, token: &str) -> Result<Verified, LoginError> {
         let issuer = self.issuer().ok_or_else(|| LoginError::refused("this node accepts no tokens"))?;
-        if self.alarms.is_raised(Alarm::ClockWrong) {
+        if self.metrics.alarms.is_raised(Alarm::ClockWrong) {
             return Err(LoginError::TryLater("the node cannot check the expiry of tokens while its clock is wrong".to_owned()));
         }
-        let bearer = issuer.verify(token, now()).await?;
+        let bearer = issuer.verify(token, now()).await.inspect_err(|error| self.count(Dependency::Issuer, error))?;
         let unusable = |cause| LoginError::Refused(format!("the token's name is unusable: {cause}; check `token_name_claim`"));
         let jid = self.accounts.account(&bearer.name).map_err(unusable)?;
         if claimed.is_some_and(|claimed| *claimed != jid) {
@@ -170,6 +187,13 @@ impl OutsideLogins {
 
     fn issuer(&self) -> Option<&Issuer> {
         self.sources.issuer.as_ref().filter(|_| self.accounts.check_level().is_ok())
+    }
+
+    /// A source that refuses a login works.
+    fn count(&self, source: Dependency, error: &LoginError) {
+        if let LoginError::TryLater(_) = error {
+            self.metrics.dependency_failures.note(source);
+        }
     }
 
     fn note(&self, error: &LoginError) {

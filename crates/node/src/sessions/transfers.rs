@@ -152,7 +152,9 @@ impl Transfers {
     /// Even an unused slot can have objects, if a node crashed during its upload.
     async fn forget(&self, id: FileId, shard: u16) -> Result<(), TransferError> {
         if let Some(bucket) = &self.files.bucket {
-            bucket.delete_below(&format!("{id}/")).await.map_err(|cause| self.failed("delete a file", &cause))?;
+            let deleted =
+                bucket.delete_below(&format!("{id}/")).await.inspect_err(|cause| self.files.count_bucket_failure(cause));
+            deleted.map_err(|cause| self.failed("delete a file", &cause))?;
         }
         self.ask(id, shard, FileAction::Forget).await.map(drop)
     }

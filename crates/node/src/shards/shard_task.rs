@@ -320,6 +320,7 @@ impl ShardTask {
             self.proposed_at.clear();
         }
         self.driver.tick(at);
+        self.shared.metrics.count_pushes(self.driver.take_push_outcomes());
         self.shared.metrics.count_refused(self.driver.take_refused());
         self.shared.metrics.refused.count_all(Refused::Budget, self.shared.replicas.ledger.take_refused());
         self.note_figures();

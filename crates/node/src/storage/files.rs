@@ -4,6 +4,7 @@
 //! copies     how an upload reaches a majority, and stays on one when a replica moves
 //! download   reads a file from this disk, from other replicas or from the bucket
 //! peers      the calls between nodes
+//! probes     whether the directory and the bucket work, for their alarms
 //! survey     finds what the disk lacks, and deletes what no record names
 //! repair     fetches what the disk lacks, and hands over what belongs elsewhere
 //! ```
@@ -11,6 +12,7 @@
 mod copies;
 mod download;
 mod peers;
+mod probes;
 mod repair;
 mod survey;
 
@@ -35,6 +37,7 @@ use crate::locks::Locked;
 use crate::membership::{Cluster, raft_id};
 use crate::storage::refill::Refill;
 use crate::storage::space::reserve_bytes;
+use crate::telemetry::dependencies::Failures;
 use crate::telemetry::logging::Seldom;
 use crate::telemetry::metrics::Metrics;
 use crate::vital;
@@ -67,6 +70,7 @@ pub struct Files {
     /// By node: limits the pieces under way from it.
     lanes: Mutex<BTreeMap<(u32, peers::Lane), Arc<Semaphore>>>,
     failures: Seldom<String>,
+    dependency_failures: Failures,
 }
 
 /// What a replica on this node has applied.
@@ -110,6 +114,7 @@ impl Files {
             fetches: Semaphore::new(FETCHES_MAX),
             lanes: Mutex::default(),
             failures: Seldom::default(),
+            dependency_failures: metrics.dependency_failures.clone(),
         });
         metrics.register_bytes("files_disk", "Size of the uploaded files on disk", move || Some(store.bytes()));
         vital::spawn("the deletion of files", files.clone().sweep());
@@ -143,6 +148,7 @@ impl Files {
 
     /// Logs that the node could not `what`.
     pub(crate) fn note_failure(&self, what: &str, cause: &io::Error) {
+        self.count_disk_failure(cause);
         self.failures
             .note(format!("could not {what}: {cause}"), |text, times| warn!(name: "file_failed", times, "{}", explained(&text)));
     }
@@ -151,6 +157,7 @@ impl Files {
     async fn read_here(&self, blob: Blob, range: Range<u64>) -> io::Result<Bytes> {
         self.store.read(blob, range).await.inspect_err(|cause| {
             if cause.kind() == io::ErrorKind::PermissionDenied {
+                self.count_disk_failure(cause);
                 let why = Need::Own(&self.dir).explain(&self.dir.join(DIR).join(blob.to_string()), cause);
                 self.failures
                     .note(format!("could not read a file: {why}"), |text, times| warn!(name: "file_failed", times, "{text}"));

@@ -40,7 +40,12 @@ pub fn reserve_bytes(setting: u64, disk_bytes: u64) -> u64 {
 /// Whether to warn of low disk space: less than 15 % is free, or less than 1.5 times `reserve`. The Prometheus alerts use the
 /// same rule.
 pub fn is_low(free: u64, size: u64, reserve: u64) -> bool {
-    free < (size / 100 * 15).max(reserve.saturating_add(reserve / 2))
+    free < low_bytes(size, reserve)
+}
+
+/// The free space below which a disk [is low](is_low).
+pub(super) fn low_bytes(size: u64, reserve: u64) -> u64 {
+    (size / 100 * 15).max(reserve.saturating_add(reserve / 2))
 }
 
 /// Monitors the free disk space while the node runs. If the disk is already full, raises `disk_full` before returning.

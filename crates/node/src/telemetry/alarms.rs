@@ -10,6 +10,7 @@ use prometheus_client::metrics::gauge::ConstGauge;
 use tracing::{info, warn};
 
 use crate::locks::Locked;
+use crate::telemetry::dependencies::Dependency;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Alarm {
@@ -19,6 +20,10 @@ pub enum Alarm {
     ArchiveDamaged,
     /// A command waits until a node can be stopped safely.
     StopWaits,
+    /// The cluster's last backup was made at this node, and had no space for the uploaded files.
+    BackupIncomplete,
+    /// Something that the node depends on does not work.
+    Failing(Dependency),
     /// The wall clock is far from the cluster's time.
     ClockWrong,
     /// The newest timestamp of a shard is in the future.
@@ -31,10 +36,19 @@ pub enum Alarm {
     OpenFiles,
 }
 
-const NAMES: [(Alarm, &str); 8] = [
+const NAMES: [(Alarm, &str); 17] = [
     (Alarm::DiskFull, "disk_full"),
     (Alarm::ArchiveDamaged, "archive_damaged"),
     (Alarm::StopWaits, "stop_waits"),
+    (Alarm::BackupIncomplete, "backup_incomplete"),
+    (Alarm::Failing(Dependency::DataDirectory), "data_directory_failing"),
+    (Alarm::Failing(Dependency::Bucket), "bucket_failing"),
+    (Alarm::Failing(Dependency::Ldap), "ldap_failing"),
+    (Alarm::Failing(Dependency::Issuer), "issuer_failing"),
+    (Alarm::Failing(Dependency::Push), "push_failing"),
+    (Alarm::Failing(Dependency::Host), "host_failing"),
+    (Alarm::Failing(Dependency::Dns), "dns_failing"),
+    (Alarm::Failing(Dependency::Certificate), "certificate_failing"),
     (Alarm::ClockWrong, "clock_wrong"),
     (Alarm::TimeAhead, "time_ahead"),
     (Alarm::NoStandby, "no_standby"),

@@ -14,9 +14,10 @@ mod tests;
 use std::fmt;
 use std::path::PathBuf;
 use std::sync::atomic::AtomicU64;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use conclave_accounts::features::push::PushOutcome;
 use conclave_raft::LogStats;
 use prometheus_client::encoding::{EncodeMetric, MetricEncoder, text};
 use prometheus_client::metrics::MetricType;
@@ -31,6 +32,8 @@ pub use samples::ShardFigures;
 
 use crate::locks::Locked;
 use crate::telemetry::alarms::Alarms;
+use crate::telemetry::dependencies::{Dependency, Failures};
+use crate::telemetry::push_services::PushServices;
 use process::Process;
 use samples::Samples;
 
@@ -59,6 +62,8 @@ pub struct Metrics {
     pub remote_removals: Counter,
     pub unconfirmed_age_seconds: Gauge,
     pub alarms: Alarms,
+    pub dependency_failures: Failures,
+    pub push_services: Mutex<PushServices>,
     pub refused: Reasons<Refused>,
     pub turned_away: Reasons<TurnedAway>,
     pub sessions_ended: Reasons<SessionEnd>,
@@ -92,6 +97,16 @@ impl Metrics {
             (Refused::Budget, budget),
         ] {
             self.refused.count_all(why, number);
+        }
+    }
+
+    pub fn count_pushes(&self, outcomes: Vec<PushOutcome>) {
+        for outcome in outcomes {
+            let has_failed = outcome.has_failed;
+            self.push_services.locked().note(outcome);
+            if has_failed {
+                self.dependency_failures.note(Dependency::Push);
+            }
         }
     }
 
@@ -178,6 +193,8 @@ impl Metrics {
         let mut registry = Registry::with_prefix("conclave");
         registry.register("build", "The version of the program, and the cluster of this node", self.build.clone());
         registry.register("alarm", "1 while an alarm of this node is raised, otherwise 0", self.alarms.clone());
+        let help = "Failed requests to, and failed probes of, something that this node depends on";
+        registry.register("dependency_failures", help, self.dependency_failures.clone());
         let (started, help) = (ConstGauge::new(self.started.0), "Start time of this node, in seconds since the Unix epoch");
         registry.register_with_unit("node_started_timestamp", help, Unit::Seconds, started);
         for (name, help, gauge) in [

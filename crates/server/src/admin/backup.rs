@@ -1,17 +1,21 @@
 //! Sends the bytes of a backup over the admin socket.
 //!
 //! They follow [`AdminResponse::BackupFollows`], in the format of `proto/backup.proto`, so the client can detect truncation. When the
-//! client has stored the backup, it sends [`KEPT`]. The node then records the time in meta and closes the connection.
+//! client has stored the backup, it sends [`KEPT`]. The node then records the time in meta and closes the connection. If the
+//! uploaded files did not fit, it first says so in one line of text.
+
+pub(crate) mod alarm;
 
 use std::io::{self, Write};
-use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_cluster::meta::MetaRequest;
 use conclave_node::Node;
 use conclave_node::sessions::envelopes;
-use conclave_node::storage::backup;
-use conclave_node::storage::files::Files;
+use conclave_node::storage::backup::{self, Collected, Destination};
+use conclave_node::storage::space::reserve_bytes;
+use conclave_raft::directory::Volume;
+use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncWriteExt, BufReader};
 use tokio::net::UnixStream;
 use tokio::sync::mpsc;
@@ -31,14 +35,49 @@ pub const SILENCE_MAX: Duration = Duration::from_secs(10 * 60);
 /// The maximum number of backup chunks that wait to be written to the socket. Most chunks have 64 KiB.
 const PARTS_MAX: usize = 8;
 
+/// The disk to which the client writes a backup.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct BackupSpace {
+    pub free_bytes: u64,
+    /// Whether the node's data directory is on that disk too.
+    pub is_shared: bool,
+}
+
+impl BackupSpace {
+    fn destination(self, node: &Node) -> Destination {
+        match Volume::of(&node.settings.dir) {
+            Ok(Volume { size, .. }) if self.is_shared => {
+                Destination::shared(self.free_bytes, size, reserve_bytes(node.settings.limits.disk_reserve_bytes, size))
+            }
+            _ => Destination::separate(self.free_bytes),
+        }
+    }
+}
+
+/// When a backup gets the uploaded files.
+#[derive(Clone, Copy)]
+pub(crate) enum Uploads {
+    Never,
+    Always,
+    Within(BackupSpace),
+}
+
 /// Sends the backup and closes the connection.
-pub(super) async fn send(mut stream: BufReader<UnixStream>, node: &Node, files: Option<Arc<Files>>) -> io::Result<()> {
+pub(super) async fn send(mut stream: BufReader<UnixStream>, node: &Node, uploads: Uploads) -> io::Result<()> {
     if let Err(why) = envelopes::flush(&node.hub).await {
         return say(&mut stream, &AdminError::unavailable(why).into()).await;
     }
+
+    let (files, destination) = match uploads {
+        Uploads::Never => (None, Destination::UNLIMITED),
+        Uploads::Always => (Some(node.transfers.files.clone()), Destination::UNLIMITED),
+        Uploads::Within(space) => (Some(node.transfers.files.clone()), space.destination(node)),
+    };
     let (parts, mut waiting) = mpsc::channel(PARTS_MAX);
     let (raft, archives) = (node.cluster.raft().clone(), node.archives.clone());
-    let collected = tokio::spawn(async move { backup::collect(&raft, &archives, files.as_ref(), Parts(parts)).await });
+    let collected =
+        tokio::spawn(async move { backup::collect(&raft, &archives, files.as_ref(), destination, Parts(parts)).await });
     let mut next = waiting.recv().await;
     if next.is_some() {
         say(&mut stream, &AdminResponse::BackupFollows).await?;
@@ -49,9 +88,13 @@ pub(super) async fn send(mut stream: BufReader<UnixStream>, node: &Node, files: 
         next = waiting.recv().await;
     }
     match collected.await.map_err(io::Error::other)? {
-        Ok(time) => {
+        Ok(Collected { time, shortage }) => {
             if timeout(SILENCE_MAX, read_line(&mut stream)).await?? == Some(KEPT.into()) {
+                alarm::record(node, time, shortage.as_deref());
                 note(node, time).await;
+                if let Some(shortage) = shortage {
+                    timeout(SILENCE_MAX, stream.write_all(format!("{shortage}\n").as_bytes())).await??;
+                }
             }
             Ok(())
         }

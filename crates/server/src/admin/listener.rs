@@ -15,6 +15,7 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout;
 use tracing::{debug, info, warn};
 
+use super::backup::Uploads;
 use super::operations::accounts::UserExport;
 use super::{ANSWER_BYTES_MAX, AdminRequest, AdminResponse, IMPORT_BYTES_MAX, LINE_BYTES_MAX, Reason, backup};
 use crate::cli::terminal;
@@ -111,8 +112,9 @@ async fn converse(stream: UnixStream, node: &Node) -> io::Result<()> {
             Err(cause) => return Err(cause),
         };
         let answer = match serde_json::from_slice(&asked) {
-            Ok(AdminRequest::Backup) => return backup::send(stream, node, None).await,
-            Ok(AdminRequest::BackupWithFiles) => return backup::send(stream, node, Some(node.transfers.files.clone())).await,
+            Ok(AdminRequest::Backup) => return backup::send(stream, node, Uploads::Never).await,
+            Ok(AdminRequest::BackupWithFiles) => return backup::send(stream, node, Uploads::Always).await,
+            Ok(AdminRequest::BackupWithin(space)) => return backup::send(stream, node, Uploads::Within(space)).await,
             // The request runs without a timeout, because cancelling it could leave a change half done.
             Ok(ask) => {
                 let change = ask.change();

@@ -4,6 +4,7 @@ use conclave_config::Addresses;
 use conclave_node::Node;
 use serde::{Deserialize, Serialize};
 
+use super::backup::BackupSpace;
 use super::cluster::{ClusterStatus, Membership, Upgraded};
 use super::events::NodeEvent;
 use super::operations::files::FileDelete;
@@ -48,6 +49,8 @@ pub enum AdminRequest {
     Backup,
     /// Like `Backup`, with the bytes of the uploaded files.
     BackupWithFiles,
+    /// Like `BackupWithFiles` if the files fit, and otherwise like `Backup`.
+    BackupWithin(BackupSpace),
     FileDelete(FileDelete),
     Log(upkeep::SetLogLevel),
     /// Reloads the TLS certificate that the node shows to clients.
@@ -251,7 +254,7 @@ impl AdminRequest {
             Self::StopWaits(request) => Ok(request.run(target.node())),
             Self::Events => Ok(events::answer(target.node()).await),
             Self::FileDelete(request) => request.run(target.node()).await,
-            Self::Backup | Self::BackupWithFiles => {
+            Self::Backup | Self::BackupWithFiles | Self::BackupWithin(_) => {
                 Err(AdminError::unavailable("a backup is available only on the admin socket"))
             }
             Self::Log(request) => request.run(&target.node().settings, &target.node().ended),

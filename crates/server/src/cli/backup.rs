@@ -22,8 +22,8 @@ const HELP: &str = "A backup contains the password keys of all accounts, so cons
   conclave backup create - | age -r KEY > FILE
   age -d -i IDENTITY FILE | conclave backup restore - --dir DIR
 
-A backup contains accounts, settings, and rooms with their affiliations and history, but no sessions. A restored cluster gets a \
-new name and a new CA, so nodes of the old cluster cannot join it.";
+A backup contains accounts, settings, rooms with their affiliations and history, and the uploaded files if they fit, but no \
+sessions. A restored cluster gets a new name and a new CA, so nodes of the old cluster cannot join it.";
 
 #[derive(Args, Debug)]
 #[command(after_help = HELP)]
@@ -38,9 +38,8 @@ pub enum BackupCommand {
     Create {
         /// The output file, created readable only by its owner; - for standard output
         file: PathBuf,
-        /// Add the uploaded files that are on the nodes' disks
-        #[arg(long)]
-        files: bool,
+        #[command(flatten)]
+        files: FileOptions,
         #[command(flatten)]
         node: WhichNode,
     },
@@ -85,9 +84,23 @@ pub enum BackupCommand {
     },
 }
 
+#[derive(Args, Debug)]
+#[group(multiple = false)]
+pub struct FileOptions {
+    /// Add the uploaded files without checking the free space. By default, the backup has them if they fit
+    #[arg(long)]
+    pub files: bool,
+    /// Leave the uploaded files out
+    #[arg(long)]
+    pub no_files: bool,
+    /// The free space on the backup's disk. Give it with a pipe, behind which the command cannot measure it
+    #[arg(long, value_name = "BYTES")]
+    pub free_bytes: Option<u64>,
+}
+
 pub fn run(asked: &Backup, out: &mut impl Write) -> Result<(), CliError> {
     match &asked.command {
-        BackupCommand::Create { file, files, node } => create::create(file, *files, node, out),
+        BackupCommand::Create { file, files, node } => create::create(file, files, node, out),
         BackupCommand::Extract { file, folder, rooms } => extract::extract(file, folder, rooms, out),
         BackupCommand::Check { file } => check::check(file, out),
         BackupCommand::Restore { file, peer, node } => restore::restore(file, peer.clone(), &node.directory()?, out),

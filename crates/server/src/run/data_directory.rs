@@ -11,12 +11,21 @@ const LEVELS_MAX: usize = 5;
 
 /// Changes nothing. Skips what is not the node's, such as `lost+found`.
 pub(crate) fn check(dir: &Path) -> Result<(), String> {
+    check_levels(dir, LEVELS_MAX)
+}
+
+/// Like [`check`], but only for the top of each part. Its cost does not grow with the data.
+pub(super) fn check_top(dir: &Path) -> Result<(), String> {
+    check_levels(dir, 1)
+}
+
+fn check_levels(dir: &Path, levels: usize) -> Result<(), String> {
     let write = Need::Own(dir);
     let parts = [
         (nearest(dir).to_owned(), write, 0),
-        (dir.join("identity"), Need::Read, LEVELS_MAX),
-        (raft_dir(dir), write, LEVELS_MAX),
-        (dir.join(archives::DIR), write, LEVELS_MAX),
+        (dir.join("identity"), Need::Read, levels),
+        (raft_dir(dir), write, levels),
+        (dir.join(archives::DIR), write, levels),
         // Only the shards' directories, because they may hold millions of uploads.
         (dir.join(files::DIR), write, 1),
     ];

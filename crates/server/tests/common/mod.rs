@@ -4,6 +4,7 @@
 
 pub mod account;
 pub mod files;
+pub mod monitor;
 pub mod outside;
 pub mod peer;
 pub mod sites;

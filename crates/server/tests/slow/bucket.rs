@@ -2,10 +2,12 @@
 
 mod garage;
 
+use conclave_testkit::Execute;
 use rustix::process::Signal;
 
 use crate::common::files::{Response, bytes, on_disk, serve, uploader, web};
-use crate::common::{Bystanders, DevServer, Reach};
+use crate::common::monitor::Monitor;
+use crate::common::{Bystanders, CONCLAVE, DevServer, Reach};
 use garage::Garage;
 
 #[test]
@@ -16,6 +18,7 @@ fn a_bucket_has_exactly_the_files_that_the_records_name() {
     let server = DevServer::start_in(tempfile::tempdir().unwrap(), 2, &[&settings[..], &[("CONCLAVE_SHARDS", "1")]].concat());
     crate::files::pass_100_mib(&server, 2);
     the_second_of_two_uploads_leaves_no_object(&server, &garage);
+    a_backup_warns_of_the_bucket(&server);
     an_outage_stops_only_files(&server, &mut garage);
     server.dev.user(&["del", "user"]);
     garage.await_objects(0);
@@ -31,6 +34,11 @@ fn the_second_of_two_uploads_leaves_no_object(server: &DevServer, garage: &Garag
     garage.await_objects(2);
 }
 
+fn a_backup_warns_of_the_bucket(server: &DevServer) {
+    let (is_made, said) = CONCLAVE.run(&server.dev.node_dir(1), &["backup", "create", "/dev/null"]).outcome();
+    assert!(is_made && said.contains("lacks the files in the bucket (2): copy the bucket"), "{said}");
+}
+
 fn an_outage_stops_only_files(server: &DevServer, garage: &mut Garage) {
     let (mut client, web, picture) = (server.bind("user", "outage"), server.web(1), bytes(700_000));
     let (old, new) = (client.upload(web, &picture), client.slot(picture.len(), "").unwrap());
@@ -43,8 +51,11 @@ fn an_outage_stops_only_files(server: &DevServer, garage: &mut Garage) {
     Bystanders::of(server).still_chat();
     let said = server.dev.said();
     assert!(said.contains("the connection to the S3 server failed") && !said.contains("X-Amz"), "{said}");
+    let monitor = Monitor(server.dev.address(0, "http"));
+    monitor.await_outage("bucket");
 
     garage.start_again();
+    monitor.await_recovery("bucket");
     new.put(web, &picture).is(201, "");
     new.get(server.web(2)).has(&picture);
     garage.await_objects(3);
@@ -56,7 +67,15 @@ fn files_on_disk_stay_readable_and_wrong_keys_are_logged(settings: &[(&str, &str
     let mut node = serve(dir.path(), "", &[]);
     let slot = uploader(&node).upload(web(&node), b"before");
     node.end(Signal::TERM);
+
+    let check = || {
+        let mut command = CONCLAVE.command(&["serve", "--check", "--config"]);
+        command.arg(dir.path().join("conclave.toml")).envs(settings.iter().copied()).execute().success()
+    };
+    assert!(check().contains("bucket: the S3 server lets the node list it"));
     std::fs::write(keys, "unknown keys").unwrap();
+    assert!(check().contains("warning  bucket: the S3 server answered 403"));
+
     let node = serve(dir.path(), "", settings);
     slot.get(web(&node)).has(b"before");
     node.bind("user", "again").slot(5, "").unwrap().put(web(&node), b"after").is(503, "");

@@ -14,6 +14,7 @@ use conclave_testkit::{STEP_LIMIT, Serving, poll, within};
 use rustix::process::Signal;
 
 use crate::common::files::{Response, bytes, on_disk, serve, uploader, web};
+use crate::common::monitor::{Monitor, WITH_METRICS};
 use crate::common::{Bystanders, CONCLAVE, DevServer};
 
 const MIB: usize = 1024 * 1024;
@@ -192,7 +193,7 @@ fn files_stop_long_before_talk_does_and_a_failed_write_ends_no_process() {
 }
 
 #[test]
-fn a_backup_has_the_records_and_with_its_flag_the_bytes() {
+fn a_backup_has_the_records_and_by_default_the_bytes() {
     let [dir, whole_dir, bare_dir] = [(); 3].map(|()| tempfile::tempdir().unwrap());
     let (node, picture) = (serve(dir.path(), "", &[]), bytes(MIB + 1));
     let mut client = uploader(&node);
@@ -206,8 +207,8 @@ fn a_backup_has_the_records_and_with_its_flag_the_bytes() {
         CONCLAVE.run(&dir.join("data"), &["backup", "restore", &backup]).success();
         serve(dir, "", &[])
     };
-    let whole = restored(whole_dir.path(), &["--files"], "the backup lacks 1 of 2 files");
-    let bare = restored(bare_dir.path(), &[], "with 0 of 2 uploaded files");
+    let whole = restored(whole_dir.path(), &[], "the backup lacks 1 of 2 files");
+    let bare = restored(bare_dir.path(), &["--no-files"], "lacks 2 of 2 files: to add them, back up with `--files`");
     await_status(&whole.dir, "no replica has 1 of the uploaded files");
     slot.get(web(&whole)).has(&picture);
     damaged.get(web(&whole)).is(404, "");
@@ -215,4 +216,46 @@ fn a_backup_has_the_records_and_with_its_flag_the_bytes() {
     await_status(&bare.dir, "\"healthy\"");
     slot.put(web(&bare), &picture).is(201, "");
     slot.get(web(&bare)).has(&picture);
+}
+
+#[test]
+fn a_backup_leaves_out_files_that_would_take_the_nodes_reserve_and_raises_an_alarm() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut node = serve(dir.path(), "", &[]);
+    uploader(&node).upload(web(&node), &bytes(MIB));
+    let data = node.dir.clone();
+    let backup = dir.path().join("backup").display().to_string();
+    let back_up = |flags: &[&str]| CONCLAVE.run(&data, &[&["backup", "create", &backup], flags].concat()).outcome();
+
+    // Twice this reserve is more than the disk has free.
+    let reserve = conclave_raft::directory::Volume::of(&data).unwrap().free / 4 * 3;
+    let settings = format!("{WITH_METRICS}limits.disk_reserve_bytes = {reserve}");
+    node.end(Signal::TERM);
+    node = serve(dir.path(), &settings, &[]);
+    let (is_made, said) = back_up(&[]);
+    assert!(is_made && said.contains("2 MB of uploaded files did not fit") && said.contains("with 0 of 1 uploaded"), "{said}");
+    Monitor::of(&node).await_alarm("backup_incomplete", true);
+
+    node.end(Signal::TERM);
+    node = serve(dir.path(), &settings, &[]);
+    Monitor::of(&node).await_alarm("backup_incomplete", true);
+
+    assert!(back_up(&["--files"]).1.contains("with 1 of 1 uploaded"));
+    Monitor::of(&node).await_alarm("backup_incomplete", false);
+}
+
+#[test]
+fn a_backup_at_another_node_ends_the_alarm_of_an_incomplete_one() {
+    let server = DevServer::start_in(tempfile::tempdir().unwrap(), 2, &[("CONCLAVE_SHARDS", "1")]);
+    server.bind("user", "files").upload(server.web(1), &bytes(MIB));
+    let back_up = |node, free_bytes| server.dev.on(node, &["backup", "create", "/dev/null", "--free-bytes", free_bytes]);
+
+    assert!(back_up(1, "2000000").contains("with 0 of 1 uploaded"));
+    await_status(&server.dev.node_dir(2), "backup_incomplete");
+
+    // Backups of the same second count as one.
+    within(STEP_LIMIT, "the end of the alarm", || {
+        assert!(back_up(2, "3000000").contains("with 1 of 1 uploaded"));
+        (!server.dev.status(1)?.to_string().contains("backup_incomplete")).then_some(())
+    });
 }

@@ -14,6 +14,7 @@ mod bucket;
 mod calls;
 mod certificate;
 mod chromium;
+mod dependencies;
 mod files;
 mod full_disk;
 mod greedy;

@@ -9,6 +9,7 @@ use conclave_testkit::{STEP_LIMIT, send_signal, within};
 use conclave_xmpp::{FullJid, ns};
 use rustix::process::Signal;
 
+use crate::common::monitor::{Monitor, WITH_METRICS};
 use crate::common::peer::{MUC, SECRET, last};
 use crate::common::sites::{ALLOWS_LOOPBACK, Site, World};
 use crate::common::{CONCLAVE, DevServer, RawClient, Reach};
@@ -129,6 +130,41 @@ fn each_state_of_a_session_gets_its_push(site: &Site, mut service: PushService) 
     drop(back);
     desk.send(&chat("parked", text));
     service.expect_last("parked");
+}
+
+#[test]
+fn a_service_that_fails_for_two_accounts_raises_an_alarm_until_it_takes_a_push() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, format!("push.example {SECRET}")).unwrap();
+    let settings = format!("{WITH_METRICS}component_listen = ['127.0.0.1:0']\ncomponents_file = {:?}", file.path());
+    let world = World::new();
+    let site = world.site("a.example", Issued::Valid, &settings);
+    let addresses = site.node.status().addresses;
+    let mut service = PushService::component(addresses.component[0]);
+    let mut desk = site.user();
+
+    // Returns the attributes of an answer.
+    let mut push_for = |service: &mut PushService, account: &str| {
+        CONCLAVE.run(&site.node.dir, &["user", "add", account]).success();
+        let mut phone =
+            RawClient::logging_in(addresses.c2s[0], 4, &FullJid::parse(&format!("{account}/phone")).unwrap(), "secret");
+        service.register(&mut phone, "node");
+        close(phone);
+
+        desk.send(&format!("<message type='chat' to='{account}'><body>wake up</body></message>"));
+        format!("from='push.example' to='a.example' id='{}'", last(&service.stream.until("</pubsub>"), "id"))
+    };
+
+    for account in ["ann@a.example", "bob@a.example"] {
+        let route = push_for(&mut service, account);
+        let fault = "<error type='cancel'><bad-request xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error>";
+        service.stream.send(&format!("<iq {route} type='error'>{fault}</iq>"));
+    }
+    Monitor::of(&site.node).await_outage("push");
+
+    let route = push_for(&mut service, "eve@a.example");
+    service.stream.send(&format!("<iq {route} type='result'/>"));
+    Monitor::of(&site.node).await_recovery("push");
 }
 
 #[test]

@@ -4,12 +4,13 @@ use std::net::{IpAddr, SocketAddr};
 
 use conclave_config::Network;
 use conclave_node::seed;
+use conclave_node::telemetry::dependencies::{Dependency, Failures};
 use conclave_xmpp::peer::End;
 use hickory_resolver::TokioResolver;
 use hickory_resolver::config::{LookupIpStrategy, NameServerConfig, ResolverConfig};
 use hickory_resolver::net::runtime::TokioRuntimeProvider;
 use hickory_resolver::proto::rr::rdata::SRV;
-use hickory_resolver::proto::rr::{Name, RData};
+use hickory_resolver::proto::rr::{Name, RData, RecordType};
 
 use super::connection::{ADDRESS_MAX, within};
 use super::guard;
@@ -21,7 +22,12 @@ const PORT_DEFAULT: u16 = 5269;
 /// The most addresses and failed lookups for one stream. It bounds the connections that a domain's DNS can make us open.
 const ATTEMPTS_MAX: usize = 8;
 
-pub(super) struct Names(TokioResolver);
+pub(super) struct Names {
+    resolver: TokioResolver,
+    /// For probes, which neither a cached answer nor the lookups of users may decide.
+    uncached: TokioResolver,
+    pub failures: Failures,
+}
 
 /// An SRV record, and whether it is one for direct TLS.
 pub(super) type Target = (SRV, bool);
@@ -30,15 +36,39 @@ impl Names {
     /// Without `servers`, uses those of the system.
     pub fn new(servers: &[SocketAddr]) -> Result<Names, String> {
         let unusable = |cause| format!("cannot use the name servers in /etc/resolv.conf: {cause}; set `s2s_name_servers`");
-        let mut builder = if servers.is_empty() {
-            TokioResolver::builder_tokio().map_err(unusable)?
-        } else {
+        let new_builder = || {
+            if servers.is_empty() {
+                return TokioResolver::builder_tokio().map_err(unusable);
+            }
             let config = ResolverConfig::from_name_servers(servers.iter().map(name_server).collect());
-            TokioResolver::builder_with_config(config, TokioRuntimeProvider::default())
+            Ok(TokioResolver::builder_with_config(config, TokioRuntimeProvider::default()))
         };
+
+        let mut builder = new_builder()?;
         // IPv4 goes first: a broken route for IPv6 is common, and would cost a timeout for each stream.
         builder.options_mut().ip_strategy = LookupIpStrategy::Ipv4AndIpv6;
-        builder.build().map(Names).map_err(unusable)
+        let resolver = builder.build().map_err(unusable)?;
+
+        let mut builder = new_builder()?;
+        builder.options_mut().cache_size = 0;
+        let uncached = builder.build().map_err(unusable)?;
+
+        Ok(Names { resolver, uncached, failures: Failures::default() })
+    }
+
+    /// Looks up the node's own domain, which no user chooses. An answer without records is a success.
+    pub async fn probe(&self, own_domain: &str) -> Result<(), String> {
+        let own = Name::from_ascii(format!("_xmpp-server._tcp.{}.", a_labels(own_domain))).ok();
+        // The resolver asks no server about `localhost` (RFC 6761 §6.3).
+        let name = own.filter(|name| !name.is_localhost()).unwrap_or_else(Name::root);
+
+        match self.uncached.lookup(name.clone(), RecordType::SRV).await {
+            Err(cause) if !cause.is_no_records_found() => Err(format!(
+                "DNS fails, so the node cannot find other servers: looking up {name}: {cause}; check the name servers in \
+                 `s2s_name_servers` or /etc/resolv.conf"
+            )),
+            _ => Ok(()),
+        }
     }
 
     /// Calls `connect` with one permitted address of `domain` after the other, and with whether it is for direct TLS. `connect`
@@ -95,7 +125,11 @@ impl Names {
     async fn records(&self, domain: &str, is_direct_tls: bool) -> Vec<Target> {
         let service = if is_direct_tls { "_xmpps-server" } else { "_xmpp-server" };
         let Ok(name) = Name::from_ascii(format!("{service}._tcp.{domain}.")) else { return Vec::new() };
-        let found = self.0.srv_lookup(name).await;
+        let found = self.resolver.srv_lookup(name).await;
+        if found.as_ref().is_err_and(|cause| !cause.is_no_records_found()) {
+            self.failures.note(Dependency::Dns);
+        }
+
         let records = found.iter().flat_map(|found| found.answers());
         records
             .filter_map(|record| if let RData::SRV(srv) = &record.data { Some((srv.clone(), is_direct_tls)) } else { None })
@@ -103,10 +137,13 @@ impl Names {
     }
 
     async fn addresses(&self, name: &Name) -> Result<Vec<IpAddr>, End> {
-        match self.0.lookup_ip(name.clone()).await {
+        match self.resolver.lookup_ip(name.clone()).await {
             Ok(found) => Ok(found.iter().collect()),
             Err(cause) if cause.is_no_records_found() => Err(End::Broken("DNS has no address for it".to_owned())),
-            Err(cause) => Err(End::Broken(format!("{cause}; check the name servers"))),
+            Err(cause) => {
+                self.failures.note(Dependency::Dns);
+                Err(End::Broken(format!("{cause}; check the name servers")))
+            }
         }
     }
 }

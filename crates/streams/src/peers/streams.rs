@@ -21,6 +21,8 @@ pub struct Streams {
     /// Cancelled by `close` and by `abort`.
     pub(super) closing: CancellationToken,
     from_servers: TaskTracker,
+    /// Why the last attempt to reach the host failed, if it did.
+    pub(super) host_failure: Mutex<Option<String>>,
 }
 
 /// The way from the readers to the receiver, until the streams are aborted.
@@ -48,7 +50,14 @@ impl Streams {
     pub(super) fn new(transport: Arc<Transport>, receiver: Arc<dyn Receiver>) -> Streams {
         let gate = Arc::new(Gate { receiver: Mutex::new(Some(receiver)), aborted: CancellationToken::new() });
         let quotas = Quotas::new(transport.settings.limits.s2s_streams_max);
-        Streams { transport, closing: gate.aborted.child_token(), gate, quotas, from_servers: TaskTracker::new() }
+        Streams {
+            transport,
+            closing: gate.aborted.child_token(),
+            gate,
+            quotas,
+            from_servers: TaskTracker::new(),
+            host_failure: Mutex::default(),
+        }
     }
 
     /// Makes one attempt to open and authenticate a stream to the host or to another server. Cancel-safe.
@@ -84,7 +93,11 @@ impl Streams {
     async fn open(&self, route: &Route) -> Result<PeerStream, String> {
         let remote = &route.remote;
         match self.transport.kind_of(remote.as_str()) {
-            Some(kind @ PeerKind::Host) => Ok(self.start(host::connect(&self.transport).await?, route, kind, Box::new(()))),
+            Some(kind @ PeerKind::Host) => {
+                let connected = host::connect(&self.transport).await;
+                *self.host_failure.locked() = connected.as_ref().err().cloned();
+                Ok(self.start(connected?, route, kind, Box::new(())))
+            }
             Some(kind @ PeerKind::Server) => {
                 let permits = self.quotas.outgoing(&route.remote)?;
                 Ok(self.start(to_server::connect(&self.transport, route).await?, route, kind, permits))

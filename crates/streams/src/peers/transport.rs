@@ -9,6 +9,7 @@ use conclave_config::Settings;
 use conclave_node::Node;
 use conclave_node::listeners::forwarding::{Forwarded, Forwarding};
 use conclave_node::locks::Locked;
+use conclave_node::telemetry::dependencies::Occasion;
 use conclave_node::telemetry::logging::Seldom;
 use conclave_xmpp::peer::{End, PeerLimits};
 use conclave_xmpp::{BareJid, StreamCondition};
@@ -36,7 +37,16 @@ pub struct Transport {
 
 impl Transport {
     /// Starts accepting peers on `listeners` and from other nodes, and follows the settings and their files.
-    pub fn start(node: &Node, setup: Setup, forwarding: &Forwarding, listeners: Vec<(TcpListener, Listener)>) -> Arc<Transport> {
+    pub fn start(
+        node: &Node,
+        mut setup: Setup,
+        forwarding: &Forwarding,
+        listeners: Vec<(TcpListener, Listener)>,
+    ) -> Arc<Transport> {
+        if let Some(federation) = &mut setup.federation {
+            federation.names.failures = node.metrics.dependency_failures.clone();
+        }
+
         let mut meta = node.cluster.meta();
         let service = meta.borrow_and_update().service().clone();
         let transport = Transport::new(node.settings.clone(), setup, &service, node.accounts.secret("dialback"));
@@ -66,6 +76,21 @@ impl Transport {
     /// Which kind of peer serves `domain`; `None` if there is no way to it, or if it is denied.
     pub fn kind_of(&self, domain: &str) -> Option<PeerKind> {
         self.policy.borrow().kind_of(domain)
+    }
+
+    /// Probes the name servers, but only after a failed lookup: a node that is not the gateway does not need them.
+    pub async fn probe_dns(&self, occasion: Occasion) -> Result<(), String> {
+        match &self.federation {
+            Some(federation) if occasion == Occasion::AfterFailure => federation.names.probe(self.settings.domain.as_str()).await,
+            _ => Ok(()),
+        }
+    }
+
+    /// Fails if this node is the gateway, and its last attempt to reach the host has failed. The gateway keeps trying, and a
+    /// connection of a probe would displace its stream.
+    pub fn probe_host(&self) -> Result<(), String> {
+        let failure = self.streams().and_then(|streams| streams.host_failure.locked().clone());
+        failure.map_or(Ok(()), |cause| Err(format!("the users of the host cannot reach the rooms: {cause}")))
     }
 
     /// The domains of the components, connected or not.

@@ -44,6 +44,10 @@ impl Flaws {
         *self == Flaws::default()
     }
 
+    pub(super) fn has_wrong_dates(&self) -> bool {
+        self.expired.is_some() || self.starts.is_some()
+    }
+
     /// Whether a new certificate's flaws (`self`) are worse for clients than the `current` certificate's. Shared flaws are
     /// ignored. For example, a renewal is not worse if both certificates name the wrong domain.
     pub(super) fn are_worse_than(&self, current: &Flaws) -> bool {

@@ -1,9 +1,13 @@
 //! Reloads a renewed certificate while the node runs. New connections get it, and no client is disconnected.
 
+use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use conclave_config::CertificateFiles;
 use conclave_node::node::LookAgain;
+use conclave_node::telemetry::alarms::Alarm;
+use conclave_node::telemetry::dependencies::Dependency;
+use conclave_node::telemetry::metrics::Metrics;
 use tokio::signal::unix::Signal;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{MissedTickBehavior, interval};
@@ -56,7 +60,7 @@ impl Renewal {
     }
 
     /// Rereads the certificate and key files regularly, and at once after a SIGHUP or when an administrator asks.
-    pub async fn follow(mut self, mut hangups: Signal) {
+    pub async fn follow(mut self, mut hangups: Signal, metrics: Arc<Metrics>) {
         let mut looks = interval(LOOK_EVERY);
         looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -66,12 +70,30 @@ impl Renewal {
                 Some(answer) = self.asked.recv() => (true, Some(answer)),
             };
             let outcome = self.look(asked, SystemTime::now());
+            self.report(&outcome, &metrics);
             if let Some(answer) = answer {
                 // The administrator may have stopped waiting.
                 let _ = answer.send(outcome);
             }
             self.warn_of_the_end(SystemTime::now());
         }
+    }
+
+    /// Each look is the probe of the certificate. A wrong name raises no alarm, because clients may have been told to accept it.
+    fn report(&self, look: &Result<String, String>, metrics: &Metrics) {
+        let flaws = self.current.borrow().flaws(&self.domain, SystemTime::now());
+        let failure = match look {
+            Err(refusal) => Some(refusal.clone()),
+            Ok(_) if flaws.has_wrong_dates() && !metrics.alarms.is_raised(Alarm::ClockWrong) => {
+                Some(format!("clients reject the certificate in {}, which {flaws}; replace it", self.files.certificate.display()))
+            }
+            Ok(_) => None,
+        };
+
+        if failure.is_some() {
+            metrics.dependency_failures.note(Dependency::Certificate);
+        }
+        metrics.alarms.set(Alarm::Failing(Dependency::Certificate), failure);
     }
 
     /// Loads a new certificate, if there is one, and returns the outcome as text. `asked` is true for an explicit reload, which

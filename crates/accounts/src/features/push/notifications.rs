@@ -6,7 +6,7 @@ use std::fmt;
 use conclave_xmpp::data_form::{DataForm, Field, FieldKind, FormKind};
 use conclave_xmpp::urgency::Urgency;
 use conclave_xmpp::{
-    BareJid, Condition, Element, Iq, Stanza, StanzaError, StanzaName, StanzaWriter, keyed_hash, ns, stanza_text,
+    BareJid, Condition, Element, Iq, Jid, Stanza, StanzaError, StanzaName, StanzaWriter, keyed_hash, ns, stanza_text,
 };
 
 use super::{LIFETIME_MS, PushRegistration, PushTarget, is_bound, registrations, store};
@@ -55,6 +55,17 @@ impl fmt::Display for PushId {
     }
 }
 
+/// What became of one push, for monitoring.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct PushOutcome {
+    /// The account whose phone was to be woken.
+    pub account: BareJid,
+    /// The push service.
+    pub service: Jid,
+    /// Whether the service was silent or reported a fault. A service that ends a registration works.
+    pub has_failed: bool,
+}
+
 /// Sends a push now, or at the end of the pause.
 pub(super) fn wake(
     decision: &mut Decision,
@@ -99,8 +110,8 @@ fn publication(node: &str, registration: &PushRegistration) -> Element {
 }
 
 impl Decision {
-    /// Ends the expired registrations of an account, and sends the pushes that are due.
-    pub fn tend_pushes(&mut self, account: &BareJid) {
+    /// Ends the expired registrations of an account, and sends the pushes that are due. Returns a failure for each retry.
+    pub fn tend_pushes(&mut self, account: &BareJid) -> Vec<PushOutcome> {
         let now = self.at.clock;
         for (target, registration) in registrations(self, account, |_, one| one.expires <= now) {
             // An app that only ever resumes its session does not enable push again.
@@ -108,22 +119,33 @@ impl Decision {
                 is_bound(self, account, &registration).then_some(PushRegistration { expires: now + LIFETIME_MS, ..registration });
             self.change(account, DataChange::Push(target, renewed));
         }
+
+        let mut outcomes = Vec::new();
         for (target, registration) in registrations(self, account, |_, one| one.due.is_some_and(|due| due <= now)) {
+            if registration.tries > 0 {
+                outcomes.push(PushOutcome { account: account.clone(), service: target.0.clone(), has_failed: true });
+            }
             send(self, account, &target, registration);
         }
+        outcomes
     }
 
-    /// Takes the answer to a push for `account` (§7.1). Only the service knows the id.
-    pub fn push_answered(&mut self, account: &BareJid, id: PushId, answer: &Iq) {
+    /// Takes the answer to a push for `account` (§7.1). Only the service knows the id. A push that will be retried has no
+    /// outcome yet.
+    pub fn push_answered(&mut self, account: &BareJid, id: PushId, answer: &Iq) -> Vec<PushOutcome> {
         let error = answer.payloads.iter().find(|payload| payload.is("error", ns::CLIENT));
         // An app that has enabled push again may have mended what the service complains about.
         let is_answered = |target: &PushTarget, one: &PushRegistration| {
             PushId::new(&*self.at.directory, account, target, id.sent) == id && (one.tries > 0 || one.due.is_some())
         };
+
+        let mut outcomes = Vec::new();
         for (target, registration) in registrations(self, account, is_answered) {
+            let mut outcome = PushOutcome { account: account.clone(), service: target.0.clone(), has_failed: error.is_some() };
             match error.map(|error| (error.attribute("type") == Some("wait"), StanzaError::condition_of(error))) {
-                Some((true, _)) if registration.tries < BUSY_TRIES_MAX => {}
+                Some((true, _)) if registration.tries < BUSY_TRIES_MAX => continue,
                 Some((false, Condition::ItemNotFound | Condition::Forbidden | Condition::PolicyViolation)) => {
+                    outcome.has_failed = false;
                     self.change(account, DataChange::Push(target, None));
                 }
                 // Other errors keep the registration: the service of Monal reports its own faults as `bad-request`.
@@ -132,6 +154,8 @@ impl Decision {
                 }
                 _ => {}
             }
+            outcomes.push(outcome);
         }
+        outcomes
     }
 }

@@ -100,6 +100,26 @@ fn pushes_pause_and_are_retried_until_the_service_answers() {
     });
 }
 
+#[test]
+fn silence_and_faults_count_against_a_service_but_the_end_of_a_registration_does_not() {
+    for (story, expected) in [
+        ("ok", &[false][..]),
+        ("15 30 ok", &[true, true, false]),
+        ("busy 15", &[true]),
+        ("bad-request", &[true]),
+        ("item-not-found", &[false]),
+    ] {
+        let mut world = World::with_phone();
+        for event in ["close", "chat"].into_iter().chain(story.split(' ')) {
+            play(&mut world, event);
+            world.settle();
+        }
+
+        let outcomes = world.homes[0].replica.take_push_outcomes();
+        assert_eq!(Vec::from_iter(outcomes.iter().map(|outcome| outcome.has_failed)), expected, "{story}");
+    }
+}
+
 fn play(world: &mut World, event: &str) {
     let message = |payload: &str| format!("<message to='ann@o' type='chat'>{payload}</message>");
     let phone = world.client("ann/1").session.clone();

@@ -113,7 +113,8 @@ impl TakenSlot<'_> {
 
     async fn store_in_bucket(&self, bucket: &Bucket, draft: &Draft) -> Result<FileStage, TransferError> {
         let (key, content) = (object_key(self.id, &draft.blob()), FileContent { hash: draft.blob().hash, is_in_bucket: true });
-        bucket.put(&key, draft).await.map_err(|cause| self.failed(&cause))?;
+        let stored = bucket.put(&key, draft).await.inspect_err(|cause| self.transfers.files.count_bucket_failure(cause));
+        stored.map_err(|cause| self.failed(&cause))?;
         let stage = self.ask(FileAction::Store(content)).await?;
         if stage != FileStage::Stored(content) {
             bucket

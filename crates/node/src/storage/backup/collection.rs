@@ -8,13 +8,21 @@ use conclave_files::Blob;
 use conclave_muc::archive;
 use conclave_raft::{GroupId, GroupState, NodeId, RaftNode};
 
-use super::{BackupHeader, META, Writer, files, group_of, name_of};
+use super::{BackupHeader, Destination, META, Writer, files, group_of, name_of};
 use crate::storage::archives::{Archives, Copied, Copying};
 use crate::storage::files::Files;
 
+/// A backup that has been written.
+pub struct Collected {
+    /// When it started, in seconds since 1970.
+    pub time: u64,
+    /// Why the uploaded files did not fit, if so.
+    pub shortage: Option<String>,
+}
+
 /// Writes a backup of this node's cluster. It contains everything that was acknowledged before this call. The groups are copied
-/// one after the other, so their states may be seconds apart. Returns the backup's start time, in seconds since 1970.
-/// With `uploads`, the backup also gets the bytes of the uploaded files.
+/// one after the other, so their states may be seconds apart.
+/// With `uploads`, the backup also gets the bytes of the uploaded files, if they fit into the `destination`.
 ///
 /// Meta is copied first, because it tracks a deleted account only until the shards have removed the account's affiliations. If
 /// meta were copied last, the backup could have such affiliations but no record that they must be removed.
@@ -26,8 +34,9 @@ pub async fn collect<W: Write + Send + 'static>(
     raft: &RaftNode,
     archives: &Archives,
     uploads: Option<&Arc<Files>>,
+    destination: Destination,
     to: W,
-) -> Result<u64, String> {
+) -> Result<Collected, String> {
     let time = crate::ticks::wall_clock().0 / 1000;
     let state = raft.acknowledged_state(META).await.map_err(|said| leaderless(META, &said))?;
     let begun = blocking(move || begin(to, &state, time)).await;
@@ -51,15 +60,17 @@ pub async fn collect<W: Write + Send + 'static>(
             }
         }
     }
+
+    let shortage = destination.check(writer.written_bytes(), blobs.iter().map(|blob| blob.size).sum()).err();
     // The files come last, so that the states stay seconds apart.
-    if let Some(uploads) = uploads {
+    if let Some(uploads) = uploads.filter(|_| shortage.is_none()) {
         for blob in blobs {
             writer =
                 files::write(writer, uploads, blob).await.map_err(|cause| format!("a file could not be written: {cause}"))?;
         }
     }
     blocking(move || writer.end().map(drop)).await.map_err(|cause| format!("the backup could not be completed: {cause}"))?;
-    Ok(time)
+    Ok(Collected { time, shortage })
 }
 
 /// Writes the backup header and meta's state. The returned `Meta` omits the accounts, because there may be many.

@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 use std::io::Read;
 
+use conclave_accounts::files::FileStage;
 use conclave_cluster::meta::{Meta, is_account, is_room};
 use conclave_cluster::shard::stored_files::file_in;
 use conclave_muc::archive;
 use conclave_raft::GroupId;
 
 use super::{ArchiveChunk, BackupError, BackupReader, BackupSection, FORMAT, FORMAT_WITHOUT_ARCHIVES, FilePiece, META, wire};
-use crate::storage::files::blob_on_disk;
 
 /// Describes the cluster that was backed up, and the program that wrote the backup.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -46,6 +46,8 @@ pub struct Contents {
     pub files_named: u64,
     /// The number of those whose bytes the backup has.
     pub files: u64,
+    /// The number of uploaded files in a bucket. No backup has their bytes.
+    pub files_in_bucket: u64,
 }
 
 impl BackupHeader {
@@ -119,7 +121,10 @@ impl Contents {
     pub fn count(&mut self, group: GroupId, key: &[u8], value: &[u8]) {
         self.rooms += u64::from(group != META && is_room(key));
         self.accounts += u64::from(group == META && is_account(key));
-        self.files_named += u64::from(file_in(key, value).is_some_and(|(_, record)| blob_on_disk(0, &record).is_some()));
+        if let Some(FileStage::Stored(content)) = file_in(key, value).map(|(_, record)| record.stage) {
+            self.files_named += u64::from(!content.is_in_bucket);
+            self.files_in_bucket += u64::from(content.is_in_bucket);
+        }
         self.bytes += (key.len() + value.len()) as u64;
     }
 

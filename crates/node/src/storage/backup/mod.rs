@@ -4,6 +4,7 @@
 //! writer, reader    the file, part by part; each part's checksum is verified first
 //! contents          what is in a backup, in numbers
 //! collection, files a backup of a running cluster, from the leaders of all groups
+//! destination       whether the uploaded files fit where the backup goes
 //! rooms             single rooms from a backup
 //! salvage, replay   a backup from the directories of stopped nodes
 //! ```
@@ -12,6 +13,7 @@
 
 mod collection;
 mod contents;
+mod destination;
 mod files;
 mod reader;
 mod replay;
@@ -26,9 +28,10 @@ use std::io;
 use conclave_raft::{GroupId, OpenError};
 
 use crate::membership::{META, group_of};
-pub use collection::collect;
+pub use collection::{Collected, collect};
 pub use conclave_archive::Record;
 pub use contents::{BackupHeader, Contents};
+pub use destination::Destination;
 pub use reader::{ArchiveChunk, BackupReader, BackupSection, FilePiece, GroupHeader};
 pub use rooms::{BackedUpRoom, read_rooms};
 pub use salvage::{SalvageError, salvage};

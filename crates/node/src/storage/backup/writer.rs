@@ -23,11 +23,12 @@ pub struct Writer<W> {
     to: W,
     digest: Sha256,
     groups: u32,
+    written_bytes: u64,
 }
 
 impl<W: Write> Writer<W> {
     pub fn begin(to: W, head: &BackupHeader) -> io::Result<Writer<W>> {
-        let mut writer = Writer { to, digest: Sha256::new(), groups: 0 };
+        let mut writer = Writer { to, digest: Sha256::new(), groups: 0, written_bytes: MAGIC.len() as u64 };
         writer.digest.update(MAGIC);
         writer.to.write_all(&MAGIC)?;
         writer.put(Part::Head(head.to_wire()))?;
@@ -93,6 +94,10 @@ impl<W: Write> Writer<W> {
         self.put(Part::File(wire::FilePiece { blob: blob.to_string(), offset, bytes }))
     }
 
+    pub fn written_bytes(&self) -> u64 {
+        self.written_bytes
+    }
+
     pub fn end(mut self) -> io::Result<W> {
         self.put(Part::End(wire::End { groups: self.groups }))?;
         self.to.flush()?;
@@ -114,6 +119,7 @@ impl<W: Write> Writer<W> {
         let digest = self.digest.clone().finalize();
         self.digest.update(digest);
         bytes.extend(digest);
+        self.written_bytes += bytes.len() as u64;
         self.to.write_all(&bytes)
     }
 }

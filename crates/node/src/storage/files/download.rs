@@ -38,7 +38,7 @@ impl Download {
 
     pub(crate) async fn from_bucket(files: &Arc<Files>, blob: Blob, range: Range<u64>, key: &str) -> io::Result<Download> {
         let bucket = files.bucket.as_ref().ok_or_else(|| io::Error::other("it is in a bucket, but `files_s3` is not set"))?;
-        let object = bucket.get(key, range.clone()).await?;
+        let object = bucket.get(key, range.clone()).await.inspect_err(|cause| files.count_bucket_failure(cause))?;
         Ok(Download::new(files, blob, range, Source::Bucket(Box::new(object))))
     }
 
@@ -69,7 +69,10 @@ impl Download {
 
     async fn read(&mut self) -> io::Result<Bytes> {
         let (nodes, failed, lane) = match &mut self.source {
-            Source::Bucket(object) => return object.piece().await?.ok_or_else(|| ErrorKind::UnexpectedEof.into()),
+            Source::Bucket(object) => {
+                let piece = object.piece().await.inspect_err(|cause| self.files.count_bucket_failure(cause))?;
+                return piece.ok_or_else(|| ErrorKind::UnexpectedEof.into());
+            }
             Source::Nodes(nodes, failed, lane) => (nodes, failed, lane),
         };
         let mut failure = io::Error::new(ErrorKind::NotFound, format!("no replica has an intact copy of {}", self.blob));

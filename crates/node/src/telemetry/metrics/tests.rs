@@ -29,6 +29,8 @@ fn every_metric_has_a_name_a_type_and_a_help() {
         # TYPE conclave_build info
         # HELP conclave_alarm 1 while an alarm of this node is raised, otherwise 0.
         # TYPE conclave_alarm gauge
+        # HELP conclave_dependency_failures Failed requests to, and failed probes of, something that this node depends on.
+        # TYPE conclave_dependency_failures counter
         # HELP conclave_node_started_timestamp_seconds Start time of this node, in seconds since the Unix epoch.
         # TYPE conclave_node_started_timestamp_seconds gauge
         # UNIT conclave_node_started_timestamp_seconds seconds

@@ -21,9 +21,26 @@ pub(super) fn check(file: &Path, out: &mut impl Write) -> Result<(), CliError> {
     Ok(())
 }
 
-/// Reports the messages that are missing from the archives.
+/// Reports the messages and files that an existing backup lacks.
 pub(super) fn complain_of(contents: &Contents) {
+    let advice =
+        "make a backup with `--files`, or copy the old nodes' `files` directories into the restored one before it starts";
+    complain_with_advice(contents, advice);
+}
+
+/// Reports the messages and files that a backup lacks. `advice` is for missing files of the nodes' disks.
+pub(super) fn complain_with_advice(contents: &Contents, advice: &str) {
     contents.lacks.iter().for_each(|lacks| complain(&format!("messages are missing from the archive: {lacks}")));
+
+    let Contents { files, files_named, files_in_bucket, .. } = contents;
+    if files < files_named {
+        complain(&format!("the backup lacks {} of {files_named} files: {advice}", files_named - files));
+    }
+    if *files_in_bucket > 0 {
+        complain(&format!(
+            "the backup lacks the files in the bucket ({files_in_bucket}): copy the bucket too, for example with `rclone sync`"
+        ));
+    }
 }
 
 /// What is in a backup, in a few words.

@@ -1,43 +1,84 @@
 //! `conclave backup create`: receives a backup from the node, and verifies it while writing it.
 
 use std::cell::Cell;
-use std::io::{self, Read, Write};
+use std::io::{self, BufRead, Read, Write};
 use std::path::Path;
 
 use conclave_node::storage::backup::{BackupHeader, BackupReader, Contents};
 
-use super::check::{complain_of, summary};
+use super::check::{complain_with_advice, summary};
 use super::output::Output;
-use super::{is_standard, refused};
-use crate::admin::backup::{KEPT, SILENCE_MAX};
+use super::{FileOptions, is_standard, refused};
+use crate::admin::backup::{BackupSpace, KEPT, SILENCE_MAX, Uploads};
 use crate::admin::call::{CliError, connect};
-use crate::admin::{AdminRequest, AdminResponse};
+use crate::admin::client::AdminClient;
+use crate::admin::{AdminRequest, AdminResponse, Reason};
 use crate::cli::args::WhichNode;
 use crate::cli::complaint::complain;
 
-pub(super) fn create(file: &Path, with_files: bool, node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
+pub(super) fn create(file: &Path, options: &FileOptions, node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let mut output = Output::open(file)?;
     let mut client = connect(node)?;
-    let request = if with_files { AdminRequest::BackupWithFiles } else { AdminRequest::Backup };
-    let AdminResponse::BackupFollows = client.obtain(&request)? else { return Err(CliError::strange()) };
+    let wanted = wanted_uploads(options, output.space(&node.directory()?));
+    let uploads = request(&mut client, wanted)?;
+
     let mut stream = client.into_stream();
     let lost = |cause: io::Error| refused(format!("lost the connection to the node: {cause}. No backup was created"));
     stream.get_ref().set_read_timeout(Some(SILENCE_MAX)).map_err(lost)?;
     let (head, contents) = copy(&mut stream, &mut output)?;
     output.keep()?;
-    complain_of(&contents);
-    if with_files && contents.files < contents.files_named {
-        let (missing, all) = (contents.files_named - contents.files, contents.files_named);
-        complain(&format!("the backup lacks {missing} of {all} files: they have just expired, or no running node has them"));
-    }
+
     // Confirm the backup to the node, which records the time and closes the connection. Ignore errors, because the backup is
     // already stored.
     let told = stream.get_mut().write_all(format!("{KEPT}\n").as_bytes());
-    let _ = told.and_then(|()| stream.read(&mut [0]));
+    let mut shortage = String::new();
+    let _ = told.and_then(|()| stream.read_line(&mut shortage));
+
+    let advice = match uploads {
+        Uploads::Never => "to add them, back up with `--files`; in the Helm chart, set `backup.files`",
+        _ if !shortage.is_empty() => shortage.trim_end(),
+        _ => {
+            "they have just expired, or no running node can read them. Start all nodes, look for `file_failed` in their logs, and \
+              back up again"
+        }
+    };
+    complain_with_advice(&contents, advice);
     if is_standard(file) {
         return Ok(());
     }
     writeln!(out, "{} contains {}", file.display(), summary(&head, &contents)).map_err(CliError::Output)
+}
+
+fn wanted_uploads(options: &FileOptions, measured: Option<BackupSpace>) -> Uploads {
+    let is_shared = measured.is_some_and(|space| space.is_shared);
+    let given = options.free_bytes.map(|free_bytes| BackupSpace { free_bytes, is_shared });
+
+    match given.or(measured) {
+        _ if options.no_files => Uploads::Never,
+        Some(space) if !options.files => Uploads::Within(space),
+        _ => Uploads::Always,
+    }
+}
+
+/// Asks for the backup. Returns what the node has agreed to.
+fn request(client: &mut AdminClient, uploads: Uploads) -> Result<Uploads, CliError> {
+    let asked = match uploads {
+        Uploads::Never => AdminRequest::Backup,
+        Uploads::Always => AdminRequest::BackupWithFiles,
+        Uploads::Within(space) => AdminRequest::BackupWithin(space),
+    };
+
+    match client.ask(&asked)? {
+        AdminResponse::BackupFollows => Ok(uploads),
+        // A package upgrade does not restart the node, and the daily backup must go on meanwhile.
+        AdminResponse::Refused { reason: Reason::Malformed, .. } if !matches!(uploads, Uploads::Never) => {
+            complain(&"the node runs an older version, which cannot check the space for uploaded files; restart it");
+            request(client, Uploads::Never)
+        }
+        AdminResponse::Refused { text, .. } => Err(CliError::Refused(text)),
+        AdminResponse::Starting(starting) => Err(CliError::Starting(Box::new(starting))),
+        _ => Err(CliError::strange()),
+    }
 }
 
 fn copy(from: &mut impl Read, output: &mut Output) -> Result<(BackupHeader, Contents), CliError> {

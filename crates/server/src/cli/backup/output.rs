@@ -2,12 +2,16 @@
 
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
+use std::os::fd::AsFd;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use conclave_config::Need;
+use rustix::fs::{fstatvfs, statvfs};
 use tempfile::NamedTempFile;
 
 use super::{is_standard, no_terminal, refused};
+use crate::admin::backup::BackupSpace;
 use crate::admin::call::CliError;
 
 /// The destination of a new backup. Dropping it before [`Output::keep`] deletes what was written.
@@ -19,7 +23,7 @@ pub(super) struct Output {
 
 enum To {
     /// A destination that is written directly: standard output, a pipe or a device.
-    Through(Box<dyn Write>),
+    Through(File),
     /// A temporary file, readable only by its owner, and the backup's final path. The file is renamed when the backup is
     /// complete.
     File(BufWriter<NamedTempFile>, PathBuf),
@@ -31,6 +35,21 @@ impl Output {
         let name = if is_standard(file) { "standard output".to_owned() } else { file.display().to_string() };
         let to = open(file).map_err(|cause| refused(format!("cannot write {name}: {}", Need::Visit.explain(file, &cause))))?;
         Ok(Output { to, name })
+    }
+
+    /// Measures the destination's disk. `None` for a pipe, a device, or a file system that reports no size.
+    pub fn space(&self, data_directory: &Path) -> Option<BackupSpace> {
+        let file = match &self.to {
+            To::Through(file) => file,
+            To::File(file, _) => file.get_ref().as_file(),
+        };
+        let device = file.metadata().ok().filter(fs::Metadata::is_file)?.dev();
+        let disk = fstatvfs(file).ok().filter(|disk| disk.f_blocks > 0)?;
+
+        let is_same_device = data_directory.metadata().is_ok_and(|data| data.dev() == device);
+        // Subvolumes of Btrfs and datasets of ZFS are different devices with common free space.
+        let is_same_pool = statvfs(data_directory).is_ok_and(|data| data.f_bavail == disk.f_bavail);
+        Some(BackupSpace { free_bytes: disk.f_bavail.saturating_mul(disk.f_frsize), is_shared: is_same_device || is_same_pool })
     }
 
     /// Completes the backup. If it went to a temporary file, syncs that file to disk and gives it its final name.
@@ -71,12 +90,12 @@ fn failed(name: &str, cause: &io::Error) -> String {
 
 fn open(file: &Path) -> io::Result<To> {
     if is_standard(file) {
-        return Ok(To::Through(Box::new(no_terminal(io::stdout())?)));
+        return Ok(To::Through(no_terminal(io::stdout())?.as_fd().try_clone_to_owned()?.into()));
     }
     let path = match fs::metadata(file) {
         Ok(there) if there.is_dir() => return Err(io::Error::other("it is a directory; specify a file")),
         // A device or a pipe must not be replaced.
-        Ok(there) if !there.is_file() => return Ok(To::Through(Box::new(no_terminal(File::options().write(true).open(file)?)?))),
+        Ok(there) if !there.is_file() => return Ok(To::Through(no_terminal(File::options().write(true).open(file)?)?)),
         // Replace the target of a symlink, not the symlink.
         Ok(_) => fs::canonicalize(file)?,
         Err(_) => file.to_owned(),

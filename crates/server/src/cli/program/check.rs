@@ -72,7 +72,7 @@ pub(super) fn run(settings: &Settings, out: &mut impl Write) -> Result<(), Box<d
         Some(Err(cause)) => findings.fail("secret", cause),
         None => {}
     }
-    bucket(settings, &mut findings);
+    bucket(settings, &mut findings)?;
     peers(settings, &mut findings);
     ports::check(settings, member.as_ref(), running.as_ref(), &mut findings)?;
     open_files(settings, &mut findings);
@@ -127,7 +127,7 @@ fn logins(settings: &Settings, findings: &mut Findings) -> std::io::Result<()> {
     const TOPIC: &str = "logins";
     let Ok(sources) = Sources::load(settings).inspect_err(|cause| findings.fail(TOPIC, cause)) else { return Ok(()) };
     root_certificates::findings(settings, &sources).into_iter().for_each(|finding| findings.ok_or_warn("trust", finding));
-    for finding in tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(sources.probe()) {
+    for finding in block_on(sources.probe())? {
         findings.ok_or_warn(TOPIC, finding);
     }
     Ok(())
@@ -146,12 +146,21 @@ fn peers(settings: &Settings, findings: &mut Findings) {
     }
 }
 
-fn bucket(settings: &Settings, findings: &mut Findings) {
-    match conclave_node::storage::files::bucket(settings) {
-        Err(cause) => findings.fail("bucket", cause),
-        Ok(Some(_)) => findings.ok("bucket", "its keys are readable; the S3 server was not contacted"),
-        Ok(None) => {}
+/// Contacts the bucket. Its failure is only a warning, because the node would start.
+fn bucket(settings: &Settings, findings: &mut Findings) -> std::io::Result<()> {
+    const TOPIC: &str = "bucket";
+    let bucket = conclave_node::storage::files::bucket(settings).inspect_err(|cause| findings.fail(TOPIC, cause));
+    let Ok(Some(bucket)) = bucket else { return Ok(()) };
+
+    match block_on(bucket.probe_listing())? {
+        Ok(()) => findings.ok(TOPIC, "the S3 server lets the node list it; nothing was written"),
+        Err(cause) => findings.warn(TOPIC, format!("{cause}; check the S3 server and the `files_s3` settings")),
     }
+    Ok(())
+}
+
+fn block_on<T>(probe: impl Future<Output = T>) -> std::io::Result<T> {
+    Ok(tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(probe))
 }
 
 /// Checks the open-file limit, after raising it to the hard limit as a starting node does.

@@ -8,6 +8,7 @@ use std::time::Duration;
 use conclave_cluster::edge::Undelivered;
 use conclave_cluster::gateway::confirmations::{AfterBreak, Confirmations};
 use conclave_node::locks::Locked;
+use conclave_node::telemetry::dependencies::Dependency;
 use conclave_node::ticks;
 use conclave_xmpp::backlog::Backlog;
 use tokio::time::sleep;
@@ -98,6 +99,10 @@ impl LinkTask {
     }
 
     fn note_failure(&self, cause: String) {
+        if self.link.kind == PeerKind::Host {
+            self.gateway.hub.metrics.dependency_failures.note(Dependency::Host);
+        }
+
         let mut state = self.link.state.locked();
         if state.failure.replace(cause.clone()).as_ref() != Some(&cause) {
             warn!(name: "stream_failed", kind = ?self.link.kind, peer = %self.link.route.remote, %cause, "cannot open a stream to a peer");
