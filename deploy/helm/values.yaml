@@ -19,6 +19,10 @@ fullnameOverride: ""
 # 3 or more, or 1 for a trial. Before you lower it, remove the nodes: see "Kubernetes" in docs/operations.md.
 replicas: 3
 
+# How long a pod may wait until the others can do without it. After that, the kubelet stops it, safe or not. It has to outlast the
+# refill of another node's full volume: six hours are enough for 100 GiB at 5 MB/s. At least 900, so that an alert comes first.
+terminationGracePeriodSeconds: 21600
+
 # Any setting of docs/configuration.md, with the limits at the same level. A change restarts the pods, one after the other.
 # A setting with the scope "service" applies only to a new cluster; change it later with `conclave settings set`.
 settings:
@@ -113,8 +117,8 @@ backup:
   timeZone: Etc/UTC
   # A job deletes older backups after it has verified the new one.
   keepDays: 14
-  # Adds the uploaded files.
-  files: false
+  # Adds the uploaded files if they fit on the volume. If not, the node raises the alarm `backup_incomplete`.
+  files: true
   # A job that hangs would block all later ones.
   activeDeadlineSeconds: 21600
   # Any image with sh, find and kubectl. The nodes' image has no shell.

@@ -16,8 +16,9 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # A node that is to stop may have to wait until another one is back.
-      terminationGracePeriodSeconds: 900
+      # A node that is to stop may have to wait until another one is back and has refilled its volume. Six hours are enough
+      # for 100 GiB at 5 MB/s. After that, the kubelet stops the node, safe or not.
+      terminationGracePeriodSeconds: 21600
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -59,8 +60,22 @@ spec:
             - {name: peers, containerPort: 7400}
             - {name: enter, containerPort: 7401}
             - {name: http, containerPort: 9222}
-          # A node that waits for others is alive. Restarting it would help nobody.
-          livenessProbe: {httpGet: {path: /healthz, port: http}, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
+          # Holds the liveness probe off for up to six hours, while a node loads its state and catches up. /healthz could not do that,
+          # because it answers from the first moment.
+          startupProbe:
+            httpGet: {path: /readyz, port: http}
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 10800
+            terminationGracePeriodSeconds: 60
+          # A node that waits for others is alive. Restarting it would help nobody. A node that hangs must not get the pod's long
+          # grace period.
+          livenessProbe:
+            httpGet: {path: /healthz, port: http}
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+            terminationGracePeriodSeconds: 60
           readinessProbe: {httpGet: {path: /readyz, port: http}, periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 2}
           lifecycle:
             # Waits until the other nodes can do without this one, and sends the clients away when balancers have let go of it.

@@ -3,6 +3,7 @@ domain: example.org
 image: {repository: registry.example.org/conclave, pullPolicy: Always}
 imagePullSecrets: [{name: registry}]
 replicas: 5
+terminationGracePeriodSeconds: 1000000
 settings:
   admins: [ada@example.org, bob@example.org]
   archive_bytes_max: 6442450944
@@ -31,7 +32,7 @@ monitoring:
   podMonitor: {enabled: true, labels: {release: prometheus}}
   prometheusRule: {enabled: true, labels: {release: prometheus}}
   dashboard: {enabled: true}
-backup: {enabled: true, files: true, persistence: {storageClass: slow}}
+backup: {enabled: true, persistence: {storageClass: slow}}
 spreadOverMachines: false
 nodeSelector: {kubernetes.io/os: linux}
 tolerations: [{key: chat, operator: Exists}]

@@ -45,8 +45,20 @@ spec:
                   umask 077
                   # A failed job leaves its file. If a job that was started by hand loses its file here, Kubernetes retries it.
                   rm -f {{ $name }}.*.part
+                  {{- if $backup.files }}
+                  # The node cannot measure this volume through the pipe.
+                  wanted=--free-bytes=$(($(stat -f -c '%a * %S' .)))
+                  {{- else }}
+                  wanted=--no-files
+                  {{- end }}
+                  create() { kubectl exec "$pod" -c conclave -- conclave backup create "$@"; }
                   for pod in {{ join " " $pods }}; do
-                    kubectl exec "$pod" -c conclave -- conclave backup create {{ if $backup.files }}--files {{ end }}- >"$PART" && exit
+                    help=$(create --help) || continue
+                    case $help in
+                      *--free-bytes*) flag=$wanted ;;
+                      *) flag=; echo "$pod runs an older version, so the backup lacks the uploaded files; upgrade it" >&2 ;;
+                    esac
+                    create $flag - >"$PART" && exit
                   done
                   echo "no node has made a backup" >&2
                   exit 1

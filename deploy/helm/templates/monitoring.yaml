@@ -9,6 +9,7 @@ spec:
   podMetricsEndpoints:
     - port: http
       interval: {{ .podMonitor.interval }}
+      # No rule here may drop a pod that is not ready or terminates: a node that waits to stop is both, and has an alarm to show.
       relabelings:
         # The alerts need "conclave" in the name of the job.
         - {action: replace, targetLabel: job, replacement: conclave/{{ $.Release.Name }}}

@@ -24,7 +24,8 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 900
+      {{- /* `helm upgrade --reuse-values` does not see the defaults of values that the old chart lacked. */}}
+      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds | default 21600 | int }}
       securityContext: {{ toJson .Values.podSecurityContext }}
       {{- pick .Values "imagePullSecrets" "nodeSelector" "tolerations" "affinity" "priorityClassName"
         | include "conclave.optional" | indent 6 }}
@@ -65,7 +66,18 @@ spec:
             - {name: peers, containerPort: 7400}
             - {name: enter, containerPort: 7401}
             - {name: http, containerPort: 9222}
-          livenessProbe: {httpGet: {path: /healthz, port: http}, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
+          startupProbe:
+            httpGet: {path: /readyz, port: http}
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 10800
+            terminationGracePeriodSeconds: 60
+          livenessProbe:
+            httpGet: {path: /healthz, port: http}
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+            terminationGracePeriodSeconds: 60
           readinessProbe: {httpGet: {path: /readyz, port: http}, periodSeconds: 2, timeoutSeconds: 2, failureThreshold: 2}
           lifecycle:
             preStop: {exec: {command: [conclave, cluster, drain, --self, --when-safe, --linger, "5", --wait]}}

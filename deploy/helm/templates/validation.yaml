@@ -54,3 +54,27 @@
     {{- fail (print "domain and serviceDomain cannot change: this cluster has " $old) }}
   {{- end }}
 {{- end }}
+
+{{- /* Only a ready pod counts. A removed node exits, and so does one with a wrong setting, whose correction must pass. */}}
+{{- with (lookup "apps/v1" "StatefulSet" .Release.Namespace $name).spec }}
+  {{- $serving := list }}
+  {{- range untilStep (int $.Values.replicas) (int .replicas) 1 }}
+    {{- $pod := printf "%s-%d" $name . }}
+    {{- range lookup "v1" "Pod" $.Release.Namespace $pod | dig "status" "conditions" list }}
+      {{- if and (eq .type "Ready") (eq .status "True") }}
+        {{- $serving = append $serving $pod }}
+      {{- end }}
+    {{- end }}
+  {{- end }}
+  {{- if $serving }}
+    {{- $kubectl := print "kubectl -n " $.Release.Namespace }}
+    {{- list
+      (printf "replicas: %v would stop pods that still serve, and their shards with them: %s" $.Values.replicas (join ", " $serving))
+      (printf "Keep replicas at %v, or remove their nodes first:" .replicas)
+      (printf "  1. Find their node numbers by their addresses: %s exec %s-0 -- conclave cluster status" $kubectl $name)
+      (printf "  2. For one after the other: %s exec %s-0 -- conclave cluster remove NODE --wait" $kubectl $name)
+      "  3. Repeat this upgrade."
+      (printf "  4. Delete their volumes: %s delete pvc data-%s" $kubectl (join " data-" $serving))
+      | join "\n" | fail }}
+  {{- end }}
+{{- end }}
