@@ -223,3 +223,16 @@ tests:
         expr: count without (alertstate, job) (ALERTS{alertstate="firing"})
         exp_samples:
           - {labels: '{alertname="ConclaveDependencyErrors",severity="ticket",dependency="bucket"}', value: 1}
+
+  - name: a refill that stands still, beside a slow one and a whole node
+    interval: 1m
+    input_series:
+      - {series: 'conclave_missing_bytes{job="conclave",instance="a"}', values: '0x10 900x20 950 900x10'}
+      - {series: 'conclave_missing_bytes{job="conclave",instance="b"}', values: '0x10 900-1x30'}
+      - {series: 'conclave_missing_bytes{job="conclave",instance="c"}', values: '0x40'}
+    promql_expr_test:
+      - {eval_time: 29m, expr: 'ALERTS{alertstate="firing"}', exp_samples: []}
+      - eval_time: 40m
+        expr: ALERTS{alertstate="firing"}
+        exp_samples:
+          - {labels: 'ALERTS{alertname="ConclaveRefillStuck",alertstate="firing",severity="ticket",job="conclave",instance="a"}', value: 1}

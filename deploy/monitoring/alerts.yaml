@@ -126,6 +126,19 @@ groups:
             Do not stop another node now: check with `conclave cluster can-stop NODE`. If the lag does not fall, the node's disk or
             its network is too slow.
 
+      # It compares minima, because each new upload makes the gauge rise and fall.
+      - alert: ConclaveRefillStuck
+        expr: >-
+          min_over_time(conclave_missing_bytes[10m]) >= min_over_time(conclave_missing_bytes[10m] offset 10m)
+          and min_over_time(conclave_missing_bytes[20m]) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} lacks {{ $value | humanize }}B of archives and files, and makes no progress"
+          description: >-
+            Do not stop or replace another node now. `conclave cluster status` shows what is missing. Check the node's free space
+            and its log, and start the nodes that are down.
+
       - alert: ConclaveCommitSlow
         expr: histogram_quantile(0.99, sum by (namespace, job, instance, le) (rate(conclave_commit_seconds_bucket[5m]))) > 0.25
         for: 10m
