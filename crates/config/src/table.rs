@@ -358,8 +358,9 @@ settings! {
     /// Retention period of the archives of rooms and accounts. Older messages are hidden at once, and deleted together with the
     /// archive file of their day. Owners can limit their rooms to fewer days or messages.
     archive_days: u32 = 90, number(0..=36_500, "days; 0 for no expiry"), Service, Rooms + 1;
-    /// Number of Raft log entries that a shard keeps before its last checkpoint. A replica that lags further behind gets a
-    /// snapshot instead. A node that is short of disk space keeps fewer.
+    /// Number of Raft log entries that a shard keeps before its last checkpoint. Unless you set this, a shard also keeps all
+    /// entries of the last 30 minutes. A replica that lags further behind gets a snapshot instead. A node that is short of disk
+    /// space keeps fewer.
     log_entries_kept: u64 = 1_000, number(0..=10_000_000, "entries"), Node, Failover + 1;
     /// Memory for the recent deliveries of each shard with a replica on this node. The clients of a crashed node resume from them.
     /// Allow 1 KiB for each short message that a shard gets until they are back.

@@ -53,6 +53,8 @@ impl DataDir {
             Some(record) => Record { incarnation: record.incarnation + 1, ..record },
             None => fresh(path, cluster, node, accept_loss)?,
         };
+        // Snapshots may have filled the disk, so they go before the first write.
+        crate::disk::delete_snapshots(path)?;
         write(path, &record)?;
         Ok(Self { path: path.to_owned(), record, lock: Some(lock) })
     }

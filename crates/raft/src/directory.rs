@@ -44,7 +44,7 @@ impl Volume {
 }
 
 /// The bytes kept free for a checkpoint and a small log segment. The process exits if it cannot write those.
-const FREE_MIN: u64 = 2 * 1024 * 1024;
+pub(crate) const FREE_MIN: u64 = 2 * 1024 * 1024;
 
 /// Fails if writing `bytes` would leave too little space for the log and checkpoints. Call this before any non-essential write.
 pub fn check_room(dir: &Path, bytes: u64) -> io::Result<()> {

@@ -43,7 +43,6 @@ impl Disk {
         let log = if data_dir.record.complete { Log::open(log_settings) } else { Log::create(log_settings) };
         let log = log.map_err(|error| log_error(error, &advice(data_dir.record.alone, &settings.accept_loss)))?;
         let (state, stored) = open_state(dir, &log)?;
-        drop_pending(dir)?;
         if !data_dir.record.complete {
             data_dir.set_complete()?;
         }
@@ -150,15 +149,14 @@ pub(crate) fn read_state(dir: &Path, log: &Log) -> Result<(StateStore, BTreeMap<
     Ok((state, stored))
 }
 
-/// Deletes received snapshots that the previous run did not install. The leader will send new ones. Installing an old snapshot
-/// now is unsafe, because the log may still have conflicting entries.
-fn drop_pending(dir: &Path) -> Result<(), OpenError> {
+/// Deletes the snapshot files of the previous run. The caller must hold the directory's lock.
+pub(crate) fn delete_snapshots(dir: &Path) -> Result<(), OpenError> {
     let backups = dir.join(BACKUPS);
     match std::fs::remove_dir_all(&backups) {
         Err(source) if source.kind() != std::io::ErrorKind::NotFound => {
             Err(OpenError::Io { what: "remove leftover backup files in", path: backups, source })
         }
-        _ => state::pending(dir).map(drop).map_err(|error| state_error(dir, error)),
+        _ => state::delete_leftovers(dir).map_err(OpenError::io("delete the leftover snapshots in", dir)),
     }
 }
 
@@ -166,8 +164,7 @@ fn drop_pending(dir: &Path) -> Result<(), OpenError> {
 pub(crate) fn install(state: &StateStore, file: SnapshotFile) -> Result<(), StateError> {
     let SnapshotFile { group, index, count, hash, .. } = &file;
     tracing::info!(group, index, count, %hash, "replacing the state with a snapshot");
-    state.replace(file.group, file.index, file.note.clone(), file.pairs())?;
-    Ok(())
+    state.install(&file)
 }
 
 fn life(data_dir: &DataDir) -> Result<Life, OpenError> {

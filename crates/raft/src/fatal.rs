@@ -75,7 +75,7 @@ impl Cause {
         match self {
             Cause::Full => {
                 "Exiting, because the disk is full. Restart the node, which keeps some space back for that, and then free more: \
-                 `conclave disk` shows what uses it."
+                 `conclave disk` shows what uses it. If the start fails too, enlarge the volume."
             }
             Cause::OpenFiles => {
                 "Exiting, because too many files are open. Raise the limit (`LimitNOFILE`, `ulimit -n`) or lower \

@@ -1,6 +1,6 @@
 //! The public handle of one group's replica on this node.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -124,6 +124,8 @@ pub struct ReplicaStatus {
     pub committed: Option<u64>,
     /// The index of the last entry sent to [`crate::Applied`].
     pub applied: Option<u64>,
+    /// The index of the last entry that the application has executed; `None` while it loads a state.
+    pub executed: Option<u64>,
     /// The index and state hash of the last checkpoint on disk.
     pub checkpoint: Option<(u64, StateHash)>,
     /// The index of the last entry purged from the log.
@@ -134,6 +136,8 @@ pub struct ReplicaStatus {
     pub learners: Vec<NodeId>,
     /// On the leader: the last entry that each other replica has on disk.
     pub matched: BTreeMap<NodeId, Option<u64>>,
+    /// On the leader: the replicas whose application loads its state or is far behind its log. They could not serve as leader.
+    pub applying: BTreeSet<NodeId>,
     /// On the leader: the time since each other replica last answered. Replicas that never answered are absent.
     pub silent_for: BTreeMap<NodeId, Duration>,
     /// On the leader: the time since a majority last confirmed its leadership.

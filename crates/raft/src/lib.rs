@@ -50,7 +50,7 @@ mod steps;
 mod transport;
 
 pub use backup::GroupState;
-pub use consensus::{LeaderWatch, PROPOSAL_BYTES_MAX, Proposed};
+pub use consensus::{LeaderWatch, PROPOSAL_BYTES_MAX, Proposed, SnapshotShortage};
 pub use group::{Group, ReplicaStatus};
 pub use ids::{GroupId, NodeId};
 pub use inspection::{Inspected, InspectedEntry, inspect};

@@ -10,7 +10,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tonic::service::Routes;
 
-use crate::consensus::{self, Mine, Replicas, Service, Streams, Turns};
+use crate::consensus::{self, Mine, Replicas, Service, SnapshotQueues, SnapshotReceiver, SnapshotShortage, Streams, Turns};
 use crate::disk::{Disk, unreadable};
 use crate::memory::PeerMemory;
 use crate::transport::{Channel, Death, Transport, TransportLimits};
@@ -28,6 +28,8 @@ pub(crate) struct Inner {
     pub streams: Arc<Streams>,
     pub replicas: Replicas,
     pub turns: Turns,
+    pub snapshot_receiver: Arc<SnapshotReceiver>,
+    pub snapshot_queues: SnapshotQueues,
     /// Held while a backup fetches a group's snapshot from a peer. Two concurrent fetches for one group would delete each other's
     /// partial files.
     pub backup: tokio::sync::Mutex<()>,
@@ -55,7 +57,8 @@ impl RaftNode {
             let disk = tokio::task::spawn_blocking(move || Disk::open(&to_open)).await;
             let disk = disk.map_err(|panic| unreadable(&settings.dir, panic.to_string()))??;
             let replicas = Replicas::default();
-            let service = Service { replicas: replicas.clone(), log: disk.log.clone(), dir: settings.dir.clone() };
+            let snapshot_receiver = SnapshotReceiver::new(settings.dir.clone(), disk.log.clone());
+            let service = Service { replicas: replicas.clone(), log: disk.log.clone(), snapshots: snapshot_receiver.clone() };
             let memory = Arc::new(PeerMemory(disk.log.clone()));
             let (identity, life) = (settings.identity.clone(), disk.life.clone());
             let transport =
@@ -65,9 +68,24 @@ impl RaftNode {
             let (id, stop) = (settings.identity.node, CancellationToken::new());
             let (turns, backup, began) = (Turns::default(), tokio::sync::Mutex::default(), Instant::now());
             let streams = Streams::new(transport.clone());
-            let inner = Inner { id, settings, disk, transport, streams, replicas, turns, backup, failure, began, stop };
+            let inner = Inner {
+                id,
+                settings,
+                disk,
+                transport,
+                streams,
+                replicas,
+                turns,
+                snapshot_receiver,
+                snapshot_queues: SnapshotQueues::default(),
+                backup,
+                failure,
+                began,
+                stop,
+            };
             let node = Self(Arc::new(inner));
             tokio::spawn(consensus::pulse(node.0.clone()));
+            tokio::spawn(consensus::purge(node.0.clone()));
             tokio::spawn(node.clone().deaths());
             tokio::spawn(node.clone().unfit());
             Ok(node)
@@ -123,6 +141,11 @@ impl RaftNode {
     /// Statistics of the Raft log that all groups share, for metrics.
     pub fn log_stats(&self) -> LogStats {
         self.0.disk.log.stats()
+    }
+
+    /// `Some` while this node refuses snapshots for lack of disk space.
+    pub fn snapshot_shortage(&self) -> Option<SnapshotShortage> {
+        self.0.snapshot_receiver.shortage()
     }
 
     /// The groups that have data on this node's disk, whether they run or not.

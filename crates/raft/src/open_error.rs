@@ -3,6 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
+use crate::fatal::Cause;
 use crate::{GroupId, NodeId};
 
 /// Why a node could not be opened. No data was changed, except that a corrupt state database may have been moved aside.
@@ -28,7 +29,7 @@ pub enum OpenError {
         node: NodeId,
     },
     /// A file operation failed.
-    #[error("could not {what} {}: {source}", .path.display())]
+    #[error("could not {what} {}: {source}{}", .path.display(), full_disk_advice(.source))]
     Io {
         /// The operation, as a verb that completes "could not ...".
         what: &'static str,
@@ -69,6 +70,14 @@ impl OpenError {
     pub(crate) fn io(what: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Self {
         move |source| Self::Io { what, path: path.to_owned(), source }
     }
+}
+
+fn full_disk_advice(error: &io::Error) -> &'static str {
+    if Cause::of(error) != Cause::Full {
+        return "";
+    }
+    ". The disk is full: enlarge the volume or delete files of other programs, and try again. Delete nothing in the data \
+     directory; `conclave disk` shows what uses it"
 }
 
 /// Why a group does not start on this node.

@@ -19,6 +19,9 @@ const ROUND: Duration = Duration::from_millis(500);
 /// That leaves the peers half a minute to start.
 const STRANGE_ROUNDS_MAX: u32 = 60;
 
+/// The timeout of the first request, for which the peer writes the whole file. It allows for the largest snapshot at 7 MB/s.
+const WRITE_MAX: Duration = Duration::from_secs(600);
+
 /// The error with which a peer answers if it does not run the group.
 pub(crate) const NOT_HERE: &str = "this node does not run the group";
 
@@ -30,6 +33,7 @@ pub(crate) async fn fetch(transport: &Transport, dir: &Path, group: GroupId, at_
     let (mut rounds, mut strange) = (0_u32, 0);
     while strange < STRANGE_ROUNDS_MAX {
         let mut all_strange = true;
+        let mut failures = Vec::new();
         for node in transport.peers().into_keys() {
             match fetch_from(transport, dir, group, node, Some(at_least)).await {
                 Ok(file) if file.index >= at_least => return Some(file),
@@ -40,11 +44,12 @@ pub(crate) async fn fetch(transport: &Transport, dir: &Path, group: GroupId, at_
                 Err(reason) => {
                     all_strange &= reason == NOT_HERE;
                     tracing::debug!(%group, %node, reason, "could not fetch a snapshot from this peer");
+                    failures.push(format!("node {node}: {reason}"));
                 }
             }
         }
         if rounds.is_multiple_of(20) {
-            tracing::warn!(%group, at_least, "this group's local state is lost; waiting for a peer that has it");
+            tracing::warn!(%group, at_least, ?failures, "this group's local state is lost; waiting for a peer that has it");
         }
         rounds += 1;
         strange = if all_strange { strange + 1 } else { 0 };
@@ -69,9 +74,10 @@ pub(crate) async fn fetch_from(
         let (name, offset) = incoming.as_ref().map_or((String::new(), 0), |(name, incoming)| (name.clone(), incoming.received()));
         let mut request =
             Request::new(wire::FetchRequest { group: group.0, name, offset, at_least: at_least.unwrap_or(0), acknowledged });
-        request.set_timeout(DELIVERY_MAX);
+        let limit = if incoming.is_none() { WRITE_MAX } else { DELIVERY_MAX };
+        request.set_timeout(limit);
         let turn = transport.turn(node, CHUNK_BYTES).await;
-        let reply = tokio::time::timeout(DELIVERY_MAX, client.fetch_snapshot(request)).await;
+        let reply = tokio::time::timeout(limit, client.fetch_snapshot(request)).await;
         let reply = reply.map_err(|_| "no response")?.map_err(|status| status.to_string())?.into_inner();
         drop(turn);
         if !reply.failed.is_empty() {

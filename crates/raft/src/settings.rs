@@ -73,8 +73,11 @@ pub struct Sizes {
     /// The time between periodic checkpoints. All groups of a node write them at the same moment, to share one disk sync. After a
     /// crash, a group replays at most one interval's entries.
     pub checkpoint_interval: Duration,
-    /// How many entries before the last checkpoint stay in the log for slow followers. A follower further behind gets a snapshot.
+    /// How many entries before the last checkpoint stay in the log, whatever their age.
     pub keep_entries: u64,
+    /// How long further entries stay in the log for absent replicas, within a limit of bytes. A replica that lacks purged entries
+    /// gets a snapshot.
+    pub keep_time: Duration,
     /// The size of a log segment, in bytes; smaller on a nearly full disk. The log grows and shrinks by whole segments.
     pub segment_bytes: u64,
     /// The size in bytes of the cache of recent log entries. All groups share it, to replicate and apply entries from memory.
@@ -83,12 +86,13 @@ pub struct Sizes {
 }
 
 impl Sizes {
-    /// The default sizes with another `keep_entries`. A value below the default also sets `checkpoint_bytes` to 0, because the
-    /// group purges its log only after a checkpoint.
+    /// The default sizes, but `keep_entries` alone decides what stays in the log. A value below the default also sets
+    /// `checkpoint_bytes` to 0, because the group purges its log only after a checkpoint.
     pub fn keeping(keep_entries: u64) -> Sizes {
         let usual = Sizes::default();
         Sizes {
             keep_entries,
+            keep_time: Duration::ZERO,
             checkpoint_bytes: if keep_entries < usual.keep_entries { 0 } else { usual.checkpoint_bytes },
             ..usual
         }
@@ -102,6 +106,8 @@ impl Default for Sizes {
             checkpoint_bytes: 1024 * 1024,
             checkpoint_interval: Duration::from_secs(10),
             keep_entries: 1000,
+            // Long enough to reboot a machine, or to move a pod with its volume.
+            keep_time: Duration::from_secs(30 * 60),
             segment_bytes: 16 * 1024 * 1024,
             tail_bytes: 16 * 1024 * 1024,
         }

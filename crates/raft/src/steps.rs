@@ -1,5 +1,8 @@
 //! What a Raft group passes to its state machine: the initial state, then the committed entries, in one order on all replicas.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
 use bytes::Bytes;
 use tokio::sync::{mpsc, oneshot};
 
@@ -72,23 +75,58 @@ impl<T> std::fmt::Debug for AnswerSender<T> {
     }
 }
 
+/// How far the application has executed its steps. Clones share the value.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Executed(Arc<AtomicU64>);
+
+impl Executed {
+    /// The last entry that the application has executed; `None` before the first, and while it loads a state.
+    pub fn index(&self) -> Option<u64> {
+        self.0.load(Ordering::Acquire).checked_sub(1)
+    }
+
+    fn set(&self, index: Option<u64>) {
+        self.0.store(index.map_or(0, |index| index + 1), Ordering::Release);
+    }
+}
+
 /// The stream of `Step`s from a Raft group to the application. Dropping it ends the group on this node.
+///
+/// A step counts as executed when the application asks for the next one.
 #[derive(Debug)]
-pub struct Applied(mpsc::Receiver<Step>);
+pub struct Applied {
+    steps: mpsc::Receiver<Step>,
+    /// The index of the last entry or state that the application has taken.
+    taken: Option<u64>,
+    pub(crate) executed: Executed,
+}
 
 impl Applied {
     pub(crate) fn new() -> (mpsc::Sender<Step>, Self) {
-        let (sender, receiver) = mpsc::channel(STEPS_MAX);
-        (sender, Self(receiver))
+        let (sender, steps) = mpsc::channel(STEPS_MAX);
+        (sender, Self { steps, taken: None, executed: Executed::default() })
     }
 
     /// Waits for the next step that the state machine must perform; `None` when the group was stopped.
     pub async fn next(&mut self) -> Option<Step> {
-        self.0.recv().await
+        self.executed.set(self.taken);
+        self.steps.recv().await.inspect(|step| self.note_taken(step))
     }
 
     /// The next step without waiting; `None` if no step is queued.
     pub fn try_next(&mut self) -> Option<Step> {
-        self.0.try_recv().ok()
+        self.executed.set(self.taken);
+        self.steps.try_recv().ok().inspect(|step| self.note_taken(step))
+    }
+
+    fn note_taken(&mut self, step: &Step) {
+        match step {
+            Step::State { index, .. } => {
+                self.executed.set(None);
+                self.taken = *index;
+            }
+            Step::Entry { index, .. } => self.taken = Some(*index),
+            Step::Changes(_) | Step::Freeze(_) => {}
+        }
     }
 }

@@ -113,13 +113,14 @@ fn successor(inner: &Inner, meta: &Arc<Meta>, group: &Group, shard: Option<u16>)
     preferred.or_else(|| able.into_iter().max_by_key(|node| matched.get(&raft_id(*node)).copied().flatten()))
 }
 
-/// The other voters that could lead now: alive, connected, responsive, caught up and not draining.
-fn able(inner: &Inner, meta: &Meta, group: &Group) -> BTreeSet<u32> {
+/// The other voters that could lead now: alive, connected, responsive, not draining, and with the log applied.
+pub(super) fn able(inner: &Inner, meta: &Meta, group: &Group) -> BTreeSet<u32> {
     let status = group.status();
     let (reached, caught_up, awake) = (reached(inner), caught_up(inner, &status), awake(&status));
     let voters = status.voters.iter().filter_map(|node| super::number_of(*node)).filter(|node| *node != inner.node);
     voters
         .filter(|node| reached.contains(node) && caught_up.contains(node) && awake.contains(node) && may_lead(meta, *node))
+        .filter(|node| !status.applying.contains(&raft_id(*node)))
         .collect()
 }
 

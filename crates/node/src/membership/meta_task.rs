@@ -21,10 +21,10 @@ pub(super) struct Published {
 pub(super) async fn run(mut steps: Applied, published: Published) -> Result<(), String> {
     let mut apply = Apply { meta: StoredMeta::default(), count: 0 };
     while let Some(step) = steps.next().await {
-        apply.take(step)?;
+        apply.take(step).await?;
         // Also apply everything else that Raft has already queued, so that meta is published once for the whole batch.
         while let Some(step) = steps.try_next() {
-            apply.take(step)?;
+            apply.take(step).await?;
         }
         apply.publish(&published);
     }
@@ -37,11 +37,11 @@ struct Apply {
 }
 
 impl Apply {
-    fn take(&mut self, step: Step) -> Result<(), String> {
+    async fn take(&mut self, step: Step) -> Result<(), String> {
         match step {
             Step::State { index, pairs } => {
-                let meta = Meta::read(&pairs).map_err(|cause| format!("cannot read the stored state of meta: {cause}"))?;
-                self.meta = StoredMeta::of(meta);
+                let read = crate::vital::compute(move || Meta::read(&pairs).map(StoredMeta::of)).await;
+                self.meta = read.map_err(|cause| format!("cannot read the stored state of meta: {cause}"))?;
                 self.count = index.map_or(0, |index| index + 1);
             }
             Step::Entry { index, proposal } => {

@@ -34,8 +34,8 @@ pub struct ClusterSettings {
     pub clients: Vec<String>,
     /// The HTTP address for metrics and health checks, for display.
     pub http: Option<String>,
-    /// How many entries before its last checkpoint each group keeps in the log.
-    pub log_entries_kept: u64,
+    /// How many entries before its last checkpoint each group keeps in the log; `None` to keep them by their age.
+    pub log_entries_kept: Option<u64>,
     /// This node's own values for the cluster-wide settings. A new cluster adopts them. An existing cluster ignores them, except
     /// that the XMPP domains must match the cluster's.
     pub service: ServiceSettings,
@@ -104,7 +104,7 @@ impl ClusterSettings {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             clients,
             http: addresses.http.first().map(ToString::to_string),
-            log_entries_kept: settings.limits.log_entries_kept,
+            log_entries_kept: settings.given.contains("log_entries_kept").then_some(settings.limits.log_entries_kept),
             service: settings.of_the_service(),
             timing: ClusterTiming { silent_max: Duration::from_millis(settings.node_silent_ms), ..ClusterTiming::default() },
         }

@@ -197,7 +197,7 @@ fn raft_settings(settings: &ClusterSettings, identity: &StoredIdentity) -> concl
         dir,
         identity: identity.proof(),
         timing: settings.timing.raft,
-        sizes: Sizes::keeping(settings.log_entries_kept),
+        sizes: settings.log_entries_kept.map_or_else(Sizes::default, Sizes::keeping),
     }
 }
 

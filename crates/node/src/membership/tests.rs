@@ -10,7 +10,7 @@ use conclave_cluster::meta::{EndReason, FEATURE_LEVEL, MetaRequest};
 use conclave_raft::Leader;
 
 use super::leader_duties::reached;
-use super::{MetaError, identity, join, number_of, requests};
+use super::{Cluster, MetaError, balance, identity, join, number_of, raft_id, requests};
 use loopback_cluster::{LoopbackCluster, SHARDS};
 
 pub(crate) use loopback_cluster::{settings_of, take};
@@ -91,7 +91,7 @@ async fn a_cluster_grows_by_tokens_and_shrinks_by_draining() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_lost_its_state_and_was_removed_meanwhile_does_not_start() {
     let mut cluster = LoopbackCluster::prepared(3);
-    cluster.log_entries_kept = 0;
+    cluster.log_entries_kept = Some(0);
     cluster.start_all().await;
     cluster.settled(&[1, 2, 3]).await;
     let meta = cluster.node(3).meta_group().unwrap();
@@ -221,5 +221,35 @@ async fn leadership_that_is_handed_over_is_led_by_others() {
     for (shard, before) in (0..SHARDS).zip(before).filter(|(_, before)| matches!(before, Some(Leader::Us(_)))) {
         assert_ne!(activation(shard), before, "shard {shard}");
     }
+    cluster.end_all().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_node_with_the_whole_log_is_no_successor_until_it_has_applied_it() {
+    let mut cluster = LoopbackCluster::running(3).await;
+    cluster.kill(3).await;
+    let leads = |node: &Cluster| node.group(0).is_some_and(|group| matches!(group.leader().now(), Leader::Us(_)));
+    cluster.until("another leader", || leads(cluster.node(1)) || leads(cluster.node(2))).await;
+
+    let (sender, mut unread) = tokio::sync::mpsc::unbounded_channel();
+    let on_replica = Box::new(move |shard, group, applied| drop(sender.send((shard, group, applied))));
+    let starting = tokio::spawn(Cluster::start_telling(cluster.settings(3), Default::default(), on_replica, &|_| {}));
+    cluster.started(3, starting).await;
+    cluster.everywhere(|meta| meta.nodes()[&3].lives).await;
+
+    let is_passed_over = |leader: &Cluster| {
+        let group = leader.group(0).unwrap();
+        let status = group.status();
+        let has_log = status.matched.get(&raft_id(3)) == Some(&status.last);
+        let is_awake = status.silent_for.get(&raft_id(3)).is_some_and(|time| *time < Duration::from_millis(200));
+        has_log && is_awake && !balance::able(&leader.0, &leader.0.meta(), &group).contains(&3)
+    };
+    cluster.until("the leader passes node 3 over", || is_passed_over(cluster.node(1)) || is_passed_over(cluster.node(2))).await;
+
+    for _ in 0..SHARDS {
+        let (shard, group, applied) = unread.recv().await.unwrap();
+        take(shard, group, applied);
+    }
+    cluster.settled(&[1, 2, 3]).await;
     cluster.end_all().await;
 }

@@ -36,6 +36,7 @@ use crate::storage::archives::Archives;
 use crate::storage::files::{Files, ReplicaFiles};
 use crate::telemetry::metrics::{Metrics, Refused};
 use crate::{ticks, vital};
+use commits::AfterBatch;
 use group::Proposals;
 pub use replicas::{ReplicaFigures, Replicas};
 pub use streams::EdgeStream;
@@ -216,10 +217,15 @@ impl ShardTask {
                 self.driver.tick(self.moment());
                 alarm.as_mut().reset(ticks::next(TICK));
             }
-            if self.take(event, &mut applied).is_break() {
-                break;
+            let ControlFlow::Continue(after_batch) = self.take(event, &mut applied) else { break };
+            match after_batch {
+                None => self.carry_out(),
+                Some(AfterBatch::Yield) => {
+                    self.carry_out();
+                    tokio::task::yield_now().await;
+                }
+                Some(AfterBatch::Restore(state)) => self = Box::pin(self.restore(state)).await,
             }
-            self.carry_out();
             for word in std::iter::from_fn(|| inbox.try_recv().ok()).take(if is_word { EVENTS_AT_ONCE } else { 0 }) {
                 self.hear(word);
                 self.carry_out();
@@ -238,7 +244,7 @@ impl ShardTask {
         }
     }
 
-    fn take(&mut self, event: Event, applied: &mut Applied) -> ControlFlow<()> {
+    fn take(&mut self, event: Event, applied: &mut Applied) -> ControlFlow<(), Option<AfterBatch>> {
         match event {
             Event::Refused(leadership) => {
                 if self.leadership == Some(leadership) {
@@ -246,7 +252,7 @@ impl ShardTask {
                 }
                 self.driver.refused(leadership, self.moment());
             }
-            Event::Step(step) => self.apply_committed(step, applied),
+            Event::Step(step) => return ControlFlow::Continue(self.apply_committed(step, applied)),
             Event::Leader(leader) => self.driver.note_leader(known(leader), self.moment()),
             Event::Barrier(round, passed) => {
                 self.barrier = None;
@@ -267,7 +273,7 @@ impl ShardTask {
             Event::Tick => self.tick(),
             Event::Stopped => return ControlFlow::Break(()),
         }
-        ControlFlow::Continue(())
+        ControlFlow::Continue(None)
     }
 
     fn moment(&self) -> Moment {

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use conclave_cluster::meta::{Meta, ServiceSettings};
 use conclave_muc::ClockGaps;
+use conclave_raft::SnapshotShortage;
 use conclave_raft::directory::Volume;
 use tokio::sync::watch;
 
@@ -102,6 +103,7 @@ impl Watcher {
             )
         };
         self.alarms.set(Alarm::DiskFull, is_full.then(text));
+        self.alarms.set(Alarm::SnapshotRefused, self.raft.snapshot_shortage().map(|shortage| shortage_text(shortage, volume)));
         ballast::adjust(&self.dir, volume, reserve.enough());
     }
 
@@ -118,6 +120,16 @@ impl Watcher {
             }
         }
     }
+}
+
+fn shortage_text(shortage: SnapshotShortage, volume: Volume) -> String {
+    format!(
+        "{} of its replicas cannot catch up, because a snapshot needs {} MB of free disk space and only {} MB are free; enlarge \
+         the volume or free space (`conclave disk` shows what uses it), and the node goes on without a restart",
+        shortage.groups,
+        shortage.needed_bytes.div_ceil(1_000_000),
+        volume.free / 1_000_000
+    )
 }
 
 /// Applies the settings `archive_bytes_max` and `archive_days` to the archives whenever they change in meta.

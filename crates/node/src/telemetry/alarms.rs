@@ -16,6 +16,8 @@ use crate::telemetry::dependencies::Dependency;
 pub enum Alarm {
     /// The free disk space is below the minimum that the node keeps in reserve (`disk_reserve_bytes`).
     DiskFull,
+    /// A replica cannot catch up, because the disk has no room for its snapshot.
+    SnapshotRefused,
     /// A part of an archive is missing on this node, and no other node has supplied a copy.
     ArchiveDamaged,
     /// A command waits until a node can be stopped safely.
@@ -36,8 +38,9 @@ pub enum Alarm {
     OpenFiles,
 }
 
-const NAMES: [(Alarm, &str); 17] = [
+const NAMES: [(Alarm, &str); 18] = [
     (Alarm::DiskFull, "disk_full"),
+    (Alarm::SnapshotRefused, "snapshot_refused"),
     (Alarm::ArchiveDamaged, "archive_damaged"),
     (Alarm::StopWaits, "stop_waits"),
     (Alarm::BackupIncomplete, "backup_incomplete"),

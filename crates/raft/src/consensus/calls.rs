@@ -1,7 +1,6 @@
 //! The server side of Raft's RPCs. It passes each request to the replica of its group.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
 use std::sync::{Arc, PoisonError, RwLock};
 
 use futures_util::stream::{BoxStream, StreamExt as _};
@@ -14,14 +13,11 @@ use super::failover;
 use super::peer_stream::WORDS_MAX;
 use super::pulse;
 use super::replica::Replica;
-use super::snapshot::Snapshot;
+use super::snapshot_receiver::SnapshotReceiver;
 use super::state_export;
-use super::types::{RaftSnapshot, SnapshotMeta, Vote};
 use crate::GroupId;
 use crate::log::Log;
-use crate::node::blocking;
 use crate::recovery::NOT_HERE;
-use crate::state::{Incoming, SnapshotFile};
 use crate::transport::Caller;
 use crate::wire;
 
@@ -52,8 +48,7 @@ impl Replicas {
 pub(crate) struct Service {
     pub replicas: Replicas,
     pub log: Log,
-    /// The data directory, below which incoming snapshots are written.
-    pub dir: PathBuf,
+    pub snapshots: Arc<SnapshotReceiver>,
 }
 
 fn caller<T>(request: &Request<T>) -> Result<Caller, Status> {
@@ -176,8 +171,7 @@ impl wire::raft_server::Raft for Service {
             return Ok(Response::new(wire::SnapshotReply { unknown_group: true, ..Default::default() }));
         };
         let vote = codec::read_vote(chunk.vote.as_ref()).map_err(malformed)?;
-        let reply = self.take(&replica, vote, chunk).await;
-        Ok(Response::new(reply.unwrap_or_else(|failed| wire::SnapshotReply { failed, ..Default::default() })))
+        Ok(Response::new(self.snapshots.clone().receive(replica, vote, chunk).await))
     }
 
     async fn fetch_snapshot(&self, request: Request<wire::FetchRequest>) -> Result<Response<wire::FetchReply>, Status> {
@@ -198,8 +192,9 @@ impl Service {
             match word.word.ok_or_else(|| Status::invalid_argument("the message is neither a pulse nor an append request"))? {
                 Word::Append(request) => Answer::Append(self.appended(caller, request).await?),
                 Word::Pulse(pulse) => {
+                    let applying = pulse::applying(&self.replicas, &pulse);
                     let groups = pulse::answer(&self.replicas, caller.node, pulse);
-                    Answer::Promise(wire::Promise { groups, synced: self.log.synced_but_notes() })
+                    Answer::Promise(wire::Promise { groups, applying, synced: self.log.synced_but_notes() })
                 }
             };
         Ok(wire::ToLeader { number: word.number, answer: Some(answer) })
@@ -230,39 +225,4 @@ impl Service {
         let vote = Some(codec::write_vote(&replica.vote()));
         wire::VoteReply { vote, last, synced: self.log.synced_but_notes(), ..Default::default() }
     }
-
-    /// Stores one chunk of a leader's snapshot. After the last chunk, installs the snapshot.
-    async fn take(&self, replica: &Replica, vote: Vote, chunk: wire::SnapshotChunk) -> Result<wire::SnapshotReply, String> {
-        let ours = replica.vote();
-        if ours > vote {
-            return Ok(wire::SnapshotReply { higher: Some(codec::write_vote(&ours)), ..Default::default() });
-        }
-        let mut slot = replica.incoming.lock().await;
-        if slot.as_ref().is_none_or(|(name, _)| *name != chunk.name) {
-            *slot = None;
-            let (dir, group) = (self.dir.clone(), chunk.group);
-            let (name, size) = (chunk.name.clone(), chunk.size);
-            let begun = blocking(move || Incoming::begin(&dir, group, &name, size)).await?;
-            *slot = Some((chunk.name.clone(), begun));
-        }
-        let Some((name, mut incoming)) = slot.take() else { return Err("the snapshot transfer is no longer active".to_owned()) };
-        let (incoming, received) =
-            blocking(move || incoming.write(chunk.offset, &chunk.bytes).map(|received| (incoming, received))).await?;
-        if received < chunk.size {
-            *slot = Some((name, incoming));
-            return Ok(wire::SnapshotReply { received, ..Default::default() });
-        }
-        let file = blocking(move || incoming.finish()).await?;
-        let now = install(replica, vote, file).await?;
-        if now > vote {
-            return Ok(wire::SnapshotReply { higher: Some(codec::write_vote(&now)), ..Default::default() });
-        }
-        Ok(wire::SnapshotReply { received, installed: true, ..Default::default() })
-    }
-}
-
-async fn install(replica: &Replica, vote: Vote, file: SnapshotFile) -> Result<Vote, String> {
-    let meta: SnapshotMeta = codec::decode_applied(file.note.clone()).map_err(|error| error.to_string())?;
-    let snapshot = RaftSnapshot { meta, snapshot: Snapshot::Received(file) };
-    replica.raft.install_full_snapshot(vote, snapshot).await.map(|response| response.vote).map_err(|fatal| fatal.to_string())
 }

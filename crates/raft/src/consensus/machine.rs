@@ -16,7 +16,6 @@ use tokio_util::sync::CancellationToken;
 use super::codec;
 use super::log_store::GroupLog;
 use super::progress::Progress;
-use super::retention::Retention;
 use super::snapshot::{LastOutgoing, Outgoing, Snapshot};
 use super::types::{LogId, Payload, RaftSnapshot, SnapshotMeta, StoredMembership, Types};
 use crate::state::{SnapshotFile, StateStore, ValueView};
@@ -35,7 +34,6 @@ pub(crate) struct Machine {
     pub outgoing: LastOutgoing,
     /// Held while a checkpoint is being written, so that an old checkpoint cannot overwrite a newly installed snapshot.
     pub saving: Arc<Mutex<()>>,
-    pub retention: Arc<Retention>,
     /// Cancelled when the group stops. After that, nothing is sent to the application or written to disk.
     pub stop: CancellationToken,
     /// The number of entries after which a checkpoint is due.
@@ -58,13 +56,13 @@ impl Machine {
         sent.ok_or_else(stopped)?.map_err(|_| stopped())
     }
 
-    /// Asks the application for the current state, and writes it to a snapshot file in the background.
+    /// Asks the application for the current state, from which a snapshot file can be written.
     async fn freeze(&self) -> io::Result<Outgoing> {
         let (answer, frozen) = AnswerSender::new();
         let values = ValueView::of(&self.store, self.group);
         self.step(Step::Freeze(answer)).await?;
         let frozen = async move { Some(frozen.await.ok()?.map(move |pair| values.complete(pair))) };
-        let outgoing = Outgoing::write(self.snapshots.clone(), self.group, self.position.clone(), frozen, &self.outgoing);
+        let outgoing = Outgoing::prepare(self.snapshots.clone(), self.group, self.position.clone(), frozen);
         self.outgoing.put(outgoing.clone());
         Ok(outgoing)
     }
@@ -136,7 +134,6 @@ impl RaftStateMachine<Types> for Machine {
             changes: Some(changes),
             store: self.store.clone(),
             progress: self.progress.clone(),
-            retention: self.retention.clone(),
             stop: self.stop.clone(),
             _alone: alone,
         }
@@ -176,7 +173,6 @@ pub(crate) struct Checkpoint {
     changes: Option<oneshot::Receiver<Vec<KeyChange>>>,
     store: StateStore,
     progress: Arc<Progress>,
-    retention: Arc<Retention>,
     stop: CancellationToken,
     _alone: OwnedMutexGuard<()>,
 }
@@ -198,6 +194,6 @@ impl RaftSnapshotBuilder<Types> for Checkpoint {
         self.store.save(self.group, id.index, note, changes, then).map_err(io::Error::other)?;
         done.await.map_err(|_| stopped())?;
         self.progress.saved_to(&self.position);
-        Ok(RaftSnapshot { meta: self.retention.tell(&self.position), snapshot: Snapshot::Checkpoint })
+        Ok(RaftSnapshot { meta: self.position.clone(), snapshot: Snapshot::Checkpoint })
     }
 }

@@ -21,8 +21,12 @@ mod pulse;
 mod replica;
 mod retention;
 #[cfg(test)]
+mod returns;
+#[cfg(test)]
 mod slow_line;
 mod snapshot;
+mod snapshot_receiver;
+mod snapshot_turn;
 mod start;
 mod state_export;
 #[cfg(test)]
@@ -37,17 +41,20 @@ mod types;
 
 pub use leadership::LeaderWatch;
 pub use proposal::{PROPOSAL_BYTES_MAX, Proposed};
+pub use snapshot_receiver::SnapshotShortage;
 
 pub(crate) use calls::{Replicas, Service};
 pub(crate) use codec::{alone_at, beginning_at, position};
 pub(crate) use failover::on_death;
 pub(crate) use log_store::entries;
 pub(crate) use membership::{add_learner, promote, remove, replace};
-pub(crate) use network::{CHUNK_BYTES, DELIVERY_MAX};
+pub(crate) use network::{CHUNK_BYTES, DELIVERY_MAX, SnapshotQueues};
 pub(crate) use peer_stream::Streams;
 pub(crate) use proposal::submit;
 pub(crate) use pulse::run as pulse;
 pub(crate) use replica::{Replica, status};
+pub(crate) use retention::{first_needed, run as purge};
+pub(crate) use snapshot_receiver::SnapshotReceiver;
 pub(crate) use start::{create, forget, start};
 pub(crate) use state_export::acknowledged;
 pub(crate) use transfer::transfer;

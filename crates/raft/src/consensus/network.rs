@@ -1,5 +1,7 @@
 //! The client side of Raft's RPCs. Each group has a link to each peer, and all links to a peer share one connection.
 
+mod snapshot_sender;
+
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -18,14 +20,15 @@ use tonic::{Code, Request, Response, Status};
 use super::codec;
 use super::leases::Leases;
 use super::peer_stream::Streams;
-use super::snapshot::Snapshot;
+use super::snapshot::{LastOutgoing, Snapshot};
 use super::types::{RaftSnapshot, Types, Vote};
 use crate::NodeId;
 use crate::node::held;
-use crate::state::SnapshotFile;
 use crate::transport::{Channel, Transport};
 use crate::wire;
 use crate::wire::raft_client::RaftClient;
+
+pub(crate) use snapshot_sender::SnapshotQueues;
 
 /// The size of a snapshot chunk, well below the gRPC message limit.
 pub(crate) const CHUNK_BYTES: usize = 1024 * 1024;
@@ -37,7 +40,7 @@ pub(crate) const CHUNK_BYTES: usize = 1024 * 1024;
 pub(crate) const DELIVERY_MAX: Duration = Duration::from_secs(60);
 
 /// The group id of meta. Every node reads meta from its local replica, so the leader announces meta's commits at once.
-const READ_EVERYWHERE: u32 = 0;
+pub(super) const META: u32 = 0;
 
 /// Creates one group's `Link` to each peer.
 #[derive(Clone)]
@@ -47,6 +50,8 @@ pub(crate) struct Network {
     pub leases: Arc<Mutex<Leases>>,
     pub node: NodeId,
     pub group: u32,
+    pub outgoing: LastOutgoing,
+    pub snapshot_queues: SnapshotQueues,
 }
 
 impl RaftNetworkFactory<Types> for Network {
@@ -137,44 +142,6 @@ impl Link {
         self.observe(reply.synced);
         codec::read_vote_reply(&reply).map_err(|malformed| self.unreachable(&malformed.to_string()).into())
     }
-
-    /// Sends a snapshot file in chunks, starting at the offset that the peer has reached.
-    async fn send(&self, vote: &Vote, file: &SnapshotFile) -> Result<Vote, RPCError<Types>> {
-        let mut offset = 0;
-        // The first chunk is empty and only asks for the offset: the peer may have data from an interrupted transfer.
-        let mut bytes = bytes::Bytes::new();
-        loop {
-            let chunk = wire::SnapshotChunk {
-                group: self.network.group,
-                vote: Some(codec::write_vote(vote)),
-                name: file.name().to_owned(),
-                size: file.size,
-                offset,
-                bytes,
-            };
-            let _turn = self.network.transport.turn(self.target, chunk.bytes.len()).await;
-            let request = limited(chunk, DELIVERY_MAX);
-            let reply = self
-                .call(RPCTypes::InstallSnapshot, DELIVERY_MAX, |mut client| async move { client.send_snapshot(request).await })
-                .await?;
-            if reply.unknown_group {
-                return Err(self.unreachable("the peer does not run this group").into());
-            }
-            if !reply.failed.is_empty() {
-                return Err(self.unreachable(&reply.failed).into());
-            }
-            if let Some(higher) = &reply.higher {
-                return codec::read_vote(Some(higher)).map_err(|malformed| self.unreachable(&malformed.to_string()).into());
-            }
-            if reply.installed {
-                return Ok(*vote);
-            }
-            offset = reply.received;
-            bytes = file
-                .chunk(offset, CHUNK_BYTES)
-                .map_err(|error| self.unreachable(&format!("could not read the snapshot to send: {error}")))?;
-        }
-    }
 }
 
 fn limited<T>(message: T, limit: Duration) -> Request<T> {
@@ -224,7 +191,7 @@ impl RaftNetworkV2<Types> for Link {
     where
         S: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin + 'static,
     {
-        let (leases, target, may_wait) = (self.network.leases.clone(), self.target, self.network.group != READ_EVERYWHERE);
+        let (leases, target, may_wait) = (self.network.leases.clone(), self.target, self.network.group != META);
         // The id of the last entry sent on this stream. Later requests can assume that the follower has this entry, because any
         // failure ends the stream.
         let mut sent = None;
@@ -251,21 +218,13 @@ impl RaftNetworkV2<Types> for Link {
         cancel: impl Future<Output = ReplicationClosed> + Send + 'static,
         _option: RPCOption,
     ) -> Result<SnapshotResponse<Types>, StreamingError<Types>> {
-        let sending = match &snapshot.snapshot {
-            Snapshot::Outgoing(outgoing) => Some(outgoing.sending()),
-            _ => None,
+        let Snapshot::Outgoing(outgoing) = snapshot.snapshot else {
+            return Err(self.unreachable("there is no snapshot to send").into());
         };
-        let file = match snapshot.snapshot {
-            Snapshot::Outgoing(outgoing) => outgoing.file().await,
-            Snapshot::Received(file) => Some(file),
-            Snapshot::Checkpoint => None,
-        };
-        let file = file.ok_or_else(|| self.unreachable("there is no snapshot to send"))?;
         let sent = tokio::select! {
             closed = cancel => return Err(closed.into()),
-            sent = self.send(&vote, &file) => sent,
+            sent = self.send_snapshot(vote, outgoing) => sent,
         };
-        drop(sending);
         match sent {
             Ok(vote) => Ok(SnapshotResponse { vote }),
             Err(RPCError::Timeout(timeout)) => Err(timeout.into()),

@@ -14,12 +14,15 @@ use super::calls::Replicas;
 use super::replica::Replica;
 use super::types::{Types, Vote, instant};
 use super::{codec, failover, leadership};
-use crate::node::Inner;
+use crate::node::{Inner, held};
 use crate::wire::{self, to_leader::Answer};
 use crate::{GroupId, NodeId};
 
 /// How often a leader checks that its openraft task still responds, counted in pulses.
 const CORE_ASKED_EVERY: u64 = 5;
+
+/// A follower with more committed entries than this to execute says so to its leader. A busy one can be a whole batch behind.
+const UNEXECUTED_MAX: u64 = 1024;
 
 /// The groups that one pulse covers. Each pair holds a group's local replica and that group's part of the message.
 type Named = Vec<(Arc<Replica>, wire::Led)>;
@@ -110,7 +113,14 @@ async fn hear(peer: NodeId, named: Named, asked: Instant, answer: oneshot::Recei
     let Ok(Answer::Promise(reply)) = answer.await else { return };
     named.first().inspect(|(replica, _)| replica.transport.observe(peer, reply.synced));
     let leased: BTreeSet<u32> = reply.groups.into_iter().collect();
+    let applying: BTreeSet<u32> = reply.applying.into_iter().collect();
     for (replica, led) in named {
+        if applying.contains(&led.group) {
+            held(&replica.applying).insert(peer);
+        } else {
+            held(&replica.applying).remove(&peer);
+        }
+
         if leased.contains(&led.group) {
             let members = replica.server.borrow_watched().membership_config.clone();
             replica.leases().got(peer, Vote::new_committed(led.term, replica.node.0), asked, members.get_joint_config());
@@ -119,6 +129,16 @@ async fn hear(peer: NodeId, named: Named, asked: Instant, answer: oneshot::Recei
             heartbeat(&replica);
         }
     }
+}
+
+/// The groups of a pulse in which this node could not serve as leader yet, even if its log is complete.
+pub(super) fn applying(replicas: &Replicas, pulse: &wire::Pulse) -> Vec<u32> {
+    let is_applying = |led: &&wire::Led| {
+        let executed = replicas.get(GroupId(led.group)).and_then(|replica| replica.executed.index());
+        let committed = led.committed.map_or(0, |id| id.index);
+        executed.is_none_or(|executed| executed + UNEXECUTED_MAX < committed)
+    };
+    pulse.groups.iter().filter(is_applying).map(|led| led.group).collect()
 }
 
 /// Handles a pulse: passes its new commit indexes to openraft, and returns the groups for which this node grants a lease.

@@ -13,12 +13,14 @@ use super::barrier::Barrier;
 use super::leases::Leases;
 use super::log_store::GroupLog;
 use super::progress::Progress;
+use super::retention::Retention;
 use super::snapshot::LastOutgoing;
 use super::state_export::ForBackups;
 use super::types::{LogId, Metrics, Raft, ServerMetrics, Vote, instant};
 use crate::node::held;
 use crate::settings::Timing;
-use crate::state::{Incoming, StateStore};
+use crate::state::StateStore;
+use crate::steps::Executed;
 use crate::transport::Transport;
 use crate::{GroupId, NodeId, ReplicaStatus};
 
@@ -35,6 +37,10 @@ pub(crate) struct Replica {
     pub log: GroupLog,
     pub store: StateStore,
     pub progress: Arc<Progress>,
+    pub executed: Executed,
+    /// On the leader: the followers that were still applying when they last answered a pulse.
+    pub applying: std::sync::Mutex<BTreeSet<NodeId>>,
+    pub retention: std::sync::Mutex<Retention>,
     pub outgoing: LastOutgoing,
     pub for_backups: ForBackups,
     pub barrier: Barrier,
@@ -51,8 +57,8 @@ pub(crate) struct Replica {
     pub voted_before: Option<Instant>,
     /// If this node once deleted its replica of the group, the last log id of that replica.
     pub forgotten_last: Option<LogId>,
-    /// The snapshot that this replica is receiving from the leader, with the snapshot's name.
-    pub incoming: Mutex<Option<(String, Incoming)>>,
+    /// The name of the last snapshot that this replica has installed, for a leader that polls for the result.
+    pub installed: std::sync::Mutex<Option<String>>,
     /// Serialises the membership changes that this node starts.
     pub membership: Mutex<()>,
     /// Ends the tasks of the group.
@@ -173,11 +179,13 @@ pub(crate) fn status(replica: &Replica) -> ReplicaStatus {
         last: metrics.last_log_index,
         committed: metrics.cluster_committed.as_ref().map(|id| id.index),
         applied: replica.progress.applied().checked_sub(1),
+        executed: replica.executed.index(),
         checkpoint,
         purged: metrics.purged.as_ref().map(|id| id.index),
         voters: sorted(membership.voter_ids()),
         learners: membership.learner_ids().map(NodeId).collect(),
         matched,
+        applying: held(&replica.applying).clone(),
         silent_for,
         unconfirmed_for: leases.confirmed(metrics.vote, metrics.last_quorum_acked.map(instant)).map(|at| at.elapsed()),
         failure: metrics.running_state.as_ref().err().map(ToString::to_string),

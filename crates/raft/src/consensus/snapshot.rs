@@ -4,14 +4,18 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
 
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 
 use super::codec;
 use super::types::SnapshotMeta;
 use crate::node::held;
 use crate::state::SnapshotFile;
 use crate::steps::Pair;
+
+/// An outgoing snapshot is deleted when no peer has asked for it for this long. Until then, an interrupted transfer can resume.
+const UNUSED_MAX: Duration = Duration::from_secs(60);
 
 /// The data that openraft passes along with a snapshot's metadata.
 #[derive(Clone)]
@@ -24,13 +28,12 @@ pub(crate) enum Snapshot {
     Received(SnapshotFile),
 }
 
-/// An outgoing snapshot, whose file may still be being written.
+/// An outgoing snapshot, whose file is written on demand. openraft also makes snapshots for peers that are down.
 #[derive(Clone)]
 pub(crate) struct Outgoing {
     pub meta: SnapshotMeta,
     file: watch::Receiver<Option<SnapshotFile>>,
-    /// The number of transfers in progress, shared by all snapshots of a group.
-    sending: Arc<AtomicUsize>,
+    wanted: Arc<Notify>,
 }
 
 /// A guard that counts one snapshot transfer as in progress until it is dropped.
@@ -43,18 +46,23 @@ impl Drop for Sending {
 }
 
 impl Outgoing {
-    /// Spawns a task that awaits the group's state from `frozen`, then writes the snapshot file on a blocking thread.
-    pub fn write<P: Iterator<Item = io::Result<Pair>> + Send + 'static>(
+    /// Spawns a task that writes the state from `frozen` to a file, once [`Outgoing::file`] is called.
+    pub fn prepare<P: Iterator<Item = io::Result<Pair>> + Send + 'static>(
         dir: PathBuf,
         group: u32,
         meta: SnapshotMeta,
         frozen: impl Future<Output = Option<P>> + Send + 'static,
-        last: &LastOutgoing,
     ) -> Self {
         let (done, file) = watch::channel(None);
         let note = codec::encode_applied(&meta);
         let index = meta.last_log_id.as_ref().map_or(0, |id| id.index);
+        let wanted = Arc::new(Notify::new());
+        let outgoing = Self { meta, file, wanted: wanted.clone() };
         tokio::spawn(async move {
+            tokio::select! {
+                () = wanted.notified() => {}
+                () = done.closed() => return,
+            }
             let Some(frozen) = frozen.await else { return };
             let written = tokio::task::spawn_blocking(move || {
                 // A failure, such as a full disk, is only logged. This node does not need the file itself, and the transfer to
@@ -66,13 +74,7 @@ impl Outgoing {
                 done.send_replace(Some(file));
             }
         });
-        Self { meta, file, sending: last.sending.clone() }
-    }
-
-    /// Counts a transfer as in progress until the returned guard is dropped.
-    pub fn sending(&self) -> Sending {
-        self.sending.fetch_add(1, Ordering::AcqRel);
-        Sending(self.sending.clone())
+        outgoing
     }
 
     /// Whether the background task ended without producing the snapshot file.
@@ -82,6 +84,7 @@ impl Outgoing {
 
     /// Waits until the snapshot file is complete. Returns `None` if writing failed, or if the group was stopped first.
     pub async fn file(mut self) -> Option<SnapshotFile> {
+        self.wanted.notify_one();
         let file = self.file.wait_for(Option::is_some).await.ok()?;
         file.clone()
     }
@@ -90,15 +93,43 @@ impl Outgoing {
 /// The latest snapshot file for other nodes. It is kept so that an interrupted transfer can resume.
 #[derive(Clone, Default)]
 pub(crate) struct LastOutgoing {
-    last: Arc<Mutex<Option<Outgoing>>>,
+    last: Arc<Mutex<Option<Cached>>>,
+    /// The number of transfers in progress, over all snapshots of the group.
     sending: Arc<AtomicUsize>,
+}
+
+struct Cached {
+    outgoing: Outgoing,
+    used: Instant,
 }
 
 impl LastOutgoing {
     /// The latest snapshot; `None` if it lacks the entry at `index`, or if writing its file has failed.
     pub fn at_least(&self, index: Option<u64>) -> Option<Outgoing> {
-        let last = held(&self.last);
-        last.clone().filter(|outgoing| outgoing.meta.last_log_id.as_ref().map(|id| id.index) >= index && !outgoing.has_failed())
+        self.touch().filter(|outgoing| outgoing.meta.last_log_id.as_ref().map(|id| id.index) >= index && !outgoing.has_failed())
+    }
+
+    /// Returns the latest snapshot, and postpones its expiry.
+    fn touch(&self) -> Option<Outgoing> {
+        let mut last = held(&self.last);
+        let cached = last.as_mut()?;
+        cached.used = Instant::now();
+        Some(cached.outgoing.clone())
+    }
+
+    /// Deletes the latest snapshot if it has not been used for `UNUSED_MAX`.
+    pub fn expire(&self, now: Instant) {
+        if self.is_being_sent() {
+            self.touch();
+        } else {
+            held(&self.last).take_if(|cached| now >= cached.used + UNUSED_MAX);
+        }
+    }
+
+    /// Counts a transfer as in progress until the returned guard is dropped. The replica keeps its log and its file meanwhile.
+    pub fn sending(&self) -> Sending {
+        self.sending.fetch_add(1, Ordering::AcqRel);
+        Sending(self.sending.clone())
     }
 
     /// Whether any snapshot of the group is being sent.
@@ -108,16 +139,37 @@ impl LastOutgoing {
 
     /// The latest snapshot's file, if it is complete and has this name.
     pub fn named(&self, name: &str) -> Option<SnapshotFile> {
-        let last = held(&self.last);
-        let file = last.as_ref()?.file.borrow().clone();
+        let file = self.touch()?.file.borrow().clone();
         file.filter(|file| file.name() == name)
     }
 
     pub fn put(&self, outgoing: Outgoing) {
-        *held(&self.last) = Some(outgoing);
+        *held(&self.last) = Some(Cached { outgoing, used: Instant::now() });
     }
 
     pub fn clear(&self) {
         *held(&self.last) = None;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_snapshot_expires_a_minute_after_its_last_use() {
+        let dir = tempfile::tempdir().unwrap();
+        let last = LastOutgoing::default();
+        last.put(Outgoing::prepare(dir.path().to_owned(), 1, SnapshotMeta::default(), async { Some(std::iter::empty()) }));
+        let file = last.at_least(None).unwrap().file().await.unwrap();
+
+        let sending = last.sending();
+        last.expire(Instant::now() + UNUSED_MAX);
+        drop(sending);
+        last.expire(Instant::now() + UNUSED_MAX / 2);
+        assert!(last.named(file.name()).is_some());
+
+        last.expire(Instant::now() + UNUSED_MAX);
+        assert!(last.named(file.name()).is_none());
     }
 }

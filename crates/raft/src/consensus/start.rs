@@ -22,7 +22,6 @@ use super::progress::Progress;
 use super::proposal::IN_FLIGHT_BYTES_MAX;
 use super::pulse;
 use super::replica::Replica;
-use super::retention::Retention;
 use super::snapshot::LastOutgoing;
 use super::state_export::ForBackups;
 use super::turn::Mine;
@@ -50,7 +49,6 @@ pub(crate) async fn start(node: &Arc<Inner>, group: GroupId, mine: &Mine) -> Res
     let progress = Arc::new(Progress::new(&position));
     let (outgoing, started) = (LastOutgoing::default(), Arc::new(AtomicBool::new(false)));
     let (stop, saving) = (CancellationToken::new(), Arc::new(Mutex::new(())));
-    let retention = Arc::new(Retention::new(node.settings.sizes.keep_entries, outgoing.clone()));
     let voted_before = log.has_voted().then(Instant::now);
     let forgotten_last = log.forgotten_last().map_err(|error| failed(error.to_string()))?;
     let machine = Machine {
@@ -63,7 +61,6 @@ pub(crate) async fn start(node: &Arc<Inner>, group: GroupId, mine: &Mine) -> Res
         snapshots: node.settings.dir.clone(),
         outgoing: outgoing.clone(),
         saving: saving.clone(),
-        retention: retention.clone(),
         stop: stop.clone(),
         checkpoint_entries: node.settings.sizes.checkpoint_entries,
         checkpoint_bytes: node.settings.sizes.checkpoint_bytes,
@@ -72,10 +69,17 @@ pub(crate) async fn start(node: &Arc<Inner>, group: GroupId, mine: &Mine) -> Res
     };
     let leases = Arc::new(std::sync::Mutex::new(Leases::new(node.settings.timing)));
     let (transport, streams) = (node.transport.clone(), node.streams.clone());
-    let network = Network { transport, streams, leases: leases.clone(), node: node.id, group: group.0 };
+    let network = Network {
+        transport,
+        streams,
+        leases: leases.clone(),
+        node: node.id,
+        group: group.0,
+        outgoing: outgoing.clone(),
+        snapshot_queues: node.snapshot_queues.clone(),
+    };
     let config = config(&node.settings).map_err(failed)?;
     let raft = Raft::build(node.id.0, config, network, log.clone(), machine).await.map_err(|fatal| failed(fatal.to_string()))?;
-    let _ = retention.metrics.set(raft.metrics());
     started.store(true, Ordering::Release);
     let replica = Arc::new(Replica {
         node: node.id,
@@ -90,6 +94,9 @@ pub(crate) async fn start(node: &Arc<Inner>, group: GroupId, mine: &Mine) -> Res
         log,
         store: node.disk.state.clone(),
         progress,
+        executed: applied.executed.clone(),
+        applying: Default::default(),
+        retention: Default::default(),
         outgoing,
         for_backups: ForBackups::default(),
         in_flight: Arc::new(Semaphore::new(IN_FLIGHT_BYTES_MAX)),
@@ -98,7 +105,7 @@ pub(crate) async fn start(node: &Arc<Inner>, group: GroupId, mine: &Mine) -> Res
         saving,
         voted_before,
         forgotten_last,
-        incoming: Mutex::new(None),
+        installed: Default::default(),
         membership: Mutex::new(()),
         stop,
     });
@@ -184,9 +191,8 @@ fn config(settings: &RaftSettings) -> Result<Arc<Config>, String> {
         enable_leader_restore: Some(false),
         // The replica triggers checkpoints itself, because openraft's policy cannot trigger them by elapsed time.
         snapshot_policy: SnapshotPolicy::Never,
-        max_in_snapshot_log_to_keep: settings.sizes.keep_entries,
-        // Each purge writes a log record, so purging entry by entry would double the writes.
-        purge_batch_size: (settings.sizes.keep_entries / 4).clamp(1, 256),
+        // The node also purges the log itself, because openraft's policy knows neither the age nor the size of entries.
+        max_in_snapshot_log_to_keep: u64::MAX,
         // A long queue is safe here. An earlier step limits the total bytes of all proposals, which bounds the queue's memory.
         api_channel_size: Some(4096),
         ..Config::default()

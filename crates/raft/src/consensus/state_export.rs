@@ -79,6 +79,7 @@ pub(crate) async fn acknowledged(replica: &Replica) -> Result<SnapshotFile, Stri
 
 /// Returns a snapshot that includes the entry `at_least`, if this replica has applied that entry.
 async fn begin(replica: &Replica, at_least: u64) -> Result<SnapshotFile, String> {
+    let _sending = replica.outgoing.sending();
     if replica.outgoing.at_least(Some(at_least)).is_none() {
         replica.outgoing.clear();
     }

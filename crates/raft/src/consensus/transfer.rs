@@ -9,6 +9,7 @@ use openraft::raft::VoteRequest;
 
 use super::replica::Replica;
 use super::types::{LeaderId, LogId, Vote};
+use crate::node::held;
 use crate::{GroupRefusal, NodeId};
 
 /// How long a leadership transfer waits for a voter to take over before it tries another. A healthy voter takes 8 to 64 ms.
@@ -71,16 +72,19 @@ async fn resign(replica: &Replica, vote: Vote) {
     .await;
 }
 
-/// The candidates for a leadership transfer, best first. `wish` comes first, and nodes proven dead come last. Otherwise a longer
-/// log ranks higher.
+/// The candidates for a leadership transfer, best first. `wish` comes first, and nodes proven dead come last, after those that
+/// are still applying. Otherwise a longer log ranks higher.
 fn targets(replica: &Replica, wish: Option<NodeId>) -> Vec<NodeId> {
+    let applying = held(&replica.applying).clone();
     let metrics = replica.metrics.borrow_watched();
     let reached = |node: NodeId| {
         let id = metrics.replication.as_ref().and_then(|replication| replication.get(&node.0).cloned().flatten());
         id.map_or(0, |id| id.index + 1)
     };
     let mut voters: Vec<_> = metrics.membership_config.voter_ids().map(NodeId).filter(|node| *node != replica.node).collect();
-    voters.sort_by_key(|node| (Some(*node) != wish, replica.transport.is_dead(*node), std::cmp::Reverse(reached(*node))));
+    voters.sort_by_key(|node| {
+        (Some(*node) != wish, replica.transport.is_dead(*node), applying.contains(node), std::cmp::Reverse(reached(*node)))
+    });
     voters.dedup();
     voters
 }

@@ -1,20 +1,16 @@
-//! Compacts the log when the disk is short of space. Ordinary checkpoints and purges may come too late then: they depend on the
-//! number of entries, and ignore their size.
+//! Compacts the log when the disk is short of space. Ordinary checkpoints and purges may come too late then, and they keep a
+//! number of entries whatever their size.
 
 use std::time::Duration;
 
 use futures_util::future::join_all;
 
 use crate::directory::Volume;
-use crate::{Group, Later, RaftNode};
+use crate::{Group, Later, RaftNode, consensus};
 
 /// Unpurged entries may take `1 / ROOM_PARTS` of the disk space available to the log. The segment files can be twice as large,
 /// because they also hold purged entries.
 const ROOM_PARTS: u64 = 4;
-
-/// If a follower has answered within this time, the leader keeps the entries that the follower lacks. Sending it a snapshot
-/// instead would need more disk space.
-const SILENT_MAX: Duration = Duration::from_secs(2);
 
 /// How long compaction waits for a group's checkpoint. After that, it skips the group.
 const CHECKPOINT_MAX: Duration = Duration::from_secs(5);
@@ -53,22 +49,15 @@ fn live_bytes_max(room: u64, reserve: u64) -> u64 {
 
 async fn compact(group: Group) {
     let Ok(Some(saved)) = tokio::time::timeout(CHECKPOINT_MAX, group.checkpoint()).await else { return };
-    let status = group.status();
-    let followers = status.matched.iter().filter(|(node, _)| status.silent_for.get(node).is_some_and(|time| *time < SILENT_MAX));
-    // Ignore a follower that needs entries which are already purged. It must get a snapshot anyway.
-    let matched = followers.map(|(_, matched)| *matched).filter(|matched| *matched >= status.purged);
-    let upto = matched.map(|matched| matched.unwrap_or(0)).fold(saved, u64::min);
-    let first = || group.status().purged.map_or(0, |purged| purged + 1);
-    let (raft, mut misses) = (&group.0.raft, 0);
-    while misses < PURGE_MISSES_MAX {
-        let from = first();
-        // openraft may postpone our request and schedule its own purge of `purge_batch_size` entries. That purge must reach at
-        // least as far as our request, so request no more entries than that.
-        if from > upto || raft.trigger().purge_log(upto.min(from + raft.config().purge_batch_size - 1)).await.is_err() {
+    // A snapshot would need more disk space than the entries that a follower lacks.
+    let upto = saved.min(consensus::first_needed(&group.0).saturating_sub(1));
+
+    // The request is repeated, because openraft may not know of the checkpoint yet.
+    for _ in 0..PURGE_MISSES_MAX {
+        if group.status().purged >= Some(upto) || group.0.raft.trigger().purge_log(upto).await.is_err() {
             return;
         }
         tokio::time::sleep(PURGE_PAUSE).await;
-        misses += u32::from(first() == from);
     }
 }
 

@@ -46,6 +46,11 @@ impl Log {
         self.shared().reserve.store(bytes, Ordering::Relaxed);
     }
 
+    /// The disk reserve in bytes.
+    pub fn reserve(&self) -> u64 {
+        self.shared().reserve.load(Ordering::Relaxed)
+    }
+
     /// The total size of the log entries that are not purged yet.
     pub fn live_bytes(&self) -> u64 {
         self.shared().lock().index.live_bytes()

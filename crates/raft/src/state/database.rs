@@ -20,6 +20,9 @@ const BYTES_PER_ACCESS: usize = 2048;
 /// How long to wait for an exiting process to release the database's lock.
 const HELD_MAX: Duration = Duration::from_secs(3);
 
+/// A key and its value.
+type Scanned = Result<(sled::IVec, sled::IVec), StateError>;
+
 /// An open sled database. While it is open, no other process can open it.
 pub(super) struct Database {
     path: PathBuf,
@@ -60,11 +63,17 @@ impl Database {
     }
 
     /// All keys with this prefix, in order, with their values.
-    pub(super) fn scan(
-        &self,
-        prefix: &[u8],
-    ) -> Result<impl Iterator<Item = Result<(sled::IVec, sled::IVec), StateError>> + '_, StateError> {
-        Ok(self.sled()?.scan_prefix(prefix).map(|pair| {
+    pub(super) fn scan(&self, prefix: &[u8]) -> Result<impl Iterator<Item = Scanned> + '_, StateError> {
+        Ok(self.evicting(self.sled()?.scan_prefix(prefix)))
+    }
+
+    /// All keys from this one on, in order, with their values.
+    pub(super) fn scan_from(&self, key: &[u8]) -> Result<impl Iterator<Item = Scanned> + '_, StateError> {
+        Ok(self.evicting(self.sled()?.range(key..)))
+    }
+
+    fn evicting(&self, pairs: sled::Iter) -> impl Iterator<Item = Scanned> + '_ {
+        pairs.map(|pair| {
             let (key, value) = pair.map_err(|cause| self.error("read", cause))?;
             // Each of the 256 parts of sled's cache evicts only at every 64th access, and a scan accesses a page once. Without
             // further accesses, a scan of large pages leaves hundreds of megabytes in memory.
@@ -72,7 +81,7 @@ impl Database {
                 self.get(&key)?;
             }
             Ok((key, value))
-        }))
+        })
     }
 
     /// Writes a batch atomically. A crash before the next sync may lose the whole batch.

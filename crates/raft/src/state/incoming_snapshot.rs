@@ -5,6 +5,7 @@ use std::io;
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::block::{Subject, Whole};
 use super::snapshot::{self, INSTALL, Name, PART, create_directory};
@@ -15,8 +16,10 @@ use crate::directory::check_room;
 /// big snapshot.
 pub(crate) const SNAPSHOT_BYTES_MAX: u64 = 4 * 1024 * 1024 * 1024;
 
-/// A snapshot that is being received. If this value is dropped, a later transfer of the same snapshot continues where it stopped,
-/// even after a restart.
+/// A partial file that has not grown for this long is abandoned. This is twice the timeout of a chunk.
+const ABANDONED_AFTER: Duration = Duration::from_secs(120);
+
+/// A snapshot that is being received. If this value is dropped, a later transfer of the same snapshot continues where it stopped.
 #[derive(Debug)]
 pub(crate) struct Incoming {
     directory: PathBuf,
@@ -28,12 +31,20 @@ pub(crate) struct Incoming {
 }
 
 impl Incoming {
-    /// Begins a transfer, or resumes the one with this name. Deletes the partial files of the group's other transfers.
+    /// Like [`Incoming::open`], but fails if the disk lacks the space for the snapshot. The snapshot may use the disk reserve.
+    pub fn begin(dir: &Path, group: u32, name: &str, size: u64) -> Result<Incoming, StateError> {
+        let incoming = Incoming::open(dir, group, name, size)?;
+        // The disk needs space for the rest of the file, plus 1.5 times the file's size to install it in the state store.
+        check_room(dir, size - incoming.received + size * 3 / 2).map_err(StateError::io(&incoming.path, "receive"))?;
+        Ok(incoming)
+    }
+
+    /// Begins a transfer, or resumes the one with this name. Deletes the group's other partial files, and all abandoned ones.
     ///
     /// # Errors
     /// [`StateError::Refused`] if the snapshot is too large, or if `name` is not a valid snapshot name for this group. The name
     /// is checked because it comes from a peer and becomes part of a path.
-    pub fn begin(dir: &Path, group: u32, name: &str, size: u64) -> Result<Incoming, StateError> {
+    pub fn open(dir: &Path, group: u32, name: &str, size: u64) -> Result<Incoming, StateError> {
         let name = Name::parse(name).filter(|name| name.group == group);
         let name = name.ok_or_else(|| StateError::refused(format!("its name is not a valid snapshot name for group {group}")))?;
         if size > SNAPSHOT_BYTES_MAX {
@@ -43,8 +54,6 @@ impl Incoming {
         let path = directory.join(name.to_string()).with_extension(PART);
         delete_others(&directory, group, &path).map_err(StateError::io(&directory, "clear"))?;
         let (file, received) = open(&path, size).map_err(StateError::io(&path, "open"))?;
-        // The disk needs space for the rest of the file, plus 1.5 times the file's size to install it in the state store.
-        check_room(dir, size - received + size * 3 / 2).map_err(StateError::io(&path, "receive"))?;
         let file = Arc::new(file);
         Ok(Incoming { directory, path, file, name, size, received })
     }
@@ -68,6 +77,12 @@ impl Incoming {
         self.file.write_all_at(bytes, offset).map_err(StateError::io(&self.path, "write"))?;
         self.received += bytes.len() as u64;
         Ok(self.received)
+    }
+
+    /// Ends the transfer, and deletes its file.
+    pub fn discard(self) {
+        // After a failure, a later transfer or the next start deletes the file.
+        let _ = std::fs::remove_file(&self.path);
     }
 
     /// Verifies and syncs the received file, and renames it to mark it as ready to install.
@@ -114,11 +129,19 @@ fn open(path: &Path, size: u64) -> io::Result<(File, u64)> {
 fn delete_others(directory: &Path, group: u32, path: &Path) -> io::Result<()> {
     for entry in std::fs::read_dir(directory)? {
         let other = entry?.path();
+        if other == path || other.extension().is_none_or(|ending| ending != PART) {
+            continue;
+        }
+
         let name = other.file_stem().and_then(|name| Name::parse(name.to_str()?));
-        if other.extension().is_some_and(|ending| ending == PART) && name.is_some_and(|name| name.group == group) && other != path
-        {
+        if name.is_some_and(|name| name.group == group) || is_abandoned(&other) {
             std::fs::remove_file(other)?;
         }
     }
     Ok(())
+}
+
+fn is_abandoned(path: &Path) -> bool {
+    let modified = path.metadata().and_then(|file| file.modified());
+    modified.is_ok_and(|time| time.elapsed().is_ok_and(|age| age > ABANDONED_AFTER))
 }

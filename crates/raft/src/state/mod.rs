@@ -9,6 +9,7 @@
 mod block;
 mod checkpoint;
 mod database;
+mod difference;
 mod error;
 mod hash;
 mod head;
@@ -34,7 +35,7 @@ pub use hash::StateHash;
 
 pub(crate) use error::StateError;
 pub(crate) use incoming_snapshot::Incoming;
-pub(crate) use leftovers::pending;
+pub(crate) use leftovers::delete_leftovers;
 pub(crate) use snapshot::SnapshotFile;
 pub(crate) use store::{StateStore, Stored, set_aside};
 pub(crate) use values::ValueView;

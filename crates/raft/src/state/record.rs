@@ -143,6 +143,18 @@ impl First {
     }
 }
 
+/// The key and the digest of the pair that begins with this chunk; `None` for the later chunks of a pair.
+pub(super) fn key_and_digest(chunk_key: &[u8], chunk: &[u8]) -> Result<Option<(Bytes, StateHash)>, String> {
+    let (_, number) = PairLocation::parse(chunk_key)?;
+    if number > 0 {
+        return unseal(chunk_key, chunk).map(|_| None);
+    }
+
+    let (first, body) = First::parse(chunk_key, chunk)?;
+    let key = body.get(..first.key_bytes).ok_or("a record is truncated")?;
+    Ok(Some((Bytes::copy_from_slice(key), first.digest)))
+}
+
 /// Reassembles and verifies key-value pairs from their chunks, which arrive in the order of their sled keys.
 #[derive(Default)]
 pub(super) struct Assembly {

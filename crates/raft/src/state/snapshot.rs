@@ -20,7 +20,7 @@ const CHECK_ROOM_BYTES: u64 = 256 * 1024;
 const DIRECTORY: &str = "snapshots";
 
 /// The extensions of snapshot files, in this order: outgoing, partly received, and ready to install.
-pub(super) const OUT: &str = "out";
+const OUT: &str = "out";
 pub(super) const PART: &str = "part";
 pub(super) const INSTALL: &str = "install";
 
@@ -84,6 +84,7 @@ impl SnapshotFile {
     }
 
     /// Opens a received snapshot file and verifies all of it. Dropping the last clone of the result deletes the file.
+    #[cfg(test)]
     pub fn open(path: &Path) -> Result<SnapshotFile, StateError> {
         let file = File::open(path).map_err(StateError::io(path, "open"))?;
         let file = Arc::new(file);

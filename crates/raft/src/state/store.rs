@@ -17,7 +17,10 @@ pub(crate) use super::load::Stored;
 use super::saves::{self, Saves};
 use super::values::Views;
 use super::writer::Writer;
-use super::{KeyChange, NOTE_BYTES_MAX, Pair, StateError, StateHash, check_length, check_lengths, load, replacement};
+use super::{
+    KeyChange, NOTE_BYTES_MAX, Pair, SnapshotFile, StateError, StateHash, check_length, check_lengths, difference, load,
+    replacement,
+};
 use crate::fatal;
 
 /// The subdirectory of the data directory that holds the database.
@@ -95,6 +98,15 @@ impl StateStore {
     ) -> Result<StateHash, StateError> {
         check_length("note", note.len(), NOTE_BYTES_MAX)?;
         replacement::replace(&self.shared, group, (index, note), pairs)
+    }
+
+    /// Like [`StateStore::replace`] with the pairs of a snapshot, but writes only the differences if they are few.
+    pub fn install(&self, file: &SnapshotFile) -> Result<(), StateError> {
+        check_length("note", file.note.len(), NOTE_BYTES_MAX)?;
+        if !difference::install(&self.shared, file)? {
+            self.replace(file.group, file.index, file.note.clone(), file.pairs())?;
+        }
+        Ok(())
     }
 
     /// Deletes a group's whole state. Blocks until the deletion is synced to disk.

@@ -43,7 +43,7 @@ impl MapArguments {
 }
 
 fn sizes(given: &mut BTreeMap<String, String>) -> Result<Sizes, String> {
-    let mut sizes = Sizes { checkpoint_bytes: 0, ..Sizes::default() };
+    let mut sizes = Sizes { checkpoint_bytes: 0, keep_time: Duration::ZERO, ..Sizes::default() };
     let mut set = |name: &str, into: &mut dyn FnMut(u64)| match given.remove(name) {
         Some(value) => number(name, &value).map(into),
         None => Ok(()),

@@ -1,5 +1,6 @@
 //! A node's metrics and health checks, for monitoring.
 
+mod catch_up;
 mod overview;
 mod readiness;
 

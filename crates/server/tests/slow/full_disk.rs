@@ -33,16 +33,23 @@ impl Machine {
 
     /// Starts the node, while other programs have `taken` bytes of the volume.
     fn start(&self, taken: u64) -> Serving {
+        self.spawn(taken).listening()
+    }
+
+    fn spawn(&self, taken: u64) -> Serving {
         let mut command = Command::new("conclave");
         self.disk.preload(&mut command, &self.orders(taken)).unwrap();
-        let variables: Vec<_> =
-            command.get_envs().map(|(name, value)| (name.to_str().unwrap(), value.unwrap().to_str().unwrap())).collect();
         let settings = format!(
             "{WITHOUT_TLS}shards = 2\n[limits]\nsession_stanzas_per_second = 0\nroom_messages_per_second = 0\n\
              account_bytes_per_minute = 0\n"
         );
-        CONCLAVE.spawn_serve(self.root.path(), &settings, &variables).listening()
+        CONCLAVE.spawn_serve(self.root.path(), &settings, &variables(&command))
     }
+}
+
+/// The environment that [`Disk::preload`] has given to a command.
+pub fn variables(command: &Command) -> Vec<(&str, &str)> {
+    command.get_envs().map(|(name, value)| (name.to_str().unwrap(), value.unwrap().to_str().unwrap())).collect()
 }
 
 #[track_caller]
@@ -103,4 +110,22 @@ fn a_node_starts_on_a_disk_that_is_full_to_the_last_byte() {
     machine.disk.order(&machine.orders(0)).unwrap();
     within(STEP_LIMIT, "the end of the alarm", || (!is_full(&node)).then_some(()));
     within(STEP_LIMIT, "a new ballast", || node.dir.join("raft/ballast").exists().then_some(()));
+}
+
+#[test]
+fn a_start_without_ballast_deletes_leftover_snapshots_or_explains_the_full_disk() {
+    let machine = Machine::new(1024 * MIB);
+    let mut node = machine.start(0);
+    node.end(Signal::KILL);
+    std::fs::remove_file(node.dir.join("raft/ballast")).unwrap();
+
+    let mut failed = machine.spawn(machine.size);
+    assert!(!failed.wait().success());
+    assert!(failed.said().contains("The disk is full: enlarge the volume"), "{}", failed.said());
+
+    let partial = node.dir.join("raft/snapshots/1-9-00000000000000aa.part");
+    std::fs::create_dir_all(partial.parent().unwrap()).unwrap();
+    std::fs::write(&partial, vec![1; 8 * MIB as usize]).unwrap();
+    let _node = machine.start(machine.size - bytes_below(&node.dir));
+    assert!(!partial.exists());
 }

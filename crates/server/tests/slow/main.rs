@@ -26,6 +26,7 @@ mod open_files;
 mod page;
 mod push;
 mod released;
+mod returning;
 mod rolling;
 mod watching;
 mod wholeness;

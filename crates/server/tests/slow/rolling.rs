@@ -42,6 +42,10 @@ impl Machines {
 
     /// The first `seeds` machines are the seeds. `more` has further settings.
     pub fn start_with(&self, machine: usize, seeds: usize, more: &str) -> Serving {
+        self.start_in(machine, seeds, more, &[])
+    }
+
+    pub fn start_in(&self, machine: usize, seeds: usize, more: &str, environment: &[(&str, &str)]) -> Serving {
         let (peers, door) = self.at[machine];
         let seeds: Vec<String> = self.at[..seeds].iter().map(|(_, door)| door.to_string()).collect();
         let secret = self.root.path().join("secret");
@@ -49,10 +53,10 @@ impl Machines {
             "{WITHOUT_TLS}peer_listen = \"{peers}\"\npeer_advertise = \"{peers}\"\nenter_listen = \"{door}\"\nseeds = {seeds:?}\n\
              cluster_secret_file = {secret:?}\n{more}"
         );
-        CONCLAVE.spawn_serve(&self.root.path().join(machine.to_string()), &settings, &[])
+        CONCLAVE.spawn_serve(&self.root.path().join(machine.to_string()), &settings, environment)
     }
 
-    fn data(&self, machine: usize) -> PathBuf {
+    pub fn data(&self, machine: usize) -> PathBuf {
         self.root.path().join(machine.to_string()).join("data")
     }
 

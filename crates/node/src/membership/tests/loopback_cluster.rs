@@ -29,7 +29,7 @@ pub struct LoopbackCluster {
     addresses: BTreeMap<u32, SocketAddr>,
     nodes: BTreeMap<u32, Cluster>,
     pub invitation_max: Duration,
-    pub log_entries_kept: u64,
+    pub log_entries_kept: Option<u64>,
     /// Nodes that listen on another address than the one in their identity.
     moved: BTreeSet<u32>,
 }
@@ -61,7 +61,7 @@ pub fn settings_of(dir: PathBuf) -> ClusterSettings {
         version: "1".to_owned(),
         clients: Vec::new(),
         http: None,
-        log_entries_kept: 1_000,
+        log_entries_kept: None,
         service: Default::default(),
         timing: ClusterTiming {
             silent_max: Duration::from_secs(2),
@@ -83,7 +83,7 @@ impl LoopbackCluster {
             addresses: BTreeMap::new(),
             nodes: BTreeMap::new(),
             invitation_max: ClusterTiming::default().invitation_max,
-            log_entries_kept: 1_000,
+            log_entries_kept: None,
             moved: BTreeSet::new(),
         }
     }
@@ -119,7 +119,7 @@ impl LoopbackCluster {
         self.root.path().join(format!("node{node}"))
     }
 
-    fn settings(&self, node: u32) -> ClusterSettings {
+    pub fn settings(&self, node: u32) -> ClusterSettings {
         let usual = settings_of(self.dir(node));
         ClusterSettings {
             peer_listen: self.moved.contains(&node).then(|| self.addresses[&node]),

@@ -5,13 +5,43 @@ use tracing::error;
 
 use super::{EVENTS_AT_ONCE, ShardTask};
 use crate::planted::{self, Bug};
+use crate::vital;
+
+/// What the task has to do after a batch of steps, before it takes its next event.
+pub(super) enum AfterBatch {
+    /// Let other tasks run, because more steps are queued.
+    Yield,
+    /// Execute this [`Step::State`].
+    Restore(Step),
+}
 
 impl ShardTask {
-    /// Applies the Raft group's step `first`, then up to `EVENTS_AT_ONCE` more steps that are already queued in `applied`.
-    pub(super) fn apply_committed(&mut self, first: Step, applied: &mut Applied) {
-        self.step(first);
-        std::iter::from_fn(|| applied.try_next()).take(EVENTS_AT_ONCE).for_each(|step| self.step(step));
+    /// Applies the Raft group's step `first`, and those that are already queued in `applied`. Stops after `EVENTS_AT_ONCE` steps,
+    /// or before a step that replaces the state.
+    pub(super) fn apply_committed(&mut self, first: Step, applied: &mut Applied) -> Option<AfterBatch> {
+        let queued = std::iter::from_fn(|| applied.try_next());
+        let mut count = 0;
+        for step in std::iter::once(first).chain(queued).take(EVENTS_AT_ONCE) {
+            if matches!(step, Step::State { .. }) {
+                return Some(AfterBatch::Restore(step));
+            }
+            self.step(step);
+            count += 1;
+        }
+
         self.archive();
+        (count == EVENTS_AT_ONCE).then_some(AfterBatch::Yield)
+    }
+
+    /// Replaces the state on another thread, because decoding a large one takes seconds. The published figures stay those of the
+    /// old state until then.
+    pub(super) async fn restore(mut self, state: Step) -> Self {
+        vital::compute(move || {
+            self.step(state);
+            self.carry_out();
+            self
+        })
+        .await
     }
 
     /// Passes the records of all applied entries to the archive in one job. It must precede each read and each checkpoint.

@@ -137,7 +137,6 @@ fn another_transfer_of_the_group_takes_the_place_of_the_first() {
     begin(8, "8-1-00000000000000aa").write(0, b"x").unwrap();
     begin(7, "7-2-00000000000000aa");
     assert_eq!(files(dir.path()), ["7-2-00000000000000aa.part", "8-1-00000000000000aa.part"]);
-    assert!(pending(dir.path()).unwrap().is_empty());
     assert_eq!(begin(8, "8-1-00000000000000aa").received(), 1);
 }
 
@@ -185,29 +184,44 @@ fn a_name_that_is_not_what_the_file_says_is_refused() {
 }
 
 #[test]
-fn a_crash_before_the_installation_is_made_good() {
-    let (from, to) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let pairs = some_pairs(50, 50);
-    let sent = snapshot(from.path(), &pairs);
-    let received = receive(to.path(), sent.name(), &contents(&sent)).unwrap();
-    let path = received.path.clone();
-    // What a crash leaves: the file, and one that was to be sent.
-    std::mem::forget(received);
-    std::mem::forget(snapshot(to.path(), &pairs));
-    // An older one and a damaged one beside it.
-    let older = SnapshotFile::write(from.path(), GROUP, INDEX - 1, note(INDEX), some_pairs(1, 1).into_iter()).unwrap();
-    std::mem::forget(receive(to.path(), older.name(), &contents(&older)).unwrap());
-    let damaged = to.path().join("snapshots/9-1-00000000000000aa.install");
-    std::fs::write(&damaged, &contents(&sent)[1..]).unwrap();
+fn a_start_deletes_outgoing_received_and_partial_snapshots() {
+    let dir = tempfile::tempdir().unwrap();
+    let sent = snapshot(dir.path(), &some_pairs(50, 50));
+    std::mem::forget(receive(dir.path(), sent.name(), &contents(&sent)).unwrap());
+    std::mem::forget(sent);
+    Incoming::begin(dir.path(), 8, "8-1-00000000000000aa", 100).unwrap();
+    assert_eq!(files(dir.path()).len(), 3);
 
-    let found = pending(to.path()).unwrap();
-    assert_eq!(found.iter().map(|file| (file.group, file.index, &file.path)).collect::<Vec<_>>(), [(GROUP, INDEX, &path)]);
-    assert_eq!(found[0].pairs().collect::<Result<Pairs, _>>().unwrap(), pairs);
-    let name = path.file_name().unwrap().to_str().unwrap();
-    assert_eq!(files(to.path()), [name, "9-1-00000000000000aa.damaged"]);
-    drop(found);
-    assert_eq!(files(to.path()), ["9-1-00000000000000aa.damaged"]);
-    assert!(pending(to.path()).unwrap().is_empty());
+    crate::data_dir::DataDir::open(dir.path(), "c", crate::NodeId(1), "").unwrap();
+    assert!(files(dir.path()).is_empty());
+}
+
+#[test]
+fn an_install_writes_a_second_copy_only_if_much_differs() {
+    let (dir, store) = create();
+    let generation = || store.shared.writer().as_ref().unwrap().head(GROUP).unwrap().generation;
+    let mut pairs = some_pairs(1500, 100);
+    pairs.extend(["shrinks", "goes", "stays"].map(|key| (key.into(), value(10_000, 1))));
+    replace(&store, GROUP, 1, &pairs);
+    replace(&store, GROUP + 1, 1, &some_pairs(3, 3));
+    let before = generation();
+
+    pairs.remove(&b"goes"[..]);
+    pairs.insert("shrinks".into(), Bytes::new());
+    pairs.insert("new".into(), value(10_000, 2));
+    let twice = pairs.clone().into_iter().chain([("stays".into(), "again".into())]);
+    let twice = SnapshotFile::write(dir.path(), GROUP, INDEX, note(INDEX), twice).unwrap();
+    assert!(matches!(store.install(&twice), Err(StateError::Refused { .. })));
+
+    store.install(&snapshot(dir.path(), &pairs)).unwrap();
+    assert_stored(&store, GROUP, INDEX, &pairs);
+    assert_eq!(generation(), before);
+
+    let others = some_pairs(100, 99);
+    store.install(&snapshot(dir.path(), &others)).unwrap();
+    assert_stored(&store, GROUP, INDEX, &others);
+    assert_ne!(generation(), before);
+    assert_stored(&store, GROUP + 1, 1, &some_pairs(3, 3));
 }
 
 #[test]

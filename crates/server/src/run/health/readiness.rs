@@ -12,16 +12,10 @@ use conclave_raft::Leader;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
+use super::catch_up::{self, CatchUp};
 use super::{PAUSE_MAX, overview};
-use crate::admin::node_states::{self, StandingService};
+use crate::admin::node_states::StandingService;
 use crate::http::{Answers, Board, Looking};
-
-/// How many entries a replica may lag and still count as caught up.
-const LAG_MAX: u64 = 100;
-
-/// How long the readiness check waits for every group to have a leader. It needs the leaders to learn how far this node's
-/// replicas lag. Without the timeout, a group that has no quorum would block readiness.
-const LEADERS_MAX: Duration = Duration::from_secs(10);
 
 /// The pause before this node asks the groups' leaders again how far its replicas lag.
 const LOOK_AGAIN: Duration = Duration::from_millis(200);
@@ -44,7 +38,7 @@ pub struct Health {
     node: OnceLock<Weak<Node>>,
     /// The gRPC service that reports this node's state to its peers.
     pub standing: StandingService,
-    /// Whether this node's replicas have caught up at least once since it started.
+    /// Whether each replica has caught up once since the node started, or has no leader to catch up with.
     has_caught_up: AtomicBool,
 }
 
@@ -73,17 +67,15 @@ impl Health {
         self.stage.send_replace(StartStage::Serves);
     }
 
-    /// Polls until this node's replicas have caught up with their leaders, then sets `has_caught_up`.
+    /// Polls until this node's replicas have caught up with their leaders, and keeps `has_caught_up` current.
     pub async fn follow_replicas(self: Arc<Self>, node: Arc<Node>) {
         self.standing.know(&node);
-        let (began, raft) = (Instant::now(), node.cluster.raft());
+        let mut progress = CatchUp::default();
         loop {
-            let led = node_states::gather(raft).await.groups;
-            let me = node.cluster.me().borrow().node;
-            let is_behind = led.values().flat_map(|group| &group.behind).any(|lag| lag.node == me && lag.entries > LAG_MAX);
-            let are_led = raft.stored_groups().iter().all(|group| led.contains_key(&group.0));
-            if !is_behind && (are_led || began.elapsed() > LEADERS_MAX) {
-                return self.has_caught_up.store(true, Ordering::Relaxed);
+            progress.observe(catch_up::observe(&node).await, Instant::now());
+            self.has_caught_up.store(progress.is_ready(), Ordering::Relaxed);
+            if progress.is_complete() {
+                return;
             }
             sleep(LOOK_AGAIN).await;
         }
