@@ -161,7 +161,9 @@ pub(super) fn reached(inner: &Inner) -> BTreeSet<u32> {
 
 pub(super) fn caught_up(inner: &Inner, status: &ReplicaStatus) -> BTreeSet<u32> {
     let last = status.last.map_or(0, |last| last + 1);
-    let has_all = status.matched.iter().filter(|(_, matched)| matched.map_or(0, |index| index + 1) + LAG_MAX >= last);
+    // A replica that waits for a snapshot is behind, however few entries it lacks.
+    let in_reach = status.matched.iter().filter(|(_, matched)| **matched >= status.purged);
+    let has_all = in_reach.filter(|(_, matched)| matched.map_or(0, |index| index + 1) + LAG_MAX >= last);
     has_all.filter_map(|(node, _)| number_of(*node)).chain([inner.node]).collect()
 }
 
