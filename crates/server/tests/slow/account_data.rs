@@ -32,7 +32,7 @@ fn check(node: &Serving, messages: &[&str]) {
     request(&mut owner, "set", ARCHIVE);
 }
 
-fn has_text(path: &Path, text: &str) -> bool {
+pub fn has_text(path: &Path, text: &str) -> bool {
     match std::fs::read_dir(path) {
         Ok(entries) => entries.flatten().any(|entry| has_text(&entry.path(), text)),
         Err(_) => std::fs::read(path).is_ok_and(|bytes| String::from_utf8_lossy(&bytes).contains(text)),

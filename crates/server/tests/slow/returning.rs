@@ -6,6 +6,7 @@ use conclave_preload::{Disk, LimitedVolume, Orders};
 use conclave_testkit::{Execute, STEP_LIMIT, Serving, within};
 use rustix::process::Signal;
 
+use crate::account_data::has_text;
 use crate::common::{CONCLAVE, Reach};
 use crate::full_disk::variables;
 use crate::rolling::Machines;
@@ -44,7 +45,7 @@ fn a_node_catches_up_from_the_log_even_if_its_peers_have_restarted() {
     let _peers = leave_behind(&machines, "");
 
     let third = start(&machines, 2, "").listening();
-    machines.command(0, &["wait"]).execute().success();
+    within(3 * STEP_LIMIT, "the last message", || has_text(&third.dir.join("archive"), "round 99").then_some(()));
     assert!(!third.said().contains(SNAPSHOT), "{}", third.said());
 }
 
