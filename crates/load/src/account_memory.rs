@@ -1,6 +1,6 @@
 //! The memory that an account costs while it is offline.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroUsize;
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use crate::cluster::{Clusters, MeasuredCluster, QUIET};
 use crate::compare::SETTINGS;
 use crate::{Result, accounts};
 
-const CONTACTS: usize = 50;
+pub const CONTACTS: usize = 50;
 /// A phone and a computer, each with the 100 prekeys that XEP-0384 recommends.
 const DEVICES: [u32; 2] = [1_234_567, 7_654_321];
 const PREKEYS: usize = 100;
@@ -66,14 +66,22 @@ async fn await_rosters(cluster: &MeasuredCluster, accounts: usize) -> Result<()>
 
 /// The contacts have no subscriptions. Those take no memory of their own, but four more log entries each.
 fn roster(number: usize) -> String {
-    let set = |name| {
-        let item = format!("<item jid='{name}@localhost' name='Contact {name}'><group>Colleagues</group></item>");
-        format!("<iq type='set' id='c'><query xmlns='{}'>{item}</query></iq>", ns::ROSTER)
-    };
-    (number + 1..=number + CONTACTS).map(accounts::name).map(set).collect()
+    let set = |item| format!("<iq type='set' id='c'><query xmlns='{}'>{item}</query></iq>", ns::ROSTER);
+    (number + 1..=number + CONTACTS).map(contact).map(set).collect()
+}
+
+/// The roster item for the account with this number.
+pub fn contact(number: usize) -> String {
+    let name = accounts::name(number);
+    format!("<item jid='{name}@localhost' name='Contact {name}'><group>Colleagues</group></item>")
 }
 
 fn keys() -> String {
+    key_items().iter().map(|(node, payload)| publish(node, "current", payload)).collect()
+}
+
+/// The OMEMO payloads of an account, by their PEP nodes.
+pub fn key_items() -> BTreeMap<String, String> {
     let (key, signature) = (base64(33), base64(66));
     let prekeys: String = (0..PREKEYS).map(|id| format!("<preKeyPublic preKeyId='{id}'>{key}</preKeyPublic>")).collect();
     let bundle = format!(
@@ -82,8 +90,8 @@ fn keys() -> String {
          <prekeys>{prekeys}</prekeys></bundle>"
     );
     let list = format!("<list xmlns='{OMEMO}'>{}</list>", DEVICES.map(|id| format!("<device id='{id}'/>")).concat());
-    let bundles = DEVICES.map(|id| publish(&format!("{OMEMO}.bundles:{id}"), "current", &bundle));
-    bundles.concat() + &publish(&format!("{OMEMO}.devicelist"), "current", &list)
+    let bundles = DEVICES.map(|id| (format!("{OMEMO}.bundles:{id}"), bundle.clone()));
+    bundles.into_iter().chain([(format!("{OMEMO}.devicelist"), list)]).collect()
 }
 
 fn avatar() -> String {

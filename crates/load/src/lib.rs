@@ -1,6 +1,6 @@
 //! Measures Conclave from outside, alone and beside other servers: memory, processor time, latency, and the pause when a home ends.
 //!
-//! Every measurement starts its own clusters with `conclave dev`, and its own peers, in temporary directories (`TMPDIR` sets the place), and ends
+//! Every measurement starts its own clusters, most with `conclave dev`, and its own peers, in temporary directories (`TMPDIR` sets the place), and ends
 //! them. Processor time is that of the nodes, user and system, of all threads, from `/proc`. It does not include the clients. All
 //! clients run in one thread. They look for marks in the bytes and parse nothing, because they use the same machine as the nodes.
 
@@ -29,6 +29,7 @@ mod processes;
 mod resumed;
 mod room;
 mod sasl;
+mod site;
 mod spectator;
 mod spread;
 
@@ -58,7 +59,7 @@ struct Arguments {
     /// Append the nodes' logs to this file; CONCLAVE_LOG sets the log level
     #[arg(long, global = true, value_name = "FILE")]
     log: Option<PathBuf>,
-    /// The number of rounds [default: 5; compare and logins 3, kills and freezes 30, drains 10]
+    /// The number of rounds [default: 5; compare and logins 3, kills and freezes 30, drains 10, site 1]
     #[arg(long, global = true, value_name = "NUMBER", value_parser = clap::value_parser!(u16).range(1..=1000))]
     rounds: Option<u16>,
     /// Enable stream resumption (XEP-0198) for the clients of `idle` and `chat`, and of the first program in `against`
@@ -98,6 +99,9 @@ enum What {
         #[arg(long, value_delimiter = ',', value_name = "NUMBERS", default_value = "100000,1000000")]
         sizes: Vec<usize>,
     },
+    /// A site with thousands of accounts and rooms on three nodes: the cost of a restart, and of a return after an absence. Each
+    /// account takes about 300 KB of disk
+    Site(site::Site),
     /// Memory per idle session
     Idle,
     /// CPU time per delivery, 100 occupants, 10 senders with 4 messages in flight each: one node and three in turn
@@ -147,6 +151,7 @@ async fn measure(arguments: Arguments) -> Result<()> {
             What::Logins(logins) => logins.measure(&clusters, rounds(3)).await,
             What::Accounts { sizes } => account_memory::measure(&clusters, &sizes).await,
             What::Import { sizes } => import::measure(&clusters, &sizes).await,
+            What::Site(site) => site.measure(&clusters, rounds(1)).await,
             What::Idle => idle::measure(&clusters, arguments.resumable).await,
             What::Chat => chat::measure(&clusters, arguments.resumable, rounds(5)).await,
             What::Against { other } => {

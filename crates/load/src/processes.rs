@@ -36,22 +36,27 @@ impl Processes {
         Ok((self.seconds()? - before) * 1e6 / units as f64)
     }
 
+    /// The bytes that all have passed to write calls so far.
+    pub fn written(&self) -> Result<u64> {
+        self.sum("io", "wchar:")
+    }
+
     /// Resident memory of all, in KiB.
     pub fn resident(&self) -> Result<u64> {
-        self.memory("VmRSS:")
+        self.sum("status", "VmRSS:")
     }
 
     /// The sum of the peaks of resident memory, in KiB.
     pub fn peak(&self) -> Result<u64> {
-        self.memory("VmHWM:")
+        self.sum("status", "VmHWM:")
     }
 
-    fn memory(&self, field: &str) -> Result<u64> {
+    fn sum(&self, file: &str, field: &str) -> Result<u64> {
         let mut all = 0;
         for pid in &self.0 {
-            let status = read(*pid, "status")?;
-            let line = status.lines().find(|line| line.starts_with(field)).ok_or("no size in /proc/PID/status")?;
-            all += line.split_whitespace().nth(1).ok_or("an empty size in /proc/PID/status")?.parse::<u64>()?;
+            let text = read(*pid, file)?;
+            let value = text.lines().find_map(|line| line.strip_prefix(field)?.split_whitespace().next());
+            all += value.ok_or_else(|| format!("no {field} in /proc/{pid}/{file}"))?.parse::<u64>()?;
         }
         Ok(all)
     }

@@ -65,7 +65,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("conclave-files", &[]),
     ("conclave-raft", &["segments"]),
     ("conclave-client", &["xmpp"]),
-    ("conclave-load", &["accounts", "client", "cluster", "xmpp"]),
+    ("conclave-load", &["accounts", "client", "cluster", "preload", "xmpp"]),
     ("conclave-scansion", &["client", "xmpp"]),
     ("conclave-node", &["accounts", "archive", "cluster", "config", "files", "logins", "muc", "raft", "segments", "xmpp"]),
     ("conclave-streams", &["accounts", "cluster", "config", "muc", "node", "xmpp"]),

@@ -1,0 +1,228 @@
+//! The three nodes of a site. They run without `conclave dev`, so that each can restart with settings of its own.
+
+use std::collections::BTreeMap;
+use std::fs::{self, File};
+use std::net::{Ipv4Addr, SocketAddr};
+use std::path::{Path, PathBuf};
+use std::process::{ExitStatus, Stdio};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+use tokio::process::{Child, Command};
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::Result;
+use crate::client::ANSWER_MAX;
+use crate::processes::Processes;
+
+pub const NODES: [u16; 3] = [1, 2, 3];
+
+/// How long a node may take to start and to catch up.
+pub const READY_MAX: Duration = Duration::from_secs(1800);
+pub const POLL_PAUSE: Duration = Duration::from_millis(100);
+
+/// Node N listens on these ports plus N.
+const C2S_PORT: u16 = 15_200;
+const HTTP_PORT: u16 = 15_210;
+const PEER_PORT: u16 = 15_220;
+const JOIN_PORT: u16 = 15_230;
+
+/// The file that marks a filled site. It holds a `Description`.
+const DESCRIPTION: &str = "site.json";
+
+const SETTINGS: &str = "domain = 'localhost'
+plain_without_tls = 'loopback'
+password_iterations = 4096
+[limits]
+session_stanzas_per_second = 0
+room_messages_per_second = 0
+connections_per_address_max = 0
+account_bytes_per_minute = 0
+";
+
+#[derive(Serialize, Deserialize)]
+struct Description {
+    accounts: usize,
+    /// A loopback address of the site's own, so that its ports are free.
+    host: Ipv4Addr,
+}
+
+/// Dropping this kills the nodes.
+pub struct SiteCluster {
+    program: PathBuf,
+    pub dir: PathBuf,
+    description: Description,
+    running: BTreeMap<u16, Child>,
+}
+
+impl SiteCluster {
+    /// Opens the site in `dir`, or prepares an empty one there. Starts no node.
+    pub fn open(program: &Path, dir: &Path, accounts: usize) -> Result<SiteCluster> {
+        fs::create_dir_all(dir).map_err(|error| format!("cannot create {}: {error}", dir.display()))?;
+        let description = match fs::read(dir.join(DESCRIPTION)) {
+            Ok(json) => serde_json::from_slice(&json)?,
+            Err(_) if fs::read_dir(dir)?.next().is_some() => {
+                return Err(format!("{} is not empty, and has no filled site; name an empty directory", dir.display()).into());
+            }
+            Err(_) => Description { accounts, host: Ipv4Addr::from(0x7f80_0000 | std::process::id()) },
+        };
+        if description.accounts != accounts {
+            return Err(format!("the site in {} needs --accounts {}", dir.display(), description.accounts).into());
+        }
+
+        let cluster =
+            SiteCluster { program: program.to_owned(), dir: dir.canonicalize()?, description, running: BTreeMap::new() };
+        cluster.write_settings()?;
+        Ok(cluster)
+    }
+
+    fn write_settings(&self) -> Result<()> {
+        let secret = self.dir.join("secret");
+        fs::write(&secret, "0123456789abcdef".repeat(4))?;
+
+        let seeds = NODES.map(|node| self.address(JOIN_PORT, node).to_string());
+        for node in NODES {
+            let data = self.data(node);
+            let [c2s, http, peer, join] = [C2S_PORT, HTTP_PORT, PEER_PORT, JOIN_PORT].map(|port| self.address(port, node));
+            let settings = format!(
+                "dir = {data:?}\nc2s = ['{c2s}']\nhttp = ['{http}']\npeer_listen = '{peer}'\npeer_advertise = '{peer}'\n\
+                 enter_listen = '{join}'\nseeds = {seeds:?}\ncluster_secret_file = {secret:?}\n{SETTINGS}"
+            );
+            fs::write(data.with_extension("toml"), settings)?;
+        }
+        Ok(())
+    }
+
+    pub fn is_filled(&self) -> bool {
+        self.dir.join(DESCRIPTION).exists()
+    }
+
+    pub fn mark_filled(&self) -> Result<()> {
+        Ok(fs::write(self.dir.join(DESCRIPTION), serde_json::to_vec(&self.description)?)?)
+    }
+
+    pub fn accounts(&self) -> usize {
+        self.description.accounts
+    }
+
+    pub fn rooms(&self) -> usize {
+        self.accounts() / 2
+    }
+
+    pub fn data(&self, node: u16) -> PathBuf {
+        self.dir.join(format!("node{node}"))
+    }
+
+    fn address(&self, port: u16, node: u16) -> SocketAddr {
+        SocketAddr::from((self.description.host, port + node))
+    }
+
+    pub fn c2s(&self, node: u16) -> SocketAddr {
+        self.address(C2S_PORT, node)
+    }
+
+    pub fn http(&self, node: u16) -> SocketAddr {
+        self.address(HTTP_PORT, node)
+    }
+
+    /// The node's log since its last start.
+    pub fn log(&self, node: u16) -> Result<String> {
+        Ok(fs::read_to_string(self.data(node).with_extension("log"))?)
+    }
+
+    /// The command that runs a node, for [`SiteCluster::spawn`].
+    pub fn serve_command(&self, node: u16) -> Command {
+        let mut command = Command::new(&self.program);
+        command.args(["serve", "--config"]).arg(self.data(node).with_extension("toml"));
+        // The log is the only place that shows snapshots.
+        command.env_remove("CONCLAVE_LOG");
+        command
+    }
+
+    pub fn spawn(&mut self, node: u16, mut command: Command) -> Result<Processes> {
+        let log = File::create(self.data(node).with_extension("log"))?;
+        let child = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log).kill_on_drop(true).spawn()?;
+
+        let process = Processes(Vec::from_iter(child.id()));
+        self.running.insert(node, child);
+        Ok(process)
+    }
+
+    /// Starts nodes with these variables in their environment, and waits until they are ready.
+    pub async fn start(&mut self, nodes: &[u16], settings: &[(&str, &str)]) -> Result<()> {
+        for node in nodes {
+            let mut command = self.serve_command(*node);
+            command.envs(settings.iter().copied());
+            self.spawn(*node, command)?;
+        }
+        self.await_ready().await
+    }
+
+    pub async fn await_ready(&mut self) -> Result<()> {
+        let began = Instant::now();
+        while !self.is_ready().await {
+            for node in NODES {
+                if let Some(status) = self.exit_status(node)? {
+                    let log = self.log(node)?;
+                    return Err(format!("node {node} exited ({status}): {}", log.lines().last().unwrap_or_default()).into());
+                }
+            }
+            if began.elapsed() > READY_MAX {
+                return Err(format!("the nodes are not ready after {} s; --dir keeps their logs", READY_MAX.as_secs()).into());
+            }
+            sleep(POLL_PAUSE).await;
+        }
+        Ok(())
+    }
+
+    /// Whether the running nodes are ready. If all nodes run, the cluster must be healthy too.
+    pub async fn is_ready(&self) -> bool {
+        for node in self.running.keys() {
+            let response = get(self.http(*node), "/readyz").await;
+            if !response.is_ok_and(|response| response.split(' ').nth(1) == Some("200")) {
+                return false;
+            }
+        }
+        self.running.len() < NODES.len() || self.ask(1, &["cluster", "wait", "--timeout", "5"]).await.is_ok()
+    }
+
+    /// `None` unless the node has exited by itself.
+    pub fn exit_status(&mut self, node: u16) -> Result<Option<ExitStatus>> {
+        let Some(child) = self.running.get_mut(&node) else { return Ok(None) };
+        Ok(child.try_wait()?)
+    }
+
+    pub async fn kill(&mut self, nodes: &[u16]) -> Result<()> {
+        for mut child in nodes.iter().filter_map(|node| self.running.remove(node)) {
+            if child.try_wait()?.is_none() {
+                child.kill().await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs a command at a node. Returns its output.
+    pub async fn ask(&self, node: u16, arguments: &[&str]) -> Result<String> {
+        let mut command = Command::new(&self.program);
+        command.args(arguments).arg("--dir").arg(self.data(node));
+
+        let output = command.stdin(Stdio::null()).kill_on_drop(true).output().await?;
+        let printed = String::from_utf8(output.stdout)?;
+        if !output.status.success() {
+            return Err(format!("conclave {}: {printed}{}", arguments.join(" "), String::from_utf8_lossy(&output.stderr)).into());
+        }
+        Ok(printed)
+    }
+}
+
+/// Returns the whole HTTP response, with its head.
+pub async fn get(address: SocketAddr, path: &str) -> Result<String> {
+    let mut tcp = TcpStream::connect(address).await?;
+    tcp.write_all(format!("GET {path} HTTP/1.0\r\nHost: localhost\r\n\r\n").as_bytes()).await?;
+
+    let mut response = String::new();
+    timeout(ANSWER_MAX, tcp.read_to_string(&mut response)).await??;
+    Ok(response)
+}
