@@ -11,8 +11,8 @@ use crate::log::{Log, LogError, LogSettings};
 use crate::node::held;
 use crate::open_error::advice;
 use crate::state::{self, SnapshotFile, StateError, StateStore, Stored};
-use crate::transport::Life;
-use crate::{GroupId, OpenError, RaftSettings, Sizes, fatal, formats, memory};
+use crate::transport::{Life, Start};
+use crate::{GroupId, OpenError, RaftSettings, Sizes, fatal, formats, memory, refused, starts};
 
 /// Writes wait while more bytes than this are queued for the log writer, over all groups.
 const QUEUE_BYTES_MAX: usize = 16 * 1024 * 1024;
@@ -34,6 +34,7 @@ pub(crate) struct Disk {
 impl Disk {
     pub fn open(settings: &RaftSettings) -> Result<Self, OpenError> {
         let dir = &settings.dir;
+        refused::check(dir)?;
         formats::refuse_newer(dir)?;
         let mut data_dir = DataDir::open(dir, &settings.identity.cluster, settings.identity.node, &settings.accept_loss)?;
         if !data_dir.record.complete {
@@ -46,7 +47,7 @@ impl Disk {
         if !data_dir.record.complete {
             data_dir.set_complete()?;
         }
-        let life = life(&data_dir)?;
+        let life = begin_life(&data_dir, &log)?;
         Ok(Self { life, log, state, stored: Mutex::new(stored), dir: Mutex::new(data_dir) })
     }
 
@@ -167,10 +168,15 @@ pub(crate) fn install(state: &StateStore, file: SnapshotFile) -> Result<(), Stat
     state.install(&file)
 }
 
-fn life(data_dir: &DataDir) -> Result<Life, OpenError> {
+/// Records this start. Call it before anything is written to the log, and before any handshake.
+fn begin_life(data_dir: &DataDir, log: &Log) -> Result<Life, OpenError> {
     let mut life = [0; 16];
     getrandom::fill(&mut life).map_err(|error| unreadable(&data_dir.path, error.to_string()))?;
-    Ok(Life { storage: data_dir.record.storage, incarnation: data_dir.record.incarnation, life })
+
+    let storage = data_dir.record.storage;
+    let incarnation = data_dir.record.incarnation;
+    let starts = starts::record(&data_dir.path, &storage, Start { incarnation, life, opened_at: log.synced() })?;
+    Ok(Life { storage, incarnation, life, starts })
 }
 
 pub(crate) fn log_error(error: LogError, advice: &str) -> OpenError {

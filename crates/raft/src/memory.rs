@@ -3,7 +3,6 @@
 
 use std::pin::Pin;
 
-use bytes::Bytes;
 use prost::Message as _;
 
 use crate::log::{Log, sync_signal};
@@ -18,14 +17,15 @@ pub(crate) struct PeerMemory(pub Log);
 
 impl Memory for PeerMemory {
     fn recall(&self, node: NodeId) -> Option<Remembered> {
-        decode(self.0.slot(PEERS, node.0)?)
+        let record = wire::Peer::decode(self.0.slot(PEERS, node.0)?).ok()?;
+        Remembered::from_wire(&record)
     }
 
     fn remember(&self, node: NodeId, peer: Remembered) -> Pin<Box<dyn Future<Output = ()> + Send + '_>> {
         Box::pin(async move {
             let (done, synced) = sync_signal();
             self.0.room().await;
-            match self.0.set(PEERS, node.0, encode(&peer), done) {
+            match self.0.set(PEERS, node.0, peer.to_wire().encode_to_vec().into(), done) {
                 Ok(()) => drop(synced.await),
                 // The record is far below the log's size limit, so this happens only if the log is closed.
                 Err(error) => {
@@ -38,24 +38,4 @@ impl Memory for PeerMemory {
     fn synced(&self) -> u64 {
         self.0.synced()
     }
-}
-
-fn encode(peer: &Remembered) -> Bytes {
-    let record = wire::Peer {
-        storage: Bytes::copy_from_slice(&peer.storage),
-        incarnation: peer.incarnation,
-        life: Bytes::copy_from_slice(&peer.life),
-        synced: peer.synced,
-    };
-    record.encode_to_vec().into()
-}
-
-fn decode(bytes: Bytes) -> Option<Remembered> {
-    let record = wire::Peer::decode(bytes).ok()?;
-    Some(Remembered {
-        storage: record.storage.as_ref().try_into().ok()?,
-        incarnation: record.incarnation,
-        life: record.life.as_ref().try_into().ok()?,
-        synced: record.synced,
-    })
 }

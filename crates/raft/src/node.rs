@@ -13,8 +13,8 @@ use tonic::service::Routes;
 use crate::consensus::{self, Mine, Replicas, Service, SnapshotQueues, SnapshotReceiver, SnapshotShortage, Streams, Turns};
 use crate::disk::{Disk, unreadable};
 use crate::memory::PeerMemory;
-use crate::transport::{Channel, Death, Transport, TransportLimits};
-use crate::{Applied, Group, GroupId, GroupStartError, Later, LogStats, NodeId, OpenError, PeerStatus, RaftSettings};
+use crate::transport::{Channel, Death, Transport, TransportLimits, says_old_copy};
+use crate::{Applied, Group, GroupId, GroupStartError, Later, LogStats, NodeId, OpenError, PeerStatus, RaftSettings, refused};
 
 /// A node with all its groups. Cheap to clone.
 #[derive(Clone)]
@@ -58,13 +58,18 @@ impl RaftNode {
             let disk = disk.map_err(|panic| unreadable(&settings.dir, panic.to_string()))??;
             let replicas = Replicas::default();
             let snapshot_receiver = SnapshotReceiver::new(settings.dir.clone(), disk.log.clone());
-            let service = Service { replicas: replicas.clone(), log: disk.log.clone(), snapshots: snapshot_receiver.clone() };
+            let failure = watch::Sender::new(None);
+            let service = Service {
+                replicas: replicas.clone(),
+                log: disk.log.clone(),
+                snapshots: snapshot_receiver.clone(),
+                failure: failure.clone(),
+            };
             let memory = Arc::new(PeerMemory(disk.log.clone()));
             let (identity, life) = (settings.identity.clone(), disk.life.clone());
             let transport =
                 Transport::start(listener, identity, life, memory, service, services, TransportLimits::default()).await;
             let transport = Arc::new(transport.map_err(|error| OpenError::Transport(error.to_string()))?);
-            let failure = tokio::sync::watch::Sender::new(None);
             let (id, stop) = (settings.identity.node, CancellationToken::new());
             let (turns, backup, began) = (Turns::default(), tokio::sync::Mutex::default(), Instant::now());
             let streams = Streams::new(transport.clone());
@@ -125,6 +130,11 @@ impl RaftNode {
     /// The connection status of each peer.
     pub fn peers(&self) -> Vec<PeerStatus> {
         self.0.transport.status()
+    }
+
+    /// The peers that came with an old or foreign data directory, and have not returned with their own since.
+    pub fn refused_peers(&self) -> Vec<NodeId> {
+        self.0.transport.refused_peers()
     }
 
     /// Reports each authenticated node that was rejected because [`RaftNode::set_peers`] did not list it. Such a node may be a
@@ -259,9 +269,21 @@ impl RaftNode {
     }
 
     async fn unfit(self) {
-        if let Some(reason) = self.0.stop.run_until_cancelled(self.0.transport.refused_as_unfit()).await {
-            self.0.failure.send_replace(Some(reason));
+        let Some(mut reason) = self.0.stop.run_until_cancelled(self.0.transport.refused_as_unfit()).await else { return };
+
+        if says_old_copy(&reason) {
+            reason.push_str(
+                " If the wrong volume is mounted, mount the right one instead. See \"An old disk\" in docs/recovery.md.",
+            );
+
+            let dir = self.0.settings.dir.clone();
+            let text = reason.clone();
+            if let Err(error) = blocking(move || refused::mark(&dir, &text)).await {
+                tracing::error!(%error, "could not mark the data directory as refused; do not start a node on it again");
+            }
         }
+
+        self.0.failure.send_replace(Some(reason));
     }
 }
 

@@ -28,6 +28,14 @@ pub enum OpenError {
         /// The node that the directory belongs to.
         node: NodeId,
     },
+    /// An earlier start found that the data directory is an old copy.
+    #[error("{}: this directory stays refused: {reason}", .file.display())]
+    Refused {
+        /// The file that marks the directory.
+        file: PathBuf,
+        /// What was found, and what the operator can do.
+        reason: String,
+    },
     /// A file operation failed.
     #[error("could not {what} {}: {source}{}", .path.display(), full_disk_advice(.source))]
     Io {

@@ -86,7 +86,13 @@ pub(super) async fn watch_refusals(inner: Arc<Inner>) {
         let all: Option<Vec<_>> = inner.raft.peers().into_iter().map(refusal).collect();
         match all.as_deref() {
             Some([why, ..]) if since.get_or_insert_with(Instant::now).elapsed() > REFUSED_MAX => {
-                return inner.fail(format!("all other nodes of the cluster reject this node's connections: {why}"));
+                return inner.fail(format!(
+                    "all other nodes of the cluster reject this node's connections: {why}. {} belongs to node {} of the cluster \
+                     {}; if that is the wrong volume, mount the right one",
+                    inner.settings.dir.display(),
+                    inner.node,
+                    inner.identity.record.cluster
+                ));
             }
             Some([_, ..]) => {}
             Some([]) | None => since = None,

@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tonic::service::Routes;
-use tracing::info;
+use tracing::{info, warn};
 
 use super::balance::PreferredHomes;
 use super::calls::{MetaServer, Service};
@@ -78,6 +78,7 @@ async fn open(
         None => new_identity(&settings, new, waits).await?,
     };
     crate::telemetry::logging::name_node(identity.record.node, &identity.record.cluster);
+    warn_of_other_cluster(&settings, &identity);
     if let Some(door) = &door {
         door.belongs_to(&identity.record.cluster, &settings);
     }
@@ -149,6 +150,16 @@ async fn open(
             cluster.0.raft.shutdown().await;
             Err(error)
         }
+    }
+}
+
+/// Only warns, because the setting `cluster` governs joining, and may still name the cluster from before a restore.
+fn warn_of_other_cluster(settings: &ClusterSettings, identity: &StoredIdentity) {
+    let found = &identity.record.cluster;
+    let wanted = settings.entering.as_ref().and_then(|entering| entering.cluster.as_ref());
+    if let Some(wanted) = wanted.filter(|wanted| *wanted != found) {
+        let dir = settings.dir.display();
+        warn!("{dir} belongs to the cluster {found}, but `cluster` is {wanted}: mount the right volume, or correct the setting");
     }
 }
 

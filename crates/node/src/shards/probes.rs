@@ -115,6 +115,8 @@ impl Probes {
         let mut commits_before = Totals::default();
         let mut reports = BTreeMap::new();
         loop {
+            self.0.alarms.set(Alarm::PeerRefused, refused_peer(&cluster));
+
             let peers = peers(&cluster);
             reports.retain(|node, _| peers.contains(node));
             let mut asked: FuturesUnordered<_> = peers.iter().map(|node| probe(&cluster, *node)).collect();
@@ -169,6 +171,15 @@ fn record(reports: &mut BTreeMap<u32, Report>, node: u32, report: Option<Report>
 
 fn slow_peer(reports: &BTreeMap<u32, Report>) -> Option<u32> {
     reports.iter().find(|(_, report)| report.slow >= SLOW_PROBES).map(|(node, _)| *node)
+}
+
+/// The text of [`Alarm::PeerRefused`], if it is due.
+fn refused_peer(cluster: &Cluster) -> Option<String> {
+    let node = *cluster.raft().refused_peers().first()?;
+    Some(format!(
+        "node {node} was refused, because its data directory lacks what it had acknowledged; start it on its current volume, or \
+         run `conclave cluster remove {node}` and add a new node"
+    ))
 }
 
 /// The ids of the cluster's other nodes, except those that have never started.

@@ -34,11 +34,13 @@ pub enum Alarm {
     NoStandby,
     /// The round trip to another node is too long.
     PeerSlow,
+    /// Another node came with an old or foreign data directory, and has neither returned with its own nor been removed.
+    PeerRefused,
     /// Client connections use all the file descriptors that the node allows them.
     OpenFiles,
 }
 
-const NAMES: [(Alarm, &str); 18] = [
+const NAMES: [(Alarm, &str); 19] = [
     (Alarm::DiskFull, "disk_full"),
     (Alarm::SnapshotRefused, "snapshot_refused"),
     (Alarm::ArchiveDamaged, "archive_damaged"),
@@ -56,6 +58,7 @@ const NAMES: [(Alarm, &str); 18] = [
     (Alarm::TimeAhead, "time_ahead"),
     (Alarm::NoStandby, "no_standby"),
     (Alarm::PeerSlow, "peer_slow"),
+    (Alarm::PeerRefused, "peer_refused"),
     (Alarm::OpenFiles, "open_files"),
 ];
 

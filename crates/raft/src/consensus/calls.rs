@@ -5,11 +5,13 @@ use std::sync::{Arc, PoisonError, RwLock};
 
 use futures_util::stream::{BoxStream, StreamExt as _};
 use openraft::raft::AppendEntriesResponse;
+use tokio::sync::watch;
 use tokio::time::Instant;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::codec;
 use super::failover;
+use super::fork;
 use super::peer_stream::WORDS_MAX;
 use super::pulse;
 use super::replica::Replica;
@@ -49,6 +51,8 @@ pub(crate) struct Service {
     pub replicas: Replicas,
     pub log: Log,
     pub snapshots: Arc<SnapshotReceiver>,
+    /// Takes the reason why the node must exit.
+    pub failure: watch::Sender<Option<String>>,
 }
 
 fn caller<T>(request: &Request<T>) -> Result<Caller, Status> {
@@ -206,6 +210,13 @@ impl Service {
         let reply = |outcome| Ok(wire::AppendReply { outcome: Some(outcome), synced: self.log.synced_but_notes() });
         let Some(replica) = self.replicas.get(GroupId(request.group)) else { return reply(Outcome::UnknownGroup(wire::Done {})) };
         let (request, came) = (codec::read_append(request).map_err(malformed)?, Instant::now());
+
+        let ids = request.entries.iter().map(|entry| entry.log_id).chain(request.prev_log_id);
+        if let Err(reason) = fork::check(&replica, request.vote, ids) {
+            self.failure.send_replace(Some(reason));
+            return reply(Outcome::Failed("the follower has applied another history, and exits".to_owned()));
+        }
+
         let last = request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id);
         let (vote, committed) = (request.vote, request.leader_commit.min(last));
         let response = match replica.raft.append_entries(request).await {

@@ -4,6 +4,7 @@ mod barrier;
 mod calls;
 mod codec;
 mod failover;
+mod fork;
 #[cfg(test)]
 mod idle_groups;
 #[cfg(test)]

@@ -2,12 +2,12 @@
 
 use tokio::sync::{Notify, watch};
 
-use super::types::SnapshotMeta;
+use super::types::{LogId, SnapshotMeta};
 
 /// How far a replica has applied and checkpointed its log. The state machine updates this, and other tasks wait on it.
 pub(crate) struct Progress {
-    /// The next index to be applied.
-    applied: watch::Sender<u64>,
+    /// The last entry that was handed to the application.
+    applied: watch::Sender<Option<LogId>>,
     /// The first index after the last synced checkpoint.
     saved: watch::Sender<u64>,
     /// Notified when entries have been applied that no checkpoint includes yet.
@@ -19,12 +19,17 @@ pub(crate) struct Progress {
 impl Progress {
     pub fn new(position: &SnapshotMeta) -> Self {
         let next = next_index(position);
-        Self { applied: watch::Sender::new(next), saved: watch::Sender::new(next), dirty: Notify::new(), full: Notify::new() }
+        Self {
+            applied: watch::Sender::new(position.last_log_id),
+            saved: watch::Sender::new(next),
+            dirty: Notify::new(),
+            full: Notify::new(),
+        }
     }
 
     pub fn applied_to(&self, position: &SnapshotMeta, entries_max: u64) {
         let next = next_index(position);
-        self.applied.send_replace(next);
+        self.applied.send_replace(position.last_log_id);
         self.dirty.notify_one();
         if next.saturating_sub(*self.saved.borrow()) >= entries_max {
             self.full.notify_one();
@@ -42,6 +47,10 @@ impl Progress {
 
     /// One more than the last index that was handed to the application.
     pub fn applied(&self) -> u64 {
+        self.last_applied().map_or(0, |id| id.index + 1)
+    }
+
+    pub fn last_applied(&self) -> Option<LogId> {
         *self.applied.borrow()
     }
 

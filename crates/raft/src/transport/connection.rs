@@ -51,7 +51,7 @@ async fn secure(local: &Local, peer: &Peer, socket: Socket) -> Result<(Remembere
     let connector = TlsConnector::from(local.credentials.client.clone());
     let mut stream = connector.connect(name, socket).await?;
     let shown = stream.get_ref().1.peer_certificates().map(<[_]>::to_vec).unwrap_or_default();
-    let met = greet(local, peer.node, &mut stream, &shown).await?;
+    let met = greet(local, peer, &mut stream, &shown).await?;
     Ok((met, stream))
 }
 

@@ -6,6 +6,8 @@
 //!                 <----  Answer: the listener's Hello, or a refusal
 //!      Answer     ---->  HTTP/2 follows, if both sides accepted
 //! ```
+//!
+//! The receiver of a `Hello` first checks the sender, and then itself against what the sender remembers of it.
 
 use std::io;
 use std::sync::Arc;
@@ -14,7 +16,7 @@ use rustls::pki_types::CertificateDer;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
 
 use super::Remembered;
-use super::hello::{Absence, Expected, read_frame, write_frame};
+use super::hello::{Absence, Expected, check, check_self, read_frame, write_frame};
 use super::identity::says;
 use super::local::Local;
 use super::peer::Peer;
@@ -53,6 +55,12 @@ impl From<io::Error> for Failure {
                      that both certificates are valid and from the same CA"
                 ));
             }
+            Some(reason @ rustls::Error::InvalidCertificate(_)) => {
+                return Self::Refused(format!(
+                    "could not authenticate the peer: {reason}. Check its address, and that neither side runs on the volume of \
+                     another node or cluster"
+                ));
+            }
             Some(reason) => return Self::Refused(format!("could not authenticate the peer: {reason}")),
             None => {}
         }
@@ -69,20 +77,24 @@ impl From<io::Error> for Failure {
 /// Runs the dialling side of the handshake.
 pub(super) async fn greet(
     local: &Local,
-    node: NodeId,
+    peer: &Peer,
     stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
     shown: &[CertificateDer<'_>],
 ) -> Result<Remembered, Failure> {
-    write_frame(stream, &local.hello(node)).await?;
+    write_frame(stream, &local.hello(peer.node)).await?;
     let answer: Answer = read_frame(stream).await?;
-    let hello = answered(local, node, answer)?;
+    let hello = answered(local, peer, answer).await?;
     let hello = hello.ok_or_else(|| {
         Failure::Refused(Refusal::Malformed("the peer accepted the connection without identifying itself".to_owned()).to_string())
     })?;
-    match local.acquaintances.admit(&hello, expected(local, &hello, Some(node), None, shown)).await {
-        Ok(peer) => {
+
+    let expected = expected(local, &hello, Some(peer.node), None, shown);
+    check_both(local, peer, stream, &hello, &expected).await?;
+
+    match local.acquaintances.admit(&hello, expected).await {
+        Ok(now) => {
             write_frame(stream, &Answer::default()).await?;
-            Ok(peer)
+            Ok(now)
         }
         Err(refusal) => Err(refuse(stream, &refusal).await),
     }
@@ -104,26 +116,65 @@ pub(super) async fn answer(
     if local.stop.is_cancelled() {
         return Err(refuse(stream, &Refusal::Stopping(local.node)).await);
     }
+
     let node = NodeId(hello.node);
-    let peer = peers.find(node);
-    let absent = peer.as_ref().err().copied();
-    let admitted = local.acquaintances.admit(&hello, expected(local, &hello, None, absent, shown)).await;
-    let (peer, now) = match (peer, admitted) {
-        (Ok(peer), Ok(now)) => (peer, now),
-        (Err(absence), Ok(_)) => return Err(refuse(stream, &absence.refusal(node)).await),
-        (peer, Err(refusal)) => {
-            if let Some(peer) = peer.ok().filter(|_| refusal.unfit()) {
-                peer.is_refused(refusal.to_string());
-            }
+    let found = peers.find(node);
+    let expected = expected(local, &hello, None, found.as_ref().err().copied(), shown);
+    let peer = match found {
+        Ok(peer) => peer,
+        Err(absence) => {
+            // A caller without the right certificate must not learn who is a member.
+            let refusal = check(&hello, &expected).err().unwrap_or(absence.refusal(node));
             if let Refusal::NotAMember(stranger) = &refusal {
                 local.strangers.send_replace(Some(*stranger));
             }
             return Err(refuse(stream, &refusal).await);
         }
     };
+    check_both(local, &peer, stream, &hello, &expected).await?;
+
     write_frame(stream, &Answer { hello: Some(local.hello(node)), ..Answer::default() }).await?;
-    answered(local, node, read_frame(stream).await?)?;
+    answered(local, &peer, read_frame(stream).await?).await?;
+
+    let now = local.acquaintances.admit(&hello, expected).await.map_err(|refusal| Failure::Refused(refusal.to_string()))?;
     Ok((peer, now))
+}
+
+/// Checks the peer, and then this node. If either fails, tells the peer and closes the stream. The order matters: only an
+/// authenticated member may end this process.
+async fn check_both(
+    local: &Local,
+    peer: &Peer,
+    stream: &mut (impl AsyncWrite + Unpin),
+    hello: &Hello,
+    expected: &Expected<'_>,
+) -> Result<(), Failure> {
+    if let Err(refusal) = check(hello, expected) {
+        if refusal.lost_data() {
+            note_lost_data(local, peer, refusal.to_string()).await;
+        }
+        return Err(refuse(stream, &refusal).await);
+    }
+
+    let seen = hello.remembered.as_ref().and_then(Remembered::from_wire);
+    if let Some(seen) = seen
+        && let Err(refusal) = check_self(local.node, &local.life, local.acquaintances.synced(), &seen)
+    {
+        close_with(stream, &Answer { refusal: refusal.to_string(), speaker_lost_data: true, ..Answer::default() }).await;
+
+        let reason = format!("node {} rejected this node: {refusal}", peer.node);
+        local.set_unfit(&reason);
+        return Err(Failure::Refused(reason));
+    }
+    Ok(())
+}
+
+async fn note_lost_data(local: &Local, peer: &Peer, reason: String) {
+    // While the real peer is connected, a stray copy of it costs the cluster nothing.
+    if !peer.is_connected() {
+        local.acquaintances.mark_refused(peer.node).await;
+        peer.is_refused(reason);
+    }
 }
 
 fn expected<'a>(
@@ -134,28 +185,38 @@ fn expected<'a>(
     shown: &[CertificateDer<'_>],
 ) -> Expected<'a> {
     let certified = shown.first().is_some_and(|certificate| says(certificate, &local.cluster, NodeId(hello.node)));
-    Expected { cluster: &local.cluster, us: local.node, dialled, certified, absent, remembered: None }
+    let remembered = local.acquaintances.recall(NodeId(hello.node));
+    Expected { cluster: &local.cluster, us: local.node, dialled, certified, absent, remembered }
 }
 
 /// Interprets the peer's answer to our `Hello`. If the peer rejects this node permanently, also stores the reason in
 /// `local.unfit`, which marks this node as failed.
-fn answered(local: &Local, node: NodeId, answer: Answer) -> Result<Option<Hello>, Failure> {
+async fn answered(local: &Local, peer: &Peer, answer: Answer) -> Result<Option<Hello>, Failure> {
     if answer.refusal.is_empty() {
         return Ok(answer.hello);
     }
-    let reason = format!("node {node} rejected this node: {}", answer.refusal);
+
+    if answer.speaker_lost_data {
+        note_lost_data(local, peer, answer.refusal.clone()).await;
+        return Err(Failure::Refused(answer.refusal));
+    }
+
+    let reason = format!("node {} rejected this node: {}", peer.node, answer.refusal);
     if answer.unfit {
-        local.unfit.send_if_modified(|unfit| unfit.is_none() && unfit.replace(reason.clone()).is_none());
+        local.set_unfit(&reason);
     }
     Err(Failure::Refused(reason))
 }
 
-/// Sends the reason for a rejection to the peer, on a best-effort basis, and closes the stream.
 async fn refuse(stream: &mut (impl AsyncWrite + Unpin), refusal: &Refusal) -> Failure {
-    let answer = Answer { refusal: refusal.to_string(), hello: None, unfit: refusal.unfit() };
-    if let Err(error) = write_frame(stream, &answer).await {
+    close_with(stream, &Answer { refusal: refusal.to_string(), unfit: refusal.unfit(), ..Answer::default() }).await;
+    Failure::Refused(refusal.to_string())
+}
+
+/// Sends a rejection to the peer, on a best-effort basis, and closes the stream.
+async fn close_with(stream: &mut (impl AsyncWrite + Unpin), answer: &Answer) {
+    if let Err(error) = write_frame(stream, answer).await {
         tracing::debug!(%error, "could not send the rejection to the peer");
     }
     let _ = stream.shutdown().await;
-    Failure::Refused(refusal.to_string())
 }

@@ -5,9 +5,9 @@ use std::io;
 use prost::Message;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 
-use super::Remembered;
 use super::identity;
 use super::refusal::Refusal;
+use super::{Life, Remembered};
 use crate::NodeId;
 use crate::wire::Hello;
 
@@ -100,6 +100,31 @@ fn same(node: NodeId, before: &Remembered, now: Remembered) -> Result<Remembered
     Ok(now)
 }
 
+/// Compares this node with a peer's record of it. `synced` is the log's last synced frame, read after the record has arrived.
+///
+/// A refusal ends the process, so it needs proof. A power loss gives none, because a node reports only synced frames. Nor does a
+/// missing start: an older version ran, the disk was full, or a crash loop has overwritten it.
+pub(super) fn check_self(node: NodeId, us: &Life, synced: u64, seen: &Remembered) -> Result<(), Refusal> {
+    let now = Remembered { storage: us.storage, incarnation: us.incarnation, life: us.life, synced, refused: false };
+    same(node, seen, now)?;
+
+    // A machine that was put back together with its memory has lost frames without a restart.
+    if synced < seen.synced {
+        return Err(Refusal::Synced { node, theirs: synced, ours: seen.synced });
+    }
+
+    for start in &us.starts {
+        let incarnation = start.incarnation;
+        if incarnation == seen.incarnation && start.life != seen.life {
+            return Err(Refusal::Life { node, incarnation });
+        }
+        if incarnation > seen.incarnation && start.opened_at < seen.synced {
+            return Err(Refusal::Opened { node, incarnation, opened_at: start.opened_at, acknowledged: seen.synced });
+        }
+    }
+    Ok(())
+}
+
 fn read(hello: &Hello) -> Result<Remembered, Refusal> {
     let sixteen = |what: &str, bytes: &[u8]| {
         <[u8; 16]>::try_from(bytes).map_err(|_| Refusal::Malformed(format!("{what} has {} bytes instead of 16", bytes.len())))
@@ -108,7 +133,7 @@ fn read(hello: &Hello) -> Result<Remembered, Refusal> {
         return Err(Refusal::Malformed("the incarnation must be at least 1".to_owned()));
     }
     let (storage, life) = (sixteen("the storage id", &hello.storage)?, sixteen("the run id", &hello.life)?);
-    Ok(Remembered { storage, incarnation: hello.incarnation, life, synced: hello.synced })
+    Ok(Remembered { storage, incarnation: hello.incarnation, life, synced: hello.synced, refused: false })
 }
 
 fn hex(bytes: &[u8; 16]) -> String {

@@ -64,6 +64,11 @@ impl Local {
         }))
     }
 
+    /// Marks this node as failed. The first reason stays.
+    pub fn set_unfit(&self, reason: &str) {
+        self.unfit.send_if_modified(|unfit| unfit.is_none() && unfit.replace(reason.to_owned()).is_none());
+    }
+
     /// Builds this node's handshake message for the peer `to`.
     pub fn hello(&self, to: NodeId) -> Hello {
         Hello {
@@ -75,6 +80,7 @@ impl Local {
             life: Bytes::copy_from_slice(&self.life.life),
             synced: self.acquaintances.synced(),
             to: to.0,
+            remembered: self.acquaintances.recall(to).map(|peer| peer.to_wire()),
         }
     }
 }

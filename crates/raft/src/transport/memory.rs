@@ -5,13 +5,14 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use bytes::Bytes;
 use tokio::time::Instant;
 
 use super::hello::{Expected, check};
 use super::refusal::Refusal;
 use crate::NodeId;
 use crate::node::held;
-use crate::wire::Hello;
+use crate::wire::{self, Hello};
 
 /// The durable record of one peer.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -24,6 +25,31 @@ pub(crate) struct Remembered {
     pub life: [u8; 16],
     /// How far the peer has synced its Raft log, by its own report. The value is a disk frame's sequence number.
     pub synced: u64,
+    /// Whether the peer has since come with an old or foreign directory. This only raises an alarm: no handshake depends on it.
+    pub refused: bool,
+}
+
+impl Remembered {
+    pub fn to_wire(&self) -> wire::Peer {
+        wire::Peer {
+            storage: Bytes::copy_from_slice(&self.storage),
+            incarnation: self.incarnation,
+            life: Bytes::copy_from_slice(&self.life),
+            synced: self.synced,
+            refused: self.refused,
+        }
+    }
+
+    /// `None` if an id has the wrong length.
+    pub fn from_wire(record: &wire::Peer) -> Option<Self> {
+        Some(Self {
+            storage: record.storage.as_ref().try_into().ok()?,
+            incarnation: record.incarnation,
+            life: record.life.as_ref().try_into().ok()?,
+            synced: record.synced,
+            refused: record.refused,
+        })
+    }
 }
 
 /// The durable storage for the records of peers.
@@ -59,8 +85,8 @@ impl Heard {
     }
 
     /// Notes that a write of the peer's record has begun. Clears `due`, so the peer's next higher `synced` schedules a new write.
-    fn write(&mut self, synced: u64) {
-        *self = Self::written(self.synced.max(synced));
+    fn begin_write(&mut self) {
+        *self = Self::written(self.synced);
     }
 }
 
@@ -74,7 +100,8 @@ impl Acquaintances {
         self.memory.synced()
     }
 
-    /// Checks a peer's `Hello`. If it is accepted, stores the peer's record before returning.
+    /// Checks a peer's `Hello`. If it is accepted, stores the peer's record before returning. Call this only after the peer has
+    /// checked itself against the old record, which may be the only evidence of a rollback.
     pub async fn admit(&self, hello: &Hello, mut expected: Expected<'_>) -> Result<Remembered, Refusal> {
         let node = NodeId(hello.node);
         let writing = self.writing.lock().await;
@@ -87,6 +114,14 @@ impl Acquaintances {
         }
         drop(writing);
         Ok(now)
+    }
+
+    /// Notes that a peer came with an old or foreign directory. The note is durable, because that peer does not call again.
+    pub async fn mark_refused(&self, node: NodeId) {
+        let _writing = self.writing.lock().await;
+        if let Some(before) = self.recall(node).filter(|before| !before.refused) {
+            self.write(node, Remembered { refused: true, ..before }).await;
+        }
     }
 
     /// Records how far a peer has synced its log. Handshakes use the new value at once, and it is written to disk within
@@ -116,14 +151,18 @@ impl Acquaintances {
         (!std::mem::replace(&mut entry.due, true)).then_some(entry.written)
     }
 
-    fn recall(&self, node: NodeId) -> Option<Remembered> {
-        let stored = self.memory.recall(node)?;
+    /// The record of a peer. It never pairs one start with the frame of a later start, which would look like a rollback. So this
+    /// reads `heard` before the stored record, and `write` changes them in the opposite order.
+    pub fn recall(&self, node: NodeId) -> Option<Remembered> {
         let heard = held(&self.heard).get(&node).map_or(0, |heard| heard.synced);
+        let stored = self.memory.recall(node)?;
         Some(Remembered { synced: stored.synced.max(heard), ..stored })
     }
 
     async fn write(&self, node: NodeId, now: Remembered) {
-        held(&self.heard).entry(node).or_insert_with(|| Heard::written(0)).write(now.synced);
+        let synced = now.synced;
+        held(&self.heard).entry(node).or_insert_with(|| Heard::written(0)).begin_write();
         self.memory.remember(node, now).await;
+        held(&self.heard).entry(node).and_modify(|heard| heard.synced = heard.synced.max(synced));
     }
 }

@@ -42,6 +42,7 @@ pub(crate) use limits::TransportLimits;
 pub(crate) use memory::{Memory, Remembered};
 pub use peer::{PeerState, PeerStatus};
 pub use progress::{Progress, TrackedChannel};
+pub(crate) use refusal::says_old_copy;
 
 use crate::NodeId;
 use crate::node::held;
@@ -60,6 +61,17 @@ pub(crate) struct Life {
     pub incarnation: u64,
     /// A random id of this run of the process, generated at startup.
     pub life: [u8; 16],
+    /// The recorded starts on this data directory, in order. Any of them may be missing.
+    pub starts: Vec<Start>,
+}
+
+/// One start of this node on its data directory.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Start {
+    pub incarnation: u64,
+    pub life: [u8; 16],
+    /// The number of the last disk frame that the start found in the log.
+    pub opened_at: u64,
 }
 
 /// The authenticated peer that sent a request. Services find it in each request's extensions.
@@ -176,6 +188,12 @@ impl Transport {
     /// directory was replaced, rolled back or truncated. The node should then exit.
     pub async fn refused_as_unfit(&self) -> String {
         crate::node::reason(&self.local.unfit).await
+    }
+
+    /// The peers that came with an old or foreign data directory, and have not passed a handshake since.
+    pub fn refused_peers(&self) -> Vec<NodeId> {
+        let is_refused = |node: &NodeId| self.local.acquaintances.recall(*node).is_some_and(|peer| peer.refused);
+        self.peers().into_keys().filter(is_refused).collect()
     }
 
     /// Reports nodes that were rejected because they are not known peers, although their certificate is valid. Such a node may be

@@ -165,6 +165,10 @@ impl Peer {
         });
     }
 
+    pub fn is_connected(&self) -> bool {
+        matches!(self.standing.borrow().link, Link::Up(_))
+    }
+
     pub fn is_dead(&self) -> bool {
         self.standing.borrow().dead.is_some()
     }

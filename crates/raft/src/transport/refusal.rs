@@ -50,6 +50,11 @@ pub(super) enum Refusal {
          was restored, or the disk lost writes. Start it as a new node under a new id."
     )]
     Synced { node: NodeId, theirs: u64, ours: u64 },
+    #[error(
+        "node {node} restarted with a truncated log (incarnation {incarnation} began at frame {opened_at}, but it acknowledged \
+         {acknowledged} before): an old copy was restored, or the disk lost writes. Start it as a new node under a new id."
+    )]
+    Opened { node: NodeId, incarnation: u64, opened_at: u64, acknowledged: u64 },
     #[error("node {0} is shutting down")]
     Stopping(NodeId),
 }
@@ -57,9 +62,21 @@ pub(super) enum Refusal {
 impl Refusal {
     /// Whether the rejection is permanent: the rejected node was removed from the cluster, or has lost data that it had stored.
     pub fn unfit(&self) -> bool {
+        matches!(self, Self::Removed(_)) || self.lost_data()
+    }
+
+    /// Whether the rejected node lacks data that it had stored.
+    pub fn lost_data(&self) -> bool {
         matches!(
             self,
-            Self::Removed(_) | Self::Storage { .. } | Self::Incarnation { .. } | Self::Life { .. } | Self::Synced { .. }
+            Self::Storage { .. } | Self::Incarnation { .. } | Self::Life { .. } | Self::Synced { .. } | Self::Opened { .. }
         )
     }
+}
+
+/// Whether a permanent rejection is that of an old copy. Peers of all versions tell this only by these words.
+///
+/// The other permanent rejections need no mark in the directory, because no restart changes the node's id or its storage id.
+pub(crate) fn says_old_copy(reason: &str) -> bool {
+    reason.contains("copy of its data directory") || reason.contains("restarted with a truncated log")
 }

@@ -41,7 +41,7 @@ fn flip(path: &Path, at: usize) {
 }
 
 /// The node must exit, at once or when it meets its peers, with a message that contains all `parts`.
-fn assert_refused(cluster: &mut MapCluster, id: u64, parts: &[&str]) {
+pub fn assert_refused(cluster: &mut MapCluster, id: u64, parts: &[&str]) {
     let ended = match cluster.try_start_node(id) {
         Ok(()) => cluster.node(id).ended(),
         Err(ended) => ended,
@@ -166,7 +166,7 @@ fn a_node_whose_disk_lied_is_refused() {
     finish(&cluster, clients);
 }
 
-fn copy_tree(from: &Path, to: &Path) {
+pub fn copy_tree(from: &Path, to: &Path) {
     fs::create_dir(to).expect("a directory");
     for entry in fs::read_dir(from).expect("a directory") {
         let entry = entry.expect("an entry");
@@ -211,6 +211,16 @@ fn a_node_alone_stops_until_a_person_accepts_the_loss() {
     let (code, report) = accept_loss(&dir);
     assert_eq!((code, report.contains("othing")), (Some(0), true), "{report}");
     cluster.start_node(1);
+
+    // Later peers do not take the loss for a rollback.
+    cluster.add_node(2);
+    cluster.start_node(2);
+    cluster.introduce();
+    cluster.create_group(2, &[1, 2]);
+    cluster.ask_leader_until(2, "put 2 with peer", |answer| answer.starts_with("committed "));
+    cluster.kill(&[1]);
+    cluster.start_node(1);
+    cluster.ask_leader_until(2, "put 2 after restart", |answer| answer.starts_with("committed "));
 }
 
 /// A node with peers must not vote with less: the command is not for it.

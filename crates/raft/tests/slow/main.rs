@@ -9,6 +9,7 @@ mod damage;
 mod disk_faults;
 mod kill;
 mod membership;
+mod old_disks;
 mod pause;
 mod power_loss;
 mod record;

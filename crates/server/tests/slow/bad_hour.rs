@@ -9,13 +9,13 @@ use crate::common::{CONCLAVE, Reach};
 use crate::rolling::{LIMIT, Machines};
 
 /// Runs the words as typed after `conclave`. Returns whether the command succeeded, and all that it printed.
-fn typed(node: &Serving, words: &str) -> (bool, String) {
+pub fn typed(node: &Serving, words: &str) -> (bool, String) {
     let words: Vec<&str> = words.split(' ').collect();
     CONCLAVE.at(&node.dir, &words).env("CONCLAVE_PASSWORD", "password").execute().outcome()
 }
 
 #[track_caller]
-fn expect(node: &Serving, words: &str, succeeds: bool, part: &str) -> String {
+pub fn expect(node: &Serving, words: &str, succeeds: bool, part: &str) -> String {
     let (done, said) = typed(node, words);
     assert!(done == succeeds && said.contains(part), "{words}: success is {done}: {said}");
     said
@@ -26,7 +26,7 @@ fn await_status(node: &Serving, what: &str, is_so: impl Fn(&ClusterStatus) -> bo
 }
 
 /// Three healthy nodes, each with its number.
-fn healthy(machines: &Machines) -> [(Serving, u32); 3] {
+pub fn healthy(machines: &Machines) -> [(Serving, u32); 3] {
     [0, 1, 2].map(|machine| machines.start(machine)).map(|node| {
         let number = await_status(&node, "three healthy nodes", |status| status.may_stop.len() == 3).told_by;
         (node, number)

@@ -22,6 +22,7 @@ mod hostile;
 mod import;
 mod ldap;
 mod oidc;
+mod old_disks;
 mod open_files;
 mod page;
 mod push;

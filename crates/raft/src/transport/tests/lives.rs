@@ -11,7 +11,7 @@ use crate::transport::{Memory as _, PeerState, Remembered};
 /// Node 2 was met in its fifth start with 100 frames. It comes back changed; the reasons are what both nodes say, and whether node 2 may go on.
 async fn comes_back(change: impl FnOnce(&mut House)) -> Result<(), (String, String)> {
     let (mut one, mut two) = houses();
-    let before = Remembered { storage: two.life.storage, incarnation: 5, life: [5; 16], synced: 100 };
+    let before = Remembered { storage: two.life.storage, incarnation: 5, life: [5; 16], synced: 100, refused: false };
     one.memory.peers.lock().unwrap().insert(TWO, before.clone());
     (two.life.incarnation, two.life.life) = (6, [6; 16]);
     two.memory.synced.store(100, Ordering::Relaxed);
@@ -23,7 +23,7 @@ async fn comes_back(change: impl FnOnce(&mut House)) -> Result<(), (String, Stri
             Ok(())
         }
         reason = first.refused(TWO) => {
-            assert_eq!(one.memory.recall(TWO), Some(before), "what was remembered stays");
+            assert_eq!(one.memory.recall(TWO), Some(Remembered { refused: true, ..before }), "what was remembered stays");
             let told = timeout(LIMIT, second.transport.refused_as_unfit()).await.expect("it is told");
             assert!(first.ask(TWO).await.is_err());
             Err((reason, told))
@@ -56,7 +56,11 @@ async fn a_node_that_was_wiped_rolled_back_copied_or_truncated_is_refused() {
 async fn a_wiped_node_is_refused_when_it_is_called_and_when_it_calls() {
     for wiped_calls in [true, false] {
         let (mut one, mut two) = houses();
-        one.memory.peers.lock().unwrap().insert(TWO, Remembered { storage: [9; 16], incarnation: 1, life: [1; 16], synced: 0 });
+        one.memory
+            .peers
+            .lock()
+            .unwrap()
+            .insert(TWO, Remembered { storage: [9; 16], incarnation: 1, life: [1; 16], synced: 0, refused: false });
         let heard = CapturedWarnings::begin();
         let (first, second) = (one.open().await, two.open().await);
         // Port 1 is nobody's.

@@ -10,6 +10,7 @@ mod lives;
 mod process;
 mod proxy;
 mod revocation;
+mod rollbacks;
 mod rules;
 mod strangers;
 mod warnings;
@@ -127,7 +128,7 @@ struct House {
 
 impl House {
     fn new(authority: &TrialCa, node: NodeId) -> Self {
-        let life = Life { storage: [node.0 as u8; 16], incarnation: 1, life: [1; 16] };
+        let life = Life { storage: [node.0 as u8; 16], incarnation: 1, life: [1; 16], starts: Vec::new() };
         let address = SocketAddr::from((a_host(), 0));
         let (memory, limits) = (Arc::default(), TransportLimits::default());
         Self { identity: authority.identity(CLUSTER, node), life, memory, limits, address }

@@ -19,6 +19,7 @@ pub fn welcome() -> (Hello, Expected<'static>) {
         life: Bytes::from_static(&[5; 16]),
         synced: 100,
         to: ONE.0,
+        remembered: None,
     };
     let expected = Expected { cluster: CLUSTER, us: ONE, dialled: None, certified: true, absent: None, remembered: None };
     (hello, expected)
@@ -28,7 +29,7 @@ pub fn welcome() -> (Hello, Expected<'static>) {
 type Change = fn(&mut Hello, &mut Expected<'static>);
 
 fn remembered() -> Remembered {
-    Remembered { storage: [0x22; 16], incarnation: 5, life: [5; 16], synced: 100 }
+    Remembered { storage: [0x22; 16], incarnation: 5, life: [5; 16], synced: 100, refused: false }
 }
 
 /// What becomes of the greeting of node 2, as node 1 remembers it.
