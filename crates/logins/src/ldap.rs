@@ -1,6 +1,7 @@
 //! Verifies a password with an LDAP directory: finds the user's one entry, and binds as it. Each login has its own connection.
 
 mod entry;
+mod names;
 
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;

@@ -148,7 +148,12 @@ pub fn terms(
 }
 
 fn registrar(node: &Node) -> Arc<Registrar> {
-    Registrar::new(node.accounts.clone(), node.hub.clone(), node.settings.limits.password_changes_per_minute)
+    Registrar::new(
+        node.accounts.clone(),
+        node.outside.clone(),
+        node.hub.clone(),
+        node.settings.limits.password_changes_per_minute,
+    )
 }
 
 fn logins(node: &Node) -> Arc<Logins> {

@@ -30,7 +30,12 @@ impl Query {
     }
 
     pub fn filter(&self, name: &str) -> String {
-        format!("(&({}={}){})", self.attribute, ldap_escape(name), self.condition)
+        format!("(&{}{})", self.named(name), self.condition)
+    }
+
+    /// Matches the entries of this name, whether or not they may log in.
+    pub fn named(&self, name: &str) -> String {
+        format!("({}={})", self.attribute, ldap_escape(name))
     }
 
     pub fn everybody(&self) -> String {

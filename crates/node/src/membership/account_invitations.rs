@@ -78,6 +78,14 @@ impl AccountStore {
             .await
     }
 
+    /// Returns the account if the invitee has chosen its name, and `None` if an admin has. Fails unless the token can create it.
+    pub fn chosen_by_invitee(&self, token: &str, name: &str) -> Result<Option<BareJid>, AccountError> {
+        let account = self.account(name)?;
+        let meta = self.meta();
+        let invitation = meta.invitation_for(&ApiToken::digest_of(token), &account, now()).map_err(AccountError::Refused)?;
+        Ok(invitation.account.is_none().then_some(account))
+    }
+
     /// Uses a token that has passed `check_invitation`, and creates the account.
     pub async fn redeem(&self, token: &str, name: &str, password: &str) -> Result<Redeemed, AccountError> {
         let (account, digest, now) = (self.account(name)?, ApiToken::digest_of(token), now());

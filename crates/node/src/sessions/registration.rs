@@ -16,6 +16,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::locks::Locked;
 use crate::membership::accounts::{AccountError, AccountStore};
+use crate::membership::outside_logins::OutsideLogins;
 use crate::sessions::hub::Hub;
 use crate::sessions::session::handle::SessionHandle;
 
@@ -28,6 +29,7 @@ const REPLY_DELAY_MAX: Duration = Duration::from_secs(2);
 
 pub struct Registrar {
     accounts: Arc<AccountStore>,
+    outside: Arc<OutsideLogins>,
     hub: Arc<Hub>,
     /// The setting `password_changes_per_minute`.
     changes_per_minute: u32,
@@ -36,8 +38,13 @@ pub struct Registrar {
 }
 
 impl Registrar {
-    pub fn new(accounts: Arc<AccountStore>, hub: Arc<Hub>, changes_per_minute: u32) -> Arc<Registrar> {
-        Arc::new(Registrar { accounts, hub, changes_per_minute, changes: Mutex::default() })
+    pub fn new(
+        accounts: Arc<AccountStore>,
+        outside: Arc<OutsideLogins>,
+        hub: Arc<Hub>,
+        changes_per_minute: u32,
+    ) -> Arc<Registrar> {
+        Arc::new(Registrar { accounts, outside, hub, changes_per_minute, changes: Mutex::default() })
     }
 
     /// Carries out a request, and answers its IQ. The change goes on if the caller stops waiting.

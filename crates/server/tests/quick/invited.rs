@@ -1,5 +1,6 @@
 //! Clients invite people (XEP-0401), who then create their accounts (XEP-0445).
 
+use conclave_testkit::mock_directory::{Fault, MockDirectory, person};
 use conclave_testkit::within;
 
 use crate::common::account::request;
@@ -74,4 +75,27 @@ fn a_refused_name_does_not_use_the_invitation_and_only_a_bad_token_is_a_failed_l
     assert!(!roster.contains("<item"), "{roster}");
     present(&server, 0, "guess", "item-not-found");
     assert!(server.metrics().contains("\nconclave_login_failures_total 1\n"));
+}
+
+#[test]
+fn an_invitee_chooses_only_a_name_that_the_directory_is_known_to_lack() {
+    let directory = MockDirectory::start(person("ann", "1"));
+    let settings = [("CONCLAVE_LDAP_URLS", directory.url.as_str()), ("CONCLAVE_LDAP_BASE", "dc=test")];
+    let server = DevServer::start_in(tempfile::tempdir().unwrap(), 1, &settings);
+    let token_of = |words: &[&str]| between(&server.dev.user(words), "preauth=", "\n");
+    let attempt = |token: &str, name: &str| present(&server, 0, token, "type='result'/>").ask(&register(name), "/>");
+    let for_anybody = token_of(&["invite"]);
+
+    let answer = attempt(&for_anybody, "Ann");
+    assert!(answer.contains("<conflict"), "{answer}");
+
+    directory.state().fault = Some(Fault::Closes);
+    let answer = attempt(&for_anybody, "bob");
+    assert!(answer.contains("type='wait'"), "{answer}");
+    let answer = attempt(&token_of(&["invite", "eve"]), "eve");
+    assert!(answer.contains("type='result'"), "an admin's choice needs no directory: {answer}");
+
+    *directory.state() = Default::default();
+    let answer = attempt(&for_anybody, "bob");
+    assert!(answer.contains("type='result'"), "{answer}");
 }

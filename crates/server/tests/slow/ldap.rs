@@ -7,8 +7,8 @@ use conclave_testkit::authority::{Authority, Issued};
 use conclave_testkit::{Execute, KillOnDrop, send_signal, within};
 use rustix::process::Signal;
 
-use crate::common::LIMIT;
 use crate::common::outside::{LATER, REFUSED, Site};
+use crate::common::{LIMIT, RawClient, between};
 
 /// `bind_anon_dn` lets a bind with an empty password succeed. `security` refuses all that comes without TLS.
 const CONFIGURATION: &str = "\
@@ -150,4 +150,23 @@ fn chat_goes_on_without_the_directory_and_a_reused_name_inherits_nothing() {
     site.user("del ann").success();
     assert_eq!(site.plain("ann", PASSWORD), "ann");
     assert!(!site.user("export ann").success().contains("The first Ann"));
+}
+
+#[test]
+fn an_invitee_gets_no_name_of_an_entry_even_if_that_entry_cannot_log_in() {
+    let slapd = Slapd::start();
+    let site = slapd.site("ldap");
+    let token = between(&site.user("invite").success(), "preauth=", "\n");
+
+    for (name, expected) in
+        [("ann", "<conflict"), ("twin", "<conflict"), ("eve", "<conflict"), ("x*)", "<conflict"), ("b*", "'result'")]
+    {
+        let mut client = RawClient::after(site.c2s, 1, "nobody", "unbound");
+        client.ask(&format!("<iq type='set' id='p'><preauth xmlns='urn:xmpp:pars:0' token='{token}'/></iq>"), "/>");
+
+        let fields = format!("<username>{name}</username><password>password</password>");
+        let answer = client.ask(&format!("<iq type='set' id='r'><query xmlns='jabber:iq:register'>{fields}</query></iq>"), "/>");
+        assert!(answer.contains(expected), "{name}: {answer}");
+    }
+    assert_eq!(site.plain("ann", PASSWORD), "ann");
 }

@@ -20,11 +20,27 @@ impl Registrar {
     /// Checks an invitation, or uses it. The error is `item-not-found` exactly if the token is not valid.
     pub async fn enrol(&self, Enrolment { token, account }: &Enrolment) -> Result<(), StanzaError> {
         let Some((name, password)) = account else { return self.accounts.check_invitation(&token.0).await.map_err(refusal) };
+        if let Some(chosen) = self.accounts.chosen_by_invitee(&token.0, name).map_err(refusal)? {
+            self.check_not_in_directory(chosen).await?;
+        }
+
         let Redeemed { account, contact, .. } = self.accounts.redeem(&token.0, name, &password.0).await.map_err(refusal)?;
         if let Some(inviter) = contact {
             _ = timeout(REPLY_DELAY_MAX, tokio::spawn(introduce(self.hub.clone(), account, inviter))).await;
         }
         Ok(())
+    }
+
+    /// A person of the directory has no account before the first login, but may already have affiliations.
+    async fn check_not_in_directory(&self, account: BareJid) -> Result<(), StanzaError> {
+        match self.outside.is_in_directory(&account).await {
+            Ok(false) => Ok(()),
+            Ok(true) => Err(refusal(AccountError::Refused(AccountRefusal::Reserved(account)))),
+            // The log has the cause. It names servers that a stranger need not know.
+            Err(_) => {
+                Err(StanzaError::wait("the directory cannot say now whether this name is free; try the invitation again later"))
+            }
+        }
     }
 
     pub(super) async fn run_command(&self, asker: &SessionHandle, asked: &Element) -> Result<Element, StanzaError> {
