@@ -109,7 +109,7 @@ pub enum AccountRefusal {
     BeingDeleted(BareJid),
     /// The account has another source or subject than the request needs.
     OtherSource(BareJid),
-    /// The name is that of an admin or a guest, or an invitation holds it.
+    /// The name is `.` or `..`, or that of an admin or a guest, or an invitation or the directory holds it.
     Reserved(BareJid),
     /// The invitation is unknown, used or expired.
     BadInvitation,

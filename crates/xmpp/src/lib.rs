@@ -15,6 +15,7 @@ pub mod component;
 pub mod contacts;
 pub mod data_form;
 pub mod delay;
+mod dot_segment;
 pub mod element;
 pub mod encoded;
 pub mod external_services;
@@ -47,6 +48,7 @@ pub mod web_socket;
 
 pub use contacts::Contacts;
 pub use data_form::{DataForm, DataTable, Field, FieldKind, FormError, FormKind};
+pub use dot_segment::is_dot_segment;
 pub use element::{Child, Element};
 pub use encoded::{Encoded, Fragment, StanzaName, StanzaWriter};
 pub use jid::{BareJid, FullJid, Jid, JidError};

@@ -96,8 +96,8 @@ impl Meta {
         new.account.iter().try_for_each(|account| self.check_free(account))?;
         self.check_quotas(new)?;
         let ended = self.invitations.iter().filter(|(_, old)| !self.is_open(old, new.created.saturating_sub(GRACE_SECONDS)));
-        let replaced = self.invitations.iter().filter(|(_, old)| new.account.is_some() && old.account == new.account);
-        let removed = ended.take(REMOVED_MAX).chain(replaced).map(|(digest, _)| MetaChange::Invitation(*digest, None));
+        let replaced = new.account.iter().flat_map(|account| self.end_invitations_for(account));
+        let removed = ended.take(REMOVED_MAX).map(|(digest, _)| MetaChange::Invitation(*digest, None)).chain(replaced);
         Ok((removed.chain([MetaChange::Invitation(*digest, Some(new.clone()))]).collect(), MetaDone::Done))
     }
 
@@ -110,12 +110,19 @@ impl Meta {
         if self.accounts.get(jid).is_some_and(|account| *account.credentials == *credentials) {
             return Ok((Vec::new(), MetaDone::Account(jid.clone())));
         }
-        self.invitation_for(digest, jid, *now)?;
+        let invitation = self.invitation_for(digest, jid, *now)?;
         let (mut changes, done) = self.decide_account(&AccountRequest::Add(jid.clone(), credentials.clone()))?;
-        if !planted::is(Bug::InvitationStays) {
+        // An invitation for this name has already ended with the creation of the account.
+        if invitation.account.is_none() && !planted::is(Bug::InvitationStays) {
             changes.push(MetaChange::Invitation(*digest, None));
         }
         Ok((changes, done))
+    }
+
+    /// Removes the invitations for this name. Otherwise their holder could create the account again after its deletion.
+    pub(super) fn end_invitations_for(&self, account: &BareJid) -> impl Iterator<Item = MetaChange> {
+        let named = self.invitations.iter().filter(move |(_, invitation)| invitation.account.as_ref() == Some(account));
+        named.map(|(digest, _)| MetaChange::Invitation(*digest, None))
     }
 
     fn check_quotas(&self, new: &AccountInvitation) -> Result<(), AccountRefusal> {

@@ -2,7 +2,7 @@
 
 use conclave_accounts::features::import;
 use conclave_accounts::{AccountChange, AccountRefusal, AccountRequest};
-use conclave_xmpp::BareJid;
+use conclave_xmpp::{BareJid, is_dot_segment};
 
 use super::decide::Decided;
 use super::deleted_accounts::ADMINS;
@@ -46,7 +46,12 @@ impl Meta {
             }
         }
         let follows = if matches!(change, AccountChange::Delete(_)) { self.deletion(&jid) } else { Vec::new() };
-        Ok(([MetaChange::Account(change)].into_iter().chain(follows).collect(), MetaDone::Account(jid)))
+
+        let mut changes = vec![MetaChange::Account(change)];
+        changes.extend(follows);
+        // A deletion does this too, because older versions kept the invitation when they created the account another way.
+        changes.extend(self.end_invitations_for(&jid));
+        Ok((changes, MetaDone::Account(jid)))
     }
 
     /// Fails unless a new account can have this name.
@@ -55,7 +60,7 @@ impl Meta {
             Err(AccountRefusal::Exists(jid.clone()))
         } else if self.is_being_deleted(jid) {
             Err(AccountRefusal::BeingDeleted(jid.clone()))
-        } else if jid.has_guest_name() && self.check_level_of_logins().is_ok() {
+        } else if (jid.has_guest_name() || jid.local().is_some_and(is_dot_segment)) && self.check_level_of_logins().is_ok() {
             Err(AccountRefusal::Reserved(jid.clone()))
         } else {
             Ok(())

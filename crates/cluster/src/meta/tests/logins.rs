@@ -1,7 +1,7 @@
 //! The sources of accounts, and the invitations that create accounts.
 
 use conclave_accounts::AccountRefusal::{self, *};
-use conclave_accounts::AccountRequest::{Add, Admit, Delete, SetPassword, SetSource};
+use conclave_accounts::AccountRequest::{Add, Admit, Delete, Import, SetPassword, SetSource};
 use conclave_accounts::{Account, Source};
 use conclave_xmpp::sasl::Decoy;
 
@@ -125,6 +125,60 @@ fn a_reserved_name_needs_the_newest_invitation_for_it() {
     site.redeem(3, "ann", 0).unwrap();
     site.invite(4, None, Some("root")).unwrap();
     site.redeem(4, "root", 0).unwrap();
+}
+
+/// Each request that creates an account without an invitation.
+fn creations(name: &str) -> [conclave_accounts::AccountRequest; 5] {
+    [
+        Add(jid(name), keys(2)),
+        Admit(jid(name), keys(2), ldap("1")),
+        Admit(jid(name), keys(2), Source::Token("1".to_owned())),
+        SetSource(jid(name), keys(2), ldap("")),
+        Import(jid(name), Account::new(keys(2), 0, Source::Password), false),
+    ]
+}
+
+#[test]
+fn an_invitation_for_a_name_ends_however_that_account_is_created() {
+    for creation in creations("ann") {
+        let mut site = Site::new();
+        for (token, name) in [(1, Some("ann")), (2, Some("bob")), (3, None)] {
+            site.invite(token, None, name).unwrap();
+        }
+
+        site.account(creation.clone()).unwrap();
+        assert_eq!([1, 2, 3].map(|token| site.check(token, 0)), [Err(BadInvitation), Ok(()), Ok(())], "{creation:?}");
+    }
+}
+
+#[test]
+fn a_deletion_ends_an_invitation_that_an_older_version_has_kept() {
+    let mut site = Site::new();
+    site.0.apply(&MetaChange::Invitation(digest(1), Some(invitation(None, Some("user")))));
+    site.account(Delete(jid("user"))).unwrap();
+    site.0.deleted_accounts.clear();
+    assert_eq!(site.redeem(1, "user", 0), Err(BadInvitation));
+
+    site.invite(2, None, Some("user")).unwrap();
+    site.redeem(2, "user", 0).unwrap();
+    assert_eq!(site.check(2, 0), Err(BadInvitation));
+}
+
+#[test]
+fn only_an_existing_account_has_dots_for_a_name() {
+    for name in [".", ".."] {
+        let mut site = Site::new();
+        site.invite(1, None, None).unwrap();
+        assert_eq!(site.redeem(1, name, 0), Err(Reserved(jid(name))));
+        assert_eq!(site.invite(2, None, Some(name)), Err(Reserved(jid(name))));
+        for creation in creations(name) {
+            assert_eq!(site.account(creation), Err(Reserved(jid(name))));
+        }
+
+        site.0.accounts.apply(&conclave_accounts::AccountChange::Put(jid(name), Account::new(keys(0), 0, Source::Password)));
+        site.account(SetPassword(jid(name), keys(1))).unwrap();
+        site.account(Delete(jid(name))).unwrap();
+    }
 }
 
 #[test]

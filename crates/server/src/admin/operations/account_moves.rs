@@ -50,7 +50,7 @@ impl ImportAccount {
     pub(crate) async fn run(self, node: &Node) -> AdminResult {
         let (jid, replaces, dry_run) = (node.accounts.account(&self.name)?, self.replaces, self.dry_run);
         let present = node.accounts.get(&jid);
-        if present.is_none() && jid.has_guest_name() {
+        if present.is_none() && (jid.has_guest_name() || jid.local().is_some_and(conclave_xmpp::is_dot_segment)) {
             return Err(AccountError::Refused(AccountRefusal::Reserved(jid)).into());
         }
         let (account, plan) = self.plan(node, jid.clone(), present.clone()).await?;
