@@ -146,7 +146,7 @@ fn nick_after(
         Some(_) => {}
     }
     let Some(nick) = admin::nick(item)?.map(|nick| nick.as_read()) else { return Ok(None) };
-    nickname::check_length(Some(existing), jid, &nick)?;
+    nickname::check_new(Some(existing), jid, &nick)?;
     if nickname::is_reserved_for_others(existing, jid, &nick) {
         return Err(Refusal::conflict("§9.5: this nickname is reserved by another user"));
     }

@@ -3,7 +3,9 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::{BareJid, Condition, DataForm, Element, ErrorKind, Limit, Nick, Presence, Timestamp, keyed_hash, ns};
+use conclave_xmpp::{
+    BareJid, Condition, DataForm, Element, ErrorKind, Limit, Nick, Presence, Timestamp, is_dot_segment, keyed_hash, ns,
+};
 
 use crate::affiliation::{Affiliate, Affiliation};
 use crate::change::{Actor, Change, Creation, Entry, HistoryWish, Join, Moderation, WholeRoom};
@@ -30,6 +32,7 @@ pub(crate) fn decide(room: &Room, stanza: &Presence, seat: Seat, asked: Nick, co
         let text = format!("§10.1.1: only accounts of {} may create rooms", service.domains.accounts);
         return Err(Refusal::new(Condition::NotAllowed, text).by(By::Service));
     }
+    check_name(room)?;
     check_not_full(context)?;
     // If the creator enters with a password, the room has this password from the start.
     let secret = password::given(stanza).filter(|secret| !secret.is_empty());
@@ -66,6 +69,13 @@ fn first_config(room: &Room, creator: &BareJid, context: &Context) -> RoomConfig
     }
 }
 
+fn check_name(room: &Room) -> Result<(), Refusal> {
+    if room.jid().local().is_some_and(is_dot_segment) {
+        return Err(Refusal::not_acceptable("the name of a room cannot be one or two dots; choose another one").by(By::Service));
+    }
+    Ok(())
+}
+
 fn check_not_full(context: &Context) -> Result<(), Refusal> {
     if context.rooms_full {
         let text = "the service has reached its maximum number of rooms; try again later";
@@ -86,6 +96,7 @@ pub(crate) fn decide_whole(room: &Room, asked: &Element, request: &RoomRequest, 
     if !room.is_absent() {
         return Err(Refusal::conflict("the room already exists"));
     }
+    check_name(room)?;
     check_not_full(context)?;
     let service = &context.service;
     let form = asked.child("x", ns::DATA).ok_or_else(|| Refusal::bad_request("the form is missing"))?;

@@ -33,7 +33,7 @@ const PRESENCE: Limit = Limit::xml_bytes("a presence in a room", 8 * 1024);
 pub(crate) fn decide(room: &Room, stanza: &Presence, request: &RoomRequest, context: &Context) -> Result<Outcome, Refusal> {
     let asked = addressed_nick(stanza.head.to.as_ref()).map_err(|refusal| refusal.by(By::Room))?.ok_or_else(no_nick)?;
     let jid = request.session.jid.to_bare();
-    nickname::check_length(room.existing.as_deref(), &jid, &asked).map_err(|refusal| refusal.by(By::Room))?;
+    nickname::check_new(room.existing.as_deref(), &jid, &asked).map_err(|refusal| refusal.by(By::Room))?;
     let seat = seat(stanza, request, context)?;
     let Some(existing) = room.existing.as_deref() else {
         return create::decide(room, stanza, seat, asked, context).map(joined);

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::{BareJid, Condition, ErrorKind, Limit, Nick, NickError, Presence, Session};
+use conclave_xmpp::{BareJid, Condition, ErrorKind, Limit, Nick, NickError, Presence, Session, is_dot_segment};
 
 use crate::change::{Change, Entry, Rename};
 use crate::effect::{Effect, SeatChange, Shown, What};
@@ -30,7 +30,12 @@ pub(crate) fn refusal(error: NickError) -> Refusal {
 /// Returns the nick that `jid` gets when it joins. This is normally `asked`. If the room enforces reserved nicks and the account
 /// has one, it is the reserved nick.
 pub(crate) fn admitted(existing: &Existing, jid: &BareJid, asked: &Nick) -> Nick {
-    own_reserved(existing, jid).filter(|_| existing.config.enforce_nick).cloned().unwrap_or_else(|| as_read(existing, jid, asked))
+    enforced(existing, jid).cloned().unwrap_or_else(|| as_read(existing, jid, asked))
+}
+
+/// The reserved nick that the account must use. An old reservation of `.` or `..` does not count, or it would lock the account out.
+fn enforced<'a>(existing: &'a Existing, jid: &BareJid) -> Option<&'a Nick> {
+    own_reserved(existing, jid).filter(|nick| existing.config.enforce_nick && !is_dot_segment(nick.as_str()))
 }
 
 /// Normalizes the requested nick, to prevent impersonation by lookalikes. A nick that the account already uses or has reserved is
@@ -43,13 +48,21 @@ fn is_own(existing: &Existing, jid: &BareJid, nick: &Nick) -> bool {
     existing.reserved.get(nick) == Some(jid) || existing.occupants.get(nick).is_some_and(|occupant| occupant.jid == *jid)
 }
 
-/// Refuses a nick that is too long, unless the account already uses it or has reserved it. Rooms from older versions may have
-/// nicks above the limit.
-pub(crate) fn check_length(existing: Option<&Existing>, jid: &BareJid, nick: &Nick) -> Result<(), Refusal> {
+/// Refuses a nick that is too long, or reads as `.` or `..`, unless the account already uses it or has reserved it. Rooms from
+/// older versions may have such nicks.
+pub(crate) fn check_new(existing: Option<&Existing>, jid: &BareJid, nick: &Nick) -> Result<(), Refusal> {
     if existing.is_some_and(|existing| is_own(existing, jid, nick)) {
         return Ok(());
     }
-    Ok(NICK.check(nick.as_str())?)
+    NICK.check(nick.as_str())?;
+    check_not_dots(&nick.as_read())
+}
+
+fn check_not_dots(nick: &Nick) -> Result<(), Refusal> {
+    if is_dot_segment(nick.as_str()) {
+        return Err(Refusal::not_acceptable("a nickname cannot be one or two dots; choose another one").kind(ErrorKind::Modify));
+    }
+    Ok(())
 }
 
 pub(crate) fn own_reserved<'a>(existing: &'a Existing, jid: &BareJid) -> Option<&'a Nick> {
@@ -77,6 +90,11 @@ pub(crate) fn check_free(existing: &Existing, jid: &BareJid, nick: &Nick) -> Res
     if other_bearer(existing, jid, nick).is_some() {
         return Err(Refusal::conflict("§7.2.8: this nickname is in use by another occupant").at_the_door());
     }
+
+    // Not even a reservation from an older version makes a new occupant of that name.
+    if existing.occupants.get(nick).is_none() {
+        check_not_dots(nick).map_err(|refusal| refusal.by(By::Room))?;
+    }
     Ok(())
 }
 
@@ -97,10 +115,10 @@ pub(crate) fn decide(
     context: &Context,
 ) -> Result<Outcome, Refusal> {
     let jid = request.session.jid.to_bare();
-    check_length(Some(existing), &jid, &to).map_err(|refusal| refusal.by(By::Room))?;
+    check_new(Some(existing), &jid, &to).map_err(|refusal| refusal.by(By::Room))?;
     check_not_reserved(existing, &jid, &to)?;
     check_free(existing, &jid, &to)?;
-    if existing.config.enforce_nick && own_reserved(existing, &jid).is_some_and(|own| *own != to) {
+    if enforced(existing, &jid).is_some_and(|own| *own != to) {
         return Err(Refusal::not_acceptable("this room requires you to use your registered nickname").by(By::Room));
     }
     if before.seats.len() > 1 {

@@ -42,7 +42,7 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     if nickname::own_reserved(existing, &jid) == Some(&nick) {
         return Ok(iq.result(None));
     }
-    nickname::check_length(Some(existing), &jid, &nick)?;
+    nickname::check_new(Some(existing), &jid, &nick)?;
     check_available(existing, &jid, &nick)?;
     // The account may have its membership only through its domain. Registering then adds an affiliation, which counts against the
     // room's limit.

@@ -9,6 +9,7 @@ mod avatars;
 mod bouncing;
 mod by_service;
 mod discovering;
+mod dot_names;
 mod entering;
 mod finding_rooms;
 mod gone;

@@ -284,3 +284,22 @@ fn other_machines_have_to_speak_tls() {
     let said = ask(&mut stream, "GET /v1/openapi.json", &[], b"");
     assert_eq!((said.status, said.json()["openapi"].as_str()), (200, Some("3.1.0")));
 }
+
+#[test]
+fn dots_name_no_room_or_account_and_a_shortened_kick_destroys_nothing() {
+    let api = Api::start();
+    let token = api.token("backend", "rooms,accounts");
+    for (request, body, status) in [
+        ("POST /v1/rooms", r#"{"name": "."}"#, 422),
+        ("POST /v1/rooms", r#"{"name": "\u2025"}"#, 422),
+        ("POST /v1/accounts", r#"{"name": "..", "password": "password"}"#, 422),
+        ("POST /v1/rooms", r#"{"name": "garden"}"#, 201),
+        // What `fetch` makes of the kicks of ".." and ".".
+        ("DELETE /v1/rooms/garden/", "", 404),
+        ("DELETE /v1/rooms/garden/occupants/", "", 404),
+        ("GET /v1/rooms/garden", "", 200),
+    ] {
+        let said = api.ask(request, &[&token, JSON], body.as_bytes());
+        assert_eq!(said.status, status, "{request} {body}: {said:?}");
+    }
+}
