@@ -73,7 +73,8 @@ async fn a_wiped_node_is_refused_when_it_is_called_and_when_it_calls() {
             "{told}"
         );
         assert!(heard.count("node 1 rejected this node: node 2 restarted with an empty") >= 1, "{}", heard.text());
-        assert!(heard.text().lines().any(|line| line.contains("node 2 restarted with") && !line.contains("rejected this node")));
+        let is_of_first = |line: &str| line.contains("node 2 restarted with") && !line.contains("rejected this node");
+        until("node 1 logs the reason too", || heard.text().lines().any(is_of_first)).await;
     }
 }
 
