@@ -124,7 +124,10 @@ impl OutsideLogins {
     /// Whether the directory has a person of this name. An issuer of tokens cannot be asked that.
     pub async fn is_in_directory(&self, account: &BareJid) -> Result<bool, LoginError> {
         let Some(directory) = &self.sources.directory else { return Ok(false) };
-        Box::pin(directory.has_name(account)).await.inspect_err(|error| self.note(error))
+        Box::pin(directory.has_name(account)).await.inspect_err(|error| {
+            self.count(Dependency::Ldap, error);
+            self.note(error);
+        })
     }
 
     /// A stored password never leaves the node, no password goes to the issuer, and no JWT goes to the directory.
