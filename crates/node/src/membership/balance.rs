@@ -64,7 +64,9 @@ impl Calm {
             Some((node, since)) if node == preferred => {
                 if since.elapsed() >= inner.settings.timing.calm {
                     self.0 = None;
-                    transfer(inner, group, preferred).await;
+                    if has_archive(inner, shard, preferred).await {
+                        transfer(inner, group, preferred).await;
+                    }
                 }
             }
             Some(_) | None => self.0 = Some((preferred, Instant::now())),
@@ -91,6 +93,12 @@ pub(super) async fn hand_over(inner: &Arc<Inner>) {
             );
         }
     }
+}
+
+/// A node that still fetches the archive would refuse queries for hours.
+async fn has_archive(inner: &Inner, shard: Option<u16>, node: u32) -> bool {
+    let (Some(guard), Some(shard)) = (inner.replica_guard.get(), shard) else { return true };
+    guard.has_archive(&inner.raft, shard, node).await
 }
 
 async fn transfer(inner: &Inner, group: &Group, to: u32) {

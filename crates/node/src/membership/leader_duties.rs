@@ -113,18 +113,18 @@ async fn take(group: &Group, step: MembershipStep) -> Result<(), NotCommitted> {
 }
 
 /// Whether `step` may be taken now. A voter may have the only complete archive, so removing a reachable voter needs the
-/// `RemovalGuard`'s approval. All other steps are allowed.
+/// `ReplicaGuard`'s approval. All other steps are allowed.
 async fn guard_allows(inner: &Inner, view: &GroupView, shard: u16, step: MembershipStep) -> bool {
     let (old, new) = match step {
         MembershipStep::Replace { old, new } => (old, Some(new)),
         MembershipStep::Remove(old) => (old, None),
         MembershipStep::AddLearner(_) | MembershipStep::Promote(_) => return true,
     };
-    let Some(guard) = inner.removal_guard.get().filter(|_| view.voters.contains(&old) && view.reached.contains(&old)) else {
+    let Some(guard) = inner.replica_guard.get().filter(|_| view.voters.contains(&old) && view.reached.contains(&old)) else {
         return true;
     };
     let staying = view.voters.iter().copied().filter(|node| *node != old).chain(new).map(raft_id);
-    guard(&inner.raft, shard, raft_id(old), &staying.collect::<Vec<_>>()).await
+    guard.may_remove(&inner.raft, shard, raft_id(old), &staying.collect::<Vec<_>>()).await
 }
 
 /// The actual and the wanted members of a group; `None` if meta has not placed the shard yet.

@@ -49,7 +49,6 @@ use std::time::Duration;
 use conclave_cluster::Incarnation;
 use conclave_cluster::meta::{EndReason, Liveness, Meta, MetaDone, MetaRequest, StopWishes};
 use conclave_raft::{Applied, Group, GroupId, Leadership, NodeId, RaftNode};
-use futures_util::future::BoxFuture;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -82,9 +81,15 @@ pub type OnReplica = Box<dyn Fn(u16, Group, Applied) + Send + Sync>;
 /// Called with a description of what a starting node waits for.
 pub type OnWait<'a> = &'a (dyn Fn(String) + Send + Sync);
 
-/// Returns `true` if a voter may be removed from a shard. The arguments are this node, the shard, the voter to remove, and the
-/// remaining voters.
-pub(crate) type RemovalGuard = Box<dyn for<'a> Fn(&'a RaftNode, u16, NodeId, &'a [NodeId]) -> BoxFuture<'a, bool> + Send + Sync>;
+/// What a shard's leader must know of archives and files, which the Raft log does not show.
+#[tonic::async_trait]
+pub(crate) trait ReplicaGuard: Send + Sync {
+    /// Whether the reachable voter `old` may be removed, so that the voters `staying` remain.
+    async fn may_remove(&self, raft: &RaftNode, shard: u16, old: NodeId, staying: &[NodeId]) -> bool;
+
+    /// Whether `node` could answer the archive queries of the shard as its home.
+    async fn has_archive(&self, raft: &RaftNode, shard: u16, node: u32) -> bool;
+}
 
 /// This node as a member of its cluster. Cheap to clone.
 #[derive(Clone)]
@@ -121,16 +126,16 @@ struct Inner {
     /// Allows one leadership transfer at a time, because each pauses its group briefly.
     transfers: Semaphore,
     on_replica: OnReplica,
-    /// Decides whether a shard's voter may be removed. Until `guard_removals` sets it, every removal is allowed.
-    removal_guard: OnceLock<RemovalGuard>,
+    /// Until `guard_replicas` sets it, every removal and every handover is allowed.
+    replica_guard: OnceLock<Box<dyn ReplicaGuard>>,
     stop: CancellationToken,
     tasks: TaskTracker,
 }
 
 impl Cluster {
-    /// From now on, the leader of a shard removes a reachable voter only if `guard` allows it.
-    pub(crate) fn guard_removals(&self, guard: RemovalGuard) {
-        let _ = self.0.removal_guard.set(guard);
+    /// From now on, the leader of a shard removes a reachable voter, or balances homes, only if `guard` allows it.
+    pub(crate) fn guard_replicas(&self, guard: Box<dyn ReplicaGuard>) {
+        let _ = self.0.replica_guard.set(guard);
     }
 
     /// The registered incarnation of this node. It changes when the node was declared dead and has registered again.

@@ -129,7 +129,7 @@ async fn open(
         began: Instant::now(),
         transfers: Semaphore::new(1),
         on_replica,
-        removal_guard: OnceLock::new(),
+        replica_guard: OnceLock::new(),
         stop,
         tasks: TaskTracker::new(),
     });

@@ -9,7 +9,7 @@ use futures_util::future::join_all;
 use tokio::time::timeout;
 use tonic::{Code, Request, Response, Status};
 
-use crate::membership::{Cluster, number_of, raft_id};
+use crate::membership::{Cluster, ReplicaGuard, number_of, raft_id};
 use crate::planted::{self, Bug};
 use crate::shards::shard_task::Replicas;
 use crate::storage::archives::{ArchiveState, Archives};
@@ -53,17 +53,9 @@ impl Inventories {
         }
     }
 
-    /// Delays the removal of a shard's voter until the remaining ones are whole.
-    pub fn guard_removals(self, cluster: &Cluster) {
-        cluster.guard_removals(Box::new(move |raft, shard, old, staying| {
-            let stores = self.clone();
-            // The last two checks protect the last copies where inventories do not: at older nodes, and if no replica is whole.
-            Box::pin(async move {
-                stores.can_spare(raft, shard, old, staying).await
-                    && stores.archives.may_go(raft, shard, old, staying).await
-                    && stores.files.allows_removal(shard, old, staying).await
-            })
-        }));
+    /// From now on, voters leave and homes move only when the other replicas have their data.
+    pub fn guard(self, cluster: &Cluster) {
+        cluster.guard_replicas(Box::new(self));
     }
 
     async fn can_spare(&self, raft: &RaftNode, shard: u16, old: NodeId, staying: &[NodeId]) -> bool {
@@ -100,6 +92,21 @@ impl Inventories {
             bytes_per_second: self.archives.refill.bytes_per_second(),
             failure: self.archives.fetch_failure(),
         }
+    }
+}
+
+#[tonic::async_trait]
+impl ReplicaGuard for Inventories {
+    async fn may_remove(&self, raft: &RaftNode, shard: u16, old: NodeId, staying: &[NodeId]) -> bool {
+        // The last two checks protect the last copies where inventories do not: at older nodes, and if no replica is whole.
+        self.can_spare(raft, shard, old, staying).await
+            && self.archives.may_go(raft, shard, old, staying).await
+            && self.files.allows_removal(shard, old, staying).await
+    }
+
+    async fn has_archive(&self, raft: &RaftNode, shard: u16, node: u32) -> bool {
+        let Some(inventory) = self.of(raft, node, Some(shard)).await else { return true };
+        inventory.replica(shard).is_some_and(|replica| !replica.gaps.is_some_and(|gaps| gaps.archive_missing))
     }
 }
 

@@ -96,7 +96,7 @@ pub(super) async fn start(
     }
     let waits = |why| health.waits(why);
     let cluster = Cluster::start_telling(cluster_settings, services, Box::new(on_replica), &waits).await?;
-    inventories.clone().guard_removals(&cluster);
+    inventories.clone().guard(&cluster);
     let files = Files::start(settings, bucket, &cluster, &metrics, archives.refill.clone()).map_err(ClusterError::Failed)?;
     files_service.open(&files);
     register_missing_bytes(&metrics, archives.clone(), &files);

@@ -88,6 +88,22 @@ fn no_command_releases_a_node_while_another_lacks_the_archive() {
 }
 
 #[test]
+fn a_home_returns_to_its_node_only_with_the_archive() {
+    let mut site = Site::new(3);
+    let preferred = site.await_status("healthy").groups[1].preferred.unwrap();
+    let machine = preferred as usize - 1;
+    site.lose_archive(machine);
+    let obstacle = site.block_fetches(machine);
+    site.nodes[machine] = site.start(machine).listening();
+
+    assert!(!site.run(machine, "wait --timeout 5").outcome().0);
+    assert_eq!(texts(&mut log_in(&site.nodes[machine])), "night rain door");
+
+    fs::remove_dir(obstacle).unwrap();
+    site.nodes[machine].await_said("this node is becoming the shard's home");
+}
+
+#[test]
 fn a_voter_leaves_only_when_its_successor_has_the_archive() {
     let site = Site::new(4);
     let obstacle = site.block_fetches(3);
