@@ -73,7 +73,8 @@ async fn a_node_takes_one_shard_snapshot_at_a_time_and_only_above_its_reserve() 
 
     // The install outlasts the call that brings the last chunk.
     let slow_disk = trial.groups[&4].0.saving.lock().await;
-    assert!(offer(1, file.chunk(0, usize::MAX).unwrap()).await.installing);
+    let last_chunk = offer(1, file.chunk(0, usize::MAX).unwrap());
+    assert!(tokio::time::timeout(std::time::Duration::from_secs(2), last_chunk).await.is_err(), "the leader gives up its call");
     assert!(offer(1, Bytes::new()).await.installing);
     assert!(offer(2, Bytes::new()).await.busy);
     assert_eq!(offer(0, Bytes::new()).await, accepted, "meta does not queue");

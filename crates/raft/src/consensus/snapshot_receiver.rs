@@ -22,7 +22,8 @@ use crate::wire::{SnapshotChunk, SnapshotReply};
 const SPACE_FACTOR: u64 = 3;
 
 /// How long a call waits for its chunk to be stored or installed. The work then goes on, and the leader polls for the result.
-const REPLY_MAX: Duration = Duration::from_secs(2);
+/// It is just below the timeout of the call, because an older leader holds its log only while the call lasts.
+const REPLY_MAX: Duration = Duration::from_secs(50);
 
 /// A refused snapshot is forgotten if its leader has not offered it again for this long.
 const REFUSAL_MAX: Duration = Duration::from_secs(60);

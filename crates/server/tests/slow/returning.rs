@@ -65,6 +65,7 @@ fn a_snapshot_that_does_not_fit_raises_an_alarm_and_is_installed_when_it_fits() 
     let third = machines.start_in(2, 3, "", &variables(&preloaded));
     let alarm = third.await_said("1 of its replicas cannot catch up");
     assert!(alarm.contains("enlarge the volume") && alarm.contains("snapshot_refused"), "{alarm}");
+    within(STEP_LIMIT, "the deletion of the refused file", || (peers.each_ref().map(snapshot_files) == [0, 0]).then_some(()));
 
     disk.order(&Orders::default()).unwrap();
     third.await_said(SNAPSHOT);

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use openraft::errors::RPCError;
 use openraft::network::RPCTypes;
 use tokio::sync::OwnedMutexGuard;
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 
 use super::{CHUNK_BYTES, DELIVERY_MAX, Link, META, limited};
 use crate::NodeId;
@@ -21,6 +21,21 @@ use crate::wire::{SnapshotChunk, SnapshotReply};
 
 /// The pause before a leader asks again a peer that is absent, busy or installing.
 const POLL_PAUSE: Duration = Duration::from_millis(100);
+
+/// The pause before a leader repeats an offer that the peer has refused.
+const REFUSAL_PAUSE: Duration = Duration::from_secs(1);
+
+/// After this time, a leader offers a new snapshot instead. It may be smaller.
+const REFUSAL_WAIT_MAX: Duration = Duration::from_secs(300);
+
+enum Transfer {
+    /// The peer has installed the snapshot, or knows a newer leader. This is its vote.
+    Ended(Vote),
+    Refused {
+        offer: SnapshotChunk,
+        why: String,
+    },
+}
 
 /// Queues the shards' snapshots for each peer. The peer takes one at a time, so further files would only fill this node's disk.
 #[derive(Clone, Default)]
@@ -45,6 +60,18 @@ impl Link {
             return Err(self.unreachable("the peer was absent when the snapshot was made").into());
         }
 
+        match self.send_in_turn(vote, outgoing).await? {
+            Transfer::Ended(peer_vote) => Ok(peer_vote),
+            Transfer::Refused { offer, why } => {
+                let _ = timeout(REFUSAL_WAIT_MAX, self.await_acceptance(offer)).await;
+                Err(self.unreachable(&why).into())
+            }
+        }
+    }
+
+    /// Keeps the file only if the transfer breaks off. A peer without space refuses the snapshots of all its shards, and their
+    /// files would fill this disk too.
+    async fn send_in_turn(&self, vote: Vote, outgoing: Outgoing) -> Result<Transfer, RPCError<Types>> {
         let _sending = self.network.outgoing.sending();
         let _turn = match self.network.group {
             META => None,
@@ -52,9 +79,20 @@ impl Link {
         };
 
         let file = outgoing.file().await.ok_or_else(|| self.unreachable("could not write the snapshot"))?;
-        let peer_vote = self.send_file(vote, &file).await?;
+        let transfer = self.send_file(vote, &file).await?;
         self.network.outgoing.clear();
-        Ok(peer_vote)
+        Ok(transfer)
+    }
+
+    /// Repeats a refused offer, which needs no file, until the peer answers otherwise.
+    async fn await_acceptance(&self, offer: SnapshotChunk) {
+        loop {
+            sleep(REFUSAL_PAUSE).await;
+            let is_refused = self.send_chunk(offer.clone()).await.is_ok_and(|reply| !reply.failed.is_empty());
+            if !is_refused {
+                return;
+            }
+        }
     }
 
     async fn peer_runs_group(&self, vote: Vote) -> bool {
@@ -62,7 +100,7 @@ impl Link {
     }
 
     /// Sends a file in chunks, starting at the offset that the peer has reached.
-    async fn send_file(&self, vote: Vote, file: &SnapshotFile) -> Result<Vote, RPCError<Types>> {
+    async fn send_file(&self, vote: Vote, file: &SnapshotFile) -> Result<Transfer, RPCError<Types>> {
         // A chunk without data asks for the offset: the peer may have data from an interrupted transfer.
         let poll = SnapshotChunk { name: file.name().to_owned(), size: file.size, ..self.empty_chunk(vote) };
         let mut chunk = poll.clone();
@@ -78,13 +116,14 @@ impl Link {
                 return Err(self.unreachable("the peer does not run this group").into());
             }
             if !reply.failed.is_empty() {
-                return Err(self.unreachable(&reply.failed).into());
+                return Ok(Transfer::Refused { offer: poll, why: reply.failed });
             }
             if let Some(higher) = &reply.higher {
-                return codec::read_vote(Some(higher)).map_err(|malformed| self.unreachable(&malformed.to_string()).into());
+                let higher = codec::read_vote(Some(higher));
+                return higher.map(Transfer::Ended).map_err(|malformed| self.unreachable(&malformed.to_string()).into());
             }
             if reply.installed {
-                return Ok(vote);
+                return Ok(Transfer::Ended(vote));
             }
 
             let bytes = self.read_chunk(file.clone(), reply.received).await?;
