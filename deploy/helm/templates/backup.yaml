@@ -47,7 +47,9 @@ spec:
                   rm -f {{ $name }}.*.part
                   {{- if $backup.files }}
                   # The node cannot measure this volume through the pipe.
-                  wanted=--free-bytes=$(($(stat -f -c '%a * %S' .)))
+                  free=$(($(stat -f -c '%a * %S' .)))
+                  further=$(({{ $backup.keepDays }} - $(find . -maxdepth 1 -name '{{ $name }}.*.backup' | wc -l)))
+                  wanted="--free-bytes=$free --room-for=$((further > 0 ? further : 0))"
                   {{- else }}
                   wanted=--no-files
                   {{- end }}
@@ -56,7 +58,12 @@ spec:
                     help=$(create --help) || continue
                     case $help in
                       *--free-bytes*) flag=$wanted ;;
-                      *) flag=; echo "$pod runs an older version, so the backup lacks the uploaded files; upgrade it" >&2 ;;
+                      *)
+                        {{- if $backup.files }}
+                        create --files - >"$PART" && exit
+                        {{- end }}
+                        echo "$pod runs an older version, and the backup lacks the uploaded files" >&2
+                        flag= ;;
                     esac
                     create $flag - >"$PART" && exit
                   done

@@ -42,6 +42,8 @@ pub struct BackupSpace {
     pub free_bytes: u64,
     /// Whether the node's data directory is on that disk too.
     pub is_shared: bool,
+    /// How many further backups must fit, without their files.
+    pub further_backups: u64,
 }
 
 impl BackupSpace {
@@ -72,7 +74,9 @@ pub(super) async fn send(mut stream: BufReader<UnixStream>, node: &Node, uploads
     let (files, destination) = match uploads {
         Uploads::Never => (None, Destination::UNLIMITED),
         Uploads::Always => (Some(node.transfers.files.clone()), Destination::UNLIMITED),
-        Uploads::Within(space) => (Some(node.transfers.files.clone()), space.destination(node)),
+        Uploads::Within(space) => {
+            (Some(node.transfers.files.clone()), space.destination(node).with_room_for(space.further_backups))
+        }
     };
     let (parts, mut waiting) = mpsc::channel(PARTS_MAX);
     let (raft, archives) = (node.cluster.raft().clone(), node.archives.clone());

@@ -85,17 +85,19 @@ pub enum BackupCommand {
 }
 
 #[derive(Args, Debug)]
-#[group(multiple = false)]
 pub struct FileOptions {
     /// Add the uploaded files without checking the free space. By default, the backup has them if they fit
-    #[arg(long)]
+    #[arg(long, conflicts_with_all = ["no_files", "free_bytes"])]
     pub files: bool,
     /// Leave the uploaded files out
-    #[arg(long)]
+    #[arg(long, conflicts_with = "free_bytes")]
     pub no_files: bool,
     /// The free space on the backup's disk. Give it with a pipe, behind which the command cannot measure it
     #[arg(long, value_name = "BYTES")]
     pub free_bytes: Option<u64>,
+    /// Add the uploaded files only if this many further backups without files fit besides
+    #[arg(long, value_name = "COUNT", default_value_t = 0)]
+    pub room_for: u64,
 }
 
 pub fn run(asked: &Backup, out: &mut impl Write) -> Result<(), CliError> {

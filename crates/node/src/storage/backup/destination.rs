@@ -17,6 +17,8 @@ pub struct Destination {
     needed_bytes: u64,
     /// What must stay free so that, in addition, no alert fires.
     wanted_bytes: u64,
+    /// How many further backups must fit, without their files, before the job deletes an old one.
+    further_backups: u64,
 }
 
 impl Destination {
@@ -25,19 +27,29 @@ impl Destination {
 
     /// A disk that the node does not use.
     pub const fn separate(free_bytes: u64) -> Destination {
-        Destination { free_bytes, needed_bytes: 0, wanted_bytes: 0 }
+        Destination { free_bytes, needed_bytes: 0, wanted_bytes: 0, further_backups: 0 }
     }
 
     /// The disk of the node's data directory.
     pub fn shared(free_bytes: u64, size_bytes: u64, reserve_bytes: u64) -> Destination {
         let needed_bytes = reserve_bytes.saturating_mul(2);
-        Destination { free_bytes, needed_bytes, wanted_bytes: needed_bytes.max(low_bytes(size_bytes, reserve_bytes)) }
+        Destination {
+            free_bytes,
+            needed_bytes,
+            wanted_bytes: needed_bytes.max(low_bytes(size_bytes, reserve_bytes)),
+            further_backups: 0,
+        }
+    }
+
+    pub fn with_room_for(self, further_backups: u64) -> Destination {
+        Destination { further_backups, ..self }
     }
 
     /// Checks that `file_bytes` fit after the backup's `other_bytes`. The error is for the operator.
     pub(super) fn check(self, other_bytes: u64, file_bytes: u64) -> Result<(), String> {
         let left = self.free_bytes.saturating_sub(self.needed_bytes).saturating_sub(other_bytes);
-        let enough = other_bytes.saturating_add(file_bytes).saturating_mul(BACKUP_PARTS).saturating_add(self.wanted_bytes);
+        let kept_free = other_bytes.saturating_mul(self.further_backups).saturating_add(self.wanted_bytes);
+        let enough = other_bytes.saturating_add(file_bytes).saturating_mul(BACKUP_PARTS).saturating_add(kept_free);
         if file_bytes <= left / SMALL_FILES_PARTS || enough <= self.free_bytes {
             return Ok(());
         }
@@ -74,12 +86,12 @@ mod tests {
 
     #[test]
     fn two_weeks_of_backups_leave_the_nodes_disk_above_its_alert() {
-        let [size, reserve, other_bytes] = [100_000, 1000, 100];
+        let [size, reserve, other_bytes] = [100_000, 1000, 2000];
 
         for file_bytes in (1000..50_000).step_by(1000) {
             let mut free = size - file_bytes;
-            for _ in 0..15 {
-                let fits = Destination::shared(free, size, reserve).check(other_bytes, file_bytes).is_ok();
+            for further in (0..15).rev() {
+                let fits = Destination::shared(free, size, reserve).with_room_for(further).check(other_bytes, file_bytes).is_ok();
                 free -= other_bytes + if fits { file_bytes } else { 0 };
             }
             assert!(!is_low(free, size, reserve), "{file_bytes} bytes of files leave {free}");

@@ -51,11 +51,11 @@ pub(super) fn create(file: &Path, options: &FileOptions, node: &WhichNode, out: 
 
 fn wanted_uploads(options: &FileOptions, measured: Option<BackupSpace>) -> Uploads {
     let is_shared = measured.is_some_and(|space| space.is_shared);
-    let given = options.free_bytes.map(|free_bytes| BackupSpace { free_bytes, is_shared });
+    let given = options.free_bytes.map(|free_bytes| BackupSpace { free_bytes, is_shared, further_backups: 0 });
 
     match given.or(measured) {
         _ if options.no_files => Uploads::Never,
-        Some(space) if !options.files => Uploads::Within(space),
+        Some(space) if !options.files => Uploads::Within(BackupSpace { further_backups: options.room_for, ..space }),
         _ => Uploads::Always,
     }
 }

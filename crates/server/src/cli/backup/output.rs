@@ -49,7 +49,11 @@ impl Output {
         let is_same_device = data_directory.metadata().is_ok_and(|data| data.dev() == device);
         // Subvolumes of Btrfs and datasets of ZFS are different devices with common free space.
         let is_same_pool = statvfs(data_directory).is_ok_and(|data| data.f_bavail == disk.f_bavail);
-        Some(BackupSpace { free_bytes: disk.f_bavail.saturating_mul(disk.f_frsize), is_shared: is_same_device || is_same_pool })
+        Some(BackupSpace {
+            further_backups: 0,
+            free_bytes: disk.f_bavail.saturating_mul(disk.f_frsize),
+            is_shared: is_same_device || is_same_pool,
+        })
     }
 
     /// Completes the backup. If it went to a temporary file, syncs that file to disk and gives it its final name.
