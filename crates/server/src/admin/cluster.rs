@@ -14,6 +14,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::http::api::schema::Health;
+pub use replicas::NodeProgress;
 pub use warnings::{day, utc};
 
 /// The operations on the cluster's membership. Any node can run them. Their error texts tell the operator what to do.

@@ -158,6 +158,9 @@ impl ClusterStatus {
         };
         let awaited = self.nodes.iter().map(|line| line.node).filter(is_awaited);
         reasons.extend(awaited.flat_map(|other| self.shortfalls(other)));
+        if self.groups.iter().any(|group| group.voters.contains(&node) && group.is_moving()) {
+            reasons.extend(self.stuck_moves());
+        }
         reasons
     }
 

@@ -31,13 +31,19 @@ impl ListReply {
             let before = &here[..here.partition_point(|info| info.first <= segment.first)];
             before.last().is_some_and(|info| info.last >= segment.last.min(lack.upto.unwrap_or(u64::MAX)))
         };
+        // To adopt a segment that cuts a local one, the archive rewrites all later ones. Within the gaps of both replicas, that
+        // could join two segments across a hole, and so hide it.
+        let cuts = |segment: &Segment| {
+            let mut overlapping = here.iter().filter(|info| info.first <= segment.last && info.last >= segment.first);
+            overlapping.any(|info| info.first < segment.first || info.last > segment.last)
+        };
 
         let is_wanted = |segment: &&Segment| match self.missing {
             None => lengths.get(segment.name.as_str()).is_none_or(|bytes| *bytes < segment.bytes),
             // The peer's gap may have cut this segment short. It would replace the longer, damaged copy.
             Some(gap) if lack.damaged.contains(&segment.name) => segment.first > gap,
             // The segments after a gap have other boundaries. Two replicas with gaps must not swap theirs without end.
-            Some(_) => !encloses(segment),
+            Some(gap) => !encloses(segment) && (Some(segment.last) >= lack.upto.min(Some(gap)) || !cuts(segment)),
         };
         self.segments.iter().rev().filter(|segment| lack.concerns(&segment.name, segment.first)).filter(is_wanted).collect()
     }

@@ -6,6 +6,14 @@ use conclave_node::shards::inventory::{Gaps, NodeInventory};
 use super::units::{bytes, span};
 use super::{ClusterStatus, GroupLine, NodeLine, named};
 
+pub struct NodeProgress {
+    pub node: u32,
+    /// It rises with each installed snapshot, and with each fetched segment or file.
+    pub steps: u64,
+    /// When the process began that has fetched those. Each counts from zero; one that has fetched nothing is no progress.
+    pub fetching_since_ms: Option<u64>,
+}
+
 impl ClusterStatus {
     /// Whether the replica of `group` on `node` is whole. The health and all commands that wait or stop ask this.
     pub fn wholeness(&self, group: &GroupLine, node: u32) -> Wholeness {
@@ -46,19 +54,28 @@ impl ClusterStatus {
         texts
     }
 
-    /// A number that rises while replicas that are not whole fetch archives or files.
-    pub fn fetched_bytes(&self) -> u64 {
-        let inventories = self.nodes.iter().filter_map(|line| line.inventory.as_ref());
-        inventories.map(|inventory| inventory.fetched_bytes).sum()
+    /// Says why a move of replicas may never end: a voter with a damaged segment keeps what is readable of it.
+    pub fn stuck_moves(&self) -> Vec<String> {
+        self.by_text(|line, _| Vec::from_iter(line.inventory.as_ref().and_then(|_| line.gap_warning())))
     }
 
-    /// Names the shards of which the absent `node` may have the only whole replica; `None` if there are none.
-    pub fn only_whole_at(&self, node: u32) -> Option<String> {
-        self.nodes.iter().find(|line| line.node == node && line.is_away())?;
+    /// How far each running node has come in making its replicas whole.
+    pub fn progress(&self) -> Vec<NodeProgress> {
+        let of_node = |line: &NodeLine| {
+            let with_state = self.groups_where(line.node, |replica| matches!(replica, Wholeness::Whole | Wholeness::Fetching));
+            let steps = line.inventory.as_ref()?.fetched_bytes + with_state.len() as u64;
+            Some(NodeProgress { node: line.node, steps, fetching_since_ms: line.fetching_since_ms() })
+        };
+        self.nodes.iter().filter_map(of_node).collect()
+    }
 
+    /// Names the shards of which `node` may have the only whole replica; `None` if there are none.
+    pub fn only_whole_at(&self, node: u32) -> Option<String> {
         let others_fetch = |group: &&GroupLine| {
-            let mut others = group.voters.iter().filter(|voter| **voter != node);
-            group.is_led() && group.has(node) && others.all(|voter| self.wholeness(group, *voter) == Wholeness::Fetching)
+            let others = group.voters.iter().filter(|voter| **voter != node);
+            let others: Vec<Wholeness> = others.map(|voter| self.wholeness(group, *voter)).collect();
+            let may_lack_data = |replica: &Wholeness| matches!(replica, Wholeness::Fetching | Wholeness::Loading);
+            group.voters.contains(&node) && others.contains(&Wholeness::Fetching) && others.iter().all(may_lack_data)
         };
         let shards: Vec<Option<u16>> = self.groups.iter().filter(others_fetch).map(|group| group.shard).collect();
         (!shards.is_empty()).then(|| named(&shards))
@@ -66,6 +83,10 @@ impl ClusterStatus {
 }
 
 impl NodeLine {
+    fn fetching_since_ms(&self) -> Option<u64> {
+        (self.inventory.as_ref()?.fetched_bytes > 0).then_some(self.figures.as_ref()?.began_ms)
+    }
+
     /// The warning about gaps that hold up no command.
     pub(super) fn gap_warning(&self) -> Option<String> {
         let Some(inventory) = &self.inventory else {
@@ -78,7 +99,7 @@ impl NodeLine {
         let lost = shards_with(inventory, |gaps| gaps.archive_lost)?;
         Some(format!(
             "no replica has a part of the archive of {lost}; restore a backup, or give that part up with `conclave cluster \
-             accept-loss --archives`"
+             accept-loss --archives` at the oldest of these nodes"
         ))
     }
 }
@@ -161,11 +182,10 @@ mod tests {
 
     #[test]
     fn an_absent_node_is_needed_while_all_other_replicas_fetch() {
-        let needed = |third, second| {
-            ClusterStatus::for_tests(&[Serving, Serving, third]).with_gaps(&[Some(ARCHIVE), second]).only_whole_at(3)
-        };
-        assert_eq!(needed(Down, Some(ARCHIVE)).as_deref(), Some("shard 0"));
-        assert_eq!(needed(Down, None), None);
-        assert_eq!(needed(Serving, Some(ARCHIVE)), None, "a running node hands its data over first");
+        let mut status = ClusterStatus::for_tests(&[Serving, Serving, Down]).with_gaps(&[Some(ARCHIVE), None]);
+        assert_eq!(status.only_whole_at(3), None);
+
+        status.nodes[1].inventory = Some(NodeInventory::default());
+        assert_eq!(status.only_whole_at(3).as_deref(), Some("shard 0"), "a replica that loads may lack it too");
     }
 }

@@ -1,12 +1,13 @@
 //! The loop in which commands wait for the cluster.
 
+use std::collections::BTreeMap;
 use std::io::Write;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use super::say;
 use crate::admin::call::CliError;
-use crate::admin::cluster::ClusterStatus;
+use crate::admin::cluster::{ClusterStatus, NodeProgress};
 
 /// The interval at which a command polls the node.
 pub(super) const AGAIN: Duration = Duration::from_secs(1);
@@ -41,14 +42,13 @@ pub(super) struct Pending {
     /// Advice such as "remove the node". It is printed only after the wait times out. Until then, the node may just be
     /// restarting.
     pub advice: Vec<String>,
-    /// See [`ClusterStatus::fetched_bytes`].
-    pub fetched_bytes: Option<u64>,
+    pub progress: Vec<NodeProgress>,
 }
 
 impl Pending {
     pub fn new(why: String, status: &ClusterStatus) -> Pending {
         let advice = status.faults().into_iter().filter(|fault| !why.contains(fault)).collect();
-        Pending { why, advice, fetched_bytes: Some(status.fetched_bytes()) }
+        Pending { why, advice, progress: status.progress() }
     }
 }
 
@@ -56,8 +56,8 @@ impl Pending {
 pub(super) struct Waiting {
     timeout: Timeout,
     since: Instant,
-    /// The highest count so far. A node that is silent for a moment lowers the count, and its return is no progress.
-    fetched_bytes: Option<u64>,
+    /// The highest count so far, by node and process. A node that was silent for a moment makes no progress by its return.
+    steps: BTreeMap<(u32, Option<u64>), u64>,
     /// The last printed line.
     said: String,
     said_at: Instant,
@@ -66,16 +66,17 @@ pub(super) struct Waiting {
 impl Waiting {
     pub fn begin(timeout: Timeout) -> Waiting {
         let now = Instant::now();
-        Waiting { timeout, since: now, fetched_bytes: None, said: String::new(), said_at: now }
+        Waiting { timeout, since: now, steps: BTreeMap::new(), said: String::new(), said_at: now }
     }
 
     pub fn has_timed_out(&self) -> bool {
         self.since.elapsed().as_secs() >= self.timeout.seconds
     }
 
-    fn note_progress(&mut self, fetched_bytes: Option<u64>) {
-        if self.timeout.follows_progress && fetched_bytes > self.fetched_bytes {
-            self.fetched_bytes = fetched_bytes;
+    fn note_progress(&mut self, progress: &NodeProgress) {
+        let highest = self.steps.entry((progress.node, progress.fetching_since_ms)).or_default();
+        if self.timeout.follows_progress && progress.steps > *highest {
+            *highest = progress.steps;
             self.since = Instant::now();
         }
     }
@@ -98,12 +99,12 @@ impl Waiting {
 pub(super) fn poll<T>(timeout: Timeout, out: &mut impl Write, look: impl Fn() -> Result<T, Pending>) -> Result<T, CliError> {
     let mut waiting = Waiting::begin(timeout);
     loop {
-        let Pending { why, advice, fetched_bytes } = match look() {
+        let Pending { why, advice, progress } = match look() {
             Ok(found) => return Ok(found),
             Err(pending) => pending,
         };
 
-        waiting.note_progress(fetched_bytes);
+        progress.iter().for_each(|progress| waiting.note_progress(progress));
         if waiting.has_timed_out() {
             let all: Vec<String> = [why].into_iter().chain(advice).collect();
             return Err(CliError::NotNow(format!("timed out after {} s: {}", timeout.seconds, all.join("; "))));
@@ -120,16 +121,16 @@ mod tests {
 
     #[test]
     fn progress_restarts_only_the_default_timeout() {
-        for (flag, fetched_bytes, restarts) in
-            [(None, Some(6), true), (None, Some(5), false), (None, None, false), (Some(600), Some(6), false)]
+        for (flag, steps, began_ms, restarts) in
+            [(None, 6, 1, true), (None, 5, 1, false), (None, 1, 2, true), (Some(600), 6, 1, false)]
         {
             let mut waiting = Waiting::begin(Timeout::of(flag));
-            waiting.note_progress(Some(5));
+            waiting.note_progress(&NodeProgress { node: 1, steps: 5, fetching_since_ms: Some(1) });
             waiting.since -= AGAIN;
             let before = waiting.since;
 
-            waiting.note_progress(fetched_bytes);
-            assert_eq!(waiting.since > before, restarts, "{flag:?}, {fetched_bytes:?}");
+            waiting.note_progress(&NodeProgress { node: 1, steps, fetching_since_ms: Some(began_ms) });
+            assert_eq!(waiting.since > before, restarts, "{flag:?}, {steps}, {began_ms}");
         }
     }
 }

@@ -5,7 +5,7 @@ use std::io::Write;
 use clap::Args;
 
 use super::drain::status;
-use super::polling::{Timeout, poll};
+use super::polling::{Pending, Timeout, poll};
 use super::wait::settled;
 use super::{decide, say};
 use crate::admin::call::CliError;
@@ -24,7 +24,7 @@ pub struct ClusterRemove {
     /// The timeout for --wait, in seconds [default: 600 without progress]
     #[arg(long, value_name = "SECONDS", requires = "wait")]
     pub timeout: Option<u64>,
-    /// Remove a node that is down even if it has the only copy of archived messages or files
+    /// Remove the node even if it has the only copy of archived messages or files
     #[arg(long)]
     pub accept_loss: bool,
 }
@@ -36,7 +36,7 @@ pub struct ClusterRemove {
 pub(super) fn remove(asked: &ClusterRemove, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let number = asked.node;
     if !asked.accept_loss {
-        check_last_copies(number, which)?;
+        await_second_copies(number, Timeout::of(asked.timeout), which, out)?;
     }
 
     let wait = asked.wait.then(|| Timeout::of(asked.timeout));
@@ -55,14 +55,21 @@ pub(super) fn remove(asked: &ClusterRemove, which: &WhichNode, out: &mut impl Wr
     say(out, &format!("node {number} is removed; its directory can be deleted"))
 }
 
-/// A running node stays until the others are whole. One that is down goes at once, with whatever only it has.
-fn check_last_copies(number: u32, which: &WhichNode) -> Result<(), CliError> {
-    // Without a status, the request for the removal fails too, and says why.
-    let Some(shards) = status(which).ok().and_then(|status| status.only_whole_at(number)) else { return Ok(()) };
-    Err(CliError::NotNow(format!(
-        "node {number} may have the only copy of archived messages or files of {shards}, which the other replicas lack. Start \
-         it, and repeat this command. If its disk is lost, add --accept-loss"
-    )))
+/// A node that is being removed goes as soon as it is down, with whatever only it has. So another replica must have that first.
+fn await_second_copies(number: u32, timeout: Timeout, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
+    poll(timeout, out, || {
+        // Without a status, the request for the removal fails too, and says why.
+        let Ok(status) = status(which) else { return Ok(Ok(())) };
+        let Some(shards) = status.only_whole_at(number) else { return Ok(Ok(())) };
+
+        let why = format!("node {number} may have the only copy of archived messages or files of {shards}");
+        if status.nodes.iter().any(|line| line.node == number && line.is_away()) {
+            return Ok(Err(CliError::NotNow(format!(
+                "{why}. Start it, and repeat this command. If its disk is lost, add --accept-loss"
+            ))));
+        }
+        Err(Pending::new(format!("{why}; {}", status.faults().join("; ")), &status))
+    })?
 }
 
 /// Returns an error while the status still lists the node. The error includes the faults of other nodes, because those may block
@@ -72,5 +79,10 @@ fn is_gone(status: &ClusterStatus, number: u32) -> Result<(), String> {
         return Ok(());
     }
     let of_others = status.faults().into_iter().filter(|fault| !fault.starts_with(&format!("node {number} is ")));
-    Err([format!("node {number} still has replicas")].into_iter().chain(of_others).collect::<Vec<_>>().join("; "))
+    Err([format!("node {number} still has replicas")]
+        .into_iter()
+        .chain(of_others)
+        .chain(status.stuck_moves())
+        .collect::<Vec<_>>()
+        .join("; "))
 }

@@ -62,7 +62,7 @@ pub(super) fn look(which: &WhichNode) -> Result<ClusterStatus, Pending> {
         CliError::Client(ClientError::NoNode(path) | ClientError::NoAnswer(path, _)) => Pending {
             why: format!("no node answers at {} yet", path.display()),
             advice: vec![error.to_string()],
-            fetched_bytes: None,
+            progress: Vec::new(),
         },
         _ => Pending { why: error.to_string(), ..Pending::default() },
     })
