@@ -1,10 +1,29 @@
 //! A removed node exits. So meta must not forget a node that votes in a group, or is about to.
 
 use conclave_cluster::meta::MetaRequest;
-use conclave_raft::NodeId;
+use conclave_raft::{NodeId, RaftNode};
 use tokio::sync::watch;
 
 use super::loopback_cluster::{LoopbackCluster, SHARDS};
+use crate::membership::ReplicaGuard;
+
+/// Counts the removals of voters, and holds them until they are released.
+struct HeldRemovals {
+    released: watch::Receiver<bool>,
+    count: watch::Sender<u32>,
+}
+
+#[tonic::async_trait]
+impl ReplicaGuard for HeldRemovals {
+    async fn may_remove(&self, _: &RaftNode, _: u16, _: NodeId, _: &[NodeId]) -> bool {
+        self.count.send_modify(|count| *count += 1);
+        self.released.clone().wait_for(|released| *released).await.is_ok()
+    }
+
+    async fn has_archive(&self, _: &RaftNode, _: u16, _: u32) -> bool {
+        true
+    }
+}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_that_is_removed_while_replicas_move_to_it_stays_while_it_votes() {
@@ -12,12 +31,7 @@ async fn a_node_that_is_removed_while_replicas_move_to_it_stays_while_it_votes()
     let (release, released) = watch::channel(false);
     let (hold, mut held) = watch::channel(0);
     for node in 1..=3 {
-        let (released, hold) = (released.clone(), hold.clone());
-        cluster.node(node).guard_removals(Box::new(move |_, _, _, _| {
-            let mut released = released.clone();
-            hold.send_modify(|held| *held += 1);
-            Box::pin(async move { released.wait_for(|released| *released).await.is_ok() })
-        }));
+        cluster.node(node).guard_replicas(Box::new(HeldRemovals { released: released.clone(), count: hold.clone() }));
     }
     cluster.join(4).await;
     cluster.within("three of the twelve replicas are about to move", held.wait_for(|held| *held >= 3)).await.unwrap();
