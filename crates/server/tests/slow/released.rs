@@ -25,6 +25,9 @@ const WITHOUT_FILES: [&str; 2] = ["c5933f7", "6d9da96"];
 /// This later one had no imports or suspensions yet.
 const WITHOUT_IMPORTS: &str = "3f3d55e";
 
+/// This second recording of a release has other data in its accounts, and neither files nor imports.
+const WITH_OTHER_ACCOUNTS: &str = "0381c844-second";
+
 const PICTURE: &str = "iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAIAAACQd1PeAAAADElEQVR42mM4Y2wMAAMBATP6P6i/AAAAAElFTkSuQmCC";
 
 /// The directories are opened one after the other, because some of them have the same addresses.
@@ -41,6 +44,9 @@ fn what_released_versions_have_stored_still_opens() {
             check_media(c2s);
             if WITHOUT_ACCOUNTS.contains(&commit) {
                 return;
+            }
+            if commit == WITH_OTHER_ACCOUNTS {
+                return check_other_accounts(c2s);
             }
             check_accounts(c2s);
             if WITHOUT_FILES.contains(&commit) {
@@ -93,7 +99,6 @@ fn check_media(c2s: SocketAddr) {
 
 fn check_accounts(c2s: SocketAddr) {
     let [mut ada, mut bruno] = ["user", "user2"].map(|name| RawClient::after(c2s, 4, name, "accounts"));
-    let pubsub = |request: &str| format!("<pubsub xmlns='http://jabber.org/protocol/pubsub'>{request}</pubsub>");
     let stored = [
         ("get", "<query xmlns='jabber:iq:roster'/>", "jid='user2@localhost' subscription='from' name='Bruno' ask='subscribe'"),
         ("get", "<blocklist xmlns='urn:xmpp:blocking'/>", "user3@localhost"),
@@ -105,8 +110,7 @@ fn check_accounts(c2s: SocketAddr) {
         ("set", "<query xmlns='urn:xmpp:mam:2'/>", "Your book is due."),
     ];
     for (kind, payload, expected) in stored {
-        let answer = ada.ask(&format!("<iq type='{kind}' id='stored'>{payload}</iq>"), "</iq>");
-        assert!(answer.contains(expected), "{payload}: {answer}");
+        check_answer(&mut ada, kind, payload, expected);
     }
     let waiting = bruno.ask("<presence/>", "Your book is due.");
     assert!(waiting.contains("type='subscribe'"), "{waiting}");
@@ -114,6 +118,28 @@ fn check_accounts(c2s: SocketAddr) {
         pubsub("<publish node='urn:example:notes'><item><entry xmlns='urn:example:notes'>Another</entry></item></publish>");
     ada.send(&format!("<iq type='set' id='note'>{note}</iq>"));
     bruno.until("Another");
+}
+
+fn check_other_accounts(c2s: SocketAddr) {
+    let mut ada = RawClient::after(c2s, 4, "user", "accounts");
+    for (kind, payload, expected) in [
+        ("get", "<query xmlns='jabber:iq:roster'/>", "<group>Readers</group>"),
+        ("get", "<blocklist xmlns='urn:xmpp:blocking'/>", "tybalt@example.org"),
+        ("get", &pubsub("<items node='urn:xmpp:bookmarks:1'/>"), "The Library"),
+        ("get", &pubsub("<items node='urn:example:notes'/>"), &"Silence in the reading room. ".repeat(199)),
+        ("set", "<query xmlns='urn:xmpp:mam:2'/>", "The key is under the mat."),
+    ] {
+        check_answer(&mut ada, kind, payload, expected);
+    }
+}
+
+fn pubsub(request: &str) -> String {
+    format!("<pubsub xmlns='http://jabber.org/protocol/pubsub'>{request}</pubsub>")
+}
+
+fn check_answer(client: &mut RawClient, kind: &str, payload: &str, expected: &str) {
+    let answer = client.ask(&format!("<iq type='{kind}' id='stored'>{payload}</iq>"), "</iq>");
+    assert!(answer.contains(expected), "{payload}: {answer}");
 }
 
 fn check_file_and_source(c2s: SocketAddr, web: SocketAddr, node: &Path) {
