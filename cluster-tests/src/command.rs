@@ -1,5 +1,6 @@
 //! The programs `chaos`, which runs fault injection tests, and `judge`, which checks their recorded histories.
 
+use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
@@ -7,10 +8,13 @@ use std::time::Duration;
 use clap::{Args, Parser, Subcommand};
 
 use crate::arena::faults::Class;
-use crate::arena::runner::upgrade::scenarios::hold_on_two_versions;
-use crate::arena::runner::{self, Order, Programs, Row, SAFETY, nodes_for, upgrade_and_judge};
+use crate::arena::runner::upgrade::scenarios::hold_through_upgrade;
+use crate::arena::runner::{self, Order, Programs, Row, nodes_for, upgrade_and_judge};
 use crate::traffic::Profile;
 use crate::{released, simulation};
+
+/// Fewer nodes survive no failure, and more are too many for one machine.
+const NODES: RangeInclusive<i64> = 3..=9;
 
 /// Injects node, disk and network faults into a cluster under client traffic, and checks that its invariants hold.
 #[derive(Parser, Debug)]
@@ -64,9 +68,15 @@ struct RunArguments {
     /// The fault classes, separated by commas; see `chaos list`.
     #[arg(long, value_delimiter = ',', value_parser = class)]
     faults: Vec<Class>,
-    /// How long to inject faults, in seconds.
-    #[arg(long, default_value_t = SAFETY.as_secs())]
-    seconds: u64,
+    /// How long to inject faults, in seconds. The default is 15; in an aged run, each class comes once.
+    #[arg(long)]
+    seconds: Option<u64>,
+    /// Begins with archives, files, accounts and purged logs, and checks each replica's disk at the end.
+    #[arg(long)]
+    aged: bool,
+    /// The number of nodes. By default the seed and the faults select it.
+    #[arg(long, value_parser = clap::value_parser!(u32).range(NODES))]
+    nodes: Option<u32>,
     /// The name of a bug to plant. Only a debug build of `conclave-under-test` can have one.
     #[arg(long)]
     planted: Option<String>,
@@ -88,6 +98,9 @@ struct SoakArguments {
     /// The traffic profile of all runs. By default the seed selects it.
     #[arg(long, value_parser = Profile::parse)]
     traffic: Option<Profile>,
+    /// Makes all runs aged ones; see `chaos run --help`.
+    #[arg(long)]
+    aged: bool,
     /// The number of parallel runs, each with its own cluster.
     #[arg(long, default_value_t = 1)]
     abreast: usize,
@@ -100,13 +113,16 @@ struct UpgradeArguments {
     /// The random seed.
     #[arg(long, default_value_t = 1)]
     seed: u64,
+    /// The number of nodes.
+    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(NODES))]
+    nodes: u32,
     /// How many times all nodes switch versions. After an odd number, all run the program under test.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..))]
     rounds: u32,
-    /// The commit of the released version. It is built unless `--old` is given. Only scenarios unchanged since then are run.
+    /// The commit of the released version. It is built unless `--old` is given.
     #[arg(long, default_value = released::NEWEST)]
     from: String,
-    /// Skips the scenarios, which otherwise run on a mixed-version cluster afterwards.
+    /// Skips the scenarios, which otherwise run on a mixed-version cluster and on the upgraded one.
     #[arg(long)]
     no_scenarios: bool,
     #[command(flatten)]
@@ -127,9 +143,9 @@ struct SimulateArguments {
 pub fn chaos() -> ExitCode {
     let all_passed = match Chaos::parse().command {
         Command::Run(arguments) => run(&arguments),
-        Command::Soak(SoakArguments { long, seed, runs, traffic, abreast, common }) => {
+        Command::Soak(SoakArguments { long, seed, runs, traffic, aged, abreast, common }) => {
             let seeds = seed..seed.saturating_add(runs.unwrap_or(u64::MAX));
-            runner::soak(long, seeds, traffic, abreast, &common.programs(), &common.dir)
+            runner::soak(long, seeds, traffic, aged, abreast, &common.programs(), &common.dir)
         }
         Command::Upgrade(arguments) => said(upgrade(&arguments)),
         Command::Record { commit } => said(released::record(&commit).map(|()| true)),
@@ -143,12 +159,12 @@ pub fn chaos() -> ExitCode {
 }
 
 fn run(arguments: &RunArguments) -> bool {
-    let chosen = Order::of(arguments.seed);
+    let chosen = if arguments.aged { Order::aged(arguments.seed) } else { Order::of(arguments.seed) };
     let order = Order {
         traffic: arguments.traffic.unwrap_or(chosen.traffic),
         faults: if arguments.faults.is_empty() { chosen.faults.clone() } else { arguments.faults.clone() },
-        nodes: nodes_for(&arguments.faults).max(chosen.nodes),
-        safety: Duration::from_secs(arguments.seconds),
+        nodes: arguments.nodes.unwrap_or(nodes_for(&arguments.faults).max(chosen.nodes)),
+        safety: arguments.seconds.map_or(chosen.safety, Duration::from_secs),
         planted: arguments.planted.clone(),
         ..chosen
     };
@@ -164,7 +180,7 @@ pub(crate) fn said(done: Result<bool, String>) -> bool {
 }
 
 fn upgrade(arguments: &UpgradeArguments) -> Result<bool, String> {
-    let UpgradeArguments { seed, rounds, from, no_scenarios, common } = arguments;
+    let UpgradeArguments { seed, nodes, rounds, from, no_scenarios, common } = arguments;
     let mut programs = common.programs();
     if programs.released.is_none() {
         programs.released = Some(released::program(from)?);
@@ -172,8 +188,8 @@ fn upgrade(arguments: &UpgradeArguments) -> Result<bool, String> {
     if common.program.is_none() {
         programs.tested = released::build_tested()?;
     }
-    let kept = upgrade_and_judge(*seed, *rounds, &programs, &common.dir);
-    let held = *no_scenarios || hold_on_two_versions(&programs, &released::source(from)?)?;
+    let kept = upgrade_and_judge(*seed, *nodes, *rounds, &programs, &common.dir);
+    let held = *no_scenarios || hold_through_upgrade(&programs, *nodes, &released::source(from)?)?;
     Ok(kept && held)
 }
 

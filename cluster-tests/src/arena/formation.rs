@@ -30,7 +30,8 @@ impl Arena {
         if has_side_ports {
             SidePorts::prepare(dir.path())?;
         }
-        let arena = Arena { nodes, net: Net::new(dir.path())?, program, other, doors, has_side_ports, deaths, said, dir };
+        let net = Net::new(dir.path())?;
+        let arena = Arena { nodes, net, program, other, doors, has_side_ports, deaths, log_copies: None, said, dir };
         // The library of the tests founds clusters of several nodes as the newest program does. A released program must do that
         // itself, so its first node begins alone and invites the others.
         let founders = if arena.other.is_some() { 1 } else { ground.nodes };

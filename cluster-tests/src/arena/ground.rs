@@ -1,12 +1,13 @@
 //! What a node stands on: its disk and its clock. A fault can make either of them bad while the node runs.
 
+use std::fs;
 use std::path::{Path, PathBuf};
-use std::{fs, io};
 
 use conclave_node::membership::raft_dir;
 use conclave_preload::{Clock, Disk, LimitedVolume, Lost, Orders};
 
 use super::Arena;
+use super::copies::copy_dir;
 
 /// The disk and the clock of a node. Their files lie beside its directory.
 #[derive(Clone)]
@@ -92,7 +93,7 @@ impl Arena {
     /// Copies the log and the state of a node, whose process must have ended.
     pub fn back_up(&self, node: u32) -> Result<(), String> {
         let (dir, copy) = (raft_dir(&self.node_dir(node)), self.beside(node, "copy"));
-        copied(&dir, &copy).map_err(|error| format!("{}: {error}", dir.display()))
+        copy_dir(&dir, &copy).map_err(|error| format!("{}: {error}", dir.display()))
     }
 
     /// Puts the copy in the place of the original. The original is moved to `node1.lost`.
@@ -116,18 +117,4 @@ impl Arena {
     pub fn wrong_reads(&self, node: u32) -> Result<u64, String> {
         self.with(node, |node| node.base.clock.wrong_reads().map_err(|error| error.to_string()))
     }
-}
-
-fn copied(from: &Path, to: &Path) -> io::Result<()> {
-    fs::create_dir(to)?;
-    for entry in fs::read_dir(from)? {
-        let entry = entry?;
-        let (path, target) = (entry.path(), to.join(entry.file_name()));
-        if path.is_dir() {
-            copied(&path, &target)?;
-        } else {
-            fs::copy(&path, &target)?;
-        }
-    }
-    Ok(())
 }

@@ -28,6 +28,7 @@
 //! ```
 
 pub mod cluster;
+mod copies;
 pub mod doors;
 pub mod entrance;
 pub mod faults;
@@ -94,6 +95,8 @@ pub struct Arena {
     doors: Doors,
     has_side_ports: bool,
     deaths: Mutex<Vec<Death>>,
+    /// `None` while the logs are whole, and so need no copies.
+    log_copies: Option<Mutex<Vec<PathBuf>>>,
     said: PathBuf,
     dir: TempDir,
 }
@@ -179,6 +182,18 @@ impl Arena {
     /// The data directory of a node.
     pub fn node_dir(&self, node: u32) -> PathBuf {
         self.dir().join(format!("node{node}"))
+    }
+
+    /// The data directories of all members.
+    pub fn node_dirs(&self) -> BTreeMap<u32, PathBuf> {
+        self.nodes().into_iter().map(|node| (node, self.node_dir(node))).collect()
+    }
+
+    /// Sets a variable in the environment of all nodes, from their next start on.
+    pub fn set_variable(&mut self, name: &str, value: &str) {
+        for program in std::iter::once(&mut self.program).chain(&mut self.other) {
+            program.settings.push((name.to_owned(), value.to_owned()));
+        }
     }
 
     /// The nodes that belong to the cluster, whether they run or not.

@@ -1,8 +1,9 @@
 //! The program under test: as a node that runs, and as the commands that people have.
 
 use std::fs::File;
+use std::io::{self, Write as _};
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::{Child, Command, Stdio};
 
 use conclave_xmpp::sasl::ITERATIONS_MIN;
 
@@ -43,6 +44,16 @@ impl Program {
         command.envs(self.settings.iter().map(|(name, value)| (name, value)));
         command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(said);
         Ok(command)
+    }
+
+    /// Starts a command for the node with this directory. Appends its words and its output to the file `transcript`.
+    pub fn start(&self, dir: &Path, words: &[&str], transcript: &Path) -> io::Result<Child> {
+        let mut transcript = File::options().create(true).append(true).open(transcript)?;
+        writeln!(transcript, "$ conclave {} --dir {}", words.join(" "), dir.display())?;
+
+        let mut command = self.command();
+        command.args(words).arg("--dir").arg(dir);
+        command.stdin(Stdio::null()).stdout(transcript.try_clone()?).stderr(transcript).spawn()
     }
 
     /// Runs a command for the node with this directory, and returns its output. The error is the command's complaint.

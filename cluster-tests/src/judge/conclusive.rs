@@ -28,6 +28,10 @@ fn of_the_journal(evidence: &Evidence<'_>) -> Vec<String> {
     }
     let lacking = lacking(evidence.run);
     let mut missing: Vec<String> = lacking.iter().map(|shard| format!("the journal has nothing of shard {shard}")).collect();
+    if evidence.run.plan.aged_bytes.is_some() {
+        // The logs are purged on purpose. The reader leaves out a shard that lacks any later entry.
+        return missing;
+    }
     let mut first: BTreeMap<u16, u64> = BTreeMap::new();
     for replica in &evidence.run.replicas {
         if let (Some(shard), Some((begin, _))) = (replica.shard, replica.entries) {

@@ -6,7 +6,13 @@ use serde::{Deserialize, Serialize};
 #[serde(tag = "what", rename_all = "snake_case")]
 pub enum PhoneEvent {
     /// An upload has ended. It has no status without a whole response.
-    Put { file: String, bytes: u64, status: Option<u16> },
+    Put {
+        file: String,
+        bytes: u64,
+        #[serde(default)]
+        sha256: String,
+        status: Option<u16>,
+    },
     /// A download has ended. It began at `since`, after the end of the upload.
     Got { file: String, since: u64, status: Option<u16>, is_intact: bool },
     /// The phone has dropped its connection or logged out. It had its seat and its push registration at some time after `since`.

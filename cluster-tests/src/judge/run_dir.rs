@@ -21,6 +21,9 @@ pub struct RunPlan {
     pub promises: Vec<String>,
     /// How many nodes there are at the beginning.
     pub nodes: u32,
+    /// If the cluster is aged: the most disk space that its old data takes at a node. The journal then begins after that data.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub aged_bytes: Option<u64>,
     /// How long faults come and go, in milliseconds.
     pub safety_ms: u64,
     /// After the faults everything must work again within this time, in milliseconds.

@@ -50,6 +50,8 @@ pub enum Proof {
         /// Words of a node that finds the damage itself, before an invariant is broken.
         complaint: Option<&'static str>,
     },
+    /// An aged run with this seed, at whose end replicas lack data. The slow tier plays it only without the bug.
+    Aged { seed: u64 },
     /// A test that plants the bug by itself.
     Test {
         promise: &'static str,
@@ -74,6 +76,11 @@ pub fn markdown() -> String {
                     text += &format!(
                         "| `{name}` | {what} | a test of its own | | {promise} | `cargo test --workspace {command}` |\n"
                     );
+                    continue;
+                }
+                Proof::Aged { seed } => {
+                    let command = format!("chaos run --aged --seed {seed} --planted {name}");
+                    text += &format!("| `{name}` | {what} | processes: an aged run | {seed} | I8 | `{command}` |\n");
                     continue;
                 }
                 Proof::Simulated { trial, seed, promise } => (format!("simulation: `{trial}`"), seed, (*promise).to_owned()),
@@ -111,7 +118,7 @@ mod tests {
         assert!(PLANTED.is_sorted_by_key(|planted| planted.name));
         for proof in PLANTED.iter().flat_map(|planted| planted.proofs) {
             match proof {
-                Proof::Test { .. } => {}
+                Proof::Test { .. } | Proof::Aged { .. } => {}
                 Proof::Simulated { trial, .. } => {
                     assert!(crate::simulation::Trial::named(trial).is_some(), "{trial}");
                     assert!(!trial.starts_with("people_"), "the judge is asked for {trial}");

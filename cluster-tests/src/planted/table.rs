@@ -339,6 +339,11 @@ pub const PLANTED: &[Planted] = &[
         proofs: &[simulated("a_private_message_reaches_its_occupant_alone", 0, "I19"), judged(Whispers, 0, "I19")],
     },
     Planted {
+        name: "whole-by-log-alone",
+        what: "A replica counts as whole although it lacks archived messages or files.",
+        proofs: &[Proof::Aged { seed: 11 }],
+    },
+    Planted {
         name: "written-unkept",
         what: "A stanza is written to a client before the standby has it.",
         proofs: &[

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use super::fault::Fault;
-use super::{clients, clocks, disks, greedy, lives, losses, members, versions, volumes, wires};
+use super::{clients, clocks, disks, greedy, lives, losses, members, operator, rollback, versions, volumes, wires};
 use crate::dice::Dice;
 
 /// Faults of one lane come one after the other. Faults of different lanes come at the same time.
@@ -128,9 +128,18 @@ classes! {
     GreedyAccount: "greedy_account", Clients, 1, 2000..=10_000;
     /// Another program fills the volume of every node, far below its reserve. No node may end.
     DiskFills: "disk_fills", Lives, 1, 2000..=8000;
+    /// A node starts again and again on an old copy of its directory. Then it gets the right volume, or is replaced.
+    DiskRolledBack: "disk_rolled_back", Lives, 3, 0..=500;
+    /// An operator wipes, replaces and rolls nodes as soon as the program's commands allow it.
+    ObedientOperator: "obedient_operator", Lives, 3, 0..=500;
 }
 
 impl Class {
+    /// Whether only the seeds of aged runs choose the class. One more class would give every other known seed other faults.
+    pub fn is_for_aged_runs(self) -> bool {
+        matches!(self, Class::DiskRolledBack | Class::ObedientOperator)
+    }
+
     /// Whether the class needs a released program besides the program under test.
     pub fn needs_two_versions(self) -> bool {
         self == Class::OtherVersion
@@ -162,6 +171,7 @@ impl Class {
     /// Whether the class adds a node to the cluster or removes one for good, so that replicas move.
     pub fn moves_replicas(self) -> bool {
         matches!(self, Class::WipedDisk | Class::OldBackup | Class::Grow | Class::Shrink | Class::GrowWhileCut)
+            || self.is_for_aged_runs()
     }
 
     /// A cluster with fewer nodes cannot have this fault.
@@ -175,12 +185,12 @@ impl Class {
         Duration::from_millis(*lasts.start())..=Duration::from_millis(*lasts.end())
     }
 
-    /// Whether the class can spare some nodes and the wires between them. The other classes need more than one victim, or hit
-    /// clients.
+    /// Whether the class can spare some nodes and the wires between them. The other classes need more than one victim, hit
+    /// clients, or freeze all nodes to copy their logs.
     pub fn can_spare(self) -> bool {
         let hits_several =
             [Class::KillFollower, Class::KillTwo, Class::KillAll, Class::PowerLossAll, Class::DiskFills, Class::Ring];
-        !hits_several.contains(&self) && self.lane() != Lane::Clients
+        !hits_several.contains(&self) && self.lane() != Lane::Clients && !self.is_for_aged_runs()
     }
 
     /// Whether the class breaks wires between nodes.
@@ -222,6 +232,8 @@ impl Class {
             Class::SlowFsync => disks::slow(dice),
             Class::WipedDisk | Class::OldBackup => losses::loss(self, dice),
             Class::Grow | Class::GrowWhileCut => members::growth(self, number, dice),
+            Class::DiskRolledBack => rollback::rolled_back(dice),
+            Class::ObedientOperator => operator::obedient(dice),
             Class::Shrink => members::shrink(dice),
             Class::GreedyAccount => greedy::account(number),
             Class::ClockJump | Class::ClockDrift | Class::ClockYear => clocks::wrong(self, dice),

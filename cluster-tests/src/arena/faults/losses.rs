@@ -9,10 +9,10 @@ use super::victims::{one, others};
 use crate::dice::Dice;
 
 /// A node that must not serve ends within this time.
-const REFUSED_MAX: Duration = Duration::from_secs(30);
+pub(super) const REFUSED_MAX: Duration = Duration::from_secs(30);
 
 /// The new node has all data of the lost one within this time.
-const REPLACED_MAX: Duration = Duration::from_secs(90);
+pub(super) const REPLACED_MAX: Duration = Duration::from_secs(90);
 
 pub(super) fn loss(class: Class, dice: Dice) -> Box<dyn Fault> {
     Box::new(Loss { class, dice, victim: 0, new: 0, refused: false })

@@ -129,6 +129,7 @@ impl Growth {
 
 /// Lets a new node join, and returns its number. The node does not run yet. It is claimed before another fault can choose it.
 pub(super) fn take_in(scene: Scene<'_>) -> Result<u32, String> {
+    scene.arena.copy_logs()?;
     let invitation = scene.arena.by_any(None, |by| scene.arena.invite(by))?;
     scene.claims.add(invitation.node);
     scene.arena.join(&invitation).map(|()| invitation.node)
@@ -136,6 +137,7 @@ pub(super) fn take_in(scene: Scene<'_>) -> Result<u32, String> {
 
 /// Lets the other nodes remove a node.
 pub(super) fn take_out(arena: &Arena, node: u32) -> Result<(), String> {
+    arena.copy_logs()?;
     // The cluster may have removed the node although the answer was lost.
     arena.by_any(Some(node), |by| if arena.is_forgotten(node) { arena.strike_off(node) } else { arena.remove(by, node) })
 }

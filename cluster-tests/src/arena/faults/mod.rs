@@ -10,6 +10,8 @@ mod injector;
 mod lives;
 mod losses;
 mod members;
+mod operator;
+mod rollback;
 mod schedule;
 mod versions;
 mod victims;

@@ -2,6 +2,7 @@
 //! to judge it.
 
 mod accounts;
+mod aged;
 mod order;
 mod phones;
 mod programs;
@@ -12,7 +13,6 @@ mod soak;
 mod stalls;
 pub mod upgrade;
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -31,6 +31,7 @@ pub use soak::soak;
 pub use upgrade::upgrade_and_judge;
 
 use self::accounts::Devices;
+use self::aged::Past;
 use self::samples::Sampling;
 use self::stalls::Stalls;
 use crate::arena::faults::{Class, Injector, Schedule};
@@ -65,6 +66,7 @@ const HISTORY_MAX: u32 = 10_000;
 
 /// How many entries each log keeps: all of a run.
 const LOG_ENTRIES_KEPT: u32 = 1_000_000;
+const KEPT_VARIABLE: &str = "CONCLAVE_LOG_ENTRIES_KEPT";
 
 /// Everybody is in all rooms within this time, even if the machine does other things, too.
 const ARRIVED_MAX: Duration = Duration::from_secs(60);
@@ -126,7 +128,9 @@ pub(crate) fn run(
     }
     fs::create_dir_all(&dir).map_err(io)?;
     let recorder = Recorder::to(&dir.join("history.jsonl")).map_err(io)?;
-    let arena = Arc::new(Arena::start(ground(order, programs, &dir)?)?);
+    let mut arena = Arena::start(ground(order, programs, &dir)?)?;
+    let past = order.aged.then(|| Past::create(&mut arena)).transpose()?;
+    let arena = Arc::new(arena);
     let level = if order.needs_two_versions() { upgrade::status(&arena)?.feature_level } else { FEATURE_LEVEL };
     let plan = serde_json::to_string_pretty(&plan(order, programs, level)?).map_err(|error| error.to_string())?;
     fs::write(dir.join("plan.json"), plan).map_err(io)?;
@@ -149,7 +153,10 @@ pub(crate) fn run(
     }
     let written = |error: crate::judge::NoRun| error.to_string();
     write_lines(&dir.join("samples.jsonl"), &sampling.end()).map_err(written)?;
-    let logs = reader::read(&arena.nodes().into_iter().map(|node| (node, arena.node_dir(node))).collect::<BTreeMap<_, _>>());
+    let logs = past.as_ref().map_or_else(|| reader::read(&arena.node_dirs()), |past| past.read_logs(&arena));
+    if let Some(past) = past {
+        findings.extend(past.audit(&arena, &recorder.history(), &logs));
+    }
     let findings: Vec<Finding> = findings.into_iter().chain(logs.lacking).map(|what| Finding { what }).collect();
     write_lines(&dir.join("journal.jsonl"), &logs.journal).map_err(written)?;
     write_lines(&dir.join("replicas.jsonl"), &logs.replicas).map_err(written)?;
@@ -245,9 +252,10 @@ fn ground(order: &Order, programs: &Programs, said: &Path) -> Result<Ground, Str
         // The administrator of the service is one of the talkers, and the judge expects that bans and other bars hold for
         // everybody.
         .with("CONCLAVE_ADMINS_IN_ROOMS", "anyone")
-        .with("CONCLAVE_LOG_ENTRIES_KEPT", &LOG_ENTRIES_KEPT.to_string());
+        .with(KEPT_VARIABLE, &LOG_ENTRIES_KEPT.to_string());
     let ground = order.traffic.settings().iter().fold(ground, |ground, (name, value)| ground.with(name, value));
     let ground = if order.traffic == Profile::Phones { ground.with_side_ports() } else { ground };
+    let ground = if order.aged { aged::ground(ground) } else { ground };
     Ok(match &order.planted {
         Some(bug) => ground.with("CONCLAVE_PLANTED", bug),
         None => ground,
@@ -262,6 +270,7 @@ fn plan(order: &Order, programs: &Programs, level: u32) -> Result<RunPlan, Strin
         faults: order.faults.iter().map(|class: &Class| class.name().to_owned()).collect(),
         promises: order.promises().into_iter().filter(|promise| level >= level_of(promise)).map(str::to_owned).collect(),
         nodes: order.nodes,
+        aged_bytes: order.aged.then_some(aged::DISK_BYTES),
         safety_ms: milliseconds(order.safety),
         liveness_ms: milliseconds(PROVED_MAX),
         grace_ms: milliseconds(grace(order)),

@@ -17,6 +17,8 @@ pub struct Order {
     pub faults: Vec<Class>,
     /// The number of nodes at the beginning.
     pub nodes: u32,
+    /// Whether the cluster begins with archives, files, accounts and purged logs.
+    pub aged: bool,
     /// How many times all nodes change their program, one after the other. If they do, there are no other faults.
     pub upgrades: u32,
     /// How long faults come and go.
@@ -32,12 +34,24 @@ pub const SAFETY: Duration = Duration::from_secs(15);
 /// The most classes of faults in one run. With more classes, each fault would last only a moment.
 const CLASSES_MAX: usize = 3;
 
+/// The faults of aged runs. Seeds take these in turn, and likewise [`AGED_NODES`], so 35 seeds in a row have every pair.
+const AGED_FAULTS: [&[Class]; 7] = [
+    &[Class::DiskRolledBack, Class::PowerLossAll],
+    &[Class::ObedientOperator],
+    &[Class::ObedientOperator, Class::KillHome],
+    &[Class::DiskRolledBack, Class::RestartLoop],
+    &[Class::ObedientOperator],
+    &[Class::ObedientOperator, Class::PowerLossAll],
+    &[Class::ObedientOperator, Class::DiskRolledBack],
+];
+const AGED_NODES: [u32; 5] = [7, 3, 4, 5, 6];
+
 /// The number of nodes for a run with these faults: three, or more if a class needs more. If a fault removes a node or loses it
 /// for good while others come, there is one node more. Then the other faults still have the nodes that they need, and the cluster
 /// has a majority.
 pub fn nodes_for(faults: &[Class]) -> u32 {
     let most = faults.iter().map(|class| class.nodes_min()).max().unwrap_or(0);
-    let takes_out = |class: &Class| matches!(class, Class::Shrink | Class::WipedDisk | Class::OldBackup);
+    let takes_out = |class: &Class| matches!(class, Class::Shrink | Class::WipedDisk | Class::OldBackup | Class::DiskRolledBack);
     let spare = u32::from(faults.len() > 1 && faults.iter().any(takes_out));
     u32::try_from(most).unwrap_or(u32::MAX).max(3) + spare
 }
@@ -54,7 +68,8 @@ impl Order {
     pub fn choosing(seed: u64, two_versions: bool) -> Order {
         let mut dice = Dice::new(seed);
         let profiles = Profile::BY_SEED;
-        let classes: Vec<Class> = Class::ALL.into_iter().filter(|class| two_versions || !class.needs_two_versions()).collect();
+        let is_chosen = |class: &Class| !class.is_for_aged_runs() && (two_versions || !class.needs_two_versions());
+        let classes: Vec<Class> = Class::ALL.into_iter().filter(is_chosen).collect();
         let turn = |of: usize| usize::try_from(seed % of as u64).unwrap_or_default();
         let mut faults = vec![classes[turn(classes.len())]];
         for _ in 1..1 + dice.below(CLASSES_MAX) {
@@ -70,7 +85,14 @@ impl Order {
         let round = usize::try_from(seed / classes.len() as u64).unwrap_or_default();
         let traffic = profiles[(turn(profiles.len()) + round) % profiles.len()];
         let nodes = nodes_for(&faults);
-        Order { seed, traffic, faults, nodes, upgrades: 0, safety: SAFETY, planted: None }
+        Order { seed, traffic, faults, nodes, aged: false, upgrades: 0, safety: SAFETY, planted: None }
+    }
+
+    /// The order for a seed on an aged cluster. Each class comes once. The traffic is light, and adds messages, files and accounts.
+    pub fn aged(seed: u64) -> Order {
+        let faults = AGED_FAULTS[seed as usize % AGED_FAULTS.len()].to_vec();
+        let nodes = AGED_NODES[seed as usize % AGED_NODES.len()];
+        Order { traffic: Profile::Phones, faults, nodes, aged: true, safety: Duration::ZERO, ..Order::of(seed) }
     }
 
     /// Whether the run needs a released program besides the program under test.
@@ -108,10 +130,11 @@ impl Order {
 
     /// The name of the run's directory.
     pub fn name(&self) -> String {
+        let kind = if self.aged { "aged" } else { "seed" };
         match &self.planted {
             None if self.upgrades > 0 => format!("upgrade-{}", self.seed),
-            Some(bug) => format!("{bug}-seed-{}", self.seed),
-            None => format!("seed-{}", self.seed),
+            Some(bug) => format!("{bug}-{kind}-{}", self.seed),
+            None => format!("{kind}-{}", self.seed),
         }
     }
 }
@@ -123,7 +146,12 @@ impl std::fmt::Display for Order {
         if self.upgrades > 0 {
             return write!(f, "seed {seed}: {traffic} while all nodes change their program {} times", self.upgrades);
         }
-        write!(f, "seed {seed}: {traffic} under {} for {} s", faults.join(", "), self.safety.as_secs())?;
+        write!(f, "seed {seed}: {traffic} under {}", faults.join(", "))?;
+        if self.aged {
+            write!(f, " on {} aged nodes", self.nodes)?;
+        } else {
+            write!(f, " for {} s", self.safety.as_secs())?;
+        }
         self.planted.iter().try_for_each(|bug| write!(f, ", with the bug {bug}"))
     }
 }
@@ -135,6 +163,21 @@ mod tests {
     #[test]
     fn seeds_keep_their_traffic() {
         assert_eq!([11, 12, 100].map(|seed| Order::of(seed).traffic), [Profile::Contacts, Profile::Chat, Profile::SlowReaders]);
+    }
+
+    #[test]
+    fn ordinary_seeds_keep_their_first_fault() {
+        assert_eq!([35, 36].map(|seed| Order::of(seed).faults[0]), [Class::DiskFills, Class::KillHome]);
+    }
+
+    #[test]
+    fn aged_seeds_bring_both_classes_to_each_number_of_nodes() {
+        for class in [Class::DiskRolledBack, Class::ObedientOperator] {
+            for nodes in 3..=7 {
+                let mut orders = (1..=35).map(Order::aged);
+                assert!(orders.any(|order| order.nodes == nodes && order.faults.contains(&class)), "{class} on {nodes}");
+            }
+        }
     }
 
     #[test]

@@ -33,7 +33,8 @@ const MIB: u64 = 1024 * 1024;
 pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
     let run = evidence.run;
     let uploads = evidence.phones.iter().map(|(_, event)| if let PhoneEvent::Put { bytes, .. } = event { *bytes } else { 0 });
-    let disk = DISK_MAX + DISK_OF_OPERATION * evidence.asked.len() as u64 + uploads.sum::<u64>();
+    let at_first = DISK_MAX + run.plan.aged_bytes.unwrap_or(0);
+    let disk = at_first + DISK_OF_OPERATION * evidence.asked.len() as u64 + uploads.sum::<u64>();
     let mut nodes: BTreeMap<u32, Vec<&Sample>> = BTreeMap::new();
     run.samples.iter().for_each(|sample| nodes.entry(sample.node).or_default().push(sample));
     let of_node = |(node, samples): (&u32, &Vec<&Sample>)| {

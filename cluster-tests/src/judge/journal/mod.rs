@@ -1,6 +1,7 @@
 //! The journal: the entries in the nodes' logs at the end of a run, as JSON lines. The checkers compare it with what clients did
 //! and saw.
 
+pub mod checkpoints;
 pub mod reader;
 pub mod replay;
 

@@ -5,21 +5,30 @@ use std::collections::BTreeMap;
 use conclave_cluster::shard::entry::{ShardChange, ShardEntry};
 use conclave_cluster::wire::{Undecodable, log};
 use conclave_cluster::{Frame, Incarnation, Shard};
+use conclave_muc::archive::Archived;
 use conclave_muc::change::{Invitations, Item, Moderation, Said};
 use conclave_muc::{Change, Effect, Role, RoomConfig, SeatChange, What};
 use conclave_xmpp::{Attachment, Fragment, Timestamp, ns, stanza_text};
 
+use super::checkpoints::Checkpoint;
 use super::{Deed, LoggedEntry, NewRank};
 
-/// Applies the log of one shard from its first entry on.
+/// Applies the log of one shard from its first entry on, or from a checkpoint.
 pub struct Replay {
     shard: u16,
     applied: Shard,
+    /// What the entries so far have changed in the archive.
+    pub archived: Vec<Archived>,
 }
 
 impl Replay {
     pub fn new(shard: u16) -> Replay {
-        Replay { shard, applied: Shard::default() }
+        Replay { shard, applied: Shard::default(), archived: Vec::new() }
+    }
+
+    pub fn after(shard: u16, checkpoint: &Checkpoint) -> Result<Replay, Undecodable> {
+        let applied = Shard::read(Some(checkpoint.index), &checkpoint.pairs)?;
+        Ok(Replay { shard, applied, archived: Vec::new() })
     }
 
     /// Takes the next entry. Raft's own entries have no bytes, and make no line.
@@ -30,6 +39,7 @@ impl Replay {
         };
         let entry = log::decode(bytes)?;
         let applied = self.applied.apply(index, &entry);
+        self.archived.extend(applied.archived);
         let left = applied.frame.as_deref().map(left).unwrap_or_default();
         // A void entry sends no message, so its index stands in for the stanza id.
         let stanza_id = applied.frame.as_deref().and_then(stanza_id).unwrap_or_else(|| format!("{index:016x}"));

@@ -6,7 +6,7 @@ use crate::judge::PhoneEvent;
 pub(super) fn event(since: u64, words: &[&str]) -> PhoneEvent {
     let must = |at: usize| words[at].to_owned();
     match words[0] {
-        "put" => PhoneEvent::Put { file: must(1), bytes: 1, status: words[2].parse().ok() },
+        "put" => PhoneEvent::Put { file: must(1), bytes: 1, sha256: String::new(), status: words[2].parse().ok() },
         "got" => PhoneEvent::Got { file: must(1), since, status: words[2].parse().ok(), is_intact: words[2..] == ["200"] },
         "asleep" => PhoneEvent::Asleep { since },
         "written" => PhoneEvent::Written { send: must(1), to: must(2) },

@@ -3,7 +3,7 @@
 use conclave_client::Connection;
 use tokio::time::timeout;
 
-use super::http::{Slot, UPLOAD_SERVICE};
+use super::http::{Slot, UPLOAD_SERVICE, sha256};
 use super::{Actor, Attempt, PATIENCE};
 use crate::arena::side_ports::SidePorts;
 use crate::judge::PhoneEvent;
@@ -59,7 +59,7 @@ async fn upload(actor: &mut Actor, kept: &mut Option<Connection>, files: &mut Ve
     content.truncate(size);
     let node = actor.any_node()?;
     let status = timeout(PATIENCE, slot.put(node.web, &content)).await.ok().and_then(Result::ok).map(|response| response.status);
-    actor.note(node.node, PhoneEvent::Put { file: name.clone(), bytes: size as u64, status });
+    actor.note(node.node, PhoneEvent::Put { file: name.clone(), bytes: size as u64, sha256: sha256(&content), status });
     files.push(File { name, slot, content });
     if status == Some(201) { Ok(()) } else { Err("the file is not acknowledged".into()) }
 }

@@ -4,6 +4,7 @@ use std::io;
 use std::net::SocketAddr;
 
 use conclave_xmpp::Element;
+use sha2::{Digest, Sha256};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
@@ -54,6 +55,11 @@ impl Slot {
     pub async fn get(&self, node: SocketAddr) -> io::Result<Response> {
         exchange(node, &format!("GET {} HTTP/1.1", self.get_path), &[]).await
     }
+}
+
+/// The hash by which a run recognises a file, in hexadecimal digits.
+pub fn sha256(content: &[u8]) -> String {
+    Sha256::digest(content).iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 async fn exchange(node: SocketAddr, head: &str, body: &[u8]) -> io::Result<Response> {

@@ -73,6 +73,7 @@ fn plan(profile: Profile, seed: u64, settings: &WorldSettings) -> RunPlan {
         faults: Vec::new(),
         promises: tested.map(|number| (*number).to_owned()).collect(),
         nodes: settings.nodes,
+        aged_bytes: None,
         safety_ms: SAFETY_MS,
         liveness_ms: 0,
         grace_ms: settings.grace_ms,

@@ -26,6 +26,7 @@ mod weather;
 use std::path::{Path, PathBuf};
 
 use cluster_tests::ProcessCluster;
+use cluster_tests::arena::runner::upgrade::scenarios::more_scenarios;
 
 use crate::PROGRAM;
 
@@ -37,14 +38,6 @@ fn three(settings: &[(&str, &str)]) -> ProcessCluster {
 /// The project's own scenarios.
 fn spec() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../spec").canonicalize().expect("spec/ is part of the project")
-}
-
-/// The directories in `CONCLAVE_SCENARIOS`. Relative ones begin at the workspace.
-fn more_scenarios() -> Vec<PathBuf> {
-    let Some(directories) = std::env::var_os("CONCLAVE_SCENARIOS") else { return Vec::new() };
-    let workspace = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    let named = std::env::split_paths(&directories).filter(|directory| !directory.as_os_str().is_empty());
-    named.map(|directory| workspace.join(directory)).collect()
 }
 
 /// Reads a number from an environment variable.

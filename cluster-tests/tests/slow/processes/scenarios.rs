@@ -6,8 +6,8 @@ use cluster_tests::ProcessCluster;
 use cluster_tests::arena::wait::LIMIT;
 use conclave_scansion::{Options, Targets, files, play_file};
 
-use super::{PROGRAM, more_scenarios, spec};
-use cluster_tests::arena::runner::upgrade::scenarios::{CONTACTS, FILES_URL};
+use super::{PROGRAM, spec};
+use cluster_tests::arena::runner::upgrade::scenarios::{CONTACTS, FILES_URL, given_scenarios};
 
 /// Plays every scenario once for each way to spread the clients over the nodes: client i is on node (i + rotation) mod nodes.
 async fn all_scenarios_on(nodes: u32) {
@@ -29,11 +29,7 @@ async fn all_scenarios_on(nodes: u32) {
 fn scripts() -> Vec<PathBuf> {
     let mut scripts = files::scripts(&spec()).unwrap();
     assert!(scripts.len() > 100, "only {} scripts were found", scripts.len());
-    for directory in more_scenarios() {
-        let more = files::scripts(&directory).unwrap_or_else(|error| panic!("{}: {error}", directory.display()));
-        assert!(!more.is_empty(), "{} has no scenarios", directory.display());
-        scripts.extend(more);
-    }
+    scripts.extend(given_scenarios().unwrap());
     scripts
 }
 

@@ -50,7 +50,10 @@ fn pure_crates_use_what_is_allowed_and_nothing_else() {
 const ARROWS: &[(&str, &[&str])] = &[
     (
         "cluster-tests",
-        &["accounts", "client", "cluster", "config", "muc", "node", "preload", "raft", "scansion", "server", "testkit", "xmpp"],
+        &[
+            "accounts", "archive", "client", "cluster", "config", "muc", "node", "preload", "raft", "scansion", "server",
+            "testkit", "xmpp",
+        ],
     ),
     ("conclave-xmpp", &[]),
     ("conclave-muc", &["xmpp"]),

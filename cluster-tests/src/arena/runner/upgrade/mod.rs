@@ -30,13 +30,13 @@ const BACK_MAX: Duration = Duration::from_secs(90);
 /// People talk for so long in each mixture of versions.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// Upgrades a cluster of three nodes so many times while people talk, judges the run, and prints a table of the steps. Returns
+/// Upgrades a cluster `rounds` times while people talk, judges the run, and prints a table of the steps. Returns
 /// whether all invariants were kept and nobody was seen leaving.
 ///
 /// An upgrade from one program to another also fails on a silence that is too long. A rolling restart of one program does not,
 /// because the test suite plays it on machines of any speed.
-pub fn upgrade_and_judge(seed: u64, rounds: u32, programs: &Programs, dir: &Path) -> bool {
-    let order = Order { traffic: Profile::Chat, faults: vec![Class::Drain], nodes: 3, upgrades: rounds, ..Order::of(seed) };
+pub fn upgrade_and_judge(seed: u64, nodes: u32, rounds: u32, programs: &Programs, dir: &Path) -> bool {
+    let order = Order { traffic: Profile::Chat, faults: vec![Class::Drain], nodes, upgrades: rounds, ..Order::of(seed) };
     let passed = run_and_judge(&order, programs, dir);
     let Ok(run) = Run::read(&dir.join(order.name())).inspect_err(|error| eprintln!("{error}")) else { return false };
     print!("{}", table::table(&run.history));
@@ -80,7 +80,8 @@ fn in_turn(status: &ClusterStatus) -> Vec<u32> {
 fn change(arena: &Arena, node: u32, record: impl Fn(FaultStage, String)) -> Result<(), String> {
     record(FaultStage::Begun, told(&status(arena)?));
     match arena.with_other_program().into_iter().find(|other| *other != node) {
-        // Programs of level 2 drain at once, and do not know how to wait until it is safe.
+        // Programs of level 2 drain at once, and do not know how to wait until it is safe. From four nodes on, 0.12.0
+        // never finds it safe to stop a voter of meta. So only upgraded nodes are asked that.
         None => arena.by_any(Some(node), |by| arena.drain(by, node))?,
         Some(upgraded) => arena.drain_when_safe(upgraded, node, DRAINED_MAX)?,
     }
