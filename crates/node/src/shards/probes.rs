@@ -20,7 +20,7 @@ use tokio::time::timeout;
 use tonic::{Request, Response, Status};
 
 use crate::locks::Locked;
-use crate::membership::Cluster;
+use crate::membership::{Cluster, raft_id};
 use crate::shards::shard_task::Replicas;
 use crate::storage::refill::Refill;
 use crate::telemetry::alarms::{Alarm, Alarms};
@@ -115,9 +115,9 @@ impl Probes {
         let mut commits_before = Totals::default();
         let mut reports = BTreeMap::new();
         loop {
-            self.0.alarms.set(Alarm::PeerRefused, refused_peer(&cluster));
-
             let peers = peers(&cluster);
+            self.0.alarms.set(Alarm::PeerRefused, refused_peer(&cluster, &peers));
+
             reports.retain(|node, _| peers.contains(node));
             let mut asked: FuturesUnordered<_> = peers.iter().map(|node| probe(&cluster, *node)).collect();
             while let Some((node, report)) = asked.next().await {
@@ -173,9 +173,10 @@ fn slow_peer(reports: &BTreeMap<u32, Report>) -> Option<u32> {
     reports.iter().find(|(_, report)| report.slow >= SLOW_PROBES).map(|(node, _)| *node)
 }
 
-/// The text of [`Alarm::PeerRefused`], if it is due.
-fn refused_peer(cluster: &Cluster) -> Option<String> {
-    let node = *cluster.raft().refused_peers().first()?;
+/// The text of [`Alarm::PeerRefused`], if it is due. Only `members` count: the transport keeps a removed node for a while.
+fn refused_peer(cluster: &Cluster, members: &[u32]) -> Option<String> {
+    let refused = cluster.raft().refused_peers();
+    let node = members.iter().find(|node| refused.contains(&raft_id(**node)))?;
     Some(format!(
         "node {node} was refused, because its data directory lacks what it had acknowledged; start it on its current volume, or \
          run `conclave cluster remove {node}` and add a new node"
