@@ -9,6 +9,7 @@ mod growth;
 mod homes;
 mod journal;
 mod minority;
+mod partitions;
 mod races;
 mod restart;
 mod resuming;

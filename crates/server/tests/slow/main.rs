@@ -21,6 +21,7 @@ mod greedy;
 mod hostile;
 mod import;
 mod ldap;
+mod manual;
 mod oidc;
 mod old_disks;
 mod open_files;

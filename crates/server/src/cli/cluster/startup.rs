@@ -7,7 +7,7 @@ use crate::admin::cluster::ClusterHealth;
 use crate::admin::startup::Starting;
 use crate::cli::terminal;
 
-const ADVICE: &str = "if the other nodes are down, start them. If most disks are lost, stop this node, and recover its data with \
+const ADVICE: &str = "if the other nodes are down, start them. If their disks are lost, stop this node, and recover its data with \
                       `conclave backup salvage`";
 
 pub(super) fn table(starting: &Starting) -> String {

@@ -1,0 +1,160 @@
+//! Follows the procedures of `operations.md` and `recovery.md` on real nodes, with the commands that the pages have.
+//!
+//! A cluster has five nodes, or `MANUAL_NODES`. The upgrade begins with the program `CONCLAVE_OLD`, if that is set.
+
+mod accounts;
+mod backups;
+mod clocks;
+mod content;
+mod damage;
+mod disk_space;
+mod machine;
+mod membership;
+mod outages;
+mod page;
+mod restarts;
+mod shell;
+mod site;
+
+use std::path::PathBuf;
+use std::time::Instant;
+
+use crate::common::CONCLAVE;
+use page::Section;
+use site::Site;
+
+const PAGES: [&str; 2] = ["operations.md", "recovery.md"];
+
+/// The title of a section or of a situation in recovery's table, and the function that follows it.
+struct Procedure(&'static str, fn(&mut Site, &Section));
+
+const UPGRADES: &[Procedure] = &[
+    Procedure("From 0.12.0, with four or more nodes", restarts::upgrade_first_node),
+    Procedure("Upgrade", restarts::upgrade),
+    Procedure("Restart a node", restarts::restart),
+    Procedure("Undo a drain", restarts::undrain),
+];
+
+const MEMBERSHIP: &[Procedure] = &[
+    Procedure("Rotate the cluster secret", membership::rotate_secret),
+    Procedure("Change the addresses of nodes", membership::change_addresses),
+    Procedure("Add and remove nodes", membership::add_and_remove),
+];
+
+const OUTAGES: &[Procedure] = &[
+    Procedure("One node is down; its disk is intact", outages::one_node),
+    Procedure("Several nodes are down; the disks are intact", outages::two_nodes),
+    Procedure("Recovery", outages::all_nodes),
+    Procedure("A damaged archive", damage::archive),
+    // After the damage, because a new day closes the archive's segment, and a start checks only the open one.
+    Procedure("A wrong clock", clocks::repair),
+    Procedure("A disk is full", disk_space::fill),
+    Procedure("Disk space", disk_space::free),
+];
+
+const REPLACEMENTS: &[Procedure] = &[
+    Procedure("An old disk", damage::old_disk),
+    Procedure("The node does not start, and names a damaged file", damage::log),
+    Procedure("One node has lost its disk", membership::replace_disks),
+];
+
+const BACKUPS: &[Procedure] = &[
+    Procedure("Operations", outages::inspect),
+    Procedure("Add accounts from a CSV file", accounts::import),
+    Procedure("Export an account", accounts::export),
+    Procedure("Backups", backups::create),
+    Procedure("Restore a backup", backups::restore),
+    Procedure("Several disks are lost", backups::salvage),
+];
+
+/// What no procedure runs: the title of a section, and the beginning of its commands. An empty one stands for the whole section.
+const EXCEPTIONS: &[(&str, &str)] = &[
+    // The plays of `cluster-tests/src/kubelet` and `deploy/helm/check` have the pods that these need.
+    ("Kubernetes", ""),
+    ("Restore a backup", "kubectl "),
+    // This is for the first release only.
+    ("Upgrade", "conclave cluster drain NODE"),
+    // This opens an editor.
+    ("Files in a backup", "systemctl edit "),
+    // The way out is the salvage above. The test `old_disks` of `raft` brings the situation about.
+    ("A node exits with `has two histories`", ""),
+    // These configure fail2ban, and do not reach a node.
+    ("Password guessing", ""),
+    // These concern one process, whatever its cluster: see the tests `certificate` and `open_files`.
+    ("Operations", "conclave reload"),
+    ("Alarms", "prlimit "),
+    // This has no command, and needs the network of `cluster-tests`: see its test `processes::partitions`.
+    ("The network is partitioned", ""),
+];
+
+/// Follows the procedures on one cluster. After each, the cluster must have all that it has ever acknowledged.
+fn follow(program: impl Into<PathBuf>, procedures: &[Procedure]) {
+    let mut site = Site::new(&program.into());
+
+    for Procedure(title, run) in procedures {
+        println!("## {title}");
+        let began = Instant::now();
+        let section = Section::find(&PAGES, title);
+        run(&mut site, &section);
+
+        let skipped = skipped(&section);
+        assert!(skipped.is_empty(), "the procedure for {title:?} does not run {skipped:?}");
+
+        site.await_healthy();
+        site.check_content();
+        site.check_replicas();
+        site.talk();
+        println!("## {title}: {:.1?}", began.elapsed());
+    }
+}
+
+fn is_excepted(section: &Section, command: &str) -> bool {
+    EXCEPTIONS.iter().any(|(title, beginning)| *title == section.title && command.starts_with(beginning))
+}
+
+fn skipped(section: &Section) -> Vec<String> {
+    section.unused().into_iter().filter(|command| !is_excepted(section, command)).collect()
+}
+
+#[test]
+fn upgrades_and_restarts_lose_nothing() {
+    follow(std::env::var_os("CONCLAVE_OLD").unwrap_or_else(|| CONCLAVE.0.into()), UPGRADES);
+}
+
+#[test]
+fn changes_of_membership_lose_nothing() {
+    follow(CONCLAVE.0, MEMBERSHIP);
+}
+
+#[test]
+fn outages_and_their_repairs_lose_nothing() {
+    follow(CONCLAVE.0, OUTAGES);
+}
+
+#[test]
+fn a_replacement_of_disks_loses_nothing() {
+    follow(CONCLAVE.0, REPLACEMENTS);
+}
+
+#[test]
+fn backups_and_salvage_bring_everything_back() {
+    follow(CONCLAVE.0, BACKUPS);
+}
+
+#[test]
+fn every_command_and_situation_of_the_pages_has_a_procedure() {
+    let procedures = [UPGRADES, MEMBERSHIP, OUTAGES, REPLACEMENTS, BACKUPS].into_iter().flatten();
+    let followed: Vec<&str> = procedures.map(|procedure| procedure.0).collect();
+
+    let mut untested = PAGES.into_iter().flat_map(Section::all).collect::<Vec<_>>();
+    untested.retain(|section| !followed.contains(&section.title.as_str()) && !is_excepted(section, ""));
+    untested.retain(|section| section.is_situation || !skipped(section).is_empty());
+    let titles: Vec<String> = untested.into_iter().map(|section| section.title).collect();
+    assert!(titles.is_empty(), "add a procedure, or an exception with its reason, for {titles:?}");
+
+    for (title, beginning) in EXCEPTIONS {
+        let commands = Section::find(&PAGES, title).unused();
+        let applies = beginning.is_empty() || commands.iter().any(|command| command.starts_with(beginning));
+        assert!(applies, "{title:?} no longer needs the exception {beginning:?}");
+    }
+}

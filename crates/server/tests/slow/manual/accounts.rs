@@ -1,0 +1,39 @@
+//! The import and the export of accounts.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+
+use conclave_xmpp::FullJid;
+
+use super::content::{DIRECT_MESSAGE, user_shard};
+use super::page::Section;
+use super::site::{META, Site};
+use crate::common::{RawClient, Reach};
+
+pub fn import(site: &mut Site, section: &Section) {
+    let machine = site.non_voters(META).pop().unwrap_or(0);
+    let table = section.examples[0].replace("example.org", "localhost");
+    fs::write(site.machines[machine].home.join("staff.csv"), &table).unwrap();
+    site.run(machine, &section.script("user import"));
+
+    let c2s = site.machines[machine].node().status().addresses.c2s[0];
+    for row in table.lines().skip(1) {
+        let (name, password) = row.split_once(',').unwrap();
+        let jid = FullJid::parse(&format!("{}@localhost/desk", name.trim_end_matches("@localhost"))).unwrap();
+        RawClient::logging_in(c2s, 4, &jid, password.trim_matches('"'));
+    }
+}
+
+/// Exports an account at a node that has no replica of it.
+pub fn export(site: &mut Site, section: &Section) {
+    let machine = site.non_voters(Some(user_shard())).pop().unwrap_or(0);
+    site.run(machine, &section.script("user export").with("romeo", "user"));
+
+    let path = site.machines[machine].home.join("user.xml");
+    assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
+
+    let document = fs::read_to_string(path).unwrap();
+    for part in ["nurse@localhost", "tybalt@localhost", "<FN>Juliet</FN>", DIRECT_MESSAGE, "</server-data>"] {
+        assert!(document.contains(part), "the export lacks {part}");
+    }
+}

@@ -1,0 +1,81 @@
+//! Backups, restores and salvage.
+
+use std::fs;
+
+use super::page::{self, Section};
+use super::site::{META, Site};
+use super::{PAGES, outages};
+
+/// The seed on which a new cluster begins.
+const FIRST: usize = 0;
+
+pub fn create(site: &mut Site, section: &Section) {
+    let machine = site.non_voters(META).pop().unwrap_or(0);
+    site.run(machine, &section.script("backup check"));
+
+    let elsewhere =
+        section.script("kubectl exec").with("kubectl exec conclave-0 -- ", "").with("docker compose exec -T node1 ", "");
+    site.run(machine, &elsewhere);
+    site.run(machine, "conclave backup check conclave.backup");
+
+    assert!(site.machines[machine].home.join("timer").exists());
+    site.run(machine, &timer_job());
+    let checked = site.run(machine, "conclave backup check daily/*.backup");
+    assert!(checked.contains("1 of 1"), "the daily backup lacks the file: {checked}");
+}
+
+/// What systemd runs when the timer fires, with `daily` as the directory for backups.
+fn timer_job() -> String {
+    let unit = page::read("deploy/conclave-backup.service");
+    let mut script = "mkdir daily\nexport STATE_DIRECTORY=daily\n".to_owned();
+
+    for (key, value) in unit.lines().filter_map(|line| line.split_once('=')) {
+        match key {
+            "Environment" => script.extend(["export ", value, "\n"]),
+            "ExecStart" | "ExecStartPost" => script.extend([value.trim_start_matches("/bin/"), "\n"]),
+            _ => {}
+        }
+    }
+    script.replace("%%", "%")
+}
+
+pub fn restore(site: &mut Site, section: &Section) {
+    site.run(FIRST, &Section::find(&PAGES, "Backups").script("backup check"));
+    let old = site.status().cluster;
+    for machine in &mut site.machines {
+        machine.lose_disk();
+    }
+
+    restore_first(site, section, "conclave.backup");
+    site.start(site.all());
+    assert_ne!(site.status().cluster, old);
+}
+
+fn restore_first(site: &mut Site, section: &Section, file: &str) {
+    let peer = site.machines[FIRST].addresses.peer;
+    site.run(FIRST, &section.script("backup restore").with("10.0.0.1:7400", peer).with("conclave.backup", file));
+}
+
+/// Two disks are lost. Of five nodes, that is a minority, and only some shards stop.
+pub fn salvage(site: &mut Site, section: &Section) {
+    // Salvage may lose what only the lost disks had.
+    site.check_replicas();
+    for machine in outages::crash_two(site) {
+        site.machines[machine].lose_disk();
+    }
+    let survivors = site.running();
+    let status = site.attempt(survivors[0], &section.script("cluster status"));
+    assert!(!status.status.success() && status.stdout.contains("backup salvage"), "{status:?}");
+
+    site.stop_all();
+    let mounts = site.machines[FIRST].home.join("mnt");
+    fs::create_dir(&mounts).unwrap();
+    for machine in survivors {
+        fs::rename(site.machines[machine].data(), mounts.join(format!("node{machine}"))).unwrap();
+    }
+
+    site.run(FIRST, &section.script("backup salvage").with("/mnt/", "mnt/"));
+    restore_first(site, &Section::find(&PAGES, "Restore a backup"), "salvaged.backup");
+    site.run(FIRST, &section.script("/files").with("/mnt/", "mnt/"));
+    site.start(site.all());
+}

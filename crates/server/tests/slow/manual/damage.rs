@@ -1,0 +1,96 @@
+//! Damaged files and old disks.
+
+use std::fs;
+
+use super::machine::Machine;
+use super::page::Section;
+use super::site::{Site, eventually};
+use super::{content, membership};
+
+const SHARD: u16 = 0;
+
+/// Flips a bit of a message in the archive of a stopped node.
+fn damage_message(machine: &Machine, text: &str) {
+    let segment = machine.files(&format!("archive/{SHARD}"), "seg").remove(0);
+    let mut bytes = fs::read(&segment).unwrap();
+    let body = format!("<body>{text}");
+    let offset = bytes.windows(body.len()).position(|window| window == body.as_bytes()).unwrap();
+
+    bytes[offset] ^= 1;
+    fs::write(segment, bytes).unwrap();
+}
+
+/// Damages the same message in all replicas, and another in only one. Only the first may be lost.
+pub fn archive(site: &mut Site, section: &Section) {
+    let replicas = site.voters(Some(SHARD));
+    let mut oldest_first = site.running();
+    oldest_first.sort_by_cached_key(|machine| site.line(*machine).node);
+    let messages = site.content.messages[&SHARD].clone();
+
+    site.machines[replicas[0]].stop();
+    damage_message(&site.machines[replicas[0]], &messages[1]);
+    site.start([replicas[0]]);
+    site.check_replicas();
+
+    site.stop_all();
+    for machine in &replicas {
+        damage_message(&site.machines[*machine], &messages[0]);
+    }
+    site.start(site.all());
+    site.talk();
+    eventually(|| match content::archive(&mut site.client(0), SHARD) {
+        Err(error) if error.contains("damaged") => Ok(()),
+        other => Err(format!("the damaged archive gives {other:?}")),
+    });
+
+    for machine in oldest_first {
+        site.machines[machine].stop();
+        site.run(machine, &section.script("accept-loss"));
+        site.start([machine]);
+    }
+    site.content.messages.get_mut(&SHARD).unwrap().remove(0);
+}
+
+/// A member must not drop its damaged log. The operator replaces its machine.
+pub fn log(site: &mut Site, section: &Section) {
+    let damaged = site.voters(Some(SHARD))[0];
+    let node = site.line(damaged).node;
+    site.machines[damaged].crash();
+
+    let segment = site.machines[damaged].files("raft/log", "segment").remove(0);
+    let mut bytes = fs::read(&segment).unwrap();
+    let middle = bytes.iter().rposition(|byte| *byte != 0).unwrap() / 2;
+    bytes[middle..middle + 64].iter_mut().for_each(|byte| *byte ^= 1);
+    fs::write(&segment, bytes).unwrap();
+
+    let error = site.attempt(damaged, "conclave serve --config conclave.toml").failure();
+    assert!(error.contains(segment.file_name().unwrap().to_str().unwrap()), "{error}");
+    site.attempt(damaged, &section.script("accept-loss")).failure();
+
+    site.machines[damaged].lose_disk();
+    site.run(site.running()[0], &format!("conclave cluster remove {node}"));
+    membership::add(site);
+}
+
+/// A machine starts on a snapshot of its volume, and then gets the current volume back.
+pub fn old_disk(site: &mut Site, _: &Section) {
+    let machine = site.voters(Some(SHARD))[0];
+    site.machines[machine].stop();
+    site.run(machine, "cp -a data snapshot");
+    site.start([machine]);
+    site.await_healthy();
+    site.talk();
+    site.check_replicas();
+
+    site.machines[machine].stop();
+    site.run(machine, "mv data current && mv snapshot data");
+    let error = site.attempt(machine, "conclave serve --config conclave.toml").failure();
+    assert!(error.contains("rejected this node"), "{error}");
+    site.await_status(|status| {
+        let mut figures = status.nodes.iter().filter_map(|line| line.figures.as_ref());
+        figures.any(|figures| figures.alarms.contains_key("peer_refused"))
+    });
+
+    site.run(machine, "mv data snapshot && mv current data");
+    site.start([machine]);
+}

@@ -1,0 +1,101 @@
+//! Nodes that are down with intact disks, and the commands that show the state of a cluster.
+
+use conclave_server::admin::cluster::{ClusterHealth, GroupLine};
+
+use super::content::room;
+use super::page::Section;
+use super::site::{META, SHARDS, Site, eventually};
+
+/// Runs the table of commands on a node that does not vote in meta, because any node must answer for the cluster.
+pub fn inspect(site: &mut Site, section: &Section) {
+    let machine = site.non_voters(META).pop().unwrap_or(0);
+    for part in ["cluster wait", "cluster events", "settings list", "conclave disk", "conclave health"] {
+        site.run(machine, &section.script(part));
+    }
+
+    site.run(machine, &section.script("cluster status").with("[--json]", ""));
+    site.run(machine, &section.script("conclave token").with("token", "token list"));
+    site.run(machine, &section.script("serve --check").with("--check", "--check --config conclave.toml"));
+    site.run(machine, &section.script("conclave log").with("10m", "1s"));
+    site.run(machine, &section.script("conclave prepare").with("DIR", "trial").with("DOMAIN", "localhost"));
+
+    let rooms = site.run(machine, &section.script("conclave room").with("room", "room list"));
+    assert!((0..SHARDS).all(|shard| rooms.contains(&room(shard))), "{rooms}");
+}
+
+pub fn one_node(site: &mut Site, _: &Section) {
+    let voter = site.voters(META)[0];
+    site.machines[voter].crash();
+    site.await_status(|status| status.health == ClusterHealth::Degraded);
+    site.talk();
+    site.check_content();
+
+    site.start([voter]);
+}
+
+/// Crashes two voters of a shard, and returns them. Meta keeps its majority if the placement allows that.
+pub fn crash_two(site: &mut Site) -> [usize; 2] {
+    let meta = site.voters(META);
+    let pairs = (0..SHARDS).map(|shard| {
+        let mut voters = site.voters(Some(shard));
+        voters.sort_by_key(|machine| meta.contains(machine));
+        [voters[0], voters[1]]
+    });
+    let pair = pairs.min_by_key(|pair| pair.iter().filter(|machine| meta.contains(machine)).count()).unwrap();
+
+    crash(site, pair);
+    pair
+}
+
+/// Crashes two nodes. Exactly the groups in which both vote must stop.
+fn crash(site: &mut Site, machines: [usize; 2]) {
+    let nodes = machines.map(|machine| site.line(machine).node);
+    for machine in machines {
+        site.machines[machine].crash();
+    }
+
+    let has_majority = |group: &GroupLine| !nodes.iter().all(|node| group.voters.contains(node));
+    let status = site.await_status(|status| status.groups.iter().all(|group| group.is_led() == has_majority(group)));
+    assert_eq!(status.health, ClusterHealth::Unavailable);
+
+    for shard in status.groups.iter().filter(|group| group.is_led()).filter_map(|group| group.shard) {
+        let affiliations = site.run(site.running()[0], &format!("conclave room affiliations {}", room(shard)));
+        assert!(affiliations.contains("user2@localhost"), "{affiliations}");
+    }
+}
+
+pub fn two_nodes(site: &mut Site, _: &Section) {
+    let of_shard = crash_two(site);
+    site.start(of_shard);
+    site.await_healthy();
+
+    let voters = site.voters(META);
+    let of_meta = [voters[0], voters[1]];
+    crash(site, of_meta);
+    site.start(of_meta);
+}
+
+/// All nodes crash. Those that return first are a majority of five, but only one of them votes in meta.
+pub fn all_nodes(site: &mut Site, section: &Section) {
+    let late = site.voters(META).split_off(1);
+    for machine in &mut site.machines {
+        machine.crash();
+    }
+    for machine in site.all().filter(|machine| !late.contains(machine)) {
+        site.spawn(machine);
+    }
+
+    let missing = site.machines[late[0]].addresses.peer.to_string();
+    for machine in site.running() {
+        eventually(|| match site.attempt(machine, &section.script("cluster status")).outcome() {
+            (false, said) if said.contains(&missing) => Ok(()),
+            (_, said) => Err(said),
+        });
+        eventually(|| match site.attempt(machine, "conclave health").outcome() {
+            (true, _) => Ok(()),
+            (false, said) => Err(said),
+        });
+    }
+
+    site.start(late);
+}
