@@ -21,6 +21,19 @@ const HISTORY: usize = 20;
 /// The missed messages go to at most this many rooms. The others stay idle.
 const ACTIVE_ROOMS_MAX: usize = 1000;
 
+/// A request can time out on a busy machine. One such timeout should not end a run of many minutes.
+const TRIES_MAX: usize = 5;
+
+async fn retry<T, F: Future<Output = Result<T>>>(attempt: impl Fn() -> F) -> Result<T> {
+    for _ in 1..TRIES_MAX {
+        match attempt().await {
+            Ok(done) => return Ok(done),
+            Err(error) => eprintln!("load: retrying after: {:.300}", error.to_string()),
+        }
+    }
+    attempt().await
+}
+
 /// Each node imports a third of the accounts.
 pub async fn import_accounts(cluster: &SiteCluster) -> Result<()> {
     let import = async |node: u16| {
@@ -28,7 +41,9 @@ pub async fn import_accounts(cluster: &SiteCluster) -> Result<()> {
         let numbers = (usize::from(node) - 1..cluster.accounts()).step_by(NODES.len());
         write_accounts(folder.path(), numbers, cluster.accounts())?;
 
-        let report = cluster.ask(node, &["import", &folder.path().to_string_lossy()]).await?;
+        let path = folder.path().to_string_lossy();
+        let arguments = ["import", path.as_ref()];
+        let report = retry(|| cluster.ask(node, &arguments)).await?;
         if report.contains("left out") {
             return Err(format!("the import is incomplete: {report}").into());
         }
@@ -82,7 +97,7 @@ pub async fn create_rooms(cluster: &SiteCluster) -> Result<()> {
         owner.client.mouth.write_all((configure + &affiliate).as_bytes()).await?;
         owner.talk_and_leave(HISTORY).await
     };
-    stream::iter(0..cluster.rooms()).map(create).buffer_unordered(CLIENTS_AT_ONCE).try_collect().await
+    for_each_room(cluster.rooms(), &create).await
 }
 
 /// Spreads `messages` evenly over the active rooms.
@@ -92,7 +107,12 @@ pub async fn talk(cluster: &SiteCluster, messages: usize) -> Result<()> {
         let share = (messages - number).div_ceil(rooms);
         Owner::join(cluster, number).await?.talk_and_leave(share).await
     };
-    stream::iter(0..rooms).map(visit).buffer_unordered(CLIENTS_AT_ONCE).try_collect().await
+    for_each_room(rooms, &visit).await
+}
+
+async fn for_each_room(rooms: usize, work: &impl AsyncFn(usize) -> Result<()>) -> Result<()> {
+    let visits = stream::iter(0..rooms).map(|number| retry(move || work(number)));
+    visits.buffer_unordered(CLIENTS_AT_ONCE).try_collect().await
 }
 
 /// The owner of a room, as an occupant. It connects to the first node.
