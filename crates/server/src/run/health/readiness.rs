@@ -20,6 +20,9 @@ use crate::http::{Answers, Board, Looking};
 /// The pause before this node asks the groups' leaders again how far its replicas lag.
 const LOOK_AGAIN: Duration = Duration::from_millis(200);
 
+/// The pause grows to a tenth of the time waited, up to this. Each poll costs the peers work, and they may be overloaded.
+const LOOK_AGAIN_MAX: Duration = Duration::from_secs(2);
+
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub enum StartStage {
     /// The node is still opening its files and its listeners.
@@ -70,6 +73,7 @@ impl Health {
     /// Polls until this node's replicas have caught up with their leaders, and keeps `has_caught_up` current.
     pub async fn follow_replicas(self: Arc<Self>, node: Arc<Node>) {
         self.standing.know(&node);
+        let began = Instant::now();
         let mut progress = CatchUp::default();
         loop {
             progress.observe(catch_up::observe(&node).await, Instant::now());
@@ -77,7 +81,7 @@ impl Health {
             if progress.is_complete() {
                 return;
             }
-            sleep(LOOK_AGAIN).await;
+            sleep((began.elapsed() / 10).clamp(LOOK_AGAIN, LOOK_AGAIN_MAX)).await;
         }
     }
 
