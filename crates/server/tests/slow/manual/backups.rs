@@ -26,7 +26,7 @@ pub fn create(site: &mut Site, section: &Section) {
 
 /// What systemd runs when the timer fires, with `daily` as the directory for backups.
 fn timer_job() -> String {
-    let unit = page::read("deploy/conclave-backup.service");
+    let unit = page::read("deploy/conclave-backup.service").replace("\\\n", " ");
     let mut script = "mkdir daily\nexport STATE_DIRECTORY=daily\n".to_owned();
 
     for (key, value) in unit.lines().filter_map(|line| line.split_once('=')) {
@@ -36,7 +36,7 @@ fn timer_job() -> String {
             _ => {}
         }
     }
-    script.replace("%%", "%")
+    script.replace("%%", "%").replace("$$", "$")
 }
 
 pub fn restore(site: &mut Site, section: &Section) {
