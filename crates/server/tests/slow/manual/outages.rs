@@ -50,12 +50,14 @@ pub fn crash_two(site: &mut Site) -> [usize; 2] {
 /// Crashes two nodes. Exactly the groups in which both vote must stop.
 fn crash(site: &mut Site, machines: [usize; 2]) {
     let nodes = machines.map(|machine| site.line(machine).node);
+    let keeps_majority = |group: &GroupLine| !nodes.iter().all(|node| group.voters.contains(node));
+    let expected: Vec<bool> = site.status().groups.iter().map(keeps_majority).collect();
+
     for machine in machines {
         site.machines[machine].crash();
     }
 
-    let has_majority = |group: &GroupLine| !nodes.iter().all(|node| group.voters.contains(node));
-    let status = site.await_status(|status| status.groups.iter().all(|group| group.is_led() == has_majority(group)));
+    let status = site.await_status(|status| status.groups.iter().map(GroupLine::is_led).eq(expected.iter().copied()));
     assert_eq!(status.health, ClusterHealth::Unavailable);
 
     for shard in status.groups.iter().filter(|group| group.is_led()).filter_map(|group| group.shard) {

@@ -3,7 +3,7 @@
 use std::fs;
 
 use conclave_cluster::meta::FEATURE_LEVEL;
-use conclave_server::admin::cluster::NodeStands;
+use conclave_server::admin::cluster::{GroupLine, NodeStands};
 
 use super::PAGES;
 use super::page::Section;
@@ -17,8 +17,15 @@ fn one_of_each_role(site: &Site) -> Vec<usize> {
     [site.voters(META).pop(), site.non_voters(META).pop()].into_iter().flatten().collect()
 }
 
+/// `can-stop` refuses during a handover, and homes move back to a node for some seconds after its start.
+fn await_balance(site: &Site) {
+    let is_in_place = |group: &GroupLine| group.is_led() && (group.shard == META || group.leader == group.preferred);
+    site.await_status(|status| status.groups.iter().all(is_in_place));
+}
+
 pub fn restart(site: &mut Site, section: &Section) {
     for machine in one_of_each_role(site) {
+        await_balance(site);
         let before = site.line(machine);
         site.run(machine, &section.script("systemctl restart").with(" 2", format!(" {}", before.node)));
 
@@ -49,6 +56,7 @@ fn first_to_upgrade(site: &Site) -> usize {
 
 pub fn upgrade_first_node(site: &mut Site, section: &Section) {
     let machine = first_to_upgrade(site);
+    await_balance(site);
     site.run(machine, &Section::find(&PAGES, "Backups").script("backup check"));
     site.run(machine, &section.script("can-stop"));
 
