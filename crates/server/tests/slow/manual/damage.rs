@@ -1,6 +1,7 @@
 //! Damaged files and old disks.
 
 use std::fs;
+use std::ops::Range;
 
 use super::machine::Machine;
 use super::page::Section;
@@ -8,6 +9,9 @@ use super::site::{Site, eventually};
 use super::{content, membership};
 
 const SHARD: u16 = 0;
+
+/// Where the file `synced` of an archive has the synced length of the open segment.
+const SYNCED_LENGTH: Range<usize> = 24..32;
 
 /// Flips a bit of a message in the archive of a stopped node.
 fn damage_message(machine: &Machine, text: &str) {
@@ -20,12 +24,25 @@ fn damage_message(machine: &Machine, text: &str) {
     fs::write(segment, bytes).unwrap();
 }
 
+/// Waits until a checkpoint covers the archive. Before that, a start would write a damaged message again from the log.
+fn await_checkpoint(machine: &Machine) {
+    eventually(|| {
+        let segment = machine.files(&format!("archive/{SHARD}"), "seg").remove(0);
+        let length = fs::metadata(&segment).unwrap().len().to_le_bytes();
+        let mark = fs::read(segment.with_file_name("synced")).unwrap_or_default();
+        if mark.get(SYNCED_LENGTH) == Some(&length) { Ok(()) } else { Err(format!("{} is not synced", segment.display())) }
+    });
+}
+
 /// Damages the same message in all replicas, and another in only one. Only the first may be lost.
 pub fn archive(site: &mut Site, section: &Section) {
     let replicas = site.voters(Some(SHARD));
     let mut oldest_first = site.running();
     oldest_first.sort_by_cached_key(|machine| site.line(*machine).node);
     let messages = site.content.messages[&SHARD].clone();
+    for machine in &replicas {
+        await_checkpoint(&site.machines[*machine]);
+    }
 
     site.machines[replicas[0]].stop();
     damage_message(&site.machines[replicas[0]], &messages[1]);
