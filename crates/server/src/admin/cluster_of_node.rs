@@ -162,7 +162,8 @@ fn node_line(node: u32, entry: &NodeEntry, answer: Option<Option<NodeFigures>>) 
 /// unconfirmed leader, and does not show how far the replicas lag.
 fn group_line(shard: Option<u16>, group: Option<&Group>, voters: Vec<u32>, home: Option<u32>) -> GroupLine {
     let said = GroupLine { shard, leader: home, voters, ..GroupLine::default() };
-    let Some(status) = group.map(Group::status) else { return said };
+    // A replica that has not joined its group knows less than meta.
+    let Some(status) = group.map(Group::status).filter(|status| !status.voters.is_empty()) else { return said };
     GroupLine {
         leader: status.leader.and_then(number),
         voters: status.voters.iter().copied().filter_map(number).collect(),
