@@ -46,13 +46,13 @@ fn nobody_notices_a_rolling_upgrade() {
     assert!(upgrade_and_judge(1, 3, 1, &programs, &dir), "all that is known of it is in {}", dir.display());
 }
 
-/// With this seed, the operator wipes all three nodes in turn while the archives come late.
+/// With this seed, the operator wipes all three nodes in turn while the archives come late. Then all lose power.
 #[test]
 fn an_obedient_operator_loses_nothing_of_an_aged_cluster() {
     let _turn = MACHINE.read();
     let programs = Programs::only(Path::new(PROGRAM));
     let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("chaos");
-    assert!(run_and_judge(&Order::aged(11), &programs, &dir), "all that is known of it is in {}", dir.display());
+    assert!(run_and_judge(&Order::aged(26), &programs, &dir), "all that is known of it is in {}", dir.display());
 }
 
 /// Plays a run. Returns a description of the old fault if the run fails again.

@@ -49,23 +49,27 @@ impl Archive {
         if let Some(lost) = self.lost_on_the_way(&summary)? {
             self.set_missing(self.missing().max(Some(lost)))?;
         }
-        File::open_to_write(file)?.sync()?;
-        disk::rename(file, &names::path(&self.dir, first, names::GOT))?;
-        disk::sync_dir(&self.dir)?;
+        self.move_in(file, &names::path(&self.dir, first, names::GOT))?;
         self.place(&summary).inspect_err(|_| self.is_unfinished = true)
     }
 
     /// Adds a closed segment that overlaps no other, without reading the others. Nearly all segments of a gap are of this kind.
     fn insert(&mut self, first: u64, file: &Path, live: &Live) -> io::Result<()> {
         let path = names::path(&self.dir, first, names::SEGMENT);
-        File::open_to_write(file)?.sync()?;
         // The segment comes first: a start rebuilds a missing index, but takes an index without its segment for damage.
-        disk::rename(file, &path)?;
-        disk::sync_dir(&self.dir)?;
+        self.move_in(file, &path)?;
 
         let index = Index::Stored(Stored::write(&path.with_extension(names::INDEX), live)?);
         self.shared.change_view(|view| view.insert(ArchiveSegment { first, path, index }));
         self.sync()
+    }
+
+    /// Moves a file into the archive's directory. A move between two directories survives a power loss only if both are synced.
+    fn move_in(&self, file: &Path, to: &Path) -> io::Result<()> {
+        File::open_to_write(file)?.sync()?;
+        disk::rename(file, to)?;
+        disk::sync_dir(&self.dir)?;
+        file.parent().filter(|from| *from != self.dir).map_or(Ok(()), disk::sync_dir)
     }
 
     /// Finishes adding a segment from another replica, if a crash interrupted that.
