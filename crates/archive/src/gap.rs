@@ -30,6 +30,13 @@ pub struct Missing {
     pub damage: Damage,
 }
 
+impl Damage {
+    /// Whether this stands for a gap, which a sound disk can have.
+    pub fn is_gap(&self) -> bool {
+        self.file.ends_with(NAME)
+    }
+}
+
 impl Archive {
     /// Declares a gap: records up to the index `upto` may be missing. `None` removes the gap. Queries that reach into a gap fail,
     /// and [`damaged`](Self::damaged) reports it. The change is on disk when this returns.

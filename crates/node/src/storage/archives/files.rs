@@ -153,7 +153,13 @@ impl Files {
         let archive = self.shards.entry(shard).or_insert_with(|| {
             let dir = self.dir.join(shard.to_string());
             let archive = Archive::open(&dir).unwrap_or_else(|cause| stop(&dir, "open the archive in", &cause));
-            archive.damaged().iter().for_each(|damage| error!(name: "archive_damaged", shard, "an archive is damaged: {damage}"));
+            for damage in archive.damaged() {
+                if damage.is_gap() {
+                    info!(name: "archive_lacks", shard, "the fetch of the archive goes on: {damage}");
+                } else {
+                    error!(name: "archive_damaged", shard, "an archive is damaged: {damage}");
+                }
+            }
             archive
         });
         (&self.dir, archive)
