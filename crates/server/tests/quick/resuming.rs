@@ -146,7 +146,11 @@ fn a_parked_session_ends_with_its_time_and_unread_messages_go_back() {
     desk.send("<message type='chat' id='whisper' to='train@conference.localhost/Phone'><body>psst</body></message>");
     phone.until("psst");
     drop(phone);
-    assert!(desk.until("type='unavailable'").contains("id='whisper' type='error'"));
+    // The bounce is not logged, so the entry of the leave may overtake it.
+    let bounce = "id='whisper' type='error'";
+    if !desk.until("type='unavailable'").contains(bounce) {
+        desk.until(bounce);
+    }
     assert!(friend.until("<error").contains("id='unread'"));
     resume(&server, "user", &token, 0).until(" h='0'><item-not-found");
     server.bind("user", "next").ask("<presence/>", &format!("archived</body><stanza-id{stanza_id}<delay"));
