@@ -101,7 +101,9 @@ fn a_node_starts_on_a_disk_that_is_full_to_the_last_byte() {
     let machine = Machine::new(1024 * MIB);
     let mut node = machine.start(0);
     done(&["user", "add", "user"], &node.dir);
-    enter(&node).say("dump", "before");
+    // The room is temporary, so its occupant must not leave before the kill.
+    let mut occupant = enter(&node);
+    occupant.say("dump", "before");
     node.end(Signal::KILL);
     let node = machine.start(machine.size - bytes_below(&node.dir));
     assert!(is_full(&node));
