@@ -1,6 +1,6 @@
 //! Compares bytes with the `proto/` files of a released version.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::LazyLock;
 
@@ -17,14 +17,17 @@ use crate::released_log::releases;
 pub struct Released(BTreeMap<String, BTreeMap<u32, Option<String>>>);
 
 impl Released {
-    /// All released feature levels in ascending order, with what programs of that level know.
+    /// All releases in the order of their feature levels, with what their programs know.
     pub fn all() -> &'static [(u32, Released)] {
         static ALL: LazyLock<Vec<(u32, Released)>> = LazyLock::new(|| {
             let level = |release: &Path| std::fs::read_to_string(release.join("level")).unwrap().trim().parse().unwrap();
             let mut all: Vec<(u32, Released)> =
                 releases().map(|release| (level(release.path()), Released::compile(&release.path().join("proto")))).collect();
             all.sort_by_key(|(level, _)| *level);
-            assert!(all.len() >= 5 && all.iter().zip(1..).all(|((level, _), next)| *level == next), "a level has no archive");
+
+            // Several releases can share a level.
+            let levels: BTreeSet<u32> = all.iter().map(|(level, _)| *level).collect();
+            assert!(levels.len() >= 13 && levels.iter().zip(1..).all(|(level, next)| *level == next), "a level has no archive");
             all
         });
         &ALL
