@@ -29,9 +29,6 @@ use crate::arena::side_ports::SidePorts;
 use crate::dice::Dice;
 use crate::judge::{Event, Phase, PhoneEvent};
 
-/// The feature level that has files, push, tokens and invitations.
-pub const SINCE_LEVEL: u32 = 12;
-
 /// Accounts that the cluster must have. Each has a phone that sleeps.
 pub const SLEEPERS: [&str; 4] = ["finn", "gus", "hana", "ines"];
 

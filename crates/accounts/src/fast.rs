@@ -12,9 +12,6 @@ use conclave_xmpp::{BareJid, keyed_hash};
 use crate::planted::{self, Bug};
 use crate::{Account, DataChange, Decision};
 
-/// The feature level that brings FAST.
-pub const SINCE_LEVEL: u32 = 12;
-
 const DAY_MS: u64 = 24 * 60 * 60 * 1000;
 /// How long a token lasts. A device may stay off for a holiday.
 const LIFETIME_MS: u64 = 21 * DAY_MS;

@@ -28,10 +28,6 @@ use conclave_xmpp::{Condition, Element, Jid, Session, StanzaError, ns};
 use crate::query::AccountQuery;
 use crate::{AccountIq, Decision, QueryOutcome, SessionState};
 
-/// The feature level that brings all features but vCards. A session keeps the features of the level at which it was bound.
-/// Otherwise a stanza that the client resends after a resumption could take a second route, and arrive twice.
-pub const SINCE_LEVEL: u32 = 10;
-
 /// All kinds of IQ that the home of an account answers.
 pub const FEATURES: &[AccountFeature] = &[
     archive::FEATURE,

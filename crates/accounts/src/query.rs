@@ -21,9 +21,6 @@ pub struct AccountIq {
 }
 
 impl AccountIq {
-    /// The first feature level at which homes understand an `AccountIq`.
-    pub const SINCE_LEVEL: u32 = 8;
-
     /// The request in `iq`, if it is addressed to an account and not to a session.
     pub fn of(sender: &FullJid, iq: &Iq) -> Option<AccountIq> {
         let to = iq.head.to.as_ref();

@@ -19,9 +19,6 @@ const STEP_MAX_MS: i64 = 86_400_000;
 /// and needs confirmation.
 const DOWNTIME_MAX_MS: i64 = 7 * 86_400_000;
 
-/// The feature level from which the wall-clock time that dates a shard's entries can be set back.
-pub const REWINDS_SINCE_LEVEL: u32 = 7;
-
 /// Whether a shard's time is ahead of `now` by more than the tolerated clock skew can explain.
 pub fn is_ahead(shard: Timestamp, now: Timestamp) -> bool {
     shard > now.plus(2 * TOLERANCE_MS.unsigned_abs())

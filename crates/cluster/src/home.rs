@@ -51,7 +51,7 @@ use conclave_accounts::features::push::PushRequest;
 use conclave_muc::room_pace::RoomPace;
 use conclave_muc::voice_pace::VoicePace;
 use conclave_muc::{Change, ClockGaps, ClockTime, Letter, Room};
-use conclave_xmpp::{Attachment, BareJid, Session, Timestamp};
+use conclave_xmpp::{Attachment, BareJid, Feature, Session, Timestamp};
 
 use crate::delivery::frame::Frame;
 use crate::delivery::request::RequestKind;
@@ -131,6 +131,13 @@ pub struct HomeSettings {
     pub sessions_per_account_max: usize,
     /// The feature level of the cluster. The home writes only what all nodes of this level can read.
     pub feature_level: u32,
+}
+
+impl HomeSettings {
+    /// Whether the cluster's feature level has `feature`.
+    pub fn has(&self, feature: Feature) -> bool {
+        feature.exists_at(self.feature_level)
+    }
 }
 
 /// The home of a shard, for the duration of one activation.

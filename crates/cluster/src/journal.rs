@@ -27,9 +27,6 @@ use conclave_xmpp::{FullJid, Timestamp};
 
 use questions::Questions;
 
-/// The feature level from which sessions can be resumed on other nodes.
-pub const SINCE_LEVEL: u32 = 5;
-
 /// The minimum average interval between two moves of a session to another node. Moves are limited because they write to the log.
 const MOVE_EVERY_MS: u64 = 1000;
 

@@ -12,9 +12,6 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use conclave_muc::{Budgets, Holdings};
 use conclave_xmpp::{BareJid, StanzaError};
 
-/// The lowest feature level at which a room records the account that created it.
-pub const SINCE_LEVEL: u32 = 7;
-
 /// One node's count of each account's rooms, seats and affiliations, for enforcing the per-account limits.
 #[derive(Default)]
 pub struct Ledger {

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use conclave_accounts::features::push::PushOutcome;
 use conclave_muc::archive::{Archived, Revision};
 use conclave_muc::{ClockGaps, Context, Service};
-use conclave_xmpp::{BareJid, Encoded, StanzaError, Timestamp};
+use conclave_xmpp::{BareJid, Encoded, Feature, StanzaError, Timestamp};
 
 use crate::clocks;
 use crate::delivery::answer::RoomLine;
@@ -184,7 +184,7 @@ impl Replica {
     /// Whether the shard's time may be set back to the wall-clock time `now`. The shard's time must be ahead of `now`, and the
     /// feature level must support rewinding.
     pub fn may_rewind(&self, now: Timestamp) -> bool {
-        clocks::is_ahead(self.time(), now) && self.settings.feature_level >= clocks::REWINDS_SINCE_LEVEL
+        clocks::is_ahead(self.time(), now) && self.settings.has(Feature::TimeRewinds)
     }
 
     /// Begins an activation as the home. If `rewinds` is true, the timestamps of new entries restart at `now`, even if the log

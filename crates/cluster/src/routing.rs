@@ -16,7 +16,7 @@ use conclave_muc::discovery::commands::{self, CommandCaller, CommandPlan};
 use conclave_muc::discovery::{self, ServiceReply};
 use conclave_muc::listing::RoomQuery;
 use conclave_xmpp::{
-    BareJid, Condition, Element, Encoded, FullJid, Iq, Jid, Presence, PresenceKind, Stanza, StanzaError, Timestamp,
+    BareJid, Condition, Element, Encoded, Feature, FullJid, Iq, Jid, Presence, PresenceKind, Stanza, StanzaError, Timestamp,
 };
 
 pub use domain::caps;
@@ -100,7 +100,7 @@ pub fn route(origin: StanzaOrigin, stanza: Stanza, context: &RoutingContext) -> 
         }
     }
     if let Some(iq) = vcard::request(&stanza)
-        && (context.service)().feature_level >= vcard::SINCE_LEVEL
+        && (context.service)().has(Feature::AccountVCards)
         && let Some(account) = account_at(iq.head.to.as_ref(), sender, context)
     {
         let request = AccountIq { account, sender: sender.clone(), iq: iq.clone() };

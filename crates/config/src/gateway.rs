@@ -2,9 +2,6 @@
 
 use crate::{AccountsAt, ServiceTerms, Settings};
 
-/// The feature level from which a node can become the gateway.
-pub(super) const SINCE_LEVEL: u32 = 11;
-
 impl Settings {
     /// Whether this node can be the gateway. `accounts` is the cluster's value, which overrides the node's own.
     pub fn has_gateway(&self, accounts: AccountsAt) -> bool {

@@ -3,6 +3,7 @@
 
 use conclave_cluster::meta::ServiceSettings;
 use conclave_muc::{RoomDefaults, Service};
+use conclave_xmpp::Feature;
 
 use super::key::{Key, Scope};
 use super::parser::Kind;
@@ -70,15 +71,16 @@ pub fn check(name: &str, text: &str) -> Result<String, String> {
 /// Checks that a new value is compatible with the cluster's other settings and feature level. `text` is the value as [`check`]
 /// returned it.
 pub fn check_in_cluster(name: &str, text: &str, service: &ServiceSettings, feature_level: u32) -> Result<(), String> {
-    let since_level = match (name, text) {
-        ("room_defaults" | "files_url", "") => 0,
-        ("files_url", _) => conclave_xmpp::upload::SINCE_LEVEL,
-        ("guests", "true") | ("sasl_mechanisms", _) => Service::GUESTS_SINCE_LEVEL,
-        ("room_defaults", _) | ("room_lock_seconds_max", "0") => RoomDefaults::SINCE_LEVEL,
-        ("accounts", "host") | ("room_creation", "world") => crate::gateway::SINCE_LEVEL,
-        _ => 0,
+    let needed = match (name, text) {
+        ("room_defaults" | "files_url", "") => None,
+        ("files_url", _) => Some(Feature::Files),
+        ("guests", "true") => Some(Feature::Guests),
+        ("sasl_mechanisms", _) => Some(Feature::MechanismChoice),
+        ("room_defaults", _) | ("room_lock_seconds_max", "0") => Some(Feature::RoomDefaults),
+        ("accounts", "host") | ("room_creation", "world") => Some(Feature::Gateway),
+        _ => None,
     };
-    if feature_level < since_level {
+    if needed.is_some_and(|feature| !feature.exists_at(feature_level)) {
         return Err(format!(
             "`{name}` cannot be {text:?} at the cluster's feature level; `conclave cluster upgrade` raises it once all nodes run \
              this version"

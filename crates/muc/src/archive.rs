@@ -12,7 +12,6 @@ pub use conclave_xmpp::archive::{
 };
 use conclave_xmpp::{BareJid, Element, Encoded, Iq, ns};
 
-pub use crate::features::archive::SINCE_LEVEL;
 use crate::moving;
 use crate::render::occupant_id;
 pub use crate::stanza_id::place_of;

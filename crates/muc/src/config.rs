@@ -2,7 +2,7 @@
 
 mod defaults;
 
-use conclave_xmpp::{BareJid, DataForm, Field, FieldKind, FormError, FormKind, ns};
+use conclave_xmpp::{BareJid, DataForm, Feature, Field, FieldKind, FormError, FormKind, ns};
 
 use crate::features::{
     capacity, configure, disco, guests, history, members_only, mention, password, presence, private_message, register, retention,
@@ -155,8 +155,8 @@ impl Default for RoomConfig {
 pub struct ConfigField {
     /// The field's name in the data form.
     pub var: &'static str,
-    /// The feature level that introduced the field. At lower levels the form omits the field, as some nodes cannot read it.
-    pub since: u32,
+    /// In a cluster without this feature, the form omits the field, as some nodes cannot read it.
+    pub needs: Feature,
     /// Returns the field with its current value.
     pub show: fn(&RoomConfig) -> Field,
     /// Applies a submitted value, or returns an error that says which values are allowed.
@@ -203,7 +203,7 @@ const NOT_SHOWN: &[ConfigField] = &[members_only::ALLOW_MEMBER_INVITES, configur
 /// Those of `fields` that the cluster's feature level supports.
 fn known(fields: &'static [ConfigField], service: &Service) -> impl Iterator<Item = &'static ConfigField> {
     let level = service.feature_level;
-    fields.iter().filter(move |field| field.since <= level)
+    fields.iter().filter(move |field| field.needs.exists_at(level))
 }
 
 /// The name of a field without `muc#roomconfig_`, as operators type it.

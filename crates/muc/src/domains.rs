@@ -1,6 +1,6 @@
 //! Which addresses belong to this cluster, and which to other servers.
 
-use conclave_xmpp::{BareJid, Jid};
+use conclave_xmpp::{BareJid, Feature, Jid};
 
 use crate::request::Service;
 
@@ -24,9 +24,6 @@ impl Default for OwnDomains {
 }
 
 impl OwnDomains {
-    /// The feature level that brings the gateway.
-    pub const GATEWAY_SINCE_LEVEL: u32 = 11;
-
     /// Whether another server or a component serves `jid`.
     pub fn is_remote(&self, jid: &Jid) -> bool {
         self.is_foreign(jid) || (!self.has_accounts && jid.domain() == self.accounts.as_str())
@@ -41,6 +38,6 @@ impl OwnDomains {
 impl Service {
     /// Whether stanzas can go to remote addresses.
     pub fn has_gateway(&self) -> bool {
-        self.domains.has_gateway && self.feature_level >= OwnDomains::GATEWAY_SINCE_LEVEL
+        self.domains.has_gateway && self.has(Feature::Gateway)
     }
 }

@@ -13,9 +13,6 @@ use crate::room::Room;
 pub use message::ImportedMessage;
 pub use plan::ImportPlan;
 
-/// The feature level from which rooms and accounts can be imported and exported.
-pub const SINCE_LEVEL: u32 = 13;
-
 /// The namespace of a room's file.
 pub const NS: &str = "urn:conclave:room:1";
 

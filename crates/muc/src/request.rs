@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::{Attachment, Condition, Element, Iq, Session, Stanza, Timestamp};
+use conclave_xmpp::{Attachment, Condition, Element, Feature, Iq, Session, Stanza, Timestamp};
 
 use crate::archive::Revision;
 use crate::budgets::Budgets;
@@ -95,10 +95,9 @@ impl Context {
         Context { now, clock: ClockTime::default(), service, rooms_full: false, disk_full: false }
     }
 
-    /// Refuses the request if the cluster's feature level is below `since`, because older nodes could not read the resulting log
-    /// entry.
-    pub(crate) fn check_level(&self, since: u32) -> Result<(), Refusal> {
-        if self.service.feature_level < since {
+    /// Refuses the request if the cluster lacks `feature`, because older nodes could not read the resulting log entry.
+    pub(crate) fn check_level(&self, feature: Feature) -> Result<(), Refusal> {
+        if !self.service.has(feature) {
             let text = "the cluster's feature level is too low for this; `conclave cluster upgrade` raises it once all nodes run \
                         this version";
             return Err(Refusal::new(Condition::FeatureNotImplemented, text));
@@ -165,6 +164,13 @@ pub struct Service {
 }
 
 /// The default service has no admins and no limits.
+impl Service {
+    /// Whether the cluster's feature level has `feature`.
+    pub fn has(&self, feature: Feature) -> bool {
+        feature.exists_at(self.feature_level)
+    }
+}
+
 impl Default for Service {
     fn default() -> Service {
         Service {

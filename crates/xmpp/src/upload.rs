@@ -8,9 +8,6 @@ pub const NAMESPACE: &str = "urn:xmpp:http:upload:0";
 /// What precedes the domain of the accounts in the service's address.
 pub const PREFIX: &str = "upload.";
 
-/// The feature level that brings uploads.
-pub const SINCE_LEVEL: u32 = 12;
-
 /// The settings for uploads.
 #[derive(Clone, Debug, Default)]
 pub struct UploadTerms {

@@ -19,6 +19,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_cluster::meta::FEATURE_LEVEL;
+use conclave_xmpp::Feature;
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
@@ -38,7 +39,6 @@ use crate::arena::faults::{Class, Injector, Schedule};
 use crate::arena::{Arena, Ground};
 use crate::judge::journal::reader;
 use crate::judge::{Act, ActResult, Event, Finding, Judgement, Phase, Run, RunPlan, report, write_lines};
-use crate::traffic::phones::SINCE_LEVEL as PHONES_LEVEL;
 use crate::traffic::recorder::Recorder;
 use crate::traffic::{Manner, Profile, Traffic};
 
@@ -179,13 +179,13 @@ async fn live(
         phase.send_replace(next);
     };
     enter(Phase::Setting);
-    let has_archives = level >= conclave_muc::archive::SINCE_LEVEL;
+    let has_archives = Feature::Archives.exists_at(level);
     let (resumes, kept) = (order.resumes(), Some(HISTORY_MAX as usize));
     let manner = Manner { profile: order.traffic, seed: order.seed, rate: rate(order), kept, has_archives, resumes };
     let traffic = Traffic::begin(manner, arena.doors(), recorder.clone(), phase.subscribe());
     traffic.arrived(ARRIVED_MAX).await?;
     let mut devices = Devices::begin(order, arena, recorder, phase.subscribe()).await?;
-    let has_phones = order.traffic == Profile::Phones && level >= PHONES_LEVEL;
+    let has_phones = order.traffic == Profile::Phones && Feature::Push.exists_at(level);
     let phones = if has_phones { Some(phones::begin(order.seed, arena, recorder, phase.subscribe()).await?) } else { None };
 
     enter(Phase::Safety);
@@ -282,9 +282,11 @@ fn plan(order: &Order, programs: &Programs, level: u32) -> Result<RunPlan, Strin
 /// The feature level from which a run can test an invariant.
 fn level_of(promise: &str) -> u32 {
     match promise {
-        "I8" => conclave_muc::archive::SINCE_LEVEL,
-        "I26" | "I27" | "I28" | "I29" => conclave_accounts::features::SINCE_LEVEL,
-        "I30" | "I31" | "I32" => PHONES_LEVEL,
+        "I8" => Feature::Archives.level(),
+        "I26" | "I27" | "I28" | "I29" => Feature::AccountData.level(),
+        "I30" => Feature::Files.level(),
+        "I31" => Feature::Push.level(),
+        "I32" => Feature::FastTokens.level(),
         _ => 0,
     }
 }

@@ -15,9 +15,6 @@ use super::pep::Item;
 use crate::{AccountData, AccountStep, BoundSessions, DataChange, Decision};
 pub use plan::AccountPlan;
 
-/// The feature level that brings imports and suspensions.
-pub const SINCE_LEVEL: u32 = 13;
-
 /// A node's request to the home of an account. It may be repeated.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ImportRequest {

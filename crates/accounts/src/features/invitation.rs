@@ -8,9 +8,6 @@ use conclave_xmpp::{
 
 use super::bad_request;
 
-/// The feature level that brings invitations.
-pub const SINCE_LEVEL: u32 = 12;
-
 const INVITE: &str = "urn:xmpp:invite#invite";
 const CREATE: &str = "urn:xmpp:invite#create-account";
 const COMMANDS: [(&str, &str); 2] = [(INVITE, "Invite a contact"), (CREATE, "Invite to create an account")];

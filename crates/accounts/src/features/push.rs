@@ -14,9 +14,6 @@ pub use notifications::{PushId, PushOutcome};
 pub use wakes::PushRequest;
 pub(crate) use wakes::{note_arrival, wake_session};
 
-/// The feature level that brings push.
-pub const SINCE_LEVEL: u32 = 12;
-
 /// The most registrations of an account. Each costs a stanza for every push, and a reinstalled app leaves its old one behind.
 const REGISTRATIONS_MAX: usize = 10;
 

@@ -6,9 +6,6 @@ use super::{AccountFeature, avatar, check_name};
 use crate::query::AccountQuery;
 use crate::{AccountData, AccountIq, DataChange, Decision, Payloads, QueryOutcome};
 
-/// The feature level since which accounts have vCards.
-pub const SINCE_LEVEL: u32 = 4;
-
 pub(super) const FEATURE: AccountFeature = AccountFeature {
     of_domain: &[ns::VCARD],
     of_account: &["urn:xmpp:pep-vcard-conversion:0"],

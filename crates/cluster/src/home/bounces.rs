@@ -2,17 +2,13 @@
 //! bounce, because a returning client finds them in the room's history.
 
 use conclave_muc::{Audience, Effect, What, private_undelivered};
-use conclave_xmpp::{Attachment, Nick, Session};
+use conclave_xmpp::{Attachment, Feature, Nick, Session};
 
 use super::{Home, HomeOutput};
 use crate::delivery::frame::{Direct, Frame};
 use crate::edge::{Bounce, Undelivered};
 use crate::incarnation::Incarnation;
 use crate::shard::Shard;
-
-/// From this feature level on, the home bounces the stanzas that a dead edge did not acknowledge. For that, edges must
-/// acknowledge each one-to-one stanza at once. At lower levels they acknowledge only every 64 entries, which may take days.
-const SINCE_LEVEL: u32 = 2;
 
 /// A new home does not know which frames a dead edge acknowledged to the previous home. So it treats the frames from the last
 /// `UNCERTAIN_MS` before its activation as undelivered. The value is twice the failover time.
@@ -24,7 +20,8 @@ impl Home {
     pub(super) fn give_back(&mut self, shard: &Shard, attachment: Attachment, ended: u64, out: &mut Vec<HomeOutput>) {
         // `last_heard` has no entry for a node that shut down cleanly. Such a node delivered all its stanzas, so nothing needs to
         // bounce.
-        let Some(had) = self.last_heard.remove(&attachment).filter(|_| self.settings.feature_level >= SINCE_LEVEL) else {
+        // Bounces need edges that acknowledge each one-to-one stanza at once. Older ones do so only every 64 entries.
+        let Some(had) = self.last_heard.remove(&attachment).filter(|_| self.settings.has(Feature::Bounces)) else {
             return;
         };
         let node = Incarnation::of(attachment).node;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use conclave_accounts::{AccountData, AccountStep, SessionChange, SessionRequest};
 use conclave_muc::Room;
-use conclave_xmpp::{BareJid, Condition, Iq, IqKind, Message, MessageKind, Stanza, StanzaError};
+use conclave_xmpp::{BareJid, Condition, Feature, Iq, IqKind, Message, MessageKind, Stanza, StanzaError};
 
 use super::requests::Asking;
 use super::{Home, HomeOutput};
@@ -13,7 +13,7 @@ use crate::delivery::answer::Verdict;
 use crate::delivery::request::{Request, RequestKind};
 use crate::home::barrier::Unlogged;
 use crate::incarnation::Incarnation;
-use crate::meta::{DeletedAccount, GENERATIONS_SINCE_LEVEL};
+use crate::meta::DeletedAccount;
 use crate::planted::{self, Bug};
 use crate::shard::Shard;
 
@@ -170,7 +170,7 @@ impl Home {
             self.decide(shard, out, |decision| decision.cancel_remote_subscriptions(account));
             self.decide(shard, out, |decision| decision.push(AccountStep::Erase(account.clone())));
         }
-        if self.settings.feature_level >= GENERATIONS_SINCE_LEVEL {
+        if self.settings.has(Feature::Generations) {
             self.change_sessions(shard, None, SessionChange::Deleted { account: account.clone(), generation: next }, out);
         }
     }

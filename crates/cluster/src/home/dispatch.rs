@@ -1,6 +1,7 @@
 //! Recognises retries, and passes each new request to the rules for its kind.
 
 use conclave_muc::Context;
+use conclave_xmpp::Feature;
 
 use super::account_queries::Query;
 use super::lookups::Found;
@@ -9,7 +10,6 @@ use super::{Home, HomeOutput, files, full_disk, parked_sessions};
 use crate::delivery::answer::Verdict;
 use crate::delivery::request::{Request, RequestKind};
 use crate::incarnation::Incarnation;
-use crate::journal;
 use crate::planted::{self, Bug};
 use crate::shard::Shard;
 
@@ -51,7 +51,7 @@ impl Home {
             // This is a retry, and the original's entry is in flight. The answer will go to the node that sent the original. But
             // the session may have moved since. For a direct stanza, this shard would not know of the move, so answer the retry
             // too.
-            if matches!(request.kind, RequestKind::User(..)) && self.settings.feature_level >= journal::SINCE_LEVEL {
+            if matches!(request.kind, RequestKind::User(..)) && self.settings.has(Feature::SessionMoves) {
                 self.done(asking, out);
             }
             return;

@@ -1,12 +1,10 @@
 //! Deletes old messages from the rooms' recent histories. The retention time is the same as for the archives.
 
 use conclave_muc::Service;
+use conclave_xmpp::Feature;
 
 use super::{Home, HomeOutput};
 use crate::shard::Shard;
-
-/// The feature level that introduced the log entry for deleting expired messages from a room's history.
-const SINCE_LEVEL: u32 = 6;
 
 /// Milliseconds between two scans of all rooms for expired history. Hourly is enough: retention is set in days, and a join skips
 /// expired messages even before they are deleted.
@@ -15,7 +13,7 @@ const SEARCH_EVERY_MS: u64 = 3_600_000;
 impl Home {
     /// Proposes to delete expired messages from the rooms' histories. `now` is the home's monotonic time in milliseconds.
     pub fn trim_histories(&mut self, shard: &Shard, service: &Service, now: u64, out: &mut Vec<HomeOutput>) {
-        let is_due = self.epoch.is_some() && self.settings.feature_level >= SINCE_LEVEL && now >= self.next_trim;
+        let is_due = self.epoch.is_some() && self.settings.has(Feature::HistoryExpiry) && now >= self.next_trim;
         let Some(before) = service.archives_since(self.time).filter(|_| is_due) else { return };
         for (jid, room) in &shard.rooms {
             if !self.has_capacity() {

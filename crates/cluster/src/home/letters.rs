@@ -6,20 +6,13 @@
 //! finds the change already made, and only creates the letter again.
 
 use conclave_muc::{Change, Effect, Letter, What};
-use conclave_xmpp::{BareJid, Stanza};
+use conclave_xmpp::{BareJid, Feature, Stanza};
 
 use super::requests::Asking;
 use super::{Home, HomeOutput};
 use crate::delivery::answer::{Answer, Verdict};
 use crate::home::barrier::Unlogged;
 use crate::shard::{AppliedEntry, Shard};
-
-/// From this feature level on, letters travel in the home's answer, and the requester's node delivers them. At lower levels, the
-/// home's node delivers them.
-///
-/// An edge retries a request until it is answered, and accepts only one answer. So a crash of the home neither loses nor
-/// duplicates the letters in an answer.
-const IN_ANSWERS_SINCE_LEVEL: u32 = 4;
 
 impl Home {
     /// Sends `letters`. `first` is the room change that they depend on, if any. It is proposed here, and must commit before the
@@ -38,7 +31,9 @@ impl Home {
             return self.refuse_size(room, stanza, asking, out);
         }
         let Asking { request, at } = asking;
-        let (verdict, letters) = if self.settings.feature_level >= IN_ANSWERS_SINCE_LEVEL {
+        // An edge retries a request until it is answered, and accepts only one answer. So a crash of the home neither loses nor
+        // duplicates the letters in an answer. Without that feature, the home's node delivers them.
+        let (verdict, letters) = if self.settings.has(Feature::LettersInAnswers) {
             (Verdict::Letters(letters), Vec::new())
         } else {
             (Verdict::Done, letters)

@@ -4,12 +4,11 @@
 use std::collections::BTreeSet;
 
 use conclave_muc::Room;
-use conclave_xmpp::Attachment;
+use conclave_xmpp::{Attachment, Feature};
 
 use super::requests::Asking;
 use super::{Home, HomeOutput};
 use crate::incarnation::Incarnation;
-use crate::journal;
 use crate::meta::lives::Lives;
 use crate::planted::{self, Bug};
 use crate::shard::Shard;
@@ -18,7 +17,7 @@ use crate::shard::entry::ShardChange;
 impl Home {
     /// Stores meta's list of live incarnations, and detaches the sessions of incarnations that have ended.
     pub fn living(&mut self, shard: &Shard, living: Lives, out: &mut Vec<HomeOutput>) {
-        if self.settings.feature_level >= journal::SINCE_LEVEL {
+        if self.settings.has(Feature::SessionMoves) {
             // Make the rings keep frames for each dead node, even one without seats in this shard. Its sessions may resume
             // elsewhere. Each of them then fetches missed stanzas from every shard that it has used.
             living.ended_since(&self.living).for_each(|ended| self.absent.gone(ended.node));
@@ -108,7 +107,7 @@ impl Home {
     pub(super) fn acknowledged_by_all(&self) -> u64 {
         // Keep all frames during a dead node's grace period, because its sessions may need them to resume elsewhere. Do so even
         // if the node has restarted. Its acknowledgements then say nothing about the sessions from before the restart.
-        if self.settings.feature_level >= journal::SINCE_LEVEL && self.absent.nodes().next().is_some() {
+        if self.settings.has(Feature::SessionMoves) && self.absent.nodes().next().is_some() {
             return 0;
         }
         let of = |node: u32| self.acknowledged.get(&node).copied().unwrap_or(0);

@@ -3,9 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use conclave_accounts::features::push::{self, PushRequest};
+use conclave_accounts::features::push::PushRequest;
 use conclave_muc::{Change, Room};
-use conclave_xmpp::BareJid;
+use conclave_xmpp::{BareJid, Feature};
 
 use super::endings::Endings;
 use super::{Home, HomeOutput};
@@ -34,7 +34,7 @@ impl Home {
     pub(super) fn note_talk(&mut self, shard: &Shard, change: &ShardChange, out: &mut Vec<HomeOutput>) {
         let ShardChange::Room { room, origin: Some(origin), change: Change::Message(said) } = change else { return };
         let domains = &self.directory.domains;
-        let has_push = domains.has_gateway && domains.has_accounts && self.settings.feature_level >= push::SINCE_LEVEL;
+        let has_push = domains.has_gateway && domains.has_accounts && self.settings.has(Feature::Push);
         let before = self.member_wakes.speakers.get_mut(room);
         if !has_push
             || before.as_deref() == Some(&Speakers::Several)

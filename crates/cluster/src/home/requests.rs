@@ -2,23 +2,22 @@
 
 use std::sync::Arc;
 
-use conclave_accounts::features;
 use conclave_accounts::sessions::{self, BoundSession, BoundSessions, SessionChange, SessionRefusal, SessionRequest};
 use conclave_muc::{Change, Context, Effect, Origin, Outcome, RequestBody, Room};
-use conclave_xmpp::{Attachment, BareJid, Condition, Element, Encoded, Jid, Session, Stanza, StanzaError, Timestamp};
+use conclave_xmpp::{Attachment, BareJid, Condition, Element, Encoded, Feature, Jid, Session, Stanza, StanzaError, Timestamp};
 
 use super::lookups::Found;
 use super::{ENTRY_BYTES_MAX, Home, HomeOutput, budgets, full_disk};
 use crate::delivery::answer::{Answer, Verdict};
 use crate::delivery::frame::Direct;
 use crate::delivery::request::Request;
+use crate::gateway;
 use crate::home::barrier::Unlogged;
 use crate::home::questions::Settled;
 use crate::incarnation::Incarnation;
 use crate::room_quota::{Claim, RoomCount};
 use crate::shard::Shard;
 use crate::shard::entry::ShardChange;
-use crate::{gateway, journal};
 
 /// A request, and the attachment of its session.
 #[derive(Clone, Copy)]
@@ -207,7 +206,7 @@ impl Home {
         let request = asking.request;
         self.time = self.time.max(now);
         let is_chat_state = matches!(stanza, Stanza::Message(message) if message.is_only_chat_state());
-        let stores_messages = self.settings.feature_level >= features::SINCE_LEVEL;
+        let stores_messages = self.settings.has(Feature::AccountData);
         if stores_messages && !is_chat_state && matches!(stanza, Stanza::Message(_)) {
             return self.receive_message(shard, (to, stanza), asking, out);
         }
@@ -272,7 +271,7 @@ impl Home {
                 return self.tell(asking, Verdict::Replaced, out);
             }
             SessionRequest::Bind { attachment, .. } | SessionRequest::Rebind { attachment, .. } => *attachment = at,
-            SessionRequest::Resumable { .. } if self.settings.feature_level < journal::SINCE_LEVEL => {
+            SessionRequest::Resumable { .. } if !self.settings.has(Feature::SessionMoves) => {
                 return self.tell(asking, Verdict::Unreadable, out);
             }
             SessionRequest::Unbind { .. } | SessionRequest::Presence { .. } | SessionRequest::Resumable { .. } => {}

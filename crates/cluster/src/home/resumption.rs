@@ -3,23 +3,23 @@
 //! to declare that node dead.
 
 use conclave_muc::{Change, OwnDomains};
-use conclave_xmpp::Session;
+use conclave_xmpp::{Feature, Session};
 
 use super::barrier::Unlogged;
 use super::requests::Asking;
 use super::{Home, HomeOutput};
 use crate::delivery::answer::{Answer, Verdict};
 use crate::delivery::request::{RequestKind, Resume};
+use crate::gateway;
 use crate::planted::{self, Bug};
 use crate::shard::entry::ShardChange;
 use crate::shard::repeats::Holder;
 use crate::shard::{Shard, resumption};
-use crate::{gateway, journal};
 
 impl Home {
     /// Whether the requesting session has moved away from the node that sent the request.
     pub(super) fn has_moved_away(&self, shard: &Shard, Asking { request, at }: Asking<'_>) -> bool {
-        let may_move = self.settings.feature_level >= journal::SINCE_LEVEL && !planted::is(Bug::FormerNodeHeard);
+        let may_move = self.settings.has(Feature::SessionMoves) && !planted::is(Bug::FormerNodeHeard);
         if !may_move || matches!(request.kind, RequestKind::Resume(_)) {
             return false;
         }
@@ -45,7 +45,7 @@ impl Home {
             let holder = self.holder(shard, session);
             (holder, holder.is_none_or(|holder| holder.moves < next.moves))
         };
-        if may_move && self.settings.feature_level >= journal::SINCE_LEVEL {
+        if may_move && self.settings.has(Feature::SessionMoves) {
             self.propose_move(shard, asking, next, out);
         } else if holder != Some(next) {
             return self.tell(asking, Verdict::Moved, out);

@@ -3,7 +3,7 @@
 
 use conclave_accounts::{AccountIq, SessionChange, vcard};
 use conclave_muc::Context;
-use conclave_xmpp::{BareJid, Fragment, Session, Stanza};
+use conclave_xmpp::{BareJid, Feature, Fragment, Session, Stanza};
 
 use super::account_queries::Query;
 use super::requests::{Asking, origin};
@@ -66,6 +66,6 @@ impl Home {
     }
 
     fn has_vcards(&self) -> bool {
-        self.settings.feature_level >= vcard::SINCE_LEVEL
+        self.settings.has(Feature::AccountVCards)
     }
 }

@@ -1,20 +1,16 @@
 //! Requests about accounts, and the rules for the names of new accounts.
 
-use conclave_accounts::features::import;
 use conclave_accounts::{AccountChange, AccountRefusal, AccountRequest};
-use conclave_xmpp::{BareJid, is_dot_segment};
+use conclave_xmpp::{BareJid, Feature, is_dot_segment};
 
 use super::decide::Decided;
 use super::deleted_accounts::ADMINS;
 use super::{Meta, MetaChange, MetaDone, MetaRefusal};
 
-/// The feature level that introduced outside sources and invitations.
-const LOGINS_SINCE_LEVEL: u32 = 12;
-
 impl Meta {
     /// Fails unless the cluster's feature level has outside sources and invitations.
     pub fn check_level_of_logins(&self) -> Result<(), MetaRefusal> {
-        self.check_level_is(LOGINS_SINCE_LEVEL)
+        self.check_level(Feature::OutsideLogins)
     }
 
     /// Fails unless the cluster's feature level has this kind of request.
@@ -22,13 +18,16 @@ impl Meta {
         match request {
             AccountRequest::Add(..) | AccountRequest::SetPassword(..) | AccountRequest::Delete(_) => Ok(()),
             AccountRequest::Admit(..) | AccountRequest::SetSource(..) => self.check_level_of_logins(),
-            AccountRequest::SetSuspended(..) | AccountRequest::Import(..) => self.check_level_is(import::SINCE_LEVEL),
+            AccountRequest::SetSuspended(..) => self.check_level(Feature::Suspensions),
+            AccountRequest::Import(..) => self.check_level(Feature::Imports),
         }
     }
 
-    fn check_level_is(&self, needs: u32) -> Result<(), MetaRefusal> {
-        let is = self.feature_level();
-        if is >= needs { Ok(()) } else { Err(MetaRefusal::LevelTooLow { is, needs }) }
+    pub(super) fn check_level(&self, feature: Feature) -> Result<(), MetaRefusal> {
+        if !self.has(feature) {
+            return Err(MetaRefusal::LevelTooLow { is: self.feature_level(), needs: feature.level() });
+        }
+        Ok(())
     }
 
     pub(super) fn decide_account(&self, request: &AccountRequest) -> Decided {

@@ -4,11 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use sha2::{Digest, Sha256};
 
+use conclave_xmpp::Feature;
+
 use super::decide::Decided;
 use super::{Meta, MetaChange, MetaDone, MetaRefusal};
-
-/// The feature level that introduced API tokens.
-pub(super) const SINCE_LEVEL: u32 = 3;
 
 /// The maximum number of tokens. Every node keeps all of them in memory, and each API call scans them.
 pub const TOKENS_MAX: usize = 1_000;
@@ -118,10 +117,8 @@ impl Meta {
     }
 
     pub(super) fn add_api_token(&self, name: &str, token: &ApiToken) -> Decided {
-        let is = self.feature_level();
-        if is < SINCE_LEVEL {
-            return Err(MetaRefusal::LevelTooLow { is, needs: SINCE_LEVEL });
-        }
+        self.check_level(Feature::ApiTokens)?;
+
         match self.api_tokens.get(name) {
             // An identical token exists, so this is the retry of a request whose answer was lost.
             Some(known) if known == token => return Ok((Vec::new(), MetaDone::Done)),
@@ -194,8 +191,8 @@ mod tests {
     #[test]
     fn older_nodes_get_no_records_of_tokens() {
         let mut meta = begun();
-        meta.apply(&MetaChange::FeatureLevel(SINCE_LEVEL - 1));
-        let refusal = MetaRefusal::LevelTooLow { is: SINCE_LEVEL - 1, needs: SINCE_LEVEL };
+        meta.apply(&MetaChange::FeatureLevel(Feature::ApiTokens.level() - 1));
+        let refusal = MetaRefusal::LevelTooLow { is: Feature::ApiTokens.level() - 1, needs: Feature::ApiTokens.level() };
         assert_eq!(ask(&mut meta, &add("billing", "one")), Err(refusal));
     }
 

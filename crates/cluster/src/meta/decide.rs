@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use conclave_accounts::AccountChange;
+use conclave_xmpp::Feature;
 
 use super::{
     EndReason, FEATURE_LEVEL, Meta, MetaChange, MetaDone, MetaRefusal, MetaRequest, NewNode, NodeEntry, NodeState, Placement,
-    api_tokens,
 };
 use crate::incarnation::Incarnation;
 
@@ -36,7 +36,7 @@ impl Meta {
             MetaRequest::BackedUp { seconds } => {
                 // Record the backup's time only from this feature level on, because older nodes cannot decode
                 // `MetaChange::BackedUp`.
-                let knows = self.feature_level() >= api_tokens::SINCE_LEVEL && *seconds != self.last_backup;
+                let knows = self.has(Feature::BackupTimes) && *seconds != self.last_backup;
                 return Ok((knows.then_some(MetaChange::BackedUp(*seconds)).into_iter().collect(), MetaDone::Done));
             }
             MetaRequest::Account(request) => return self.decide_account(request),

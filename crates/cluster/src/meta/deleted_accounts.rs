@@ -1,15 +1,9 @@
 //! Deleted accounts that still have affiliations or nicks in rooms. An account's name can be reused only after every shard has
 //! removed the account from its rooms.
 
-use conclave_xmpp::BareJid;
+use conclave_xmpp::{BareJid, Feature};
 
 use super::{Meta, MetaChange};
-
-/// From this feature level on, meta notifies the shards of deleted accounts.
-const SINCE_LEVEL: u32 = 2;
-
-/// The lowest feature level at which accounts have generations.
-pub(crate) const GENERATIONS_SINCE_LEVEL: u32 = 6;
 
 /// The setting that names the administrators' accounts.
 pub(super) const ADMINS: &str = "admins";
@@ -55,14 +49,14 @@ impl Meta {
     /// The same counter numbers each deletion. After deletion N, shards refuse generations below N for the deleted name. A new
     /// account gets at least N, so shards accept it.
     pub(super) fn next_generation(&self) -> u64 {
-        if self.feature_level() >= GENERATIONS_SINCE_LEVEL { self.deletions } else { 0 }
+        if self.has(Feature::Generations) { self.deletions } else { 0 }
     }
 
     /// The further changes to meta that deleting `account` requires.
     pub(super) fn deletion(&self, account: &BareJid) -> Vec<MetaChange> {
         // Notify only the shards that are placed on nodes. The others have no rooms yet.
         let shards: Vec<u16> = self.placements.keys().copied().collect();
-        let knows = self.feature_level() >= SINCE_LEVEL && !shards.is_empty();
+        let knows = self.has(Feature::AccountCleanup) && !shards.is_empty();
         let deletion = Deletion { number: self.deletions + 1, shards };
         let deleted = knows.then(|| MetaChange::Deletion(account.clone(), deletion));
         self.without_admin(account).into_iter().chain(deleted).collect()

@@ -4,6 +4,8 @@
 //! when it registers. An administrator raises the cluster's level once all nodes are upgraded. The level is never lowered,
 //! because the records written at it stay in the logs.
 
+use conclave_xmpp::Feature;
+
 use super::{Meta, MetaChange, MetaRefusal, NodeEntry};
 
 /// The lowest feature level. A cluster has it until its level is first raised.
@@ -18,6 +20,11 @@ impl Meta {
     /// The cluster's feature level. All nodes support it, and none writes a record that needs a higher level.
     pub fn feature_level(&self) -> u32 {
         self.feature_level.max(FEATURE_LEVEL_FIRST)
+    }
+
+    /// Whether the cluster's feature level has `feature`.
+    pub fn has(&self, feature: Feature) -> bool {
+        feature.exists_at(self.feature_level())
     }
 
     /// The feature level that an upgrade should request. Normally this is the highest level that all nodes support.

@@ -40,7 +40,6 @@ use crate::meta::lives::Lives;
 
 pub use account_invitations::{AccountInvitation, InvitationDigest, InvitationUse};
 pub use api_tokens::{ApiRight, ApiToken, TOKENS_MAX};
-pub(crate) use deleted_accounts::GENERATIONS_SINCE_LEVEL;
 pub use deleted_accounts::{DeletedAccount, Deletion};
 pub use drain::StopWishes;
 pub use feature_level::{FEATURE_LEVEL, FEATURE_LEVEL_FIRST};

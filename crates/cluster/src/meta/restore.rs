@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use conclave_xmpp::{Attachment, Timestamp};
+use conclave_xmpp::{Attachment, Feature, Timestamp};
 
-use super::{Authority, Meta, MetaRefusal, NodeEntry, Placement, api_tokens};
+use super::{Authority, Meta, MetaRefusal, NodeEntry, Placement};
 use crate::incarnation::Incarnation;
 use crate::shard::stored_sessions::GENERATION_PREFIX;
 use crate::shard::{Shard, stored_accounts};
@@ -48,7 +48,7 @@ impl Meta {
         let node = self.last_node.max(new.last_node).checked_add(1).ok_or(MetaRefusal::NoNumberLeft)?;
         let here = Placement { target: vec![node], voters: vec![node], maker: None };
         // Store the backup's time only if the feature level has that field. It came with the same level as API tokens.
-        let backed_up = if self.feature_level() >= api_tokens::SINCE_LEVEL { new.backed_up } else { 0 };
+        let backed_up = if self.has(Feature::BackupTimes) { new.backed_up } else { 0 };
         let mut meta = Meta {
             cluster: new.name,
             // Meta waits for only one node to register before it places the shards that the backup lacks.

@@ -1,9 +1,8 @@
 //! Detects that a new node has replaced an old one at the same address, as happens when a node loses its disk.
 
-use super::{Meta, NodeEntry, NodeState};
+use conclave_xmpp::Feature;
 
-/// The feature level from which meta records which old node a new node replaces.
-const SINCE_LEVEL: u32 = 3;
+use super::{Meta, NodeEntry, NodeState};
 
 impl Meta {
     /// Finds a node that a new node has replaced, so that meta can remove it. The old node must be down, and the new node must
@@ -15,9 +14,9 @@ impl Meta {
     }
 
     /// Finds a node that is down and had the address `peer`; the newest one if there are several. Always `None` below feature
-    /// level `SINCE_LEVEL`.
+    /// level of [`Feature::Succession`].
     pub(super) fn absent_at(&self, peer: &str) -> Option<u32> {
-        let mut nodes = self.nodes.keys().rev().filter(|_| self.feature_level() >= SINCE_LEVEL);
+        let mut nodes = self.nodes.keys().rev().filter(|_| self.has(Feature::Succession));
         nodes.find(|node| self.is_absent_at(**node, peer)).copied()
     }
 

@@ -2,8 +2,8 @@
 
 use conclave_accounts::AccountIq;
 use conclave_accounts::features::registration::Registration;
-use conclave_accounts::features::{self, caps, discovery, invitation, messages, push};
-use conclave_xmpp::{Condition, FullJid, Iq, IqKind, Stanza, StanzaError, ns};
+use conclave_accounts::features::{self, caps, discovery, invitation, messages};
+use conclave_xmpp::{Condition, Feature, FullJid, Iq, IqKind, Stanza, StanzaError, ns};
 
 use super::{Destination, RoutingContext, to_own_account};
 
@@ -43,7 +43,7 @@ fn request_to_account(request: &AccountIq, stanza: Stanza, context: &RoutingCont
         && iq.payload().is_some_and(|query| query.is("query", ns::DISCO_INFO) && query.attribute("node").is_none());
     let has_push = || {
         let service = (context.service)();
-        service.has_gateway() && service.feature_level >= push::SINCE_LEVEL
+        service.has_gateway() && service.has(Feature::Push)
     };
     match features::check(request) {
         Ok(()) if iq.payload().is_some_and(|payload| payload.namespace() == ns::PUSH) && !has_push() => {
@@ -71,6 +71,6 @@ pub(super) fn registration(sender: &FullJid, iq: &Iq, context: &RoutingContext) 
 /// Routes a request about the ad-hoc commands of the domain; `None` for any other IQ.
 pub(super) fn invitation(iq: &Iq, context: &RoutingContext) -> Option<Destination> {
     let asked = invitation::request(iq).filter(|_| iq.head.to.as_ref().is_some_and(|to| context.domain == to))?;
-    ((context.service)().feature_level >= invitation::SINCE_LEVEL)
+    ((context.service)().has(Feature::AccountInvitations))
         .then(|| Destination::Registration(Registration::Invitation(asked.clone()), Iq { payloads: Vec::new(), ..iq.clone() }))
 }

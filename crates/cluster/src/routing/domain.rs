@@ -1,8 +1,8 @@
 //! The server's own domain: discovery (XEP-0030), ping (XEP-0199), version (XEP-0092), time (XEP-0202), uptime (XEP-0012).
 
-use conclave_accounts::features::{self, FEATURES, last_activity, vcard};
+use conclave_accounts::features::{FEATURES, last_activity};
 use conclave_muc::Service;
-use conclave_xmpp::{BareJid, Condition, Element, Encoded, Iq, IqKind, Stanza, StanzaError, Timestamp, ns};
+use conclave_xmpp::{BareJid, Condition, Element, Encoded, Feature, Iq, IqKind, Stanza, StanzaError, Timestamp, ns};
 
 use super::{Destination, RoutingContext};
 
@@ -63,7 +63,7 @@ fn payload(iq: &Iq, context: &RoutingContext) -> Result<Option<Element>, Conditi
 
 /// The server's caps for the stream features; `None` if new sessions get no account features.
 pub fn caps(service: &Service) -> Option<Element> {
-    let hash = (service.feature_level >= features::SINCE_LEVEL).then(|| conclave_xmpp::caps::hash(&info(service, true)))?;
+    let hash = (service.has(Feature::AccountData)).then(|| conclave_xmpp::caps::hash(&info(service, true)))?;
     Some(Element::new("c", ns::CAPS).with("hash", "sha-1").with("node", CAPS_NODE).with("ver", &hash))
 }
 
@@ -72,10 +72,10 @@ fn info(service: &Service, has_account_features: bool) -> Element {
         Element::new("identity", ns::DISCO_INFO).with("category", "server").with("type", "im").with("name", "Conclave");
     let of_accounts: Vec<&str> = match has_account_features {
         true => FEATURES.iter().flat_map(|feature| feature.of_domain).copied().chain([ns::CAPS, ns::REGISTER]).collect(),
-        false => Vec::from_iter((service.feature_level >= vcard::SINCE_LEVEL).then_some(ns::VCARD)),
+        false => Vec::from_iter((service.has(Feature::AccountVCards)).then_some(ns::VCARD)),
     };
     let features = [ns::DISCO_INFO, ns::DISCO_ITEMS, ns::PING, ns::VERSION, ns::TIME].into_iter().chain(of_accounts);
-    let has_commands = has_account_features && service.feature_level >= features::invitation::SINCE_LEVEL;
+    let has_commands = has_account_features && service.has(Feature::AccountInvitations);
     let feature = |var| Element::new("feature", ns::DISCO_INFO).with("var", var);
     Element::new("query", ns::DISCO_INFO)
         .with_child(identity)

@@ -1,4 +1,4 @@
-use conclave_accounts::features;
+use conclave_xmpp::Feature;
 
 use super::*;
 
@@ -108,9 +108,11 @@ const ROWS_BEFORE_VCARDS: &[Row] =
 
 #[test]
 fn each_stanza_has_the_destination_of_its_row() {
-    for (feature_level, rows) in
-        [(vcard::SINCE_LEVEL, ROWS), (vcard::SINCE_LEVEL - 1, ROWS_BEFORE_VCARDS), (features::SINCE_LEVEL, ROWS_WITH_ACCOUNTS)]
-    {
+    for (feature_level, rows) in [
+        (Feature::AccountVCards.level(), ROWS),
+        (Feature::AccountVCards.level() - 1, ROWS_BEFORE_VCARDS),
+        (Feature::AccountData.level(), ROWS_WITH_ACCOUNTS),
+    ] {
         for &(head, to, payload, expected) in rows {
             let found = describe(route_from_ann(stanza(head, to, payload), feature_level));
             let fits = match (expected.strip_prefix("reply "), found.strip_prefix("reply ")) {
@@ -127,7 +129,7 @@ fn each_stanza_has_the_destination_of_its_row() {
 fn a_request_to_the_server_needs_a_payload() {
     let Stanza::Iq(iq) = stanza("iq result", "host", "") else { unreachable!() };
     let empty = Stanza::Iq(Iq { kind: conclave_xmpp::IqKind::Get, ..iq });
-    assert!(describe(route_from_ann(empty, vcard::SINCE_LEVEL)).contains("bad-request"));
+    assert!(describe(route_from_ann(empty, Feature::AccountVCards.level())).contains("bad-request"));
 }
 
 fn stanza(head: &str, to: &str, payload: &str) -> Stanza {
@@ -147,7 +149,7 @@ fn route_from_ann(stanza: Stanza, feature_level: u32) -> Destination {
         now: || Timestamp(60_000),
         random: || [7; 32],
         uptime: &|| 42,
-        has_account_features: feature_level >= features::SINCE_LEVEL,
+        has_account_features: Feature::AccountData.exists_at(feature_level),
         components: &Vec::new,
         has_blocklist: &|| false,
     };

@@ -6,14 +6,11 @@ mod invitations;
 mod items;
 mod looks;
 
-use conclave_accounts::features::push;
-use conclave_muc::{Change, ClockTime, Origin, RoomTombstone};
-use conclave_xmpp::{Attachment, BareJid, FullJid, Session, Timestamp};
+use conclave_muc::{Change, ClockTime, Origin};
+use conclave_xmpp::{Attachment, BareJid, Feature, FullJid, Session, Timestamp};
 use prost::Message;
 
-use crate::clocks::REWINDS_SINCE_LEVEL;
 use crate::incarnation::Incarnation;
-use crate::journal;
 use crate::meta::FEATURE_LEVEL;
 use crate::shard::entry::{ShardChange, ShardEntry};
 use crate::wire::{Decoded, Undecodable, account_steps, sessions};
@@ -37,7 +34,7 @@ pub fn encode(entry: &ShardEntry, level: u32) -> Vec<u8> {
     let (mut room, mut from) = (String::new(), None);
     let change = match &entry.change {
         ShardChange::Activate { home, activation, rewinds } => {
-            let rewinds = *rewinds && level >= REWINDS_SINCE_LEVEL;
+            let rewinds = *rewinds && Feature::TimeRewinds.exists_at(level);
             To::Activate(proto::Activate { node: home.node, incarnation: home.number, office: *activation, rewinds })
         }
         ShardChange::Room { room: jid, origin, change } => {
@@ -48,7 +45,7 @@ pub fn encode(entry: &ShardEntry, level: u32) -> Vec<u8> {
         ShardChange::Lost(attachment) => To::Lost(attachment.0),
         ShardChange::Moved { from, to } => To::Moved(proto::Moved { from: from.0, to: to.0 }),
         ShardChange::Resumed { session: resumed, attachment, moves, is_lasting } => {
-            let is_lasting = *is_lasting && level >= push::SINCE_LEVEL;
+            let is_lasting = *is_lasting && Feature::Push.exists_at(level);
             To::Resumed(proto::Resumed { session: Some(session(resumed)), attachment: attachment.0, moves: *moves, is_lasting })
         }
         ShardChange::User { origin, to, stanza } => {
@@ -66,14 +63,14 @@ pub fn encode(entry: &ShardEntry, level: u32) -> Vec<u8> {
     };
     proto::Entry {
         time_ms: entry.time.0,
-        clock_ms: if level >= 4 { entry.clock.0 } else { 0 },
+        clock_ms: if Feature::ShardClock.exists_at(level) { entry.clock.0 } else { 0 },
         epoch: entry.epoch,
         number: entry.number,
         acknowledged: entry.acknowledged,
-        notes_use: entry.notes_use && level >= 3,
-        archives: entry.archives && level >= 4,
-        resumes: entry.resumes && level >= journal::SINCE_LEVEL,
-        tombstone_delay_ms: if level >= RoomTombstone::DELAYS_SINCE_LEVEL { entry.tombstone_delay_ms } else { 0 },
+        notes_use: entry.notes_use && Feature::RoomUseTimes.exists_at(level),
+        archives: entry.archives && Feature::Archives.exists_at(level),
+        resumes: entry.resumes && Feature::SessionMoves.exists_at(level),
+        tombstone_delay_ms: if Feature::TombstoneDelays.exists_at(level) { entry.tombstone_delay_ms } else { 0 },
         room,
         origin: from.map(|origin| encode_origin(origin, level)),
         change: Some(change),
@@ -131,7 +128,7 @@ fn encode_origin(origin: &Origin, level: u32) -> proto::Origin {
         iq: origin.iq.as_ref().map(ToString::to_string),
         attachment: origin.attachment.0,
         floor: origin.floor,
-        presence: origin.presence.as_ref().map(ToString::to_string).filter(|_| level >= 2),
+        presence: origin.presence.as_ref().map(ToString::to_string).filter(|_| Feature::StanzaDetails.exists_at(level)),
     }
 }
 

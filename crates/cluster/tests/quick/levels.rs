@@ -7,7 +7,7 @@ use conclave_cluster::shard::entry::ShardChange;
 use conclave_cluster::wire::log::encode;
 use conclave_cluster::wire::meta::encode_entry;
 use conclave_muc::Origin;
-use conclave_xmpp::{Attachment, Credentials};
+use conclave_xmpp::{Attachment, Credentials, Feature};
 
 use crate::bench::{Bench, join, open, say};
 use crate::codec::entry;
@@ -134,4 +134,24 @@ fn entries_of_a_later_level_have_fields_that_an_earlier_one_does_not_know() {
     let unknown = unknown_to_meta(3, level_2);
     let expected = [10, 11, 12].map(|field| format!(".conclave.meta.v1.Change has no field {field}"));
     assert_eq!(unknown, [&expected[..], &[".conclave.meta.v1.Head has no field 7".to_owned()]].concat());
+}
+
+#[test]
+fn the_manual_lists_each_feature_at_its_level() {
+    let page = include_str!("../../../../docs/formats.md");
+    let rows = page.lines().skip_while(|line| !line.starts_with("| Level |")).skip(2).take_while(|line| line.starts_with('|'));
+    let level_and_features = |row: &str| {
+        let cells: Vec<&str> = row.split('|').map(str::trim).collect();
+        format!("{}: {}", cells[1], cells[3])
+    };
+    let listed: Vec<String> = rows.map(level_and_features).collect();
+
+    let describe = |features: &[Feature]| {
+        let summaries: Vec<&str> = features.iter().map(|feature| feature.summary()).collect();
+        format!("{}: {}", features[0].level(), summaries.join(" "))
+    };
+    let known: Vec<String> = Feature::ALL.chunk_by(|one, next| one.level() == next.level()).map(describe).collect();
+
+    assert_eq!(listed, known);
+    assert_eq!(known.len(), conclave_cluster::meta::FEATURE_LEVEL as usize);
 }

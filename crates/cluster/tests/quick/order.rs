@@ -7,7 +7,7 @@ use conclave_cluster::home::{HomeOutput, HomeSettings};
 use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_cluster::wire::log::decode;
 use conclave_cluster::{Incarnation, Lives};
-use conclave_xmpp::{Element, FullJid, Jid, Session, Stanza, Timestamp, ns};
+use conclave_xmpp::{Element, Feature, FullJid, Jid, Session, Stanza, Timestamp, ns};
 
 use crate::bench;
 use crate::bench::{Bench, HERE, join, open, ping, request, say, session, to_room};
@@ -168,7 +168,7 @@ fn a_leave_that_is_repeated_does_not_undo_what_came_after_it() {
 
 #[test]
 fn a_stanza_from_user_to_user_is_logged_once_and_who_is_typing_is_not() {
-    let mut bench = Bench::at_level(conclave_accounts::features::SINCE_LEVEL - 1);
+    let mut bench = Bench::at_level(Feature::AccountData.level() - 1);
     let bind = |who: &str| {
         RequestKind::Session(SessionRequest::Bind { session: session(who), attachment: Default::default(), options: None })
     };

@@ -6,13 +6,13 @@ mod digest;
 use std::fs;
 use std::path::Path;
 
-use conclave_accounts::features::push;
-use conclave_muc::moving;
 use conclave_testkit::fixtures::{Fixture, unpack_all};
+use conclave_xmpp::Feature;
 pub use digest::entries;
 
 /// Each log, with the first feature level that has recorded it.
-const LOGS: [(&str, u32); 4] = [("scenarios", 1), ("killed", 1), ("phones", push::SINCE_LEVEL), ("imports", moving::SINCE_LEVEL)];
+const LOGS: [(&str, u32); 4] =
+    [("scenarios", 1), ("killed", 1), ("phones", Feature::Push.level()), ("imports", Feature::Imports.level())];
 
 /// The archives of all releases.
 pub fn releases() -> impl Iterator<Item = Fixture> {

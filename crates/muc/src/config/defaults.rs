@@ -1,6 +1,6 @@
 //! The operator's default configuration for new rooms. Some clients never submit the form, so their rooms keep these defaults.
 
-use conclave_xmpp::{BareJid, DataForm, Field, FieldKind, FormError, FormKind, ns};
+use conclave_xmpp::{BareJid, DataForm, Feature, Field, FieldKind, FormError, FormKind, ns};
 
 use super::{RoomConfig, fully_named, short_name};
 use crate::request::Service;
@@ -20,10 +20,6 @@ pub struct RoomDefaults {
 }
 
 impl RoomDefaults {
-    /// The feature level from which the defaults apply. Below it, the cluster may have older nodes that do not know the defaults.
-    /// A new room's configuration would then depend on which node is its home.
-    pub const SINCE_LEVEL: u32 = 6;
-
     /// Parses strings of the form `OPTION=VALUE`, and validates them like a room's configuration form. Repeating an option gives
     /// it several values.
     pub fn parse(words: &[String], service: &Service) -> Result<RoomDefaults, FormError> {
@@ -60,7 +56,8 @@ fn pair(word: &str) -> Result<(&str, &str), FormError> {
 impl RoomConfig {
     /// The configuration of a new room. It uses the operator's defaults, except for values that `creator` is not allowed to set.
     pub(crate) fn at_creation(service: &Service, creator: &BareJid) -> RoomConfig {
-        let applies = service.feature_level >= RoomDefaults::SINCE_LEVEL;
+        // Older nodes do not know the defaults. A new room's configuration would then depend on which node is its home.
+        let applies = service.has(Feature::RoomDefaults);
         let mut config = if applies { service.room_defaults.config.clone() } else { RoomConfig::default() };
         let is_admin = service.admins.contains(creator);
         config.persistent &= is_admin || !service.persistence_restricted;
@@ -76,7 +73,7 @@ impl RoomConfig {
             default_history: self.default_history.min(service.history_max),
             max_users: self.max_users.min(service.occupants_max),
             archive_days: self.archive_days.min(days_max),
-            guests: self.guests.filter(|_| service.feature_level >= Service::GUESTS_SINCE_LEVEL),
+            guests: self.guests.filter(|_| service.has(Feature::Guests)),
             ..self
         }
     }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use conclave_xmpp::{BareJid, Element, ErrorKind, IqKind, Limit, Nick, ns, result_set};
+use conclave_xmpp::{BareJid, Element, ErrorKind, Feature, IqKind, Limit, Nick, ns, result_set};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Actor, Change, Item, Moderation};
@@ -37,9 +37,6 @@ const AFFILIATES_RESERVE: usize = 200;
 const AFFILIATES_BYTES_MAX: usize = 2 * 1024 * 1024;
 /// How much of [`AFFILIATES_BYTES_MAX`] only admins and owners can use, in bytes.
 const AFFILIATES_BYTES_RESERVE: usize = 128 * 1024;
-
-/// The feature level from which nodes can read [`Change::Reaffirm`].
-const REAFFIRM_SINCE: u32 = 6;
 
 /// The sender of an admin request. Its affiliation always counts, but it has a role only while it is in the room.
 pub(crate) struct Asker<'a> {
@@ -84,7 +81,7 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     let Judged { news, repeated } = judge(iq.room, &asker, actor, &items).map_err(RefusedSet::repeating_items)?;
     Ok(Outcome::Log(if !news.items.is_empty() {
         Change::Moderate(news)
-    } else if iq.context.service.feature_level >= REAFFIRM_SINCE {
+    } else if iq.context.service.has(Feature::SilentReaffirmation) {
         Change::Reaffirm(repeated)
     } else {
         Change::Moderate(Moderation { items: repeated, ..news })

@@ -1,7 +1,7 @@
 //! XEP-0313, the archive: which messages it stores, and who may read it.
 
 use conclave_xmpp::archive::form;
-use conclave_xmpp::{Head, Iq, ns};
+use conclave_xmpp::{Feature, Head, Iq, ns};
 
 use crate::affiliation::Affiliation;
 use crate::archive::{self, ArchiveRequest, Archived, ArchivedMessage, InMemory, Query, Sender, place_of};
@@ -15,15 +15,12 @@ use crate::request::{Context, RoomIq};
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
 
-/// The feature level since which rooms have archives.
-pub const SINCE_LEVEL: u32 = 4;
-
 /// The disco features of a room with an archive.
 pub(crate) const FEATURES: [&str; 3] = [ns::MAM, "urn:xmpp:mam:2#extended", "urn:xmpp:message-retract:1#tombstone"];
 
 /// Whether the room has an archive, or would start one with its next message.
 pub(crate) fn is_there(existing: &Existing, context: &Context) -> bool {
-    context.service.feature_level >= SINCE_LEVEL && (existing.config.archiving || existing.archive.is_some())
+    context.service.has(Feature::Archives) && (existing.config.archiving || existing.archive.is_some())
 }
 
 pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {

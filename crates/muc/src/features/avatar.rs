@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use conclave_xmpp::{
-    BareJid, Element, Encoded, Field, FieldKind, Fragment, IqKind, Photo, PhotoError, Presence, StanzaName, StanzaWriter, ns,
+    BareJid, Element, Encoded, Feature, Field, FieldKind, Fragment, IqKind, Photo, PhotoError, Presence, StanzaName,
+    StanzaWriter, ns,
 };
 
 use crate::affiliation::Affiliation;
@@ -13,9 +14,6 @@ use crate::refusal::Refusal;
 use crate::request::{Context, RoomIq};
 use crate::room::{Existing, Outcome, Room, answer};
 use crate::status::StatusCode;
-
-/// The lowest feature level that supports room vCards.
-pub(crate) const SINCE: u32 = 4;
 
 /// The maximum total size of the pictures in one vCard. Every replica keeps them in memory while the room exists. In base64, this
 /// size still fits into the default stanza size limit.
@@ -51,7 +49,7 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     if iq.asker().authority != Affiliation::Owner {
         return Err(Refusal::forbidden("only owners may change the room's vCard"));
     }
-    context.check_level(SINCE)?;
+    context.check_level(Feature::RoomAvatars)?;
     let vcard = read(vcard)?.map(Arc::new);
     if vcard == existing.vcard {
         return Ok(iq.result(None));
@@ -134,7 +132,7 @@ pub(crate) fn info(existing: &Existing) -> Option<Field> {
 /// Adds nothing below feature level 4, because the next home may run an older version that never adds the element. On a rejoin,
 /// that home would compare the new presence with the stored one, and wrongly find a change.
 pub(crate) fn with_update(content: Fragment, stanza: &Presence, context: &Context) -> Fragment {
-    if context.service.feature_level < SINCE || stanza.payloads.iter().any(|payload| payload.is("x", ns::VCARD_UPDATE)) {
+    if !context.service.has(Feature::RoomAvatars) || stanza.payloads.iter().any(|payload| payload.is("x", ns::VCARD_UPDATE)) {
         return content;
     }
     let update = Fragment::of([&Element::new("x", ns::VCARD_UPDATE)]);

@@ -3,7 +3,7 @@
 
 use std::ops::Bound;
 
-use conclave_xmpp::{BareJid, Element, Iq, ns};
+use conclave_xmpp::{BareJid, Element, Feature, Iq, ns};
 
 use crate::affiliation::Affiliation;
 use crate::features::{affiliation_change, announcement, create, idle, import, invitation, role_change};
@@ -11,9 +11,6 @@ use crate::refusal::Refusal;
 use crate::request::{Context, RoomIq, RoomRequest};
 use crate::role::Role;
 use crate::room::{Outcome, Room};
-
-/// The feature level that this module's requests require. Older nodes cannot read their log entries.
-const SINCE: u32 = 3;
 
 pub(crate) fn decide(
     room: &Room,
@@ -23,7 +20,7 @@ pub(crate) fn decide(
     context: &Context,
 ) -> Result<Outcome, Refusal> {
     if matches!(asked.name(), "head" | "begin-import") {
-        context.check_level(crate::moving::SINCE_LEVEL)?;
+        context.check_level(Feature::Imports)?;
         import::check_no_kept_archive(room, context)?;
     }
     if matches!(asked.name(), "create" | "begin-import") {
@@ -64,5 +61,5 @@ fn affiliations(iq: &RoomIq) -> Vec<Element> {
 
 /// Refuses the request if the cluster's feature level is too low: older nodes could not read the request's log entry.
 pub(crate) fn check_level(context: &Context) -> Result<(), Refusal> {
-    context.check_level(SINCE)
+    context.check_level(Feature::ServiceRequests)
 }

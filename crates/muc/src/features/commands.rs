@@ -4,7 +4,7 @@
 //! The room keeps no state between the two steps. So a client may submit the form with its first request, and an execution
 //! survives a failover.
 
-use conclave_xmpp::{Condition, DataForm, Element, ErrorKind, IqKind, Limit, keyed_hash, ns};
+use conclave_xmpp::{Condition, DataForm, Element, ErrorKind, Feature, IqKind, Limit, keyed_hash, ns};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Change, Entry, Execution};
@@ -24,8 +24,8 @@ pub(crate) struct Command {
     pub node: &'static str,
     /// The command's human-readable name.
     pub name: &'static str,
-    /// The lowest feature level at which the command is offered. Nodes of lower levels cannot read its log entries.
-    pub since: u32,
+    /// Only a cluster with this feature offers the command. Older nodes cannot read its log entries.
+    pub needs: Feature,
     /// The lowest affiliation that may run the command.
     pub for_whom: Affiliation,
     /// The `FORM_TYPE` of the command's data form.
@@ -66,11 +66,11 @@ pub(crate) enum Step {
 
 /// The commands that `asker` may run.
 fn offered<'a>(asker: &'a Asker) -> impl Iterator<Item = &'static Command> + 'a {
-    COMMANDS.iter().filter(|command| command.since <= asker.service.feature_level && command.for_whom <= asker.authority)
+    COMMANDS.iter().filter(|command| asker.service.has(command.needs) && command.for_whom <= asker.authority)
 }
 
 fn find(node: &str, asker: &Asker) -> Result<&'static Command, Refusal> {
-    let known = COMMANDS.iter().find(|command| command.node == node && command.since <= asker.service.feature_level);
+    let known = COMMANDS.iter().find(|command| command.node == node && asker.service.has(command.needs));
     let command = known.ok_or_else(|| Refusal::item_not_found("the room has no such command"))?;
     if command.for_whom > asker.authority {
         return Err(Refusal::forbidden("this command requires a higher affiliation").kind(ErrorKind::Cancel));

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::{BareJid, DataForm, Element, Field, FieldKind, FormError, FormKind, IqKind, Nick, ns};
+use conclave_xmpp::{BareJid, DataForm, Element, Feature, Field, FieldKind, FormError, FormKind, IqKind, Nick, ns};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Change, Configuration, Destruction, Entry, Moderation};
@@ -32,7 +32,7 @@ const LOGGING_VAR: &str = "muc#roomconfig_enablelogging";
 
 pub(crate) const NAME: ConfigField = ConfigField {
     var: NAME_VAR,
-    since: 1,
+    needs: Feature::Rooms,
     show: |config| Field::new(FieldKind::TextSingle, NAME_VAR, &config.name).label("Name"),
     set: |config, field, _| {
         config.name = text_of(field, NAME_CHARS_MAX)?;
@@ -45,7 +45,7 @@ pub(crate) const NAME: ConfigField = ConfigField {
 
 pub(crate) const DESCRIPTION: ConfigField = ConfigField {
     var: DESCRIPTION_VAR,
-    since: 1,
+    needs: Feature::Rooms,
     show: |config| Field::new(FieldKind::TextSingle, DESCRIPTION_VAR, &config.description).label("Description"),
     set: |config, field, _| {
         config.description = text_of(field, DESCRIPTION_CHARS_MAX)?;
@@ -55,7 +55,7 @@ pub(crate) const DESCRIPTION: ConfigField = ConfigField {
 
 pub(crate) const LANG: ConfigField = ConfigField {
     var: LANG_VAR,
-    since: 1,
+    needs: Feature::Rooms,
     show: |config| Field::new(FieldKind::TextSingle, LANG_VAR, &config.lang).label("Language (a tag such as en or de-AT)"),
     set: |config, field, _| {
         config.lang = text_of(field, LANG_CHARS_MAX)?;
@@ -65,7 +65,7 @@ pub(crate) const LANG: ConfigField = ConfigField {
 
 pub(crate) const PERSISTENT: ConfigField = ConfigField {
     var: PERSISTENT_VAR,
-    since: 1,
+    needs: Feature::Rooms,
     show: |config| show_boolean(PERSISTENT_VAR, "Persistent room (stays when the last occupant leaves)", config.persistent),
     set: |config, field, _| {
         config.persistent = field.boolean()?;
@@ -75,7 +75,7 @@ pub(crate) const PERSISTENT: ConfigField = ConfigField {
 
 pub(crate) const PUBLIC: ConfigField = ConfigField {
     var: PUBLIC_VAR,
-    since: 1,
+    needs: Feature::Rooms,
     show: |config| show_boolean(PUBLIC_VAR, "List the room publicly", config.public),
     set: |config, field, _| {
         config.public = field.boolean()?;
@@ -85,7 +85,7 @@ pub(crate) const PUBLIC: ConfigField = ConfigField {
 
 pub(crate) const MODERATED: ConfigField = ConfigField {
     var: MODERATED_VAR,
-    since: 1,
+    needs: Feature::Rooms,
     show: |config| show_boolean(MODERATED_VAR, "New occupants need voice to speak", config.moderated),
     set: |config, field, _| {
         config.moderated = field.boolean()?;
@@ -95,7 +95,7 @@ pub(crate) const MODERATED: ConfigField = ConfigField {
 
 pub(crate) const ARCHIVING: ConfigField = ConfigField {
     var: ARCHIVING_VAR,
-    since: 1,
+    needs: Feature::Rooms,
     show: |config| show_boolean(ARCHIVING_VAR, "Archive messages", config.archiving),
     set: |config, field, _| {
         config.archiving = field.boolean()?;
@@ -106,7 +106,7 @@ pub(crate) const ARCHIVING: ConfigField = ConfigField {
 /// The form field for public logging. The service has no public logs, so it refuses `true` rather than mislead the client.
 pub(crate) const LOGGING: ConfigField = ConfigField {
     var: LOGGING_VAR,
-    since: 1,
+    needs: Feature::Rooms,
     show: |_| show_boolean(LOGGING_VAR, "Log messages publicly", false),
     set: |_, field, _| match field.boolean()? {
         false => Ok(()),

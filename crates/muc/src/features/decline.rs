@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use conclave_xmpp::{
-    BareJid, Condition, Element, Jid, Message as MessageStanza, Nick, Session, StanzaError, StanzaName, StanzaWriter, ns,
+    BareJid, Condition, Element, Feature, Jid, Message as MessageStanza, Nick, Session, StanzaError, StanzaName, StanzaWriter, ns,
 };
 
 use crate::affiliation::Affiliation;
@@ -97,7 +97,7 @@ fn inviters(room: &Room, existing: &Existing, decliner: &BareJid, to: &Jid, cont
     let account = to.to_bare();
     if account == *room.jid() {
         let nick = Nick::of(to).and_then(Result::ok);
-        if context.service.feature_level < inviters::SINCE {
+        if !context.service.has(Feature::RememberedInvitations) {
             // Below this feature level the room does not store who invited whom. Fall back to the occupant who now has the nick,
             // who is nearly always the inviter.
             return nick.and_then(|nick| existing.occupants.get(&nick)).map(|bearer| bearer.jid.clone()).into_iter().collect();

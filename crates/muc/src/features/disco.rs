@@ -1,6 +1,6 @@
 //! Service discovery (XEP-0045 §6.4-6.6 and §7.12): what a client can learn about a room without joining it.
 
-use conclave_xmpp::{Element, Iq, IqKind, ns, result_set};
+use conclave_xmpp::{Element, Feature, Iq, IqKind, ns, result_set};
 
 use crate::config::{ConfigField, show_boolean};
 use crate::features::access::Viewer;
@@ -19,7 +19,7 @@ const OCCUPANTS_VAR: &str = "muc#roomconfig_showoccupants";
 
 pub(crate) const OCCUPANTS: ConfigField = ConfigField {
     var: OCCUPANTS_VAR,
-    since: 4,
+    needs: Feature::RoomInfo,
     show: |config| show_boolean(OCCUPANTS_VAR, "Non-occupants may see who is in the room", config.shows_occupants),
     set: |config, field, _| {
         config.shows_occupants = field.boolean()?;
@@ -96,10 +96,10 @@ fn of_room(iq: &RoomIq) -> Element {
         .with("type", "text")
         .with("name", &room.name_of(existing));
     let feature = |var: &str| Element::new("feature", ns::DISCO_INFO).with("var", var);
-    let served = SERVED.iter().chain(archive).chain(since_level_4(&context.service));
+    let served = SERVED.iter().chain(archive).copied().chain(features_of_level(&context.service));
     Element::new("query", ns::DISCO_INFO)
         .with_child(identity)
-        .with_children(served.chain(&kind_of_room(existing)).map(|var| feature(var)))
+        .with_children(served.chain(kind_of_room(existing)).map(feature))
         .with_child(room_info::form(room, existing, Viewer::of(room, existing, request, context), context).to_element())
 }
 
@@ -118,21 +118,21 @@ const SERVED: [&str; 11] = [
     ns::STANZA_ID,
 ];
 
-/// The disco features that rooms advertise from feature level 4 on; empty if the cluster is below that level.
-fn since_level_4(service: &Service) -> &'static [&'static str] {
-    const ALL: [&str; 10] = [
-        ns::RETRACT,
-        ns::MODERATE,
-        ns::MODERATE_OLD,
-        ns::INVITE_TOKENS,
-        ns::VCARD,
-        ns::COMMANDS,
-        ns::HATS,
-        ns::MODERATION,
-        ns::PRESENCE_VERSIONS,
-        ns::AFFILIATION_VERSIONS,
+/// The disco features of rooms that depend on the cluster's feature level.
+fn features_of_level(service: &Service) -> impl Iterator<Item = &'static str> {
+    const ALL: &[(&str, Feature)] = &[
+        (ns::RETRACT, Feature::Retractions),
+        (ns::MODERATE, Feature::Retractions),
+        (ns::MODERATE_OLD, Feature::Retractions),
+        (ns::INVITE_TOKENS, Feature::InviteTokens),
+        (ns::VCARD, Feature::RoomAvatars),
+        (ns::COMMANDS, Feature::Hats),
+        (ns::HATS, Feature::Hats),
+        (ns::MODERATION, Feature::ModerationLog),
+        (ns::PRESENCE_VERSIONS, Feature::Versioning),
+        (ns::AFFILIATION_VERSIONS, Feature::Versioning),
     ];
-    if service.feature_level < 4 { &[] } else { &ALL }
+    ALL.iter().filter(|(_, feature)| service.has(*feature)).map(|(namespace, _)| *namespace)
 }
 
 /// §16.3: the disco features that describe the room type, such as `muc_public` or `muc_hidden`.

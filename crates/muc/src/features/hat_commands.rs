@@ -1,7 +1,7 @@
 //! XEP-0317 §3.2-3.7: the ad-hoc commands for hats. Admins create and assign hats; anyone may list them.
 
 use conclave_xmpp::element::escaped_len;
-use conclave_xmpp::{BareJid, Condition, DataForm, DataTable, Field, FieldKind, FormError, FormKind, Jid, Limit, ns};
+use conclave_xmpp::{BareJid, Condition, DataForm, DataTable, Feature, Field, FieldKind, FormError, FormKind, Jid, Limit, ns};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Change, HatChange, HatStep};
@@ -9,9 +9,6 @@ use crate::config::text_of;
 use crate::features::commands::{Call, Command, Run, Step};
 use crate::features::hats::Hat;
 use crate::refusal::Refusal;
-
-/// The first feature level that supports hats.
-pub(crate) const SINCE: u32 = 4;
 
 /// The maximum number of hats in a room. The list of hats must fit in one stanza, and building a presence checks every hat.
 const HATS_MAX: usize = 32;
@@ -51,7 +48,7 @@ pub(crate) const LIST_ASSIGNED: Command =
     for_admins("urn:xmpp:hats:commands:list-assigned", "List who wears which hat", list_assigned);
 
 const fn for_admins(node: &'static str, name: &'static str, run: Run) -> Command {
-    Command { node, name, since: SINCE, for_whom: Affiliation::Admin, form_type: ns::HATS_COMMANDS, run }
+    Command { node, name, needs: Feature::Hats, for_whom: Affiliation::Admin, form_type: ns::HATS_COMMANDS, run }
 }
 
 fn create(call: &Call, form: Option<&DataForm>) -> Result<Step, Refusal> {

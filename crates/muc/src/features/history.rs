@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::{Field, FieldKind, FullJid, Presence, Timestamp, ns};
+use conclave_xmpp::{Feature, Field, FieldKind, FullJid, Presence, Timestamp, ns};
 
 use crate::change::{Change, HistoryWish};
 use crate::config::{ConfigField, RoomConfig, number_of};
@@ -20,7 +20,7 @@ const DEFAULT_VAR: &str = "muc#roomconfig_defaulthistorymessages";
 
 pub(crate) const LENGTH: ConfigField = ConfigField {
     var: LENGTH_VAR,
-    since: 1,
+    needs: Feature::Rooms,
     show: |config| {
         let value = config.history_length.to_string();
         Field::new(FieldKind::TextSingle, LENGTH_VAR, &value).label("Maximum number of history messages")
@@ -33,7 +33,7 @@ pub(crate) const LENGTH: ConfigField = ConfigField {
 
 pub(crate) const DEFAULT: ConfigField = ConfigField {
     var: DEFAULT_VAR,
-    since: 1,
+    needs: Feature::Rooms,
     show: |config| {
         let value = config.default_history.to_string();
         Field::new(FieldKind::TextSingle, DEFAULT_VAR, &value).label("Default number of history messages sent on join")

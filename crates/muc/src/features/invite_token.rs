@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use compact_str::CompactString;
-use conclave_xmpp::{Condition, Element, IqKind, Presence, Timestamp, keyed_hash, ns};
+use conclave_xmpp::{Condition, Element, Feature, IqKind, Presence, Timestamp, keyed_hash, ns};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Admission, Change, Entry, InviteToken, Join, Moderation, TokenChange};
@@ -18,8 +18,6 @@ use crate::request::{Context, RoomIq};
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
 
-/// The feature level from which nodes can read log entries with invite tokens.
-pub(crate) const SINCE: u32 = 4;
 /// The maximum number of valid invite tokens per room. A room keeps its tokens in memory.
 const TOKENS_MAX: usize = 50;
 /// The default lifetime of a token in seconds: a week.
@@ -33,7 +31,9 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     let RoomIq { existing, payload: asked, context, .. } = *iq;
     let asker = iq.asker();
     let kind = (iq.stanza.kind, asked.name());
-    if context.service.feature_level < SINCE || !matches!(kind, (IqKind::Set, "request" | "revoke") | (IqKind::Get, "tokens")) {
+    if !context.service.has(Feature::InviteTokens)
+        || !matches!(kind, (IqKind::Set, "request" | "revoke") | (IqKind::Get, "tokens"))
+    {
         return Err(Refusal::service_unavailable("the room does not support this request"));
     }
     if !may_invite(existing, asker.authority) {

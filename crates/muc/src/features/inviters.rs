@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use conclave_xmpp::{BareJid, Timestamp};
+use conclave_xmpp::{BareJid, Feature, Timestamp};
 use rpds::RedBlackTreeMapSync;
 
 use crate::change::{Change, Entry, Invitations, Invited, Moderation};
@@ -13,9 +13,6 @@ use crate::features::audit;
 use crate::occupant::Occupant;
 use crate::request::Context;
 use crate::room::{Existing, Room};
-
-/// The feature level from which nodes can read [`Change::Invite`].
-pub(crate) const SINCE: u32 = 6;
 
 /// The maximum number of invitations that a room stores to route declines. The limit bounds the memory on all three replicas, and
 /// equals the default occupant limit.
@@ -50,7 +47,7 @@ pub(crate) fn decide(
     let is_recent = |invited: &&Invited| is_of_inviter(invited) && until < invited.until.plus(REPEAT_MS);
     let recent: BTreeSet<&BareJid> = valid(existing, context.now).filter(is_recent).map(|invited| &invited.invitee).collect();
     let invitees: Vec<BareJid> = invitees.into_iter().filter(|invitee| !recent.contains(invitee)).collect();
-    if invitees.is_empty() || context.service.feature_level < SINCE {
+    if invitees.is_empty() || !context.service.has(Feature::RememberedInvitations) {
         return memberships.map(Change::Moderate);
     }
     let (replaced, kept): (Vec<&Invited>, Vec<&Invited>) =

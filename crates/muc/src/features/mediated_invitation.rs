@@ -2,7 +2,9 @@
 
 use compact_str::CompactString;
 use conclave_xmpp::stanza::ID_BYTES_MAX;
-use conclave_xmpp::{BareJid, Condition, Element, Head, Jid, Limit, Message as MessageStanza, MessageKind, StanzaError, ns};
+use conclave_xmpp::{
+    BareJid, Condition, Element, Feature, Head, Jid, Limit, Message as MessageStanza, MessageKind, StanzaError, ns,
+};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Actor, Moderation};
@@ -14,9 +16,6 @@ use crate::refusal::Refusal;
 use crate::request::{Context, RoomRequest};
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
-
-/// The feature level since which an invitation waits for an invitee who is offline.
-const WAITS_SINCE_LEVEL: u32 = 10;
 
 const INVITATIONS: Limit = Limit::items("a message", LETTERS_MAX, "invitations");
 /// The size limit of the thread id in an invitation's `<continue/>` (§7.9). The room copies the id twice into the message to the
@@ -52,7 +51,7 @@ pub(crate) fn decide(
     let memberships = memberships(room, existing, inviter, &sent, request, context)?;
     let invitees = sent.iter().map(|invitation| invitation.to.to_bare()).collect();
     let first = inviters::decide(existing, inviter, invitees, memberships, context);
-    let waits = context.service.feature_level >= WAITS_SINCE_LEVEL;
+    let waits = context.service.has(Feature::OfflineInvitations);
     let letter = |invitation: &Invitation| {
         let error = undelivered(invitation, stanza, request, waits);
         let (message, undelivered) = match is_withheld(invitation) {

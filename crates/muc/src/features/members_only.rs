@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::{BareJid, Field, FieldKind, Nick};
+use conclave_xmpp::{BareJid, Feature, Field, FieldKind, Nick};
 
 use crate::affiliation::Affiliation;
 use crate::config::{ConfigField, RoomConfig, show_boolean, unknown_choice};
@@ -23,7 +23,7 @@ const LIST_VAR: &str = "muc#roomconfig_getmemberlist";
 
 pub(crate) const FIELD: ConfigField = ConfigField {
     var: VAR,
-    since: 1,
+    needs: Feature::Rooms,
     show: |config| show_boolean(VAR, "Only members may join", config.members_only),
     set: |config, field, _| {
         config.members_only = field.boolean()?;
@@ -33,7 +33,7 @@ pub(crate) const FIELD: ConfigField = ConfigField {
 
 pub(crate) const ALLOW_INVITES: ConfigField = ConfigField {
     var: INVITES_VAR,
-    since: 1,
+    needs: Feature::Rooms,
     show: |config| show_boolean(INVITES_VAR, "Members may invite others, who then become members", config.allow_invites),
     set: |config, field, _| {
         config.allow_invites = field.boolean()?;
@@ -43,7 +43,7 @@ pub(crate) const ALLOW_INVITES: ConfigField = ConfigField {
 
 pub(crate) const ALLOW_MEMBER_INVITES: ConfigField = ConfigField {
     var: MEMBER_INVITES_VAR,
-    since: 1,
+    needs: Feature::Rooms,
     show: |config| show_boolean(MEMBER_INVITES_VAR, "Members may invite others", config.allow_invites),
     set: |config, field, _| {
         config.allow_invites = field.boolean()?;
@@ -53,7 +53,7 @@ pub(crate) const ALLOW_MEMBER_INVITES: ConfigField = ConfigField {
 
 pub(crate) const MEMBER_LIST: ConfigField = ConfigField {
     var: LIST_VAR,
-    since: 1,
+    needs: Feature::Rooms,
     show: |config| {
         let values = config.member_list.iter().map(|role| role.as_str().to_owned());
         let field = Field::multi(FieldKind::ListMulti, LIST_VAR, values).label("Who may read the member list");

@@ -1,7 +1,7 @@
 //! XEP-0452: members who are not in the room get the messages that mention them.
 
 use conclave_xmpp::delay::delay;
-use conclave_xmpp::{BareJid, Element, Head, Jid, Message as MessageStanza, MessageKind, Nick, ns, stanza_text};
+use conclave_xmpp::{BareJid, Element, Feature, Head, Jid, Message as MessageStanza, MessageKind, Nick, ns, stanza_text};
 
 use crate::affiliation::{Affiliate, Affiliation};
 use crate::config::{ConfigField, show_boolean};
@@ -14,7 +14,7 @@ const VAR: &str = "muc#roomconfig_forwardmentions";
 
 pub(crate) const FIELD: ConfigField = ConfigField {
     var: VAR,
-    since: 4,
+    needs: Feature::Mentions,
     show: |config| show_boolean(VAR, "Members who are not in the room get messages that mention them", config.forward_mentions),
     set: |config, field, _| {
         config.forward_mentions = field.boolean()?;

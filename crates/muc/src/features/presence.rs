@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use compact_str::CompactString;
-use conclave_xmpp::{BareJid, Field, FieldKind, Fragment, Nick, Presence, Session};
+use conclave_xmpp::{BareJid, Feature, Field, FieldKind, Fragment, Nick, Presence, Session};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Change, Entry};
@@ -23,7 +23,7 @@ const BROADCAST_VAR: &str = "muc#roomconfig_presencebroadcast";
 
 pub(crate) const WHOIS: ConfigField = ConfigField {
     var: WHOIS_VAR,
-    since: 1,
+    needs: Feature::Rooms,
     show: |config| {
         let value = if config.non_anonymous { "anyone" } else { "moderators" };
         let field = Field::new(FieldKind::ListSingle, WHOIS_VAR, value).label("Who may see real JIDs");
@@ -41,7 +41,7 @@ pub(crate) const WHOIS: ConfigField = ConfigField {
 
 pub(crate) const BROADCAST: ConfigField = ConfigField {
     var: BROADCAST_VAR,
-    since: 1,
+    needs: Feature::Rooms,
     show: |config| {
         let shown = [Role::Moderator, Role::Participant, Role::Visitor, Role::None];
         let values = shown.into_iter().filter(|role| config.presence_broadcast.shows(*role)).map(|role| role.as_str().to_owned());

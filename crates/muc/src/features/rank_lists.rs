@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use conclave_xmpp::{BareJid, DataForm, Element, Field, FieldKind, FormError, Jid, ns};
+use conclave_xmpp::{BareJid, DataForm, Element, Feature, Field, FieldKind, FormError, Jid, ns};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Actor, Moderation};
@@ -12,16 +12,12 @@ use crate::refusal::Refusal;
 use crate::request::{Context, RoomIq};
 use crate::room::Existing;
 
-/// The feature level from which a submitted configuration form may change the lists of owners and admins. Older nodes cannot read
-/// such a log entry.
-const SINCE: u32 = 4;
-
 const ADMINS_VAR: &str = "muc#roomconfig_roomadmins";
 const OWNERS_VAR: &str = "muc#roomconfig_roomowners";
 
 /// The form fields with the current admins and owners.
 pub(crate) fn fields(existing: &Existing, context: &Context) -> Vec<Field> {
-    if context.service.feature_level < SINCE {
+    if !context.service.has(Feature::RankLists) {
         return Vec::new();
     }
     let field = |var, label, affiliation| {
@@ -34,7 +30,7 @@ pub(crate) fn fields(existing: &Existing, context: &Context) -> Vec<Field> {
 /// Computes the affiliation changes for the owner and admin lists in `form`. Returns `None` if the lists change nothing. The
 /// changes must pass the same checks as a `muc#admin` request.
 pub(crate) fn decide(iq: &RoomIq, form: &DataForm) -> Result<Option<Moderation>, Refusal> {
-    if iq.context.service.feature_level < SINCE {
+    if !iq.context.service.has(Feature::RankLists) {
         return Ok(None);
     }
     let items = items(iq.existing, submitted(form, OWNERS_VAR)?, submitted(form, ADMINS_VAR)?);

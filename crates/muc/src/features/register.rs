@@ -1,6 +1,6 @@
 //! Registering with a room (XEP-0045 §7.10): an account that has an affiliation reserves a nick.
 
-use conclave_xmpp::{BareJid, Condition, DataForm, Element, Field, FieldKind, FormError, FormKind, IqKind, Nick, ns};
+use conclave_xmpp::{BareJid, Condition, DataForm, Element, Feature, Field, FieldKind, FormError, FormKind, IqKind, Nick, ns};
 
 use crate::affiliation::{Affiliate, Affiliation};
 use crate::change::{Change, Moderation};
@@ -16,7 +16,7 @@ const ENFORCE_VAR: &str = "muc#roomconfig_reservednick";
 
 pub(crate) const ENFORCE: ConfigField = ConfigField {
     var: ENFORCE_VAR,
-    since: 1,
+    needs: Feature::Rooms,
     show: |config| show_boolean(ENFORCE_VAR, "Users must use their registered nickname", config.enforce_nick),
     set: |config, field, _| {
         config.enforce_nick = field.boolean()?;

@@ -2,11 +2,10 @@
 //! It stays on disk until its segment is older than the service's retention period. Until then, raising the limit makes the
 //! message visible again.
 
-use conclave_xmpp::{Field, FieldKind, Timestamp};
+use conclave_xmpp::{Feature, Field, FieldKind, Timestamp};
 
 use crate::archive::Retention;
 use crate::config::{ConfigField, RoomConfig, number_of, show_boolean};
-use crate::features::archive::SINCE_LEVEL;
 use crate::request::{Context, Service};
 
 const DAY_MS: u64 = 86_400_000;
@@ -17,7 +16,7 @@ const KEEP_VAR: &str = "muc#roomconfig_keeparchive";
 
 pub(crate) const DAYS: ConfigField = ConfigField {
     var: DAYS_VAR,
-    since: SINCE_LEVEL,
+    needs: Feature::Archives,
     show: |config| {
         let label = "Days to keep messages in the archive; 0 for the service limit";
         Field::new(FieldKind::TextSingle, DAYS_VAR, &config.archive_days.to_string()).label(label)
@@ -30,7 +29,7 @@ pub(crate) const DAYS: ConfigField = ConfigField {
 
 pub(crate) const MESSAGES: ConfigField = ConfigField {
     var: MESSAGES_VAR,
-    since: SINCE_LEVEL,
+    needs: Feature::Archives,
     show: |config| {
         let label = "Maximum number of messages in the archive; 0 for no limit";
         Field::new(FieldKind::TextSingle, MESSAGES_VAR, &config.archive_messages.to_string()).label(label)
@@ -43,7 +42,7 @@ pub(crate) const MESSAGES: ConfigField = ConfigField {
 
 pub(crate) const KEEP: ConfigField = ConfigField {
     var: KEEP_VAR,
-    since: SINCE_LEVEL,
+    needs: Feature::Archives,
     show: |config| {
         let label = "If this persistent room is destroyed, service admins can recover its archive for a month";
         show_boolean(KEEP_VAR, label, config.keeps_archive)

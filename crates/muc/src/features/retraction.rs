@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use compact_str::CompactString;
-use conclave_xmpp::{Condition, Element, Fragment, IqKind, Message as MessageStanza, StanzaName, StanzaWriter, ns};
+use conclave_xmpp::{Condition, Element, Feature, Fragment, IqKind, Message as MessageStanza, StanzaName, StanzaWriter, ns};
 
 use crate::archive::{Lookup, Revision, Tombstone, place_of};
 use crate::change::{Change, Entry, Retracted, Retraction, Said};
 use crate::clock::ClockTime;
 use crate::effect::{Audience, Effect, GroupchatMessage, What};
-use crate::features::{admin, archive, history, message};
+use crate::features::{admin, history, message};
 use crate::occupant::Occupant;
 use crate::planted::{self, Bug};
 use crate::refusal::Refusal;
@@ -20,9 +20,6 @@ use crate::request::{Context, RoomIq, RoomRequest};
 use crate::role::Role;
 use crate::room::{Existing, Outcome, Room};
 use crate::stanza_id;
-
-/// The feature level from which a retraction wipes a message together with all its corrections.
-const REVISIONS_SINCE_LEVEL: u32 = 6;
 
 /// The id that a payload retracts, in either version of XEP-0424.
 fn target(payload: &Element) -> Option<&str> {
@@ -92,7 +89,7 @@ fn revisions(existing: &Existing, lookup: &Lookup, request: &RoomRequest) -> Opt
 }
 
 fn to_wipe(revisions: Vec<Revision>, context: &Context) -> Vec<Retracted> {
-    let can_log = context.service.feature_level >= REVISIONS_SINCE_LEVEL;
+    let can_log = context.service.has(Feature::WipedCorrections);
     revisions.into_iter().filter(|revision| can_log && !revision.is_wiped).map(|revision| revision.message).collect()
 }
 
@@ -112,7 +109,7 @@ pub(crate) fn decide_own(
     request: &RoomRequest,
     context: &Context,
 ) -> Result<Outcome, Refusal> {
-    if context.service.feature_level < archive::SINCE_LEVEL {
+    if !context.service.has(Feature::Retractions) {
         return Ok(Outcome::Log(Change::Message(Said { slowed: turn?, ..said })));
     }
     let Some(revisions) = revisions(existing, &lookup, request) else { return Ok(Outcome::LookUp(Box::new(lookup))) };
@@ -170,7 +167,7 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     let (Some(asked), IqKind::Set) = (asked, iq.stanza.kind) else {
         return Err(Refusal::bad_request("a moderation request must be an IQ set with the message id and a retract element"));
     };
-    if context.service.feature_level < archive::SINCE_LEVEL {
+    if !context.service.has(Feature::Retractions) {
         return Err(Refusal::service_unavailable("nodes of an older version cannot retract messages; upgrade the cluster first"));
     }
     if occupant.role < Role::Moderator {

@@ -1,6 +1,6 @@
 //! §16.5.4, the form `muc#roominfo`: the information that a room gives to anyone who knows its address.
 
-use conclave_xmpp::{BareJid, DataForm, Field, FieldKind, FormError, FormKind, ns};
+use conclave_xmpp::{BareJid, DataForm, Feature, Field, FieldKind, FormError, FormKind, ns};
 
 use crate::affiliation::Affiliation;
 use crate::config::{ConfigField, text_of};
@@ -21,7 +21,7 @@ const LOGS_VAR: &str = "muc#roomconfig_logs";
 /// The configuration field for the room's contact JIDs. An owner's JID is published only if it is listed in this field.
 pub(crate) const CONTACTS: ConfigField = ConfigField {
     var: CONTACTS_VAR,
-    since: 4,
+    needs: Feature::RoomInfo,
     show: |config| {
         let contacts = config.contacts.iter().map(BareJid::to_string);
         Field::multi(FieldKind::JidMulti, CONTACTS_VAR, contacts).label("Owners to list as public contacts")
@@ -39,7 +39,7 @@ pub(crate) const CONTACTS: ConfigField = ConfigField {
 
 pub(crate) const LOGS: ConfigField = ConfigField {
     var: LOGS_VAR,
-    since: 4,
+    needs: Feature::RoomInfo,
     show: |config| Field::new(FieldKind::TextSingle, LOGS_VAR, &config.logs).label("URL of public logs"),
     set: |config, field, _| {
         let logs = text_of(field, URL_CHARS_MAX)?;

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::{BareJid, Condition, PresenceKind, Stanza, Timestamp};
+use conclave_xmpp::{BareJid, Condition, Feature, PresenceKind, Stanza, Timestamp};
 
 use crate::ClockGaps;
 use crate::change::Destruction;
@@ -31,9 +31,6 @@ pub struct RoomTombstone {
 }
 
 impl RoomTombstone {
-    /// The feature level from which clock gaps delay the expiry of room tombstones.
-    pub const DELAYS_SINCE_LEVEL: u32 = 9;
-
     /// How long tombstones outlast their dates at `now`: the length of the `gaps` within the lifetime of one.
     pub fn delay_ms(gaps: &ClockGaps, now: Timestamp) -> u64 {
         now.minus(LASTS_MS).0 - gaps.before(now, LASTS_MS).0
@@ -41,7 +38,7 @@ impl RoomTombstone {
 
     fn lasts(&self, context: &Context) -> bool {
         let Context { service, now, .. } = context;
-        let delays = service.feature_level >= Self::DELAYS_SINCE_LEVEL;
+        let delays = service.has(Feature::TombstoneDelays);
         *now < self.until.plus(if delays { Self::delay_ms(&service.clock_gaps, *now) } else { 0 })
     }
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use conclave_xmpp::{Condition, ErrorKind, Field, FieldKind, Message as MessageStanza, ns};
+use conclave_xmpp::{Condition, ErrorKind, Feature, Field, FieldKind, Message as MessageStanza, ns};
 
 use crate::affiliation::Affiliation;
 use crate::clock::ClockTime;
@@ -23,7 +23,7 @@ const SPEAKERS_MAX: usize = 1000;
 
 pub(crate) const FIELD: ConfigField = ConfigField {
     var: VAR,
-    since: 4,
+    needs: Feature::SlowMode,
     show: |config| {
         let field = Field::new(FieldKind::TextSingle, VAR, &config.slow_mode_seconds.to_string());
         field.label("Slow mode: seconds that each user must wait between messages; 0 to disable").range(0, SECONDS_MAX)

@@ -6,6 +6,7 @@ use std::time::Duration;
 use conclave_accounts::{features, remote};
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::RequestKind;
+use conclave_xmpp::Feature;
 use futures_util::future::join_all;
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
@@ -37,7 +38,7 @@ pub async fn carry(hub: Weak<Hub>, replicas: Arc<Replicas>, mut batches: mpsc::U
 /// Waits until the receivers have logged all envelopes that exist now. A backup copies one shard after the other. Without this
 /// wait, it could copy the receiver before an envelope arrives, and the sender after it has dropped that envelope.
 pub async fn flush(hub: &Hub) -> Result<(), String> {
-    if hub.service().feature_level < features::SINCE_LEVEL {
+    if !hub.service().has(Feature::AccountData) {
         return Ok(());
     }
     let flushes = hub

@@ -16,7 +16,7 @@ use conclave_cluster::delivery::answer::{BoundAt, FoundRoom, RoomLine, Verdict};
 use conclave_cluster::delivery::request::{Request, RequestKind, Search, WhichSessions};
 use conclave_cluster::edge::{Bounce, PATIENCE_MS};
 use conclave_muc::{RoomPage, RoomQuery, Service};
-use conclave_xmpp::{BareJid, FullJid, Session};
+use conclave_xmpp::{BareJid, Feature, FullJid, Session};
 use futures_util::future::join_all;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::timeout;
@@ -39,9 +39,6 @@ use crate::vital;
 
 /// Timeout for a query that the node itself sends to a shard, for example to list rooms.
 const LIST_MAX: Duration = Duration::from_secs(5);
-
-/// The first feature level at which a home can return one page of its rooms instead of all.
-const PAGES_SINCE: u32 = 4;
 
 /// If a shard has had no home for longer than this, a stopping node does not wait for it. An ordinary leadership transfer takes
 /// less time.
@@ -235,8 +232,8 @@ impl Hub {
     }
 
     async fn pages(&self, of_shard: &RoomQuery) -> Result<Vec<RoomPage>, Vec<u16>> {
-        // Below the feature level `PAGES_SINCE`, a home can only list all its rooms, so this node selects the page itself.
-        let has_pages = self.service().feature_level >= PAGES_SINCE;
+        // Without this feature, a home can only list all its rooms, so this node selects the page itself.
+        let has_pages = self.service().has(Feature::RoomPages);
         let request = || if has_pages { RequestKind::RoomPage(of_shard.clone()) } else { RequestKind::Listings };
         let pages = |verdict| match verdict {
             Verdict::RoomPage(page) => Some(vec![page]),

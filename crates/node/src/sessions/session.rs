@@ -22,7 +22,7 @@ use std::time::Duration;
 
 use conclave_accounts::BindOptions;
 use conclave_cluster::journal::{self, SnapshotHeader};
-use conclave_xmpp::{BareJid, JidError, Timestamp};
+use conclave_xmpp::{BareJid, Feature, JidError, Timestamp};
 use futures_util::future::join;
 use tokio::runtime::Handle;
 use tokio::time::timeout;
@@ -105,7 +105,7 @@ impl OpenSession {
 
     /// Whether the cluster has the feature level at which sessions move between nodes.
     pub fn can_be_kept(&self) -> bool {
-        self.requests.hub().service().feature_level >= journal::SINCE_LEVEL
+        self.requests.hub().service().has(Feature::SessionMoves)
     }
 
     /// Starts mirroring the session to the standby, so that its client can resume it at any node within `seconds`. Does nothing

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use conclave_cluster::home::HomeSettings;
 use conclave_cluster::meta::{Meta, ServiceSettings};
 use conclave_muc::{Budgets, ClockGaps, OwnDomains, Service};
+use conclave_xmpp::Feature;
 use conclave_xmpp::upload::{self, UploadTerms};
 use tokio::sync::watch;
 use tracing::{info, warn};
@@ -84,7 +85,7 @@ impl HomeTerms {
             domains: OwnDomains {
                 accounts: own.domain.clone(),
                 rooms: own.service_domain.clone(),
-                has_accounts: terms.accounts == AccountsAt::Here || feature_level < OwnDomains::GATEWAY_SINCE_LEVEL,
+                has_accounts: terms.accounts == AccountsAt::Here || !Feature::Gateway.exists_at(feature_level),
                 has_gateway: own.has_gateway(terms.accounts),
             },
             remote_domain_factor: limits.remote_domain_factor,
@@ -133,7 +134,7 @@ impl HomeTerms {
 
 fn upload_terms(ServiceTerms { files_url, limits, .. }: &ServiceTerms, inputs: &Inputs) -> UploadTerms {
     UploadTerms {
-        url: (!files_url.is_empty() && inputs.feature_level >= upload::SINCE_LEVEL).then(|| files_url.clone()),
+        url: (!files_url.is_empty() && Feature::Files.exists_at(inputs.feature_level)).then(|| files_url.clone()),
         key: inputs.upload_key,
         file_bytes_max: limits.file_bytes_max,
         account_bytes_max: limits.account_files_bytes_max,

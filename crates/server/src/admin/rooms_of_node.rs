@@ -5,15 +5,12 @@ use conclave_cluster::delivery::request::Search;
 use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_muc::service_request::ServiceRequest;
 use conclave_node::Node;
-use conclave_xmpp::{BareJid, Condition, Element};
+use conclave_xmpp::{BareJid, Condition, Element, Feature};
 
 use super::addresses::Domains;
 use super::cluster::ranges;
 use super::room_actions::{self, NotDone};
 use super::rooms::{RoomRow, RoomShown, Rooms};
-
-/// The feature level from which rooms record when they were last used.
-const USE_NOTED_SINCE: u32 = 3;
 
 #[tonic::async_trait]
 impl Rooms for Node {
@@ -62,7 +59,7 @@ impl Rooms for Node {
     }
 
     async fn search(&self, search: Search) -> Result<Vec<FoundRoom>, String> {
-        if matches!(search, Search::IdleFor(_)) && self.cluster.meta().borrow().feature_level() < USE_NOTED_SINCE {
+        if matches!(search, Search::IdleFor(_)) && !self.cluster.meta().borrow().has(Feature::RoomUseTimes) {
             return Err("rooms do not record their last use at this feature level; upgrade all nodes to this version, \
                 then run `conclave cluster upgrade`"
                 .to_owned());

@@ -8,15 +8,12 @@ use conclave_cluster::meta::{MetaRefusal, MetaRequest};
 use conclave_cluster::wholeness::Wholeness;
 use conclave_node::Node;
 use conclave_node::membership::MetaError;
+use conclave_xmpp::Feature;
 use serde::{Deserialize, Serialize};
 
 use super::cluster::{ClusterHealth, ClusterStatus, GroupLine, NodeStands, named};
 use super::cluster_of_node::cluster_status_now;
 use super::{AdminError, AdminResponse};
-
-/// Nodes that support this feature level understand `MetaRequest::DrainWhenSafe`. The request changes no stored format, so the
-/// cluster's level need not be raised first. It is enough that all nodes support the level.
-const SINCE_LEVEL: u32 = 3;
 
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -80,7 +77,8 @@ impl DrainWhenSafe {
             return AdminResponse::Drains { waits: Vec::new(), is_done };
         }
         let reasons = status.worth_waiting_for(number);
-        let knows = node.cluster.meta().borrow().all_speak(SINCE_LEVEL);
+        // The request changes no stored format, so the cluster's level need not be raised first.
+        let knows = node.cluster.meta().borrow().all_speak(Feature::SafeDrains.level());
         let request = match (knows, reasons.is_empty()) {
             (true, is_safe) => MetaRequest::DrainWhenSafe { node: number, is_safe, leaving: Vec::new() },
             (false, true) => MetaRequest::Drain { node: number },

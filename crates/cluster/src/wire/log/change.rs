@@ -2,10 +2,10 @@
 
 use conclave_muc::archive::ArchivedMessage;
 use conclave_muc::change::{self, Change, Creation, HistoryWish};
-use conclave_muc::moving::{self, ImportedMessage};
+use conclave_muc::moving::ImportedMessage;
 use conclave_muc::versions::{Follows, ListVersion, NamedVersions};
 use conclave_muc::{ClockTime, Seat};
-use conclave_xmpp::{Attachment, BareJid, Fragment, MessageKind, Nick, Timestamp};
+use conclave_xmpp::{Attachment, BareJid, Feature, Fragment, MessageKind, Nick, Timestamp};
 
 use super::configuration::{decode_config, encode_config, read_role, role};
 use super::invitations::{decode_invitations, decode_token_change, encode_invitations, encode_token_change};
@@ -31,14 +31,14 @@ pub(super) fn encode_change(change: &Change, level: u32) -> proto::entry::Change
             session: Some(session(&leave.session)),
             presence: leave.presence.as_str().to_owned(),
             failed: leave.failed,
-            lang: leave.lang.as_ref().map(ToString::to_string).filter(|_| level >= 2),
+            lang: leave.lang.as_ref().map(ToString::to_string).filter(|_| Feature::StanzaDetails.exists_at(level)),
         }),
         Change::Presence(presence) => To::Presence(seat(presence, level)),
         Change::Rename(rename) => To::Rename(proto::Rename {
             seat: Some(seat(&rename.seat, level)),
             from: rename.from.to_string(),
             to: rename.to.to_string(),
-            renamed: rename.renamed && level >= 2,
+            renamed: rename.renamed && Feature::StanzaDetails.exists_at(level),
         }),
         Change::Message(said) => To::Message(encode_said(said, level)),
         // No check of `level` is needed: homes propose `Announce` and `Create` only from feature level 3 on.
@@ -67,14 +67,14 @@ pub(super) fn encode_change(change: &Change, level: u32) -> proto::entry::Change
             config: Some(encode_config(&whole.config)),
             occupant_key: whole.occupant_key.to_vec(),
             items: whole.items.iter().map(|item| encode_item(item, level)).collect(),
-            notes_time: whole.notes_time && level >= 4,
-            is_imported: whole.is_imported && level >= moving::SINCE_LEVEL,
+            notes_time: whole.notes_time && Feature::RoomInfo.exists_at(level),
+            is_imported: whole.is_imported && Feature::Imports.exists_at(level),
         }),
         Change::Subject { said, text } => {
             To::Subject(proto::Subject { said: Some(encode_said(said, level)), text: text.clone() })
         }
         Change::Private(private) => To::Private(encode_private(private)),
-        Change::Moderate(moderation) if moderation.is_noted && level >= 4 => {
+        Change::Moderate(moderation) if moderation.is_noted && Feature::ModerationLog.exists_at(level) => {
             To::NotedModeration(encode_moderation(moderation, level))
         }
         Change::Moderate(moderation) => To::Moderation(encode_moderation(moderation, level)),
@@ -96,14 +96,18 @@ pub(super) fn encode_change(change: &Change, level: u32) -> proto::entry::Change
         Change::Configure(configuration) => To::Configure(proto::Configuration {
             config: Some(encode_config(&configuration.config)),
             removed: configuration.removed.iter().map(Nick::to_string).collect(),
-            roles: if level >= 2 { encode_roles(&configuration.roles) } else { Vec::new() },
-            ranks: configuration.ranks.as_ref().filter(|_| level >= 4).map(|ranks| encode_moderation(ranks, level)),
+            roles: if Feature::ConfiguredRoles.exists_at(level) { encode_roles(&configuration.roles) } else { Vec::new() },
+            ranks: configuration
+                .ranks
+                .as_ref()
+                .filter(|_| Feature::RankLists.exists_at(level))
+                .map(|ranks| encode_moderation(ranks, level)),
         }),
         Change::Destroy(end) => To::Destroy(proto::Destruction {
             alternate: end.alternate.as_ref().map(BareJid::to_string),
             password: end.password.clone(),
             reason: end.reason.clone(),
-            grave_until_ms: end.tombstone_until.map(|until| until.0).filter(|_| level >= 4),
+            grave_until_ms: end.tombstone_until.map(|until| until.0).filter(|_| Feature::RoomTombstones.exists_at(level)),
         }),
         // No check of `level` is needed: homes propose `VCard` and `Hat` only from feature level 4 on.
         Change::VCard(vcard) => To::Vcard(looks::encode_vcard(vcard.as_deref())),
@@ -222,9 +226,9 @@ fn seat(seat: &Seat, level: u32) -> proto::Seat {
         session: Some(session(&seat.session)),
         attachment: seat.attachment.0,
         presence: seat.presence.as_str().to_owned(),
-        lang: seat.lang.as_ref().map(ToString::to_string).filter(|_| level >= 2),
-        follows_affiliations: seat.follows.affiliations && level >= 4,
-        follows_presences: seat.follows.presences && level >= 4,
+        lang: seat.lang.as_ref().map(ToString::to_string).filter(|_| Feature::StanzaDetails.exists_at(level)),
+        follows_affiliations: seat.follows.affiliations && Feature::Versioning.exists_at(level),
+        follows_presences: seat.follows.presences && Feature::Versioning.exists_at(level),
     }
 }
 
@@ -250,14 +254,14 @@ fn encode_join(join: &change::Join, level: u32) -> proto::Join {
         history_chars: join.history.chars,
         history_stanzas: join.history.stanzas,
         history_since_ms: join.history.since.map(|since| since.0),
-        known_affiliations: join.known.affiliations.map(|version| version.0).filter(|_| level >= 4),
-        known_presences: join.known.presences.map(|version| version.0).filter(|_| level >= 4),
+        known_affiliations: join.known.affiliations.map(|version| version.0).filter(|_| Feature::Versioning.exists_at(level)),
+        known_presences: join.known.presences.map(|version| version.0).filter(|_| Feature::Versioning.exists_at(level)),
         creation: join.creation.as_deref().map(|creation| proto::Creation {
             config: Some(encode_config(&creation.config)),
             occupant_key: creation.occupant_key.to_vec(),
-            locked_until_ms: creation.locked_until.map(|until| until.0).filter(|_| level >= 2),
-            notes_time: creation.notes_time && level >= 4,
-            notes_creator: creation.notes_creator && level >= crate::ledger::SINCE_LEVEL,
+            locked_until_ms: creation.locked_until.map(|until| until.0).filter(|_| Feature::LockDeadlines.exists_at(level)),
+            notes_time: creation.notes_time && Feature::RoomInfo.exists_at(level),
+            notes_creator: creation.notes_creator && Feature::RoomCreators.exists_at(level),
         }),
     }
 }
@@ -301,13 +305,13 @@ fn encode_said(said: &change::Said, level: u32) -> proto::Said {
         lang: said.lang.as_ref().map(ToString::to_string),
         content: said.content.as_str().to_owned(),
         historic: said.historic,
-        dated: said.dated && level >= 2,
-        keyed_id: said.keyed_id && level >= 2,
-        retracts: said.retracts.as_ref().map(ToString::to_string).filter(|_| level >= 4),
-        slowed_ms: said.slowed.map(|spoke| spoke.0).filter(|_| level >= 4),
+        dated: said.dated && Feature::StanzaDetails.exists_at(level),
+        keyed_id: said.keyed_id && Feature::KeyedStanzaIds.exists_at(level),
+        retracts: said.retracts.as_ref().map(ToString::to_string).filter(|_| Feature::Retractions.exists_at(level)),
+        slowed_ms: said.slowed.map(|spoke| spoke.0).filter(|_| Feature::SlowMode.exists_at(level)),
         revisions: encode_revisions(&said.revisions, level),
-        skips_history: said.skips_history && level >= 6,
-        names_session: said.names_session && level >= 6,
+        skips_history: said.skips_history && Feature::HistoryFilter.exists_at(level),
+        names_session: said.names_session && Feature::ArchivedFullJids.exists_at(level),
     }
 }
 
@@ -335,7 +339,7 @@ fn encode_revisions(revisions: &[change::Retracted], level: u32) -> Vec<proto::R
         occupant_id: message.occupant_id.as_ref().map(ToString::to_string),
         id: message.id.as_ref().map(ToString::to_string),
     };
-    revisions.iter().filter(|_| level >= 6).map(encode).collect()
+    revisions.iter().filter(|_| Feature::WipedCorrections.exists_at(level)).map(encode).collect()
 }
 
 fn decode_revision(message: proto::Retracted) -> change::Retracted {

@@ -2,7 +2,7 @@
 
 use conclave_muc::change::{self, Item, Mute};
 use conclave_muc::{Affiliation, ClockTime, Expiry, Role};
-use conclave_xmpp::{BareJid, Nick, Timestamp};
+use conclave_xmpp::{BareJid, Feature, Nick, Timestamp};
 
 use super::configuration::{read_role, role};
 use super::{Decoded, full_jid, lacks, proto};
@@ -10,7 +10,7 @@ use super::{Decoded, full_jid, lacks, proto};
 pub(super) fn encode_item(item: &Item, level: u32) -> proto::Item {
     let item = match item {
         Item::Role { nick, role: given, reason, mute } => {
-            let mute = mute.as_ref().filter(|_| level >= 4);
+            let mute = mute.as_ref().filter(|_| Feature::TimedModeration.exists_at(level));
             proto::item::Item::Role(proto::RoleItem {
                 nick: nick.to_string(),
                 role: role(*given).into(),
@@ -28,7 +28,7 @@ pub(super) fn encode_item(item: &Item, level: u32) -> proto::Item {
                 reason: reason.clone(),
                 evicted: evicted.as_ref().map(Nick::to_string),
                 roles: encode_roles(roles),
-                until: until.map(encode_end).filter(|_| level >= 4),
+                until: until.map(encode_end).filter(|_| Feature::TimedModeration.exists_at(level)),
             })
         }
     };

@@ -8,7 +8,7 @@ use conclave_accounts::{BindOptions, SessionRequest, features};
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::{RequestKind, WhichSessions};
 use conclave_xmpp::stream::Installation;
-use conclave_xmpp::{BareJid, Jid};
+use conclave_xmpp::{BareJid, Feature, Jid};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
@@ -31,7 +31,9 @@ pub(super) async fn bind(hub: &Hub, handle: &Arc<SessionHandle>, options: BindOp
     let before = hub.rebindings.0.load(Ordering::SeqCst);
     handle.standing().asked = true;
     let has_account = !handle.is_of_gateway() && !hub.service().is_guest(&session.jid);
-    let options = (hub.service().feature_level >= features::SINCE_LEVEL && has_account).then_some(options);
+    // A session keeps the features of the level at which it was bound. Otherwise a stanza that the client resends after a
+    // resumption could take a second route, and arrive twice.
+    let options = (hub.service().has(Feature::AccountData) && has_account).then_some(options);
     handle.set_account_features(options.is_some());
     // The attachment is a placeholder, which the home fills in.
     let ask = RequestKind::Session(SessionRequest::Bind { session, attachment: Default::default(), options });

@@ -4,7 +4,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use conclave_cluster::clocks::{self, REWINDS_SINCE_LEVEL};
+use conclave_cluster::clocks;
+use conclave_xmpp::Feature;
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -64,7 +65,7 @@ impl Probes {
                     count => format!("took the time of {} back to {}", shards(count), ticks::wall_clock()),
                 });
             }
-            if cluster.meta().borrow().feature_level() < REWINDS_SINCE_LEVEL {
+            if !cluster.meta().borrow().has(Feature::TimeRewinds) {
                 return Err("the cluster's feature level is too low for this; `conclave cluster upgrade` raises it".to_owned());
             }
             repaired.extend(ahead);

@@ -7,6 +7,7 @@ use conclave_cluster::meta::{Meta, archived_in, is_account};
 use conclave_files::Blob;
 use conclave_muc::archive;
 use conclave_raft::{GroupId, GroupState, NodeId, RaftNode};
+use conclave_xmpp::Feature;
 
 use super::{BackupHeader, Destination, META, Writer, files, group_of, name_of};
 use crate::storage::archives::{Archives, Copied, Copying};
@@ -44,7 +45,7 @@ pub async fn collect<W: Write + Send + 'static>(
     let mut blobs = Vec::new();
     for (shard, placement) in (0..meta.shards()).filter_map(|shard| Some((shard, meta.placement(shard)?))) {
         let group = group_of(shard);
-        let has_archive = meta.feature_level() >= archive::SINCE_LEVEL;
+        let has_archive = meta.has(Feature::Archives);
         let voters = placement.voters.iter().filter(|_| has_archive).map(|node| NodeId((*node).into()));
         match obtain(raft, archives, shard, voters.collect()).await {
             Ok((state, archive)) => {

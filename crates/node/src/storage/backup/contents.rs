@@ -8,6 +8,7 @@ use conclave_cluster::meta::{Meta, is_account, is_room};
 use conclave_cluster::shard::stored_files::file_in;
 use conclave_muc::archive;
 use conclave_raft::GroupId;
+use conclave_xmpp::Feature;
 
 use super::{ArchiveChunk, BackupError, BackupReader, BackupSection, FORMAT, FORMAT_WITHOUT_ARCHIVES, FilePiece, META, wire};
 
@@ -69,7 +70,7 @@ impl BackupHeader {
     pub(super) fn to_wire(&self) -> wire::Head {
         let BackupHeader { version, feature_level, time, cluster, domain, service_domain, shards, salvaged } = self.clone();
         let shards = shards.into();
-        let format = if feature_level < archive::SINCE_LEVEL { FORMAT_WITHOUT_ARCHIVES } else { FORMAT };
+        let format = if !Feature::Archives.exists_at(feature_level) { FORMAT_WITHOUT_ARCHIVES } else { FORMAT };
         wire::Head { format, version, feature_level, time, cluster, domain, service_domain, shards, salvaged }
     }
 

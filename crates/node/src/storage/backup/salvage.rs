@@ -9,6 +9,7 @@ use conclave_archive::Remains;
 use conclave_cluster::meta::Meta;
 use conclave_muc::archive::{self, Archived};
 use conclave_raft::{GroupId, OpenError, Stopped};
+use conclave_xmpp::Feature;
 
 use super::replay::{self, Replayed, ReplayedShard};
 use super::{BackupHeader, META, Writer, group_of, name_of};
@@ -71,7 +72,7 @@ pub fn salvage(dirs: &[PathBuf], without: &[u16], to: impl Write, say: &mut dyn 
         match best(&found, group, say, replay::shard) {
             Some(ReplayedShard { applied: Replayed { state, index }, records, time, archived }) => {
                 say(format!("{}: recovered up to entry {index}, written at {time}", name_of(group)));
-                if meta.feature_level() >= archive::SINCE_LEVEL {
+                if meta.has(Feature::Archives) {
                     let dirs = found.iter().map(|found| archive_dir(&found.dir, shard));
                     let archive = (index, state.archived());
                     let damaged = write_archive(&mut writer, group, Remains::of(dirs)?, archive, &archived)?;

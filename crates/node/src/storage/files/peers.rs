@@ -9,7 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use conclave_files::Blob;
 use conclave_raft::{Channel, NodeId};
-use conclave_xmpp::upload;
+use conclave_xmpp::{Feature, upload};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 use tonic::{Code, Request, Response, Status};
@@ -157,7 +157,7 @@ impl Files {
     }
 
     async fn may_go(self: &Arc<Self>, shard: u16, old: NodeId, staying: &[NodeId]) -> bool {
-        let has_files = self.cluster.meta().borrow().feature_level() >= upload::SINCE_LEVEL;
+        let has_files = self.cluster.meta().borrow().has(Feature::Files);
         let Some(old) = number_of(old).filter(|_| has_files) else { return true };
         let staying: Vec<u32> = staying.iter().copied().filter_map(number_of).collect();
         if old == self.me {

@@ -6,7 +6,7 @@ use conclave_muc::Context;
 use conclave_muc::moving::{self, ArchivePage, ImportMark, ImportPlan, RoomHead};
 use conclave_muc::service_request::ServiceRequest;
 use conclave_node::{Node, ticks};
-use conclave_xmpp::{BareJid, Condition, Element, Fragment, stanza_text};
+use conclave_xmpp::{BareJid, Condition, Element, Feature, Fragment, stanza_text};
 use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 
@@ -87,7 +87,7 @@ pub struct ExportRoom {
 
 pub(crate) async fn terms(node: &Node) -> AdminResult {
     let (service, meta) = (node.hub.service(), node.cluster.meta().borrow().clone());
-    if service.feature_level < moving::SINCE_LEVEL {
+    if !service.has(Feature::Imports) {
         return Err(AdminError::unavailable(
             "the cluster's feature level is too low for this; upgrade all nodes to this version, then run `conclave cluster upgrade`",
         ));

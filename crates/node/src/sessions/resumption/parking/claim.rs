@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_cluster::{gateway, journal};
-use conclave_xmpp::{BareJid, Session, management};
+use conclave_xmpp::{BareJid, Feature, Session, management};
 use futures_util::future::join_all;
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
@@ -105,7 +105,7 @@ impl Parking {
         here.take_if(|parked| parked.session.handle().is_ended()).into_iter().for_each(|parked| drop(parked.end()));
         let may_be_elsewhere = match &here {
             Some(parked) => parked.session.handle().is_mirrored(),
-            None => gone() == Unclaimed::Gone(None) && self.hub.service().feature_level >= journal::SINCE_LEVEL,
+            None => gone() == Unclaimed::Gone(None) && self.hub.service().has(Feature::SessionMoves),
         };
         if !may_be_elsewhere {
             return here.map(|parked| parked.at(place)).ok_or_else(gone);

@@ -11,7 +11,7 @@ use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::edge::crowded;
 use conclave_xmpp::backlog::{Amount, Outgoing};
-use conclave_xmpp::{BareJid, Encoded, Iq, IqKind, Stanza, StanzaError};
+use conclave_xmpp::{BareJid, Encoded, Feature, Iq, IqKind, Stanza, StanzaError};
 
 use super::Requests;
 use crate::sessions::hub::{HomeDecision, Hub};
@@ -67,7 +67,7 @@ impl Requests {
 /// Whether an IQ to an account is decided by the account's home. Below feature level 8, this node decides the IQ itself, and the
 /// home only stores and returns vCards.
 fn homes_decide(hub: &Hub) -> bool {
-    hub.service().feature_level >= AccountIq::SINCE_LEVEL
+    hub.service().has(Feature::AccountIqs)
 }
 
 /// Sends an IQ `get` to the account's home. For an IQ to a room occupant, the home only returns the stored vCard, and this node

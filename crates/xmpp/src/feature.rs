@@ -1,0 +1,165 @@
+//! What each feature level brings.
+//!
+//! A node uses a feature only once the cluster has its level, because older nodes could not read the resulting records and
+//! requests. The level of a released feature never changes.
+
+macro_rules! features {
+    ($(#[doc = $summary:literal] $name:ident = $level:literal,)*) => {
+        /// A capability that a cluster has from some feature level on.
+        #[derive(Debug, Clone, Copy, PartialEq, Eq)]
+        pub enum Feature {
+            $(#[doc = $summary] $name,)*
+        }
+
+        impl Feature {
+            /// All features, by ascending level.
+            pub const ALL: &[Feature] = &[$(Feature::$name),*];
+
+            /// The level that brings this feature.
+            pub const fn level(self) -> u32 {
+                match self {
+                    $(Feature::$name => $level,)*
+                }
+            }
+
+            /// The sentence that describes this feature in `docs/formats.md`.
+            pub fn summary(self) -> &'static str {
+                match self {
+                    $(Feature::$name => $summary.trim_start(),)*
+                }
+            }
+        }
+    };
+}
+
+features! {
+    /// Rooms, accounts and sessions.
+    Rooms = 1,
+
+    /// Unguessable stanza ids that no other cluster repeats.
+    KeyedStanzaIds = 2,
+    /// Bounces of private stanzas that a crashed node did not deliver.
+    Bounces = 2,
+    /// Removal of a deleted account from all rooms.
+    AccountCleanup = 2,
+    /// Ids and languages of presences, notice of a modified nick, and the own delay of a message.
+    StanzaDetails = 2,
+    /// Roles that change with the configuration of a room.
+    ConfiguredRoles = 2,
+    /// The time until which a new room stays locked.
+    LockDeadlines = 2,
+
+    /// Creating rooms and posting to them through commands and the HTTP API.
+    ServiceRequests = 3,
+    /// API tokens.
+    ApiTokens = 3,
+    /// The time of the last change of a room.
+    RoomUseTimes = 3,
+    /// The time of the last backup.
+    BackupTimes = 3,
+    /// New nodes that replace the old node of their address.
+    Succession = 3,
+    /// Drains that wait until they are safe.
+    SafeDrains = 3,
+
+    /// Archives, which start with the recent history of each room.
+    Archives = 4,
+    /// Retractions, and stanza ids that prove their sender.
+    Retractions = 4,
+    /// Invite tokens.
+    InviteTokens = 4,
+    /// Mention notifications.
+    Mentions = 4,
+    /// Room avatars.
+    RoomAvatars = 4,
+    /// Hats.
+    Hats = 4,
+    /// Slow mode.
+    SlowMode = 4,
+    /// The shard clock.
+    ShardClock = 4,
+    /// Expiring bans and mutes.
+    TimedModeration = 4,
+    /// The moderation log.
+    ModerationLog = 4,
+    /// Presence and affiliation versioning.
+    Versioning = 4,
+    /// Lists of owners and admins in the configuration form.
+    RankLists = 4,
+    /// The creation time of a room, and options for what discovery shows.
+    RoomInfo = 4,
+    /// Pages of the room list.
+    RoomPages = 4,
+    /// Tombstones of destroyed rooms.
+    RoomTombstones = 4,
+    /// Invitations that survive a crash of the home.
+    LettersInAnswers = 4,
+    /// vCards of accounts.
+    AccountVCards = 4,
+
+    /// Sessions that resume at another node.
+    SessionMoves = 5,
+
+    /// Generations of accounts.
+    Generations = 6,
+    /// Retractions that wipe corrections.
+    WipedCorrections = 6,
+    /// Invitations that a room remembers for their declines.
+    RememberedInvitations = 6,
+    /// `room_defaults`, and rooms without a lock.
+    RoomDefaults = 6,
+    /// Repeated affiliations that nobody is told of.
+    SilentReaffirmation = 6,
+    /// Markers and reactions outside the history.
+    HistoryFilter = 6,
+    /// Histories that expire.
+    HistoryExpiry = 6,
+    /// Full JIDs in archives.
+    ArchivedFullJids = 6,
+
+    /// The creator of a room, against whose budgets it counts.
+    RoomCreators = 7,
+    /// Taking the time of a shard back.
+    TimeRewinds = 7,
+
+    /// One request between nodes for all IQs to accounts.
+    AccountIqs = 8,
+
+    /// Room tombstones that an unconfirmed jump of the clock does not shorten.
+    TombstoneDelays = 9,
+
+    /// Accounts with rosters, blocklists, archives and PEP, the outbox between shards, and the presence of sessions.
+    AccountData = 10,
+    /// Invitations that wait for an invitee who is offline.
+    OfflineInvitations = 10,
+
+    /// The gateway: remote occupants and contacts, and accounts at a host.
+    Gateway = 11,
+
+    /// Uploaded files.
+    Files = 12,
+    /// Push registrations.
+    Push = 12,
+    /// FAST tokens.
+    FastTokens = 12,
+    /// Accounts from a directory or an issuer of tokens.
+    OutsideLogins = 12,
+    /// Invitations to create an account.
+    AccountInvitations = 12,
+    /// `sasl_mechanisms`.
+    MechanismChoice = 12,
+    /// Rooms that admit guests.
+    Guests = 12,
+
+    /// Imported rooms, messages and accounts, and credentials with the keys of one hash.
+    Imports = 13,
+    /// Suspended accounts.
+    Suspensions = 13,
+}
+
+impl Feature {
+    /// Whether a cluster at feature level `level` has this feature.
+    pub const fn exists_at(self, level: u32) -> bool {
+        level >= self.level()
+    }
+}
