@@ -9,13 +9,14 @@ pub const NEWEST: &str = "0381c844";
 /// Everything of a released version is below this directory of the workspace.
 const BUILT: &str = "target/released";
 
-/// The program `conclave` of a released version. The first call for a commit builds it, which takes some minutes.
+/// The program `conclave` of a released version, optimised like that of [`build_tested`]. The first call for a commit builds it,
+/// which takes some minutes.
 pub fn program(commit: &str) -> Result<PathBuf, String> {
     let source = source(commit)?;
-    let program = target(&source).join("debug/conclave");
+    let program = target(&source).join("release/conclave");
     if !program.exists() {
         println!("building the released version {commit}, once; this takes some minutes");
-        succeed(cargo_in(&source).args(["build", "--locked", "--package", "conclave-server", "--bin", "conclave"]))?;
+        succeed(cargo_in(&source).args(["build", "--locked", "--release", "--package", "conclave-server", "--bin", "conclave"]))?;
     }
     Ok(program)
 }
