@@ -6,7 +6,6 @@ use std::sync::Arc;
 
 use conclave_testkit::authority::{Authority, Issued};
 use tokio_rustls::TlsConnector;
-use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
@@ -62,7 +61,6 @@ impl Arena {
 }
 
 pub(crate) fn connector(trusted: RootCertStore) -> Result<TlsConnector, tokio_rustls::rustls::Error> {
-    let builder =
-        ClientConfig::builder_with_provider(Arc::new(ring::default_provider())).with_safe_default_protocol_versions()?;
+    let builder = ClientConfig::builder_with_provider(conclave_raft::crypto_provider()).with_safe_default_protocol_versions()?;
     Ok(TlsConnector::from(Arc::new(builder.with_root_certificates(trusted).with_no_client_auth())))
 }

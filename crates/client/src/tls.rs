@@ -19,6 +19,7 @@ struct Verifier {
 }
 
 pub(crate) fn connector(roots: RootCertStore) -> Result<TlsConnector, Error> {
+    #[expect(deprecated, reason = "ring lacks post-quantum key exchange; see SECURITY.md")]
     let provider = Arc::new(crypto::ring::default_provider());
     let verifier = Arc::new(Verifier { roots, algorithms: provider.signature_verification_algorithms });
     let builder = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions()?;

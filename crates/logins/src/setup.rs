@@ -60,6 +60,7 @@ pub fn authorities(key: &str, file: Option<&Path>) -> Result<RootCertStore, Stri
 
 /// A TLS client that trusts the CAs in `file`, or else the system's.
 pub(crate) fn tls(key: &str, file: Option<&Path>) -> Result<ClientConfig, String> {
+    #[expect(deprecated, reason = "ring lacks post-quantum key exchange; see SECURITY.md")]
     let builder = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
     let builder = builder.with_safe_default_protocol_versions().map_err(|cause| cause.to_string())?;
     Ok(builder.with_root_certificates(authorities(key, file)?).with_no_client_auth())

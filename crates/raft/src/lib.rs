@@ -25,6 +25,7 @@
 
 mod backup;
 mod consensus;
+mod crypto;
 mod data_dir;
 pub mod directory;
 mod disk;
@@ -53,6 +54,7 @@ mod transport;
 
 pub use backup::GroupState;
 pub use consensus::{LeaderWatch, PROPOSAL_BYTES_MAX, Proposed, SnapshotShortage};
+pub use crypto::crypto_provider;
 pub use group::{Group, ReplicaStatus};
 pub use ids::{GroupId, NodeId};
 pub use inspection::{Inspected, InspectedEntry, inspect};

@@ -14,7 +14,6 @@ use std::time::SystemTime;
 use conclave_config::{CertificateFiles, EncodingError, Need};
 use conclave_xmpp::ChannelBinding;
 use tokio::net::TcpStream;
-use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, pem};
 use tokio_rustls::rustls::sign::{CertifiedKey, SingleCertAndKey};
 use tokio_rustls::rustls::{self, InconsistentKeys, ProtocolVersion, ServerConfig, ServerConnection};
@@ -124,7 +123,7 @@ fn config(
     files: &CertificateFiles,
 ) -> Result<ServerConfig, TlsError> {
     let usable = |cause| TlsError::UnusableKey(files.key.clone(), cause);
-    let provider = Arc::new(ring::default_provider());
+    let provider = conclave_node::crypto_provider();
     provider.key_provider.load_private_key(key.clone_key()).map_err(usable)?;
     ServerConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()

@@ -3,8 +3,6 @@
 
 use std::sync::{Arc, Weak};
 
-use conclave_accounts::features;
-
 use conclave_cluster::journal::numbers;
 use conclave_muc::Letter;
 use conclave_xmpp::backlog::Outgoing;

@@ -21,7 +21,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_accounts::BindOptions;
-use conclave_cluster::journal::{self, SnapshotHeader};
+use conclave_cluster::journal::SnapshotHeader;
 use conclave_xmpp::{BareJid, Feature, JidError, Timestamp};
 use futures_util::future::join;
 use tokio::runtime::Handle;

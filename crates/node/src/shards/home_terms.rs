@@ -7,7 +7,7 @@ use conclave_cluster::home::HomeSettings;
 use conclave_cluster::meta::{Meta, ServiceSettings};
 use conclave_muc::{Budgets, ClockGaps, OwnDomains, Service};
 use conclave_xmpp::Feature;
-use conclave_xmpp::upload::{self, UploadTerms};
+use conclave_xmpp::upload::UploadTerms;
 use tokio::sync::watch;
 use tracing::{info, warn};
 

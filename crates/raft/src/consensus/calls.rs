@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLock};
 
 use futures_util::stream::{BoxStream, StreamExt as _};
-use openraft::raft::AppendEntriesResponse;
 use tokio::sync::watch;
 use tokio::time::Instant;
 use tonic::{Request, Response, Status, Streaming};
@@ -112,10 +111,11 @@ impl wire::raft_server::Raft for Service {
             return Ok(Response::new(wire::VoteReply { unknown_group: true, ..Default::default() }));
         };
         let mut vote = codec::read_vote_request(&request).map_err(malformed)?;
-        // A voter normally refuses to vote if it recently heard from its leader. `leadership_transfer` overrides that rule. Also
-        // set the flag if this node has its own proof that the leader is dead. The candidate's claim is not enough.
-        vote.leadership_transfer = vote.leadership_transfer || failover::leader_is_dead(&replica, caller.node).await;
-        if replica.forgot_more_than(vote.last_log_id) || !is_free_to_vote(&replica, vote.leadership_transfer) {
+        // A voter normally refuses to vote if it recently heard from its leader. A transfer overrides that rule, and so does this
+        // node's own proof that the leader is dead. The candidate's claim of a death is not enough.
+        let overrides_lease = request.transfer || failover::leader_is_dead(&replica, caller.node).await;
+        vote.leadership_transfer_from = overrides_lease.then(|| replica.vote());
+        if replica.forgot_more_than(vote.last_log_id) || !is_free_to_vote(&replica, overrides_lease) {
             return Ok(Response::new(self.not_granted(&replica)));
         }
         let reply = match replica.raft.vote(vote).await {
@@ -223,10 +223,10 @@ impl Service {
             Ok(response) => response,
             Err(error) => return reply(Outcome::Failed(error.to_string())),
         };
-        if matches!(response, AppendEntriesResponse::Success) && replica.leases().appended(vote, committed, came) {
-            pulse::set_clock(&replica);
+        if response == Ok(last) && replica.leases().appended(vote, committed, came) {
+            pulse::switch_election_timer(&replica);
         }
-        reply(codec::write_append_reply(&response))
+        reply(codec::write_append_reply(&response, last))
     }
 
     /// Builds a reply that refuses a vote request, without asking openraft. The reply states this replica's stored vote and last

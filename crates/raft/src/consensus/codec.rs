@@ -5,7 +5,7 @@ use std::io;
 
 use bytes::Bytes;
 use openraft::EmptyNode;
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, TransferLeaderRequest, VoteRequest, VoteResponse};
+use openraft::raft::{AppendEntriesRequest, AppendError, AppendResult, TransferLeaderRequest, VoteRequest, VoteResponse};
 use prost::Message as _;
 
 use super::types::{Entry, LeaderId, LogId, Membership, Payload, Proposal, SnapshotMeta, StoredMembership, Types, Vote};
@@ -182,13 +182,14 @@ pub(crate) fn read_append(request: wire::AppendRequest) -> Result<AppendEntriesR
 }
 
 /// Encodes the reply to an append. `PartialSuccess(None)` is encoded as a conflict, because both say only that no entry matched.
-pub(crate) fn write_append_reply(response: &AppendEntriesResponse<Types>) -> wire::append_reply::Outcome {
+/// `last` is the entry with which the request ended.
+pub(crate) fn write_append_reply(response: &AppendResult<Types>, last: Option<LogId>) -> wire::append_reply::Outcome {
     use wire::append_reply::Outcome;
     match response {
-        AppendEntriesResponse::Success => Outcome::Done(wire::Done {}),
-        AppendEntriesResponse::PartialSuccess(Some(id)) => Outcome::Partial(write_log_id(id)),
-        AppendEntriesResponse::PartialSuccess(None) | AppendEntriesResponse::Conflict => Outcome::Conflict(wire::Done {}),
-        AppendEntriesResponse::HigherVote(vote) => Outcome::Higher(write_vote(vote)),
+        Ok(accepted) if *accepted == last => Outcome::Done(wire::Done {}),
+        Ok(Some(id)) => Outcome::Partial(write_log_id(id)),
+        Ok(None) | Err(AppendError::Conflict { .. }) => Outcome::Conflict(wire::Done {}),
+        Err(AppendError::HigherVote(vote)) => Outcome::Higher(write_vote(vote)),
     }
 }
 
@@ -197,14 +198,13 @@ pub(crate) fn write_vote_request(group: u32, request: &VoteRequest<Types>) -> wi
         group,
         vote: Some(write_vote(&request.vote)),
         last: request.last_log_id.as_ref().map(write_log_id),
-        transfer: request.leadership_transfer,
+        transfer: request.leadership_transfer_from.is_some(),
     }
 }
 
+/// Leaves `request.transfer` to the caller, who knows the leader whose lease it overrides.
 pub(crate) fn read_vote_request(request: &wire::VoteRequest) -> Result<VoteRequest<Types>, Malformed> {
-    let mut read = VoteRequest::new(read_vote(request.vote.as_ref())?, request.last.as_ref().map(read_log_id));
-    read.leadership_transfer = request.transfer;
-    Ok(read)
+    Ok(VoteRequest::new(read_vote(request.vote.as_ref())?, request.last.as_ref().map(read_log_id)))
 }
 
 pub(crate) fn write_vote_reply(response: &VoteResponse<Types>, synced: u64) -> wire::VoteReply {

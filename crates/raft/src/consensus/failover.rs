@@ -67,7 +67,7 @@ pub(super) async fn on_silence(replica: Arc<Replica>, vote: Vote, since: Instant
         tokio::time::sleep(ROUND).await;
     }
     replica.leases().give_up(since);
-    pulse::set_clock(&replica);
+    pulse::switch_election_timer(&replica);
 }
 
 /// Chooses one candidate among the surviving voters, because two would split the vote. The voter with the longest log is chosen,

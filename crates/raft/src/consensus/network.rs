@@ -10,11 +10,12 @@ use futures_util::stream::{BoxStream, Stream, StreamExt as _};
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Timeout, Unreachable};
 use openraft::network::{RPCOption, RPCTypes, RaftNetworkFactory, RaftNetworkV2, stream_append_sequential};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, TransferLeaderRequest,
-    TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
+    VoteRequest, VoteResponse,
 };
 use prost::Message as _;
 use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 use tonic::{Code, Request, Response, Status};
 
 use super::codec;
@@ -52,6 +53,8 @@ pub(crate) struct Network {
     pub group: u32,
     pub outgoing: LastOutgoing,
     pub snapshot_queues: SnapshotQueues,
+    /// Cancelled when the group stops.
+    pub stop: CancellationToken,
 }
 
 impl RaftNetworkFactory<Types> for Network {
@@ -114,6 +117,12 @@ impl Link {
         }
     }
 
+    /// Sends a heartbeat. openraft sends no further one to this peer until it has ended, so it ends at `limit`.
+    async fn heartbeat(&self, message: wire::AppendRequest, limit: Duration) -> Result<wire::AppendReply, RPCError<Types>> {
+        let reply = tokio::time::timeout(limit, self.append(message)).await;
+        reply.map_err(|_| self.unreachable("no response to a heartbeat"))?
+    }
+
     fn observe(&self, synced: u64) {
         self.network.transport.observe(self.target, synced);
     }
@@ -153,26 +162,39 @@ fn limited<T>(message: T, limit: Duration) -> Request<T> {
 impl RaftNetworkV2<Types> for Link {
     type SnapshotData = Snapshot;
 
-    /// Sends an append, and ignores the timeout that openraft passes in. That timeout is always one heartbeat interval, too short
-    /// for large appends on a slow link. For heartbeats, openraft enforces the timeout itself.
+    /// Only heartbeats get the timeout that openraft passes in. It is always one heartbeat interval, too short for large appends
+    /// on a slow link.
     async fn append_entries(
         &mut self,
         rpc: AppendEntriesRequest<Types>,
-        _option: RPCOption,
-    ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
+        option: RPCOption,
+    ) -> Result<AppendResult<Types>, RPCError<Types>> {
         use wire::append_reply::Outcome;
+        let last = rpc.entries.last().map(|entry| entry.log_id).or(rpc.prev_log_id);
         if self.is_for_heartbeats && held(&self.network.leases).excuse(self.target, rpc.vote, Instant::now()) {
-            return Ok(AppendEntriesResponse::Success);
+            return Ok(Ok(last));
         }
-        let reply = self.append(codec::write_append(self.network.group, &rpc)).await?;
+
+        let message = codec::write_append(self.network.group, &rpc);
+        let reply = if self.is_for_heartbeats {
+            self.heartbeat(message, option.hard_ttl()).await?
+        } else {
+            // openraft never cancels an append, and its task keeps the group's log open.
+            let reply = self.network.stop.run_until_cancelled(self.append(message)).await;
+            reply.ok_or_else(|| self.unreachable("the group has stopped"))??
+        };
         self.observe(reply.synced);
+
         let malformed = |why: &dyn std::fmt::Display| RPCError::from(self.unreachable(&why.to_string()));
         match reply.outcome {
-            Some(Outcome::Done(_)) => Ok(AppendEntriesResponse::Success),
-            Some(Outcome::Partial(id)) => Ok(AppendEntriesResponse::PartialSuccess(Some(codec::read_log_id(&id)))),
-            Some(Outcome::Conflict(_)) => Ok(AppendEntriesResponse::Conflict),
+            Some(Outcome::Done(_)) => Ok(Ok(last)),
+            Some(Outcome::Partial(id)) => Ok(Ok(Some(codec::read_log_id(&id)))),
+            Some(Outcome::Conflict(_)) => match rpc.prev_log_id {
+                Some(log_id) => Ok(Err(AppendError::Conflict { log_id, hint: None })),
+                None => Err(malformed(&"the peer reported a conflict before the first entry")),
+            },
             Some(Outcome::Higher(vote)) => match codec::read_vote(Some(&vote)) {
-                Ok(vote) => Ok(AppendEntriesResponse::HigherVote(vote)),
+                Ok(vote) => Ok(Err(AppendError::HigherVote(vote))),
                 Err(error) => Err(malformed(&error)),
             },
             Some(Outcome::UnknownGroup(_)) => Err(malformed(&"the peer does not run this group")),
@@ -187,7 +209,7 @@ impl RaftNetworkV2<Types> for Link {
         &'s mut self,
         input: S,
         option: RPCOption,
-    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<StreamAppendResult<Types>, RPCError<Types>>>, RPCError<Types>>>
+    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<AppendResult<Types>, RPCError<Types>>>, RPCError<Types>>>
     where
         S: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin + 'static,
     {

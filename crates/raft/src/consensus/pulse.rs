@@ -176,9 +176,9 @@ pub(super) async fn wake(replica: &Replica) {
     }
 }
 
-/// Switches openraft's timer on or off. It is off in a leader, and in a follower that is receiving its leader's pulses.
-pub(super) fn set_clock(replica: &Replica) {
+/// Switches openraft's election timer on or off. It is off in a leader, and in a follower that is receiving its leader's pulses.
+pub(super) fn switch_election_timer(replica: &Replica) {
     let leases = replica.leases();
     let server = replica.server.borrow_watched();
-    replica.raft.runtime_config().tick(server.state != ServerState::Leader && !leases.follows(server.vote));
+    replica.raft.runtime_config().elect(server.state != ServerState::Leader && !leases.follows(server.vote));
 }

@@ -183,7 +183,7 @@ pub(crate) fn status(replica: &Replica) -> ReplicaStatus {
         checkpoint,
         purged: metrics.purged.as_ref().map(|id| id.index),
         voters: sorted(membership.voter_ids()),
-        learners: membership.learner_ids().map(NodeId).collect(),
+        learners: membership.non_write_voter_ids().map(NodeId).collect(),
         matched,
         applying: held(&replica.applying).clone(),
         silent_for,

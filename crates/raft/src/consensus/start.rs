@@ -77,6 +77,7 @@ pub(crate) async fn start(node: &Arc<Inner>, group: GroupId, mine: &Mine) -> Res
         group: group.0,
         outgoing: outgoing.clone(),
         snapshot_queues: node.snapshot_queues.clone(),
+        stop: stop.clone(),
     };
     let config = config(&node.settings).map_err(failed)?;
     let raft = Raft::build(node.id.0, config, network, log.clone(), machine).await.map_err(|fatal| failed(fatal.to_string()))?;
@@ -182,6 +183,7 @@ fn config(settings: &RaftSettings) -> Result<Arc<Config>, String> {
         // our pulses trigger the heartbeats. A heartbeat timeout makes a barrier fail, so choose the highest value that openraft
         // allows.
         heartbeat_interval: millis(settings.timing.election_min).saturating_sub(1),
+        enable_tick: false,
         election_timeout_min: millis(settings.timing.election_min),
         election_timeout_max: millis(settings.timing.election_max),
         // A node that returns from a partition must not depose a working leader.
@@ -200,13 +202,13 @@ fn config(settings: &RaftSettings) -> Result<Arc<Config>, String> {
     config.validate().map(Arc::new).map_err(|error| error.to_string())
 }
 
-/// Turns openraft's timer on or off whenever the replica's role changes. Reports a failure if openraft's task ends unexpectedly.
+/// Switches the election timer whenever the replica's role changes. Reports a failure if openraft's task ends unexpectedly.
 async fn watch_core(failure: tokio::sync::watch::Sender<Option<String>>, replica: Arc<Replica>) {
     // openraft's server metrics change with the replica's role, and seldom otherwise. The channel closes when openraft's task
     // ends, so this loop detects both events.
     let mut changes = replica.raft.server_metrics();
     loop {
-        pulse::set_clock(&replica);
+        pulse::switch_election_timer(&replica);
         if !matches!(replica.stop.run_until_cancelled(changes.changed()).await, Some(Ok(()))) {
             break;
         }

@@ -34,7 +34,7 @@ pub(crate) type Membership = openraft::Membership<u64, openraft::EmptyNode>;
 pub(crate) type StoredMembership = alias::StoredMembershipOf<Types>;
 pub(crate) type SnapshotMeta = alias::SnapshotMetaOf<Types>;
 pub(crate) type RaftSnapshot = alias::SnapshotOf<Types, super::snapshot::Snapshot>;
-pub(crate) type Payload = openraft::EntryPayload<Proposal, u64, openraft::EmptyNode>;
+pub(crate) type Payload = openraft::EntryPayload<Proposal, Membership>;
 pub(crate) type Metrics = alias::WatchReceiverOf<Types, openraft::RaftMetrics<Types>>;
 pub(crate) type ServerMetrics = alias::WatchReceiverOf<Types, openraft::metrics::RaftServerMetrics<Types>>;
 

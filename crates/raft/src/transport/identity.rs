@@ -68,7 +68,7 @@ impl Credentials {
     pub fn new(identity: &Identity) -> Result<Self, TransportError> {
         let name = name(&identity.cluster, identity.node);
         let server_name = server_name(&identity.cluster, identity.node).ok_or_else(|| TransportError::Name(name.clone()))?;
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = crate::crypto_provider();
         let roots = Arc::new(roots(&identity.ca)?);
         let chain = certificates("the node's certificate", &identity.certificate)?;
         let key = PrivateKeyDer::from_pem_slice(&identity.key).map_err(|error| TransportError::pem("the node's key", error))?;

@@ -13,7 +13,6 @@ use conclave_streams::peers::a_labels;
 use conclave_streams::tls::Tls;
 use conclave_xmpp::{BareJid, upload};
 use rustix::fs::{FlockOperation, flock};
-use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::ServerName;
 
 use crate::cli::terminal;
@@ -95,7 +94,10 @@ fn create_missing(dir: &Path, domain: &str, old: Option<&Path>) -> io::Result<(b
 
 fn new_secret() -> io::Result<String> {
     let mut bytes = [0; SECRET_BYTES];
-    ring::default_provider().secure_random.fill(&mut bytes).map_err(|_| io::Error::other("the system gives no random bytes"))?;
+    conclave_raft::crypto_provider()
+        .secure_random
+        .fill(&mut bytes)
+        .map_err(|_| io::Error::other("the system gives no random bytes"))?;
     Ok(bytes.map(|byte| format!("{byte:02x}")).concat() + "\n")
 }
 

@@ -12,7 +12,6 @@ use rcgen::{
 use tokio_rustls::rustls::RootCertStore;
 use tokio_rustls::rustls::client::WebPkiServerVerifier;
 use tokio_rustls::rustls::client::danger::ServerCertVerifier;
-use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 
@@ -48,7 +47,7 @@ fn are_valid(authority: &Path, files: &CertificateFiles) -> bool {
         let mut roots = RootCertStore::empty();
         roots.add(CertificateDer::from_pem_file(authority).ok()?).ok()?;
         let leaf = CertificateDer::from_pem_file(&files.certificate).ok()?;
-        let provider = Arc::new(ring::default_provider());
+        let provider = conclave_raft::crypto_provider();
         let verifier = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider).build().ok()?;
         let later = UnixTime::since_unix_epoch(SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).ok()? + LEFT_MIN);
         for name in NAMES {

@@ -21,7 +21,6 @@ use conclave_server::admin::{AdminRequest, AdminResponse, NodeStatus};
 use conclave_testkit::{Dev, Program, Serving, net};
 use conclave_xmpp::{FullJid, Jid};
 use rcgen::{CertificateParams, KeyPair};
-use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::{ClientConfig, ClientConnection, RootCertStore};
 
@@ -329,7 +328,7 @@ impl SelfSigned {
 pub fn tls_client(trusted: CertificateDer<'static>) -> ClientConnection {
     let mut roots = RootCertStore::empty();
     roots.add(trusted).unwrap();
-    let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()));
+    let builder = ClientConfig::builder_with_provider(conclave_raft::crypto_provider());
     let config = builder.with_safe_default_protocol_versions().unwrap().with_root_certificates(roots).with_no_client_auth();
     ClientConnection::new(Arc::new(config), "localhost".try_into().unwrap()).unwrap()
 }

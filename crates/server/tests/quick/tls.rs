@@ -12,7 +12,6 @@ use hmac::{Hmac, KeyInit, Mac};
 use rcgen::{CertificateParams, KeyPair};
 use rustix::process::Signal;
 use sha2::{Digest, Sha256, Sha384};
-use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
 use tokio_rustls::rustls::version::{TLS12, TLS13};
@@ -470,7 +469,7 @@ fn config(server: &DevServer, versions: &[&'static SupportedProtocolVersion], al
 }
 
 fn config_with(roots: RootCertStore, versions: &[&'static SupportedProtocolVersion], alpn: &[&str]) -> ClientConfig {
-    let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()));
+    let builder = ClientConfig::builder_with_provider(conclave_raft::crypto_provider());
     let mut config = builder.with_protocol_versions(versions).unwrap().with_root_certificates(roots).with_no_client_auth();
     config.alpn_protocols = alpn.iter().map(|name| name.as_bytes().to_vec()).collect();
     config

@@ -8,7 +8,7 @@ use std::thread::available_parallelism;
 use std::time::Duration;
 
 use conclave_accounts::Account;
-use conclave_accounts::fast::{self, Evidence};
+use conclave_accounts::fast::Evidence;
 use conclave_node::membership::outside_logins::{LoginError, Proof, Verified};
 use conclave_xmpp::sasl::{Attempt, Claim, Denial, TokenProof};
 use conclave_xmpp::stream::{Accepted, Action, Enrolment, Offer, TokenWish};

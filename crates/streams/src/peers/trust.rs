@@ -10,9 +10,7 @@ use conclave_xmpp::s2s::DomainCheck;
 use tokio::sync::watch;
 use tokio_rustls::rustls::client::danger::HandshakeSignatureValid;
 use tokio_rustls::rustls::client::{Resumption, verify_server_cert_signed_by_trust_anchor, verify_server_name};
-use tokio_rustls::rustls::crypto::{
-    CryptoProvider, WebPkiSupportedAlgorithms, ring, verify_tls12_signature, verify_tls13_signature,
-};
+use tokio_rustls::rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms, verify_tls12_signature, verify_tls13_signature};
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, TrustAnchor, UnixTime};
 use tokio_rustls::rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use tokio_rustls::rustls::server::{NoServerSessionStorage, ParsedCertificate};
@@ -42,7 +40,7 @@ impl Trust {
         let mut roots = RootCertStore::empty();
         let (of_system, _) = roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
         roots.extend(added);
-        Trust { own, provider: Arc::new(ring::default_provider()), roots: Mutex::new(Arc::new(roots)), of_system }
+        Trust { own, provider: conclave_node::crypto_provider(), roots: Mutex::new(Arc::new(roots)), of_system }
     }
 
     /// The CA certificates of `s2s_ca_file`.

@@ -2,23 +2,22 @@
 //! certificate's signature.
 
 use sha2::{Digest, Sha224, Sha256, Sha384, Sha512};
-use yasna::{ASN1Result, BERReader, Tag};
-
-const SHA1: &[u64] = &[1, 3, 14, 3, 2, 26];
-const RSA_PSS: &[u64] = &[1, 2, 840, 113549, 1, 1, 10];
-
-/// An `AlgorithmIdentifier` (RFC 5280 §4.1.1.2).
-struct Algorithm {
-    oid: Vec<u64>,
-    /// The DER-encoded parameters; empty if the algorithm has none.
-    parameters: Vec<u8>,
-}
+use x509_parser::oid_registry::{OID_PKCS1_RSASSAPSS, Oid};
+use x509_parser::parse_x509_certificate;
+use x509_parser::signature_algorithm::RsaSsaPssParams;
+use x509_parser::x509::AlgorithmIdentifier;
 
 /// Computes the channel binding data of a DER certificate. RFC 5929 defines it only for signatures that use exactly one hash
 /// function. Returns `None` for other signatures, such as Ed25519.
 pub(super) fn of(certificate: &[u8]) -> Option<Vec<u8>> {
-    let signature = signature_algorithm(certificate).ok()?;
-    let oid = if signature.oid == RSA_PSS { pss_hash(&signature.parameters)? } else { signature.oid };
+    let (_, parsed) = parse_x509_certificate(certificate).ok()?;
+    hash_like(&parsed.signature_algorithm, certificate)
+}
+
+fn hash_like(signature: &AlgorithmIdentifier<'_>, certificate: &[u8]) -> Option<Vec<u8>> {
+    let oid = if signature.algorithm == OID_PKCS1_RSASSAPSS { pss_hash(signature)? } else { signature.algorithm.to_owned() };
+    let oid: Vec<u64> = oid.iter()?.collect();
+
     // Each arm lists the OIDs of one hash function: with RSA (RFC 4055 §5), with ECDSA (RFC 5758 §3.2), and alone (RFC 4055
     // §2.1).
     Some(match oid[..] {
@@ -44,43 +43,19 @@ fn hashed<Hash: Digest>(certificate: &[u8]) -> Vec<u8> {
     Hash::digest(certificate).to_vec()
 }
 
-/// Reads a certificate's signature algorithm, the field between its content and its signature (RFC 5280 §4.1).
-fn signature_algorithm(certificate: &[u8]) -> ASN1Result<Algorithm> {
-    yasna::parse_der(certificate, |reader| {
-        reader.read_sequence(|fields| {
-            fields.next().read_der()?;
-            let algorithm = algorithm(fields.next())?;
-            fields.next().read_der()?;
-            Ok(algorithm)
-        })
-    })
-}
-
-fn algorithm(reader: BERReader<'_, '_>) -> ASN1Result<Algorithm> {
-    reader.read_sequence(|fields| {
-        let oid = fields.next().read_oid()?.components().clone();
-        Ok(Algorithm { oid, parameters: fields.read_optional(|field| field.read_der())?.unwrap_or_default() })
-    })
-}
-
 /// Reads the OID of the hash function from RSASSA-PSS parameters (RFC 4055 §3.1). The parameters name one hash for the message
 /// and one for mask generation, both SHA-1 by default. Returns `None` if the two differ.
-fn pss_hash(parameters: &[u8]) -> Option<Vec<u64>> {
-    let read = yasna::parse_der(parameters, |reader| {
-        reader.read_sequence(|fields| {
-            let message = fields.read_optional(|field| field.read_tagged(Tag::context(0), algorithm))?;
-            let mask = fields.read_optional(|field| field.read_tagged(Tag::context(1), algorithm))?;
-            while fields.read_optional(|field| field.read_der())?.is_some() {}
-            Ok([message, mask.map(|mask| yasna::parse_der(&mask.parameters, algorithm)).transpose()?])
-        })
-    });
-    let [message, mask] = read.ok()?.map(|hash| hash.map_or_else(|| SHA1.to_vec(), |hash| hash.oid));
-    (message == mask).then_some(message)
+fn pss_hash(signature: &AlgorithmIdentifier<'_>) -> Option<Oid<'static>> {
+    let parameters = RsaSsaPssParams::try_from(signature.parameters.as_ref()?).ok()?;
+    let of_message = parameters.hash_algorithm_oid();
+    let of_mask = parameters.mask_gen_algorithm().ok()?.hash;
+    (*of_message == of_mask).then(|| of_mask.to_owned())
 }
 
 #[cfg(test)]
 mod tests {
     use rcgen::{CertificateParams, KeyPair};
+    use x509_parser::prelude::FromDer;
 
     use super::*;
 
@@ -123,14 +98,8 @@ mod tests {
         ] {
             let identifier: Vec<u8> =
                 (0..identifier.len()).step_by(2).map(|at| u8::from_str_radix(&identifier[at..at + 2], 16).unwrap()).collect();
-            let certificate = yasna::construct_der(|writer| {
-                writer.write_sequence(|fields| {
-                    fields.next().write_sequence(|_| {});
-                    fields.next().write_der(&identifier);
-                    fields.next().write_bitvec_bytes(&[0], 8);
-                });
-            });
-            assert_eq!(of(&certificate).map(|hash| hash.len()), bytes, "{name}");
+            let (_, signature) = AlgorithmIdentifier::from_der(&identifier).unwrap();
+            assert_eq!(hash_like(&signature, b"certificate").map(|hash| hash.len()), bytes, "{name}");
         }
     }
 }

@@ -3,11 +3,11 @@
 use std::time::{Duration, SystemTime};
 
 use conclave_xmpp::Timestamp;
-use tokio_rustls::rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
-use tokio_rustls::rustls::crypto::ring;
-use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use tokio_rustls::rustls::client::verify_server_name;
+use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
 use tokio_rustls::rustls::server::ParsedCertificate;
-use tokio_rustls::rustls::{CertificateError, Error, RootCertStore};
+use x509_parser::parse_x509_certificate;
+use x509_parser::time::ASN1Time;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
@@ -29,29 +29,19 @@ pub(super) fn is_for(certificate: &CertificateDer<'_>, domain: &str) -> bool {
 
 /// The certificate's `notAfter`.
 pub(super) fn end_of(certificate: &CertificateDer<'_>) -> Option<SystemTime> {
-    bound_seen_from(certificate, u64::MAX)
+    let (_, parsed) = parse_x509_certificate(certificate).ok()?;
+    system_time(parsed.validity().not_after)
 }
 
 /// The certificate's `notBefore`.
 pub(super) fn start_of(certificate: &CertificateDer<'_>) -> Option<SystemTime> {
-    bound_seen_from(certificate, 0)
+    let (_, parsed) = parse_x509_certificate(certificate).ok()?;
+    system_time(parsed.validity().not_before)
 }
 
-/// Reads the certificate's `notBefore` if `seconds` is 0, or its `notAfter` if `seconds` is `u64::MAX`.
-///
-/// rustls reveals these dates only in validation errors. So this provokes an error by validating at the Unix time `seconds`,
-/// which avoids a second X.509 parser.
-fn bound_seen_from(certificate: &CertificateDer<'_>, seconds: u64) -> Option<SystemTime> {
-    let parsed = ParsedCertificate::try_from(certificate).ok()?;
-    let moment = UnixTime::since_unix_epoch(Duration::from_secs(seconds));
-    let algorithms = ring::default_provider().signature_verification_algorithms.all;
-    match verify_server_cert_signed_by_trust_anchor(&parsed, &RootCertStore::empty(), &[], moment, algorithms) {
-        Err(Error::InvalidCertificate(
-            CertificateError::ExpiredContext { not_after: bound, .. }
-            | CertificateError::NotValidYetContext { not_before: bound, .. },
-        )) => SystemTime::UNIX_EPOCH.checked_add(Duration::from_secs(bound.as_secs())),
-        _ => None,
-    }
+fn system_time(time: ASN1Time) -> Option<SystemTime> {
+    let seconds = u64::try_from(time.timestamp()).ok()?;
+    SystemTime::UNIX_EPOCH.checked_add(Duration::from_secs(seconds))
 }
 
 /// Formats a time in UTC, to the second.

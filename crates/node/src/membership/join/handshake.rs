@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use prost::Message;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
-use rustls::crypto::{CryptoProvider, ring, verify_tls13_signature};
+use rustls::crypto::{CryptoProvider, verify_tls13_signature};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, PrivatePkcs8KeyDer, ServerName, UnixTime};
 use rustls::{ClientConfig, DigitallySignedStruct, Error, ServerConfig, SignatureScheme};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
@@ -28,7 +28,7 @@ const NAME: &str = "conclave";
 pub(super) fn acceptor() -> io::Result<TlsAcceptor> {
     let made = rcgen::generate_simple_self_signed([NAME.to_owned()]).map_err(io::Error::other)?;
     let key = PrivateKeyDer::Pkcs8(PrivatePkcs8KeyDer::from(made.signing_key.serialize_der()));
-    let config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
+    let config = ServerConfig::builder_with_provider(conclave_raft::crypto_provider())
         .with_protocol_versions(&[&rustls::version::TLS13])
         .and_then(|builder| builder.with_no_client_auth().with_single_cert(vec![made.cert.der().clone()], key));
     Ok(TlsAcceptor::from(Arc::new(config.map_err(io::Error::other)?)))
@@ -92,7 +92,7 @@ pub(super) async fn read<M: Message + Default>(stream: &mut (impl AsyncRead + Un
 }
 
 fn connector() -> Result<TlsConnector, String> {
-    let provider = Arc::new(ring::default_provider());
+    let provider = conclave_raft::crypto_provider();
     let config = ClientConfig::builder_with_provider(provider.clone())
         .with_protocol_versions(&[&rustls::version::TLS13])
         .map_err(|cause| cause.to_string())?

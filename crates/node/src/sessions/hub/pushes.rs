@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_accounts::features::push::{self, PushRequest};
+use conclave_accounts::features::push::PushRequest;
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_xmpp::{BareJid, Feature};

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-use conclave_accounts::{BindOptions, SessionRequest, features};
+use conclave_accounts::{BindOptions, SessionRequest};
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::{RequestKind, WhichSessions};
 use conclave_xmpp::stream::Installation;

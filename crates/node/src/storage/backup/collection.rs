@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use conclave_cluster::meta::{Meta, archived_in, is_account};
 use conclave_files::Blob;
-use conclave_muc::archive;
 use conclave_raft::{GroupId, GroupState, NodeId, RaftNode};
 use conclave_xmpp::Feature;
 

@@ -6,7 +6,6 @@ use std::io::Read;
 use conclave_accounts::files::FileStage;
 use conclave_cluster::meta::{Meta, is_account, is_room};
 use conclave_cluster::shard::stored_files::file_in;
-use conclave_muc::archive;
 use conclave_raft::GroupId;
 use conclave_xmpp::Feature;
 
@@ -70,7 +69,7 @@ impl BackupHeader {
     pub(super) fn to_wire(&self) -> wire::Head {
         let BackupHeader { version, feature_level, time, cluster, domain, service_domain, shards, salvaged } = self.clone();
         let shards = shards.into();
-        let format = if !Feature::Archives.exists_at(feature_level) { FORMAT_WITHOUT_ARCHIVES } else { FORMAT };
+        let format = if Feature::Archives.exists_at(feature_level) { FORMAT } else { FORMAT_WITHOUT_ARCHIVES };
         wire::Head { format, version, feature_level, time, cluster, domain, service_domain, shards, salvaged }
     }
 

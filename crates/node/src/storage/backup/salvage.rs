@@ -7,7 +7,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use conclave_archive::Remains;
 use conclave_cluster::meta::Meta;
-use conclave_muc::archive::{self, Archived};
+use conclave_muc::archive::Archived;
 use conclave_raft::{GroupId, OpenError, Stopped};
 use conclave_xmpp::Feature;
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use conclave_files::Blob;
 use conclave_raft::{Channel, NodeId};
-use conclave_xmpp::{Feature, upload};
+use conclave_xmpp::Feature;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 use tonic::{Code, Request, Response, Status};

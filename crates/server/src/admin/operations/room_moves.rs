@@ -3,7 +3,7 @@
 use conclave_cluster::meta::REPLICAS;
 use conclave_config::ServiceTerms;
 use conclave_muc::Context;
-use conclave_muc::moving::{self, ArchivePage, ImportMark, ImportPlan, RoomHead};
+use conclave_muc::moving::{ArchivePage, ImportMark, ImportPlan, RoomHead};
 use conclave_muc::service_request::ServiceRequest;
 use conclave_node::{Node, ticks};
 use conclave_xmpp::{BareJid, Condition, Element, Feature, Fragment, stanza_text};

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_cluster::{gateway, journal};
+use conclave_cluster::gateway;
 use conclave_xmpp::{BareJid, Feature, Session, management};
 use futures_util::future::join_all;
 use tokio::sync::mpsc;
