@@ -68,6 +68,7 @@ const ARROWS: &[(&str, &[&str])] = &[
     ("conclave-files", &[]),
     ("conclave-raft", &["segments"]),
     ("conclave-client", &["xmpp"]),
+    ("conclave-fuzz", &["accounts", "cluster", "muc", "node", "server", "streams", "xmpp"]),
     ("conclave-load", &["accounts", "client", "cluster", "preload", "xmpp"]),
     ("conclave-scansion", &["client", "xmpp"]),
     ("conclave-node", &["accounts", "archive", "cluster", "config", "files", "logins", "muc", "raft", "segments", "xmpp"]),

@@ -1,15 +1,15 @@
 //! Moves a site in or out, through a folder: `accounts/` has files of XEP-0227, and `rooms/` one file for each room.
 
-mod account_file;
+pub mod account_file;
 mod account_import;
-mod account_table;
+pub mod account_table;
 pub mod export;
 mod fetch;
 mod folder;
 pub mod import;
 mod progress;
 pub(super) mod report;
-pub(super) mod room_file;
+pub mod room_file;
 mod room_import;
 pub mod user_import;
 

@@ -14,7 +14,7 @@ const XINCLUDE: &str = "http://www.w3.org/2001/XInclude";
 /// An account must fit into one request, and JSON can double its size.
 pub(super) const USER_BYTES_MAX: usize = IMPORT_BYTES_MAX / 2 - 8 * 1024;
 
-pub(super) enum Entry {
+pub enum Entry {
     User(User),
     /// The `href` of an `xi:include`.
     Include(String),
@@ -22,7 +22,7 @@ pub(super) enum Entry {
     Unknown(String),
 }
 
-pub(super) struct User {
+pub struct User {
     /// The JID, as the file spells it.
     pub name: String,
     /// The `<user/>` element with the children that an import reads. It is incomplete if it exceeds [`USER_BYTES_MAX`].
@@ -39,7 +39,7 @@ struct AccountReader {
 }
 
 /// The entries of a file. An error ends them.
-pub(super) fn entries(path: &Path) -> impl Iterator<Item = Result<Entry, String>> + use<> {
+pub fn entries(path: &Path) -> impl Iterator<Item = Result<Entry, String>> + use<> {
     let mut state = Some(folder::open(path).map(|file| AccountReader { file, depth: 0, host: None }));
     std::iter::from_fn(move || {
         let read = state.take()?.and_then(|mut reader| {

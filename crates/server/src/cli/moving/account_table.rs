@@ -15,7 +15,7 @@ const TITLE_LINES_MAX: usize = 100;
 const CELL_BYTES_MAX: usize = 1024;
 
 /// The number of a line, and its name and password or what is wrong with it.
-pub(super) type Row = (usize, Result<(String, String), String>);
+pub type Row = (usize, Result<(String, String), String>);
 
 struct Header {
     delimiter: u8,
@@ -25,7 +25,7 @@ struct Header {
 }
 
 /// The rows below the header, without empty ones and comments.
-pub(super) fn rows(text: &str) -> Result<Vec<Row>, String> {
+pub fn rows(text: &str) -> Result<Vec<Row>, String> {
     let text = text.replace("\r\r\n", "\n").replace("\r\n", "\n").replace('\r', "\n") + "\n";
     let starts = text.match_indices('\n').map(|(at, _)| at + 1);
     let mut lines = (1..).zip([0].into_iter().chain(starts).map(|at| &text[at..])).filter(|(_, rest)| !rest.is_empty());

@@ -11,7 +11,7 @@ use super::folder::{self, NewFile, ROOMS, XmlFile};
 use crate::admin::call::CliError;
 
 /// Reads the archive of a room's file.
-pub(super) struct RoomReader {
+pub struct RoomReader {
     file: XmlFile,
     /// The result that ended the head.
     first: Option<Element>,

@@ -1,0 +1,53 @@
+//! The files of an import: accounts by XEP-0227, a room with its archive, and a CSV table.
+
+#![no_main]
+
+use std::path::Path;
+
+use conclave_accounts::features::import::{AccountPlan, login};
+use conclave_fuzz::DECOY;
+use conclave_muc::Context;
+use conclave_muc::moving::{ImportPlan, ImportedMessage};
+use conclave_server::cli::moving::account_file::{self, Entry};
+use conclave_server::cli::moving::account_table;
+use conclave_server::cli::moving::room_file::RoomReader;
+use conclave_xmpp::{BareJid, Timestamp, stanza_text};
+
+const NOW: Timestamp = Timestamp(1_800_000_000_000);
+
+libfuzzer_sys::fuzz_target!(|input: &[u8]| {
+    // The search for a table's header is slow, and would crowd out the XML.
+    if !input.contains(&b'<') {
+        let _ = account_table::rows(&String::from_utf8_lossy(input));
+        return;
+    }
+
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, input).unwrap();
+    read_accounts(file.path());
+    let _ = read_room(file.path());
+});
+
+fn read_accounts(path: &Path) {
+    for entry in account_file::entries(path) {
+        let Ok(Entry::User(user)) = entry else { continue };
+        let Ok(jid) = BareJid::parse(&user.name) else { continue };
+        let user = stanza_text::element(user.xml.as_bytes()).expect("the node cannot read what the command sends");
+
+        let _ = login::read(&jid, &user, None, DECOY);
+        let plan = AccountPlan::of(jid, &user, NOW);
+        plan.steps();
+        plan.pages();
+    }
+}
+
+fn read_room(path: &Path) -> Result<(), String> {
+    let (head, mut reader) = RoomReader::open(path)?;
+    let service = conclave_muc::Service { feature_level: conclave_cluster::meta::FEATURE_LEVEL, ..Default::default() };
+    let plan = ImportPlan::of(&head, &Context::outside_a_cluster(service.into(), NOW))?;
+
+    while let Some(result) = reader.next_result()? {
+        let _ = ImportedMessage::of_result(&head.jid, &result, plan.shows_jids());
+    }
+    Ok(())
+}
