@@ -28,11 +28,16 @@ pub mod startup;
 mod tests;
 
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 pub use error::{AdminError, AdminResult, Reason};
 #[cfg(test)]
 pub(crate) use protocol::Target;
 pub use protocol::{AdminRequest, AdminResponse, NodeStatus, SettingLine};
+
+/// How long a shard may be without a home before that affects this node's readiness. A normal handover or failover takes less
+/// time.
+pub const PAUSE_MAX: Duration = Duration::from_secs(3);
 
 /// The size limit of a request on the admin socket.
 pub const LINE_BYTES_MAX: usize = 64 * 1024;

@@ -3,7 +3,6 @@
 pub mod args;
 pub mod backup;
 pub mod cluster;
-pub(crate) mod complaint;
 pub mod disk;
 pub mod file;
 pub(crate) mod first_line;
@@ -16,6 +15,5 @@ pub mod program;
 pub mod room;
 pub mod session;
 pub mod settings;
-pub(crate) mod terminal;
 pub mod token;
 pub mod user;

@@ -26,7 +26,7 @@ use futures_util::future::{OptionFuture, join_all, select_all, try_join_all};
 use rustix::fs::{FlockOperation, flock};
 use tokio::net::TcpListener;
 
-use crate::cli::args::DevArgs;
+use crate::args::DevArgs;
 use crate::run::{Signals, data_directory};
 use members::NodeLayout;
 use node::{Launcher, Node};

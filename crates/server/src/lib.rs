@@ -1,10 +1,14 @@
 //! The program: its arguments and commands, administration, HTTP, and one node from its start to its end.
 
 pub mod admin;
+pub mod args;
 pub mod cli;
+mod complaint;
 pub mod dev;
 pub mod http;
+mod restart;
 pub mod run;
+mod terminal;
 
 /// A busy node spends an eighth of its CPU time in glibc's allocator. This one is set in the library, so that tests use it too.
 #[global_allocator]

@@ -8,7 +8,6 @@ pub mod health;
 pub mod notify;
 pub mod open_files;
 mod parts;
-pub(crate) mod restart;
 pub(crate) mod root_certificates;
 mod signals;
 
@@ -38,11 +37,11 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::{info, warn};
 
-use crate::admin;
 use crate::admin::listener::SocketFile;
 use crate::admin::startup::Early;
 use crate::http::{self, api};
 use crate::run::health::Health;
+use crate::{admin, restart};
 use parts::Parts;
 use signals::{closed, stdin_pipe};
 

@@ -7,8 +7,8 @@ use conclave_config::SettingsError;
 use super::client::{AdminClient, ClientError};
 use super::startup::Starting;
 use super::{AdminRequest, AdminResponse};
-use crate::cli::args::WhichNode;
-use crate::cli::terminal;
+use crate::args::WhichNode;
+use crate::terminal;
 
 /// Why a command failed.
 #[derive(Debug, thiserror::Error)]

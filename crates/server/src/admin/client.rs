@@ -9,7 +9,7 @@ use conclave_config::Need;
 
 use super::operations::accounts::UserExport;
 use super::{ANSWER_BYTES_MAX, AdminRequest, AdminResponse, identity, socket};
-use crate::cli::terminal;
+use crate::terminal;
 
 /// The timeout for one response. It is long because the node may be busy hashing passwords for several administrators.
 const ANSWER_MAX: Duration = Duration::from_secs(30);

@@ -11,10 +11,10 @@ use conclave_raft::{Group, NodeId};
 use futures_util::future::join_all;
 use tokio::time::{Instant, sleep};
 
+use super::PAUSE_MAX;
 use super::cluster::{ClusterStatus, GroupLine, Membership, NodeFigures, NodeLine, NodeStands, Upgraded};
 use super::events::{self, NodeEvent};
 use super::node_states::{self, Gathered};
-use crate::run::health::PAUSE_MAX;
 
 /// How often the cluster status is polled while a Raft group has no confirmed leader.
 const LOOK_AGAIN: Duration = Duration::from_millis(100);

@@ -18,7 +18,7 @@ use tracing::{debug, info, warn};
 use super::backup::Uploads;
 use super::operations::accounts::UserExport;
 use super::{ANSWER_BYTES_MAX, AdminRequest, AdminResponse, IMPORT_BYTES_MAX, LINE_BYTES_MAX, Reason, backup};
-use crate::cli::terminal;
+use crate::terminal;
 
 /// How many admin connections are served at once; others wait. This bounds CPU use, because a request with a password spends
 /// milliseconds on key derivation.

@@ -15,7 +15,7 @@ use clap::{Args, Subcommand};
 use conclave_config::Need;
 
 use crate::admin::call::CliError;
-use crate::cli::args::WhichNode;
+use crate::args::WhichNode;
 
 const HELP: &str = "A backup contains the password keys of all accounts, so consider encrypting it:
 

@@ -25,8 +25,9 @@ use crate::admin::cluster::{ClusterHealth, Upgraded};
 use crate::admin::operations::cluster::{Invite, RepairTime};
 use crate::admin::operations::undrain::Undrain;
 use crate::admin::{AdminRequest, AdminResponse};
-use crate::cli::args::{AsJson, WhichNode};
-use crate::cli::{first_line, listing, terminal};
+use crate::args::{AsJson, WhichNode};
+use crate::cli::{first_line, listing};
+use crate::terminal;
 
 #[derive(Args, Debug)]
 pub struct ClusterArgs {

@@ -7,7 +7,7 @@ use conclave_config::Need;
 use conclave_node::storage::space::DiskUsage;
 
 use crate::admin::call::CliError;
-use crate::cli::args::{AsJson, WhichNode};
+use crate::args::{AsJson, WhichNode};
 use crate::cli::listing;
 
 /// The arguments of `conclave disk`.

@@ -7,7 +7,7 @@ use clap::{Args, Subcommand};
 use crate::admin::AdminRequest;
 use crate::admin::call::{CliError, obey};
 use crate::admin::operations::files::FileDelete;
-use crate::cli::args::WhichNode;
+use crate::args::WhichNode;
 
 #[derive(Args, Debug)]
 pub struct FileArgs {

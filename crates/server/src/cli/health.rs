@@ -13,7 +13,7 @@ use conclave_config::{SettingFlags, Settings, variable_of};
 
 use crate::admin::call::{CliError, obtain};
 use crate::admin::{AdminRequest, AdminResponse};
-use crate::cli::args::WhichNode;
+use crate::args::WhichNode;
 
 /// The timeout for asking the node for its addresses. If it expires, the command takes the address from the settings.
 const ASK_MAX: Duration = Duration::from_secs(1);

@@ -5,9 +5,9 @@ use serde::Serialize;
 use crate::admin::AdminRequest;
 use crate::admin::call::{CliError, connect};
 use crate::admin::pages::Row;
-use crate::cli::args::{AsJson, WhichNode};
-use crate::cli::complaint::complain;
-use crate::cli::terminal;
+use crate::args::{AsJson, WhichNode};
+use crate::complaint::complain;
+use crate::terminal;
 
 /// Fetches all pages. `ask` builds the request for the next page from the key of the last row fetched.
 pub(crate) fn all<T: Row>(node: &WhichNode, ask: impl Fn(Option<String>) -> AdminRequest) -> Result<Vec<T>, CliError> {

@@ -20,7 +20,7 @@ use conclave_node::locks::Locked;
 use crate::admin::call::{CliError, connect, obtain};
 use crate::admin::operations::room_moves::ImportTerms;
 use crate::admin::{AdminRequest, AdminResponse, Reason};
-use crate::cli::args::WhichNode;
+use crate::args::WhichNode;
 
 /// How many requests are under way. That is half of the connections of the admin socket, so other commands still work.
 const WORKERS: usize = 4;

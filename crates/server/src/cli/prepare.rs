@@ -15,8 +15,8 @@ use conclave_xmpp::{BareJid, upload};
 use rustix::fs::{FlockOperation, flock};
 use tokio_rustls::rustls::pki_types::ServerName;
 
-use crate::cli::terminal;
 use crate::dev::certificates::self_signed;
+use crate::terminal;
 
 const SECRET: &str = "secret";
 const CERTIFICATE: &str = "fullchain.pem";

@@ -14,9 +14,10 @@ use tokio::runtime::Runtime;
 
 use crate::admin::AdminRequest;
 use crate::admin::call::obey;
-use crate::cli::args::{Command, ConclaveArgs, Serve};
-use crate::cli::complaint::complain;
+use crate::args::Serve;
+use crate::cli::args::{Command, ConclaveArgs};
 use crate::cli::{backup, cluster, disk, file, generate, health, moving, prepare, room, session, settings, token, user};
+use crate::complaint::complain;
 use crate::dev::{self, demo};
 use crate::run;
 

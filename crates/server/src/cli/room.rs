@@ -16,9 +16,9 @@ use crate::admin::operations::occupants::{RoomKick, RoomOccupants, RoomRole};
 use crate::admin::operations::rooms::{OptionValues, RoomCreate, RoomDestroy, RoomIdle, RoomSet, RoomShow};
 use crate::admin::rooms::{RoomRow, RoomShown};
 use crate::admin::{AdminRequest, AdminResponse};
-use crate::cli::args::{AsJson, WhichNode, WithJson};
+use crate::args::{AsJson, WhichNode, WithJson};
 use crate::cli::listing::json;
-use crate::cli::terminal;
+use crate::terminal;
 
 #[derive(Args, Debug)]
 pub struct RoomArgs {

@@ -7,7 +7,7 @@ use clap::{Args, Subcommand};
 use crate::admin::call::{CliError, obtain};
 use crate::admin::operations::sessions::{SessionEnd, SessionLine, SessionList};
 use crate::admin::{AdminRequest, AdminResponse};
-use crate::cli::args::{AsJson, WhichNode};
+use crate::args::{AsJson, WhichNode};
 use crate::cli::listing;
 
 #[derive(Args, Debug)]

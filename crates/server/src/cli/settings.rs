@@ -7,8 +7,9 @@ use clap::{Args, Subcommand};
 use crate::admin::call::{CliError, obtain};
 use crate::admin::operations::settings::SetSetting;
 use crate::admin::{AdminRequest, AdminResponse};
-use crate::cli::args::{AsJson, WhichNode};
-use crate::cli::{listing, terminal};
+use crate::args::{AsJson, WhichNode};
+use crate::cli::listing;
+use crate::terminal;
 
 #[derive(Args, Debug)]
 pub struct SettingsArgs {

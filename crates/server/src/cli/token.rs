@@ -9,8 +9,9 @@ use serde::Serialize;
 use crate::admin::call::{CliError, obtain};
 use crate::admin::operations::tokens::{TokenAdd, TokenDel, TokenLine, now};
 use crate::admin::{AdminRequest, AdminResponse};
-use crate::cli::args::{AsJson, WhichNode};
-use crate::cli::{listing, terminal};
+use crate::args::{AsJson, WhichNode};
+use crate::cli::listing;
+use crate::terminal;
 
 /// An API token, as the command's JSON output lists it.
 #[derive(Serialize)]

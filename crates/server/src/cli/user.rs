@@ -17,10 +17,10 @@ use crate::admin::operations::logins::{SourceKind, UserInvite, UserSetSource, Us
 use crate::admin::operations::suspensions::{AccountLine, UserSuspension};
 use crate::admin::rooms::UserRoomLine;
 use crate::admin::{AdminRequest, AdminResponse};
-use crate::cli::args::{AsJson, WhichNode, WithJson};
+use crate::args::{AsJson, WhichNode, WithJson};
 use crate::cli::moving::user_import::{self, UserImport};
-use crate::cli::terminal::escaped;
 use crate::cli::{first_line, listing};
+use crate::terminal::escaped;
 
 const PASSWORD_VARIABLE: &str = "CONCLAVE_PASSWORD";
 

@@ -21,7 +21,7 @@ use tokio::time::{sleep, timeout};
 use crate::admin::client::{AdminClient, ClientError};
 use crate::admin::operations::rooms::RoomShow;
 use crate::admin::{AdminRequest, AdminResponse};
-use crate::cli::args::DevArgs;
+use crate::args::DevArgs;
 use crate::dev::{DevError, Nodes};
 use crate::run::Signals;
 use client::ClientFailure;

@@ -8,7 +8,7 @@ use conclave_node::loopback::{free_port, own_host};
 use conclave_node::membership;
 
 use super::DevError;
-use crate::cli::args::DevArgs;
+use crate::args::DevArgs;
 
 /// Offsets from `--port`, one for each kind of port. From each offset on, the nodes get consecutive ports.
 const TLS_OFFSET: u16 = 100;

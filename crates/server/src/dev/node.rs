@@ -13,7 +13,7 @@ use super::members::NodeLayout;
 use super::prosody::Prosody;
 use super::{ADMIN, DOMAIN, DevError, LOG_QUIET, SERVICE_DOMAIN, create_directory, probe, write_file};
 use crate::admin::NodeStatus;
-use crate::cli::args::DevArgs;
+use crate::args::DevArgs;
 
 /// The limits that `conclave dev` turns off. Tests would hit them, because they send fast, from few accounts and one address.
 const UNLIMITED: [&str; 9] = [

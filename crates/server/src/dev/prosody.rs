@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::members::{self, NodeLayout};
 use super::setup::{self, COMPLETE_MAX};
 use super::{ADMIN, DOMAIN, DevError, PASSWORD, SERVICE_DOMAIN, create_directory, write_file};
-use crate::cli::args::DevArgs;
+use crate::args::DevArgs;
 
 /// Prosody's directory, below that of the cluster.
 const DIRECTORY: &str = "prosody";

@@ -17,7 +17,7 @@ use crate::admin::cluster::ClusterStatus;
 use crate::admin::operations::accounts::{UserList, UserPassword};
 use crate::admin::operations::settings::SetSetting;
 use crate::admin::{AdminRequest, AdminResponse, NodeStatus, Reason};
-use crate::cli::args::DevArgs;
+use crate::args::DevArgs;
 
 /// The timeout for a cluster to become fully available.
 pub(super) const COMPLETE_MAX: Duration = Duration::from_secs(30);

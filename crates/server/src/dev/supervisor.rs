@@ -16,7 +16,7 @@ use tokio::time::{MissedTickBehavior, interval, timeout};
 
 use super::{DevError, DevNodeLine, Nodes, banner, nodes_json, probe};
 use crate::admin::NodeStatus;
-use crate::cli::complaint::complain;
+use crate::complaint::complain;
 
 /// How often the supervisor polls the nodes' admin sockets. It polls its own child processes only until they are ready, because
 /// it sees their exit directly.

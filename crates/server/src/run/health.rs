@@ -5,7 +5,6 @@ mod overview;
 mod readiness;
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use conclave_cluster::meta::NodeEntry;
 use conclave_node::membership::Cluster;
@@ -14,10 +13,6 @@ use conclave_node::telemetry::metrics::{Metrics, ShardFigures};
 use conclave_raft::{Group, Leader};
 
 pub use readiness::{Health, StartStage};
-
-/// How long a shard may be without a home before that affects this node's readiness. A normal handover or failover takes less
-/// time.
-pub const PAUSE_MAX: Duration = Duration::from_secs(3);
 
 /// Registers callbacks that sample the statistics of the shards and the Raft log at each metrics scrape.
 pub fn count(metrics: &Metrics, cluster: &Cluster, replicas: &Arc<Replicas>) {

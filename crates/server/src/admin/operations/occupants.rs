@@ -12,7 +12,7 @@ use super::unix_seconds;
 use crate::admin::pages::page;
 use crate::admin::rooms::{OccupantLine, Rooms};
 use crate::admin::{AdminRequest, AdminResponse, AdminResult};
-use crate::cli::args::positive_seconds;
+use crate::args::positive_seconds;
 use crate::http::api::calls::{Call, Verb};
 use crate::http::api::schema::{After, Nick, ReasonText, Role, RoomName, Seconds};
 

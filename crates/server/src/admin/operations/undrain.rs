@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::admin::cluster_of_node::cluster_status_now;
 use crate::admin::{AdminError, AdminResponse, AdminResult, node_states};
-use crate::run::restart;
+use crate::restart;
 
 #[derive(Args, Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]

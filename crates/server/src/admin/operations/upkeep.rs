@@ -13,7 +13,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::info;
 
 use crate::admin::{AdminError, AdminResponse, AdminResult, NodeStatus};
-use crate::cli::args::{log_directives, within_a_week};
+use crate::args::{log_directives, within_a_week};
 
 /// The timeout for reloading the certificate, in case the disk hangs.
 const LOOK_MAX: Duration = Duration::from_secs(10);

@@ -8,7 +8,7 @@ use conclave_xmpp::Timestamp;
 
 use super::{name_of, open, refused};
 use crate::admin::call::CliError;
-use crate::cli::complaint::complain;
+use crate::complaint::complain;
 
 pub(super) fn check(file: &Path, out: &mut impl Write) -> Result<(), CliError> {
     let read = BackupReader::open(open(file)?).and_then(|(head, mut reader)| {

@@ -13,8 +13,8 @@ use crate::admin::backup::{BackupSpace, KEPT, SILENCE_MAX, Uploads};
 use crate::admin::call::{CliError, connect};
 use crate::admin::client::AdminClient;
 use crate::admin::{AdminRequest, AdminResponse, Reason};
-use crate::cli::args::WhichNode;
-use crate::cli::complaint::complain;
+use crate::args::WhichNode;
+use crate::complaint::complain;
 
 pub(super) fn create(file: &Path, options: &FileOptions, node: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let mut output = Output::open(file)?;

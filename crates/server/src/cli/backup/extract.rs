@@ -15,7 +15,7 @@ use crate::admin::addresses::Domains;
 use crate::admin::call::CliError;
 use crate::cli::moving::report::{Fate, Kind, Remark, Report};
 use crate::cli::moving::{Failure, room_file};
-use crate::cli::terminal;
+use crate::terminal;
 
 pub(super) fn extract(file: &Path, folder: &Path, names: &[String], out: &mut impl Write) -> Result<(), CliError> {
     let unreadable = |error| refused(format!("{} {error}", name_of(file)));

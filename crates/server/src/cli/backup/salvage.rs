@@ -9,7 +9,7 @@ use conclave_node::storage::files;
 use super::output::Output;
 use super::{is_standard, refused};
 use crate::admin::call::CliError;
-use crate::cli::complaint::complain;
+use crate::complaint::complain;
 use crate::run::data_directory;
 
 pub(super) fn salvage(file: &Path, dirs: &[PathBuf], without: &[u16], out: &mut impl Write) -> Result<(), CliError> {

@@ -16,7 +16,7 @@ use crate::admin::operations::cluster::DrainNode;
 use crate::admin::operations::undrain::Undrain;
 use crate::admin::safe_stop::{CanStop, DrainWhenSafe, Linger, StopWaits};
 use crate::admin::{AdminRequest, AdminResponse};
-use crate::cli::args::WhichNode;
+use crate::args::WhichNode;
 
 #[derive(Args, Debug)]
 pub struct ClusterDrain {

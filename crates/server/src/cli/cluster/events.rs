@@ -6,8 +6,9 @@ use crate::admin::call::{CliError, obtain};
 use crate::admin::cluster::utc;
 use crate::admin::events::NodeEvent;
 use crate::admin::{AdminRequest, AdminResponse};
-use crate::cli::args::{AsJson, WhichNode};
-use crate::cli::{listing, terminal};
+use crate::args::{AsJson, WhichNode};
+use crate::cli::listing;
+use crate::terminal;
 
 pub(super) fn show(form: &AsJson, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     let AdminResponse::Events { events } = obtain(which, &AdminRequest::Events)? else {

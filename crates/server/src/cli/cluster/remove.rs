@@ -12,7 +12,7 @@ use crate::admin::call::CliError;
 use crate::admin::cluster::ClusterStatus;
 use crate::admin::operations::cluster::RemoveNode;
 use crate::admin::{AdminRequest, identity};
-use crate::cli::args::WhichNode;
+use crate::args::WhichNode;
 
 #[derive(Args, Debug)]
 pub struct ClusterRemove {

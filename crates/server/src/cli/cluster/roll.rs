@@ -12,7 +12,7 @@ use super::say;
 use super::wait::{caught_up, until};
 use crate::admin::call::CliError;
 use crate::admin::cluster::{ClusterStatus, NodeLine, NodeStands};
-use crate::cli::args::WhichNode;
+use crate::args::WhichNode;
 
 pub(super) const HELP: &str = "\
 COMMAND runs in a shell on this machine, once for each node. In it, {node} is replaced with the node number, {address} with the \

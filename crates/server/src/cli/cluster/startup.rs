@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::table::{aligned, wrapped};
 use crate::admin::cluster::ClusterHealth;
 use crate::admin::startup::Starting;
-use crate::cli::terminal;
+use crate::terminal;
 
 const ADVICE: &str = "if the other nodes are down, start them. If their disks are lost, stop this node, and recover its data with \
                       `conclave backup salvage`";

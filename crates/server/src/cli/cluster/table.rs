@@ -6,7 +6,7 @@ use conclave_cluster::wholeness::Wholeness;
 
 use super::figures;
 use crate::admin::cluster::{ClusterHealth, ClusterStatus, GroupLine, NodeLine, NodeStands, ranges, utc};
-use crate::cli::terminal::{self, escaped};
+use crate::terminal::{self, escaped};
 
 /// The assumed width of the terminal, in columns.
 const WIDTH: usize = 120;

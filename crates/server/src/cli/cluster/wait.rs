@@ -8,7 +8,7 @@ use super::say;
 use crate::admin::call::CliError;
 use crate::admin::client::ClientError;
 use crate::admin::cluster::ClusterStatus;
-use crate::cli::args::WhichNode;
+use crate::args::WhichNode;
 
 /// Waits until the cluster is healthy. If `number` names a node, also waits until that node has caught up.
 pub(super) fn wait(number: Option<u32>, timeout: Timeout, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {

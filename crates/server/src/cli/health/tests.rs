@@ -9,7 +9,7 @@ use tempfile::tempdir;
 
 use super::{get, reachable, run};
 use crate::admin::{AdminResponse, NodeStatus, scripted_node, socket};
-use crate::cli::args::WhichNode;
+use crate::args::WhichNode;
 
 /// Answers one request for `/healthz`.
 fn http(status: &'static str, text: &'static str) -> SocketAddr {

@@ -13,7 +13,7 @@ use super::{Failure, ask, in_parallel, progress};
 use crate::admin::call::CliError;
 use crate::admin::operations::account_moves::{AccountImport, ImportAccount};
 use crate::admin::{AdminRequest, AdminResponse};
-use crate::cli::args::WhichNode;
+use crate::args::WhichNode;
 
 /// The accounts that have passed the check.
 pub(super) struct CheckedAccounts<'a> {

@@ -19,7 +19,7 @@ use crate::admin::operations::rooms::RoomList;
 use crate::admin::operations::suspensions::AccountLine;
 use crate::admin::rooms::RoomRow;
 use crate::admin::{AdminRequest, AdminResponse};
-use crate::cli::args::WhichNode;
+use crate::args::WhichNode;
 use crate::cli::listing;
 
 const HELP: &str = "The files hold password keys and private messages. Rooms and accounts are read one after the other, so an \

@@ -11,7 +11,7 @@ use super::folder::{ACCOUNTS, ROOMS, files_in};
 use super::report::Report;
 use super::{account_import, room_import, terms};
 use crate::admin::call::CliError;
-use crate::cli::args::WhichNode;
+use crate::args::WhichNode;
 
 const HELP: &str = "FOLDER/accounts has files of XEP-0227, from prosody-migrator or `ejabberdctl export_piefxis`. FOLDER/rooms \
 has the files of `conclave import fetch`. Run the command again to continue after an interruption, or to bring over what has \

@@ -9,7 +9,7 @@ use conclave_node::locks::Locked;
 
 use super::Failure;
 use crate::admin::call::CliError;
-use crate::cli::terminal;
+use crate::terminal;
 
 /// What is counted.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

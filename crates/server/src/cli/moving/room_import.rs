@@ -16,7 +16,7 @@ use super::{Failure, ask, in_parallel, progress};
 use crate::admin::call::CliError;
 use crate::admin::operations::room_moves::{ImportMessages, ImportRoom, ImportStep, ImportTerms, RoomImport};
 use crate::admin::{AdminRequest, AdminResponse, IMPORT_BYTES_MAX};
-use crate::cli::args::WhichNode;
+use crate::args::WhichNode;
 
 /// A batch is sent when it has this size. The nodes parse a batch as a whole, into several times its size.
 const BATCH_BYTES: usize = 48 * 1024;

@@ -14,7 +14,7 @@ use super::{Failure, account_table, ask, progress};
 use crate::admin::call::{CliError, obtain};
 use crate::admin::operations::accounts::UserPassword;
 use crate::admin::{AdminRequest, AdminResponse};
-use crate::cli::args::WhichNode;
+use crate::args::WhichNode;
 
 /// The file is read whole. This is enough for a million accounts.
 const FILE_BYTES_MAX: u64 = 64 * 1024 * 1024;

@@ -8,8 +8,9 @@ use crate::admin::call::{CliError, connect};
 use crate::admin::operations::rooms::{RoomDestroy, RoomIdle};
 use crate::admin::rooms::IdleRoomLine;
 use crate::admin::{AdminRequest, AdminResponse, Reason};
-use crate::cli::args::{AsJson, WhichNode};
-use crate::cli::{listing, terminal};
+use crate::args::{AsJson, WhichNode};
+use crate::cli::listing;
+use crate::terminal;
 
 /// Lists the idle rooms, as in `garden@conference.example.org: last used on 2026-01-31`.
 pub(super) fn list(days: u32, node: &WhichNode, form: &AsJson) -> Result<String, CliError> {

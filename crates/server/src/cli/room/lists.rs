@@ -8,7 +8,7 @@ use crate::admin::operations::occupants::RoomOccupants;
 use crate::admin::operations::rooms::{RoomList, RoomShow};
 use crate::admin::rooms::{AffiliationLine, ModerationLine, OccupantLine, OptionLine, RoomRow};
 use crate::admin::{AdminRequest, AdminResponse};
-use crate::cli::args::{AsJson, WhichNode};
+use crate::args::{AsJson, WhichNode};
 use crate::cli::listing;
 
 /// Lists the rooms, as in `garden@conference.example.org: 3 occupants, 1 of them detached; persistent, members-only`.

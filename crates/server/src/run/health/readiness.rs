@@ -13,7 +13,8 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 
 use super::catch_up::{self, CatchUp};
-use super::{PAUSE_MAX, overview};
+use super::overview;
+use crate::admin::PAUSE_MAX;
 use crate::admin::node_states::StandingService;
 use crate::http::{Answers, Board, Looking};
 

@@ -12,9 +12,9 @@ use tokio::time::Instant;
 use super::FetchArgs;
 use crate::admin::call::CliError;
 use crate::cli::moving::Failure;
-use crate::cli::terminal::escaped;
 use crate::cli::user::{Typed, password};
 use crate::run::root_certificates;
+use crate::terminal::escaped;
 
 pub(super) struct OldServer {
     connection: Connection,

@@ -19,7 +19,7 @@ pub(crate) fn check() -> Result<(), String> {
 }
 
 /// Replaces this process with a new run of the same program, with the same arguments. Returns only if that fails.
-pub(super) fn exec() -> io::Error {
+pub(crate) fn exec() -> io::Error {
     // Prefer the executable's path, because it becomes the process name. But an upgrade may have replaced the file, and then
     // `current_exe` returns a nonexistent path. A restart must keep the version, so run the old binary through `/proc`.
     let program = env::current_exe().ok().filter(|path| path.exists()).unwrap_or_else(|| "/proc/self/exe".into());
