@@ -7,11 +7,17 @@ use clap::Parser;
 use conclave_config::Settings;
 use conclave_streams::tls::Tls;
 
-use crate::cli::args::{Command, ConclaveArgs};
+use crate::args::Serve;
+
+/// The only command whose process is a node.
+#[derive(Parser)]
+enum NodeCommand {
+    Serve(Serve),
+}
 
 /// Checks the settings and the certificate, which may have been edited since the last start.
 pub(crate) fn check() -> Result<(), String> {
-    let Ok(Command::Serve(serve)) = ConclaveArgs::try_parse().map(|arguments| arguments.command) else {
+    let Ok(NodeCommand::Serve(serve)) = NodeCommand::try_parse() else {
         return Err("its process is not `conclave serve`".to_owned());
     };
     let settings = Settings::load(serve.config.as_deref(), env::vars_os(), &serve.settings).map_err(|error| error.to_string())?;

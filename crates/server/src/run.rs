@@ -168,8 +168,13 @@ impl Running {
             info!("metrics and health on http://{address}");
             tokio::spawn(http::listener::serve(listener, answers.clone(), ended.clone()));
         }
-        let early =
-            Early { settings: settings.clone(), health: health.clone(), http: addresses.http.clone(), ended: ended.clone() };
+        let early_health = health.clone();
+        let early = Early {
+            settings: settings.clone(),
+            waits_for: Arc::new(move || early_health.waits_for()),
+            http: addresses.http.clone(),
+            ended: ended.clone(),
+        };
         let parts = tokio::select! {
             parts = parts::start(&settings, &addresses, metrics, &health) => parts.map_err(StartError::Cluster)?,
             never = early.serve(bound.as_ref().map(|(listener, _)| listener)) => match never {},

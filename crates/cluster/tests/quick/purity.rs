@@ -1,5 +1,5 @@
-//! The arrows between the crates, and between the folders of `node`. The former are read from the manifests and `Cargo.lock`,
-//! because `cargo metadata` would need the network.
+//! The arrows between the crates, and between the folders of `node` and of `server`. The former are read from the manifests
+//! and `Cargo.lock`, because `cargo metadata` would need the network.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -122,7 +122,7 @@ fn no_rule_of_a_room_is_in_a_crate_with_io() {
 }
 
 /// The top-level modules of `node`, lowest layer first. A module may import its own layer and the lower ones.
-const LAYERS: &[&[&str]] = &[
+const NODE_LAYERS: &[&[&str]] = &[
     &["listeners", "locks", "loopback", "planted", "seed", "ticks", "vital"],
     &["telemetry"],
     &["membership"],
@@ -132,20 +132,37 @@ const LAYERS: &[&[&str]] = &[
     &["node", "Node", "lib"],
 ];
 
+/// The same for `server`. `admin` and `http` share a layer, because an operation has its route beside its handler.
+const SERVER_LAYERS: &[&[&str]] =
+    &[&["args", "terminal"], &["complaint", "restart"], &["admin", "http"], &["run"], &["dev"], &["cli"], &["lib", "main"]];
+
 #[test]
 fn a_folder_of_node_imports_only_lower_layers() {
-    let root = workspace().join("crates/node/src");
-    let layer = |name: &str| LAYERS.iter().position(|layer| layer.contains(&name));
+    let found = upward_imports("node", NODE_LAYERS);
+    assert!(found.is_empty(), "{found:#?}");
+}
+
+#[test]
+fn a_folder_of_server_imports_only_lower_layers() {
+    // The tests of the admin socket need a running node.
+    assert_eq!(upward_imports("server", SERVER_LAYERS), ["admin/tests.rs imports run"]);
+}
+
+/// A line for each import from a higher layer, in the crate with this folder name.
+fn upward_imports(package: &str, layers: &[&[&str]]) -> Vec<String> {
+    let root = workspace().join("crates").join(package).join("src");
+    let layer = |name: &str| layers.iter().position(|layer| layer.contains(&name));
+
     let mut found = Vec::new();
     for path in sources(&root) {
         let file = path.strip_prefix(&root).unwrap().to_str().unwrap();
         let module: Vec<_> = file.trim_end_matches(".rs").trim_end_matches("/mod").split('/').collect();
-        let own = layer(module[0]).unwrap_or_else(|| panic!("the module `{}` of node has no layer", module[0]));
+        let own = layer(module[0]).unwrap_or_else(|| panic!("the module `{}` of {package} has no layer", module[0]));
         let imports = imports(&std::fs::read_to_string(&path).unwrap(), module.len());
         let upward = imports.iter().filter(|name| layer(name).is_none_or(|layer| layer > own));
         found.extend(upward.map(|name| format!("{file} imports {name}")));
     }
-    assert!(found.is_empty(), "{found:#?}");
+    found
 }
 
 #[test]

@@ -16,7 +16,6 @@ use tokio_util::sync::CancellationToken;
 use super::identity::IdentitySummary;
 use super::listener::{self, SILENCE_MAX, SocketFile, malformed, read_line, say};
 use super::{AdminError, AdminRequest, AdminResponse};
-use crate::run::health::Health;
 
 /// The status of a node that has not yet registered with meta.
 #[derive(Clone, Serialize, Deserialize, PartialEq, Eq, Debug)]
@@ -39,7 +38,8 @@ impl fmt::Display for Starting {
 #[derive(Clone)]
 pub struct Early {
     pub settings: Arc<Settings>,
-    pub health: Arc<Health>,
+    /// Returns what the node waits for before it accepts clients; `None` once it serves.
+    pub waits_for: Arc<dyn Fn() -> Option<String> + Send + Sync>,
     /// The addresses of the node's HTTP listeners for monitoring.
     pub http: Vec<SocketAddr>,
     /// Cancelled when the node shuts down.
@@ -70,7 +70,7 @@ impl Early {
     async fn answer_once(self, stream: UnixStream) -> io::Result<()> {
         let mut stream = BufReader::new(stream);
         let Some(asked) = timeout(SILENCE_MAX, read_line(&mut stream)).await?? else { return Ok(()) };
-        let waits = self.health.waits_for().unwrap_or_else(|| "for nothing any more; retry".to_owned());
+        let waits = (self.waits_for)().unwrap_or_else(|| "for nothing any more; retry".to_owned());
         let starting = Starting { waits, identity: IdentitySummary::read(&self.settings.dir), http: self.http };
         let answer = match serde_json::from_slice(&asked) {
             Ok(AdminRequest::Status | AdminRequest::ClusterStatus) => AdminResponse::Starting(starting),

@@ -113,14 +113,15 @@ mod tests {
     use clap::Parser;
 
     use super::*;
-    use crate::cli::args::{Command, ConclaveArgs};
+
+    #[derive(Parser)]
+    struct DevCommand {
+        #[command(flatten)]
+        dev: DevArgs,
+    }
 
     fn dev(words: &str) -> DevArgs {
-        let arguments = ["conclave", "dev"].into_iter().chain(words.split(' '));
-        match ConclaveArgs::try_parse_from(arguments).unwrap().command {
-            Command::Dev { dev, .. } => dev,
-            _ => panic!("{words}"),
-        }
+        DevCommand::try_parse_from(["dev"].into_iter().chain(words.split(' '))).unwrap().dev
     }
 
     fn ports(places: &[NodeLayout]) -> Vec<[u16; 4]> {
