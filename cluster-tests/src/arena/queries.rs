@@ -3,7 +3,7 @@
 //! people have: `program.rs`.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
-use std::net::{SocketAddr, TcpStream};
+use std::net::SocketAddr;
 use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::time::Duration;
@@ -14,6 +14,7 @@ use conclave_server::admin::operations::rooms::RoomShow;
 use conclave_server::admin::rooms::RoomShown;
 use conclave_server::admin::safe_stop::DrainWhenSafe;
 use conclave_server::admin::{ANSWER_BYTES_MAX, AdminRequest, AdminResponse, NodeStatus, socket};
+use conclave_testkit::net;
 
 /// A healthy node answers within milliseconds, and a node that cannot reach the others says so after 2 s. If a node is silent for
 /// longer, that counts as no answer.
@@ -63,12 +64,7 @@ pub(super) fn drain_when_safe(dir: &Path, node: u32) -> Result<(), String> {
 
 /// The value of a metric without labels; none if the node does not have it.
 pub(super) fn gauge(http: SocketAddr, name: &str) -> Result<Option<u64>, String> {
-    let page = TcpStream::connect(http).and_then(|mut stream| {
-        stream.set_read_timeout(Some(ANSWER_MAX))?;
-        stream.write_all(b"GET /metrics HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")?;
-        std::io::read_to_string(stream)
-    });
-    let page = page.map_err(|error| format!("the metrics at {http}: {error}"))?;
+    let page = net::try_get(http, "/metrics", Some(ANSWER_MAX)).map_err(|error| format!("the metrics at {http}: {error}"))?;
     Ok(page.lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok()))
 }
 

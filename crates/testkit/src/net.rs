@@ -1,21 +1,28 @@
 //! Plain text over blocking sockets.
 
-use std::io::{Read, Write};
+use std::io::{self, Read, Write};
 use std::net::{TcpStream, ToSocketAddrs};
 use std::time::Duration;
 
 /// Sends an HTTP request line with its headers. Returns the whole response. Without a `timeout`, a read may block forever.
 pub fn request(address: impl ToSocketAddrs, head: &str, timeout: Option<Duration>) -> String {
-    let mut stream = TcpStream::connect(address).unwrap();
-    stream.set_read_timeout(timeout).unwrap();
-    stream.write_all(format!("{head}\r\n").as_bytes()).unwrap();
-    let mut response = String::new();
-    stream.read_to_string(&mut response).unwrap();
-    response
+    try_request(address, head, timeout).unwrap()
+}
+
+fn try_request(address: impl ToSocketAddrs, head: &str, timeout: Option<Duration>) -> io::Result<String> {
+    let mut stream = TcpStream::connect(address)?;
+    stream.set_read_timeout(timeout)?;
+    stream.write_all(format!("{head}\r\n").as_bytes())?;
+    io::read_to_string(stream)
 }
 
 pub fn get(address: impl ToSocketAddrs, path: &str, timeout: Option<Duration>) -> String {
-    request(address, &format!("GET {path} HTTP/1.1\r\nHost: localhost\r\n"), timeout)
+    try_get(address, path, timeout).unwrap()
+}
+
+/// Like [`get`], for a node that may be down.
+pub fn try_get(address: impl ToSocketAddrs, path: &str, timeout: Option<Duration>) -> io::Result<String> {
+    try_request(address, &format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n"), timeout)
 }
 
 /// Sends `say`, and reads until `hear` has arrived. Discards what it reads.

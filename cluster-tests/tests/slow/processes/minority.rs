@@ -5,7 +5,7 @@ use std::time::Duration;
 use cluster_tests::arena::wait::{LIMIT, awaited_while};
 use cluster_tests::traffic::client::{SERVICE, error_of, is_error, is_groupchat};
 use cluster_tests::{ClusterClient, ProcessCluster};
-use conclave_testkit::net::request;
+use conclave_testkit::net;
 use conclave_xmpp::{Element, ns};
 use tokio::time::Instant;
 
@@ -66,7 +66,7 @@ async fn the_last_of_three_nodes_that_die_one_after_the_other_is_not_ready() {
     let http = cluster.http(1);
     let ready = |what: &str, status: &str| {
         awaited_while(what, || {
-            let said = request(&http, "GET /readyz HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n", Some(LIMIT));
+            let said = net::get(&http, "/readyz", Some(LIMIT));
             if said.contains(status) { Ok(()) } else { Err(said) }
         });
     };
