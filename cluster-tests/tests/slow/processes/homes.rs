@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use cluster_tests::ProcessCluster;
+use cluster_tests::arena::runner::upgrade::scenarios::given_scenarios;
 use cluster_tests::arena::wait::LIMIT;
 use cluster_tests::dice::Dice;
 use cluster_tests::traffic::client::SERVICE;
@@ -12,16 +13,13 @@ use conclave_scansion::{FailureReason, Hook, Options, Script, StepAction, Target
 use conclave_xmpp::Jid;
 use tokio::sync::watch;
 
-use super::{more_scenarios, spec, three};
+use super::{spec, three};
 
 /// How long a frozen home sleeps: long enough to be replaced, short enough to wake up while the scenario still runs.
 const FROZEN: Duration = Duration::from_secs(3);
 
 /// Sometimes the shard changes its home by itself in the middle of a play. Such a play tests nothing, and is tried again.
 const TRIES_MAX: usize = 3;
-
-/// Scenarios from `CONCLAVE_SCENARIOS`, by name. Of each, every Nth step is tried.
-const MORE: [(&str, usize); 2] = [("muc_password.scs", 1), ("muc_show_offline.scs", 3)];
 
 /// Scenarios of `spec/`, one of each kind, for the short selection. They have several clients, and no step that depends on time.
 const OURS: [&str; 15] = [
@@ -79,23 +77,25 @@ async fn play_all(cases: Vec<Case>) {
     assert!(failed.is_empty(), "{} of {} failed:\n{}", failed.len(), cases.len(), failed.join("\n"));
 }
 
-/// With `CONCLAVE_EVERY_STEP=1`, all steps of [`MORE`]; with `CONCLAVE_EVERY_STEP=ours`, all of [`OURS`]; otherwise a short selection
-/// that the seed makes. The variable can also name one file of `spec/`.
+/// With `CONCLAVE_EVERY_STEP=1`, all steps of the scenarios in `CONCLAVE_SCENARIOS`; with `CONCLAVE_EVERY_STEP=ours`, all of
+/// [`OURS`]; otherwise a short selection of both that the seed makes. The variable can also name one file of `spec/`.
 fn cases(fault: Fault, handful: usize) -> Vec<Case> {
     let ours: Vec<PathBuf> = OURS.iter().map(|name| spec().join(name)).collect();
-    let more: Vec<(PathBuf, usize)> = MORE.iter().filter_map(|(name, every)| Some((find(name)?, *every))).collect();
+    let given = given_scenarios().unwrap();
+
     let every_step_of = std::env::var_os("CONCLAVE_EVERY_STEP");
     if every_step_of.as_ref().is_some_and(|of| of == "ours") {
-        return ours.into_iter().flat_map(|script| every_step(script, 1, fault)).collect();
+        return ours.into_iter().flat_map(|script| every_step(script, fault)).collect();
     }
     if let Some(script) = every_step_of.as_ref().map(|of| spec().join(of)).filter(|script| script.is_file()) {
-        return every_step(script, 1, fault);
+        return every_step(script, fault);
     }
     if every_step_of.is_some() {
-        assert_eq!(more.len(), MORE.len(), "CONCLAVE_SCENARIOS names the directory of {MORE:?}");
-        return more.into_iter().flat_map(|(script, every)| every_step(script, every, fault)).collect();
+        assert!(!given.is_empty(), "set CONCLAVE_SCENARIOS to a directory of scenarios, or CONCLAVE_EVERY_STEP to `ours`");
+        return given.into_iter().flat_map(|script| every_step(script, fault)).collect();
     }
-    let scripts: Vec<PathBuf> = more.into_iter().map(|(script, _)| script).chain(ours).collect();
+
+    let scripts = [given, ours].concat();
     let seed = std::env::var("CONCLAVE_SEED").map_or(SEED, |seed| seed.parse().expect("CONCLAVE_SEED is a number"));
     let mut dice = Dice::new(seed ^ fault as u64);
     let case = |_| {
@@ -105,16 +105,12 @@ fn cases(fault: Fault, handful: usize) -> Vec<Case> {
     (0..handful).map(case).collect()
 }
 
-fn every_step(script: PathBuf, every: usize, fault: Fault) -> Vec<Case> {
-    (1..=steps(&script)).step_by(every).map(|step| Case { script: script.clone(), step, fault }).collect()
+fn every_step(script: PathBuf, fault: Fault) -> Vec<Case> {
+    (1..=steps(&script)).map(|step| Case { script: script.clone(), step, fault }).collect()
 }
 
 fn steps(script: &Path) -> usize {
     Script::read(script).unwrap_or_else(|error| panic!("{error}")).steps.len()
-}
-
-fn find(name: &str) -> Option<PathBuf> {
-    more_scenarios().into_iter().map(|directory| directory.join(name)).find(|path| path.exists())
 }
 
 /// Plays on a new cluster each time, until the home did not move by itself.
