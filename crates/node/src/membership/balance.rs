@@ -28,11 +28,15 @@ type Reckoned = (Arc<Meta>, BTreeMap<u16, u32>);
 impl PreferredHomes {
     /// The node that meta prefers as the home of `shard`. The result is cached until the nodes or the shard placement change.
     fn of(&self, meta: &Arc<Meta>, shard: u16) -> Option<u32> {
+        self.get_or_compute(meta, shard, Meta::preferred_homes)
+    }
+
+    fn get_or_compute(&self, meta: &Arc<Meta>, shard: u16, compute: impl FnOnce(&Meta) -> BTreeMap<u16, u32>) -> Option<u32> {
         let mut last = self.0.locked();
         match &mut *last {
             Some((known, _)) if Arc::ptr_eq(known, meta) => {}
             Some((known, _)) if known.has_homes_of(meta) => *known = meta.clone(),
-            _ => *last = Some((meta.clone(), meta.preferred_homes())),
+            _ => *last = Some((meta.clone(), compute(meta))),
         }
         last.as_ref()?.1.get(&shard).copied()
     }
@@ -154,17 +158,13 @@ fn draining(meta: &Meta) -> Vec<NodeId> {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Instant;
+    use std::cell::Cell;
 
     use conclave_cluster::meta::{MetaChange, NodeEntry, Placement};
 
     use super::*;
 
     const SHARDS: u16 = 1024;
-
-    /// A minute's worth of lookups by a node's leaders. `LIMIT` is a hundred times longer than they take.
-    const ROUNDS: usize = 300;
-    const LIMIT: Duration = Duration::from_secs(10);
 
     #[test]
     fn nodes_that_are_drained_or_leave_do_not_stand_in() {
@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn the_homes_of_all_shards_are_reckoned_once_for_all_who_ask() {
+    fn preferred_homes_are_computed_once_for_each_placement() {
         let mut meta = Meta::default();
         for node in 1..=3 {
             let entry = NodeEntry { state: NodeState::Member, lives: true, ..NodeEntry::invited(String::new()) };
@@ -187,12 +187,20 @@ mod tests {
         for shard in 0..SHARDS {
             meta.apply(&MetaChange::Place(shard, Placement { target: vec![1, 2, 3], ..Placement::default() }));
         }
+
         let homes = PreferredHomes::default();
-        let (meta, began) = (Arc::new(meta), Instant::now());
-        for _ in 0..ROUNDS {
-            (0..SHARDS).for_each(|shard| assert!(homes.of(&meta, shard).is_some()));
-            assert!(began.elapsed() < LIMIT, "the homes are reckoned for each question");
+        let computations = Cell::new(0);
+        let compute = |meta: &Meta| {
+            computations.set(computations.get() + 1);
+            meta.preferred_homes()
+        };
+        for copy in [Arc::new(meta.clone()), Arc::new(meta.clone())] {
+            for shard in 0..SHARDS {
+                assert!(homes.get_or_compute(&copy, shard, compute).is_some());
+                assert_eq!(computations.get(), 1);
+            }
         }
+
         // When a node leaves, the homes are recomputed at once.
         let mut less = Meta::clone(&meta);
         less.apply(&MetaChange::Forget(2));

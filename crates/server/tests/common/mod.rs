@@ -120,6 +120,10 @@ impl Reach for Serving {
     }
 }
 
+/// How a stopping node ends a stream.
+pub const SHUTDOWN: &str = "<stream:error><system-shutdown xmlns='urn:ietf:params:xml:ns:xmpp-streams'/>\
+    <text xmlns='urn:ietf:params:xml:ns:xmpp-streams' xml:lang='en'>the server is shutting down</text></stream:error></stream:stream>";
+
 pub static HEADER: LazyLock<String> = LazyLock::new(|| login::header(&Jid::parse("localhost").unwrap()));
 
 pub fn join(room: &str, nick: &str) -> String {

@@ -1,10 +1,9 @@
 //! The end of a node, of a session that another one replaces, of an account, and of a connection that is cut. No occupant stays
 //! behind in a room.
 
-use std::io::{Read, Write};
+use std::io::Read;
 use std::net::TcpStream;
 use std::path::Path;
-use std::time::{Duration, Instant};
 
 use conclave_client::login;
 use conclave_testkit::net::talk;
@@ -12,19 +11,7 @@ use conclave_testkit::{Execute, Serving, WITHOUT_TLS};
 use conclave_xmpp::FullJid;
 use rustix::process::Signal;
 
-use crate::common::{CONCLAVE, DevServer, HEADER, LIMIT, RawClient, Reach, join};
-
-/// The guarantee is one second, which another test checks with a node that has no clients. A node that waits for a client would
-/// take at least five.
-const END_MAX: Duration = Duration::from_secs(4);
-
-const SHUTDOWN: &str = "<stream:error><system-shutdown xmlns='urn:ietf:params:xml:ns:xmpp-streams'/>\
-    <text xmlns='urn:ietf:params:xml:ns:xmpp-streams' xml:lang='en'>the server is shutting down</text></stream:error></stream:stream>";
-
-/// Ten megabytes. That is more than the system buffers for a client that does not read, and fewer stanzas than a session may send
-/// at once.
-const DROPS: usize = 40;
-const DROP_BYTES: usize = 250_000;
+use crate::common::{CONCLAVE, DevServer, HEADER, LIMIT, RawClient, Reach, SHUTDOWN, join};
 
 #[test]
 fn a_node_that_ends_says_so_and_keeps_what_was_stored() {
@@ -54,25 +41,6 @@ fn a_node_that_ends_says_so_and_keeps_what_was_stored() {
     node.bound("romeo");
     node.bound("juliet");
     node.end();
-}
-
-#[test]
-fn a_client_that_does_not_read_does_not_hold_the_end_up() {
-    let dir = tempfile::tempdir().unwrap();
-    let node = Alone::start(dir.path());
-    node.user("add", "romeo");
-    node.user("add", "juliet");
-    let _deaf = node.bound("juliet");
-    let mut talker = node.bound("romeo");
-    let drop = format!("<message type='chat' to='juliet@localhost/r'><body>{}</body></message>", "x".repeat(DROP_BYTES));
-    for _ in 0..DROPS {
-        talker.write_all(drop.as_bytes()).unwrap();
-        // This IQ follows the message through the outbox. Waiting for its error keeps the outbox from filling up.
-        talk(&mut talker, "<iq type='get' id='next' to='juliet@localhost/none'><ping xmlns='urn:xmpp:ping'/></iq>", "</iq>");
-    }
-    talk(&mut talker, "<iq type='get' id='last' to='localhost'><ping xmlns='urn:xmpp:ping'/></iq>", "id='last'");
-    node.end();
-    assert_eq!(rest(talker), SHUTDOWN);
 }
 
 /// RFC 6120 §7.7.2.2: the newer session stays.
@@ -186,12 +154,12 @@ fn assert_gone(client: &mut RawClient, room: &str) {
     assert!(answer.contains("<item-not-found "), "{answer}");
 }
 
-/// A single node. Its queues are long enough to keep everything for clients that do not read.
+/// A single node.
 struct Alone(Serving);
 
 impl Alone {
     fn start(dir: &Path) -> Alone {
-        Alone(CONCLAVE.serve(dir, &format!("{WITHOUT_TLS}[limits]\noutbound_queue_bytes_max = 100_000_000\n")))
+        Alone(CONCLAVE.serve(dir, WITHOUT_TLS))
     }
 
     fn user(&self, what: &str, name: &str) {
@@ -214,13 +182,9 @@ impl Alone {
         tcp
     }
 
-    /// Ends the node with SIGTERM. It must succeed, and in time.
+    /// Ends the node with SIGTERM. It must succeed.
     fn end(mut self) {
-        let told = Instant::now();
-        let status = self.0.end(Signal::TERM);
-        let took = told.elapsed();
-        assert_eq!(status.code(), Some(0));
-        assert!(took < END_MAX, "it took {took:?}");
+        assert_eq!(self.0.end(Signal::TERM).code(), Some(0));
     }
 }
 

@@ -30,5 +30,6 @@ mod push;
 mod released;
 mod returning;
 mod rolling;
+mod stopping;
 mod watching;
 mod wholeness;

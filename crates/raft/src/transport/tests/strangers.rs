@@ -145,21 +145,27 @@ async fn who_says_nothing_is_cut_off() {
 }
 
 #[tokio::test]
-async fn who_greets_slowly_leaves_room_for_others_but_only_so_much() {
-    let authority = TrialCa::new();
-    let limits = TransportLimits { handshakes_max: 2, handshake_max: Duration::from_secs(4), ..TransportLimits::default() };
-    let (one, first, _) = door(&authority, limits).await;
+async fn a_handshake_above_the_limit_is_closed_without_waiting_for_the_others() {
+    // No handshake times out during this test, so only the limit can close a connection.
+    let limits = TransportLimits { handshakes_max: 2, handshake_max: Duration::from_secs(3600), ..TransportLimits::default() };
+    let (one, _first, _) = door(&TrialCa::new(), limits).await;
     let heard = CapturedWarnings::begin();
+
+    let _slow = [TcpStream::connect(one.address).await.unwrap(), TcpStream::connect(one.address).await.unwrap()];
+    let mut third = TcpStream::connect(one.address).await.unwrap();
+    assert!(closes(&mut third).await);
+    assert_eq!(heard.count("2 handshakes are pending"), 1, "{}", heard.text());
+}
+
+#[tokio::test]
+async fn handshakes_that_time_out_make_room_for_a_peer() {
+    let authority = TrialCa::new();
+    let limits = TransportLimits { handshakes_max: 2, handshake_max: Duration::from_secs(2), ..TransportLimits::default() };
+    let (one, first, _) = door(&authority, limits).await;
     let mut two = House::new(&authority, TWO);
     let second = two.open().await;
+
     let mut slow = [TcpStream::connect(one.address).await.unwrap(), TcpStream::connect(one.address).await.unwrap()];
-    // The third is closed at once, not after the others have had their time.
-    let mut third = TcpStream::connect(one.address).await.unwrap();
-    let since = Instant::now();
-    assert!(closes(&mut third).await);
-    assert!(since.elapsed() < Duration::from_secs(3), "{:?}", since.elapsed());
-    assert_eq!(heard.count("2 handshakes are pending"), 1, "{}", heard.text());
-    // When their time is over a peer gets in.
     assert!(closes(&mut slow[0]).await && closes(&mut slow[1]).await);
     second.meets(&[(ONE, one.address)]);
     second.connected(ONE).await;
