@@ -25,9 +25,9 @@ pub fn try_get(address: impl ToSocketAddrs, path: &str, timeout: Option<Duration
     try_request(address, &format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n"), timeout)
 }
 
-/// Sends `say`, and reads until `hear` has arrived. Discards what it reads.
+/// Sends `say`, and reads until `hear` has arrived. Returns all that it has read.
 #[track_caller]
-pub fn talk(stream: &mut (impl Read + Write), say: &str, hear: &str) {
+pub fn talk(stream: &mut (impl Read + Write), say: &str, hear: &str) -> String {
     stream.write_all(say.as_bytes()).unwrap();
     let (mut heard, mut buffer) = (String::new(), [0; 4096]);
     while !heard.contains(hear) {
@@ -35,6 +35,7 @@ pub fn talk(stream: &mut (impl Read + Write), say: &str, hear: &str) {
         assert!(length > 0, "\"{hear}\" did not come, but: {heard}");
         heard.push_str(&String::from_utf8_lossy(&buffer[..length]));
     }
+    heard
 }
 
 /// Serves each connection to a free loopback port in a thread of its own, until the process ends.

@@ -26,6 +26,7 @@ mod oidc;
 mod old_disks;
 mod open_files;
 mod page;
+mod proxies;
 mod push;
 mod released;
 mod returning;
