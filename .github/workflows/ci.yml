@@ -4,6 +4,8 @@ on:
   push:
     branches: [main]
   pull_request:
+  # A release waits for these checks of its own commit.
+  workflow_call:
 
 permissions:
   contents: read
@@ -22,13 +24,13 @@ jobs:
       # The slow tier creates network namespaces, and the check of the image mounts it.
       options: --privileged
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@v7
         with:
           node-version: 20
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - name: Prepare the container

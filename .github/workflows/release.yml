@@ -12,12 +12,16 @@ permissions:
   contents: read
 
 jobs:
+  tests:
+    if: github.event_name == 'push'
+    uses: ./.github/workflows/ci.yml
+
   # The manual's first command, which compiles the program inside the image.
   trial:
     runs-on: ubuntu-24.04
     timeout-minutes: 75
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - run: docker compose --project-directory deploy up --wait
@@ -34,13 +38,13 @@ jobs:
       # The check of the image mounts it.
       options: --privileged
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: The tag names the version of Cargo.toml
         if: github.event_name == 'push'
         run: test "$GITHUB_REF_NAME" = "v$(deploy/release version)"
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - run: .ci/deploy-tools && cargo install --locked cargo-deb@3.8.0
@@ -48,23 +52,23 @@ jobs:
         env:
           REVISION: ${{ github.sha }}
           SOURCE_URL: ${{ github.server_url }}/${{ github.repository }}
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: ${{ matrix.runner }}
           path: target/artifacts
 
   publish:
     if: github.event_name == 'push'
-    needs: build
+    needs: [tests, trial, build]
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     permissions:
       contents: write
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@v8
         with:
           path: target/artifacts
           merge-multiple: true
