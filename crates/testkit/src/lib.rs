@@ -12,6 +12,7 @@ pub mod mock_directory;
 pub mod mock_issuer;
 pub mod name_server;
 pub mod net;
+mod panics;
 mod process;
 mod program;
 mod serve;
@@ -19,6 +20,7 @@ mod wait;
 
 pub use dev::{Dev, EndedDev};
 pub use isolation::in_own_process;
+pub use panics::assert_fails_with;
 pub use process::{KillOnDrop, is_gone, send_signal};
 pub use program::{Execute, Finished, Program};
 pub use serve::{Serving, WITHOUT_TLS};

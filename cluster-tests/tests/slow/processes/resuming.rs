@@ -10,6 +10,7 @@ use cluster_tests::{ClusterClient, ProcessCluster};
 use conclave_client::ConnectionError;
 use conclave_node::ticks::wall_clock;
 use conclave_server::admin::cluster::{NodeLine, NodeStands};
+use conclave_testkit::assert_fails_with;
 use conclave_xmpp::{Element, Timestamp, ns};
 use tokio::runtime::{Handle, Runtime};
 use tokio::task::block_in_place;
@@ -167,7 +168,7 @@ async fn survives_a_kill(settings: &[(&str, &str)]) {
     let archived_as = |message: &Element| message.child("stanza-id", ns::STANZA_ID).unwrap().clone();
     assert_eq!(archived_as(named("meanwhile")), archived_as(&reflected));
     let held: Vec<&Element> = heard.iter().filter(|stanza| stanza.to_string().contains("<status>held")).collect();
-    assert_eq!(held.len(), 1, "{heard:?}");
+    assert_eq!(held.len(), 1, "the held presence must come once: {heard:?}");
     for (stanza, sent) in [(named("asleep"), began..=killed), (held[0], began..=killed), (named("meanwhile"), killed..=said)] {
         assert!(delayed_since(stanza).is_some_and(|stamp| sent.contains(&stamp)), "{stanza} was sent within {sent:?}");
     }
@@ -224,9 +225,9 @@ async fn is_not_ended_by_its_former_node(settings: &[(&str, &str)]) {
     train.goes_on().await;
 }
 
-/// Each story passes, and fails with the bug that it is there to find.
+/// Each story passes, and fails with the bug that it is there to find, with one of the given messages.
 macro_rules! stories {
-    ($($story:ident finds $bug:literal;)*) => {$(
+    ($($story:ident finds $bug:literal by $symptoms:expr;)*) => {$(
         mod $story {
             use super::*;
 
@@ -237,18 +238,17 @@ macro_rules! stories {
 
             #[test]
             fn finds_its_bug() {
-                let played = std::thread::spawn(|| Runtime::new().unwrap().block_on($story(&[("CONCLAVE_PLANTED", $bug)])));
-                assert!(played.join().is_err(), "{} is not found", $bug);
+                assert_fails_with(&$symptoms, || Runtime::new().unwrap().block_on($story(&[("CONCLAVE_PLANTED", $bug)])));
             }
         }
     )*};
 }
 
 stories! {
-    moves_while_everybody_talks finds "deaf-after-move";
-    survives_a_kill finds "held-unkept";
-    survives_a_drain_and_the_death_of_the_target finds "heir-unkept";
-    is_not_ended_by_its_former_node finds "former-node-heard";
+    moves_while_everybody_talks finds "deaf-after-move" by ["phone: a message did not come", "phone: the last message did not"];
+    survives_a_kill finds "held-unkept" by ["the held presence must come once"];
+    survives_a_drain_and_the_death_of_the_target finds "heir-unkept" by ["NotResumed"];
+    is_not_ended_by_its_former_node finds "former-node-heard" by ["<not-acceptable"];
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -6,7 +6,7 @@ use conclave_xmpp::{BareJid, Credentials};
 
 #[test]
 fn one_invitation_creates_one_account() {
-    crate::bench::finds("invitation-stays", || {
+    crate::bench::finds("invitation-stays", "Err(Account(BadInvitation))", || {
         let (mut meta, digest) = (Meta::default(), [1; 32]);
         let authority = Authority { certificate: String::new(), key: String::new() };
         let invitation = AccountInvitation { created: 0, inviter: None, account: None, subscribes: false };

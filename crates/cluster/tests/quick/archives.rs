@@ -166,11 +166,14 @@ fn assert_only(replies: &[String], text: &str) {
 
 #[test]
 fn a_crowded_session_gets_its_page_whole_and_the_error_from_a_user_who_is_not_there() {
-    finds("page-torn", || {
+    finds("page-torn", "the page is torn", || {
         let table = RecordedSessions { is_crowded: true, ..RecordedSessions::default() };
         let (bench, mut edge, _) = asked(to_room(page()));
         let page = replies(&bench, &mut edge, &table);
-        assert!(matches!(&page[..], [one, two, end] if one.contains("one") && two.contains("two") && end.contains("<fin")));
+        assert!(
+            matches!(&page[..], [one, two, end] if one.contains("one") && two.contains("two") && end.contains("<fin")),
+            "the page is torn"
+        );
         assert!(page.iter().all(|stanza| stanza.starts_with("Stanza(")), "no part of it goes back: {page:?}");
         let (bench, mut edge, _) = asked(to_nobody());
         assert_only(&replies(&bench, &mut edge, &table), "<service-unavailable");

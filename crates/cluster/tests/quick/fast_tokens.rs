@@ -144,7 +144,7 @@ fn a_token_expires_and_only_its_source_gives_an_outside_account_the_next() {
 
 #[test]
 fn an_invalidated_token_comes_back_by_no_concurrent_login_and_no_late_retry() {
-    finds("fast-invalidation-lost", || {
+    finds("fast-invalidation-lost", "!story.accepts(&token)", || {
         let mut story = Story::new(Source::Password);
         let issue = story.decide(By::Source(None), true, false).unwrap();
         assert!(story.store(&issue) && story.store(&issue), "a retry is confirmed");
@@ -159,7 +159,7 @@ fn an_invalidated_token_comes_back_by_no_concurrent_login_and_no_late_retry() {
 
 #[test]
 fn a_token_holds_only_for_its_password_generation_client_and_mechanism() {
-    finds("fast-salt-ignored", || {
+    finds("fast-salt-ignored", "!story.accepts(&token)", || {
         let changes: [fn(&mut Story); 4] = [
             |story| story.account.credentials = password(2).into(),
             |story| story.account.generation = 1,

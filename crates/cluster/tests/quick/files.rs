@@ -145,7 +145,7 @@ fn the_files_of_a_deleted_account_end_with_it() {
 
 #[test]
 fn a_lagging_replica_keeps_the_files_that_it_does_not_know_yet() {
-    finds("file-swept-early", || {
+    finds("file-swept-early", "left: [Garbage, Garbage]", || {
         let mut bench = Bench::with_uploads();
         let state = |bench: &Bench| (bench.files(), bench.replica.shard().position());
         let lagging = state(&bench);
@@ -165,7 +165,7 @@ fn a_lagging_replica_keeps_the_files_that_it_does_not_know_yet() {
 
 #[test]
 fn no_upload_is_presented_as_a_page() {
-    finds("file-runs-as-page", || {
+    finds("file-runs-as-page", "served with wrong headers", || {
         let inline =
             [("IMAGE/PNG", "image/png"), ("audio/ogg; codecs=opus", "audio/ogg"), ("text/plain", "text/plain; charset=utf-8")];
         let attached =
@@ -175,7 +175,7 @@ fn no_upload_is_presented_as_a_page() {
                 let mut bench = Bench::with_uploads();
                 let id = bench.slot("ann", &format!("filename='é\";.png' size='1' content-type='{given}'")).unwrap();
                 let expected = (*served, format!("{disposition}; filename*=UTF-8''%C3%A9%22%3B.png"));
-                assert_eq!(bench.files().get(&id).unwrap().presentation(), expected);
+                assert_eq!(bench.files().get(&id).unwrap().presentation(), expected, "served with wrong headers");
             }
         }
     });

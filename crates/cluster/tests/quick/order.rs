@@ -243,7 +243,7 @@ fn an_entry_that_cannot_be_read_is_never_skipped() {
 
 #[test]
 fn a_probe_leaves_no_ghost() {
-    bench::finds("probe-overtaken", || {
+    bench::finds("probe-overtaken", "from='r@c/Bob' type='unavailable'", || {
         let mut bench = Bench::new();
         bench.ask_together([("ann", join("Ann")), ("ann", open()), ("bob", join("Bob"))]);
         let mut sent = bench.ask("ann", Element::new("presence", ns::CLIENT).with("to", "r@c/Bob").with("type", "probe"));

@@ -39,7 +39,7 @@ fn a_private_group_announces_its_talk_to_the_other_members_twice_a_minute() {
 
 #[test]
 fn a_message_that_a_phone_resends_hours_after_a_move_is_logged_once() {
-    finds("sleepers-forgotten", || {
+    finds("sleepers-forgotten", "a sleeper is forgotten", || {
         let mut bench = Bench::new();
         bench.ask_together([("ann", join("Ann")), ("ann", open()), ("bob", join("Bob"))]);
         let last = request("bob", 50, to_room(say("good night")));
@@ -53,7 +53,7 @@ fn a_message_that_a_phone_resends_hours_after_a_move_is_logged_once() {
             bench.ask_each("ann", [say("later")]);
         };
         (0..2).for_each(|_| pass_an_hour(&mut bench));
-        assert_eq!((bench.repeat(&last).len(), bench.log.len()), (0, 0));
+        assert_eq!((bench.repeat(&last).len(), bench.log.len()), (0, 0), "a sleeper is forgotten");
 
         bench.number = 60;
         bench.leave("bob");

@@ -196,7 +196,7 @@ fn a_node_that_was_wrongly_taken_for_dead_delivers_what_has_waited_for_its_sessi
 
 #[test]
 fn a_message_to_a_session_without_a_node_goes_one_way() {
-    bench::finds("untaken-after-resume", || {
+    bench::finds("untaken-after-resume", "a wrong number of bounces", || {
         for is_resumed in [false, true] {
             let mut bench = with_a_session_whose_node_has_restarted();
             let (after, bob, mut out) = (bench.index, session("bob"), Vec::new());
@@ -208,7 +208,7 @@ fn a_message_to_a_session_without_a_node_goes_one_way() {
             bench.commit_all();
             bench.replica.tick(5000, bench.context.now, &mut out);
             let returned = out.iter().filter(|output| matches!(output, HomeOutput::Bounce(_))).count();
-            assert_eq!(returned, usize::from(!is_resumed));
+            assert_eq!(returned, usize::from(!is_resumed), "a wrong number of bounces");
         }
     });
 }

@@ -55,7 +55,7 @@ async fn an_empty_password_never_reaches_the_directory() {
 fn an_empty_password_that_binds_is_found() {
     conclave_testkit::in_own_process(|| {
         assert!(crate::planted::plant("empty-password-binds"));
-        assert!(std::panic::catch_unwind(an_empty_password_never_reaches_the_directory).is_err());
+        conclave_testkit::assert_fails_with(&["but got ok"], an_empty_password_never_reaches_the_directory);
     });
 }
 

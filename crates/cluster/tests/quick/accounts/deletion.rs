@@ -20,7 +20,7 @@ fn deleting() -> World {
 
 fn starts_afresh(world: &mut World) {
     has(&world.read("ann/1"), "from='bob@o/1' type='unavailable'");
-    assert_eq!(["bob", "cat"].map(|name| world.data(name)), [(); 2].map(|()| AccountData::default()));
+    assert_eq!(["bob", "cat"].map(|name| world.data(name)), [(); 2].map(|()| AccountData::default()), "data is inherited");
     assert_eq!(["ann", "bob"].map(|name| world.archive(name).len()), [1, 0]);
     world.create("bob");
     world.log_in("bob/2");
@@ -34,12 +34,14 @@ fn starts_afresh(world: &mut World) {
 
 #[test]
 fn the_next_account_inherits_nothing_whenever_the_homes_crash() {
-    finds("contacts-inherited", || after_each_step(deleting, |world| (0..2).for_each(|shard| world.crash(shard)), starts_afresh));
+    finds("contacts-inherited", "data is inherited", || {
+        after_each_step(deleting, |world| (0..2).for_each(|shard| world.crash(shard)), starts_afresh)
+    });
 }
 
 #[test]
 fn a_late_envelope_keeps_the_name_taken() {
-    finds("cleared-early", || {
+    finds("cleared-early", "is_being_deleted", || {
         let mut world = World::with(&["ann/1"]);
         world.held.push((0, Lane::Batches));
         world.ask("ann/1", &chat("bob", "1"));

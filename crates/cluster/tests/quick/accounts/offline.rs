@@ -27,14 +27,14 @@ fn fetching() -> World {
 fn has_whole_archive(world: &mut World, who: &str) {
     world.release();
     let ids: Vec<_> = world.archive("bob").into_iter().map(|message| message.stanza_id).collect();
-    assert_eq!(between(&world.read(who), "by='bob@o' id='", '\''), ids);
+    assert_eq!(between(&world.read(who), "by='bob@o' id='", '\''), ids, "lost or reordered");
     assert_eq!(world.archived("bob"), world.archived("ann"));
     assert_eq!(world.data("bob").offline.entries(), []);
 }
 
 #[test]
 fn offline_messages_arrive_before_new_ones() {
-    finds("offline-overtaken", || has_whole_archive(&mut fetching(), "bob/2"));
+    finds("offline-overtaken", "lost or reordered", || has_whole_archive(&mut fetching(), "bob/2"));
 }
 
 #[test]
@@ -79,7 +79,7 @@ fn a_bind2_login_takes_the_messages_over_unless_a_session_is_fetching_them() {
 
 #[test]
 fn an_untaken_message_arrives_at_the_next_login_with_the_same_id() {
-    finds("untaken-forgotten", || {
+    finds("untaken-forgotten", "lost or reordered", || {
         for is_resumable in [false, true] {
             let mut world = World::with(&["ann/1", "bob/2"]);
             if is_resumable {

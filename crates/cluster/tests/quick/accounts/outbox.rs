@@ -18,7 +18,7 @@ fn under_way() -> World {
 }
 
 fn has_arrived_once(world: &mut World) {
-    assert_eq!(["ann", "bob", "cat"].map(|name| world.archived(name).concat()), ["1234", "14", "2"]);
+    assert_eq!(["ann", "bob", "cat"].map(|name| world.archived(name).concat()), ["1234", "14", "2"], "lost or duplicated");
     assert_eq!(bodies(&world.read("bob/2")), ["1", "4"]);
     let got = world.read("ann/1");
     for once in ["<service-unavailable", "type='subscribed'", "subscription='to'", "from='bob@o/2'"] {
@@ -37,12 +37,12 @@ fn crashes(shard: usize) {
 
 #[test]
 fn a_crash_of_the_senders_home_after_any_step_loses_and_doubles_nothing() {
-    finds("heard-ignored", || crashes(0));
+    finds("heard-ignored", "lost or duplicated", || crashes(0));
 }
 
 #[test]
 fn a_crash_of_the_receivers_home_after_any_step_loses_and_doubles_nothing() {
-    finds("heard-unlogged", || {
+    finds("heard-unlogged", "lost or duplicated", || {
         let mut world = under_way();
         world.held.push((1, Lane::Log));
         world.wait();
@@ -55,7 +55,7 @@ fn a_crash_of_the_receivers_home_after_any_step_loses_and_doubles_nothing() {
 
 #[test]
 fn a_restored_shard_that_is_older_than_its_receiver_loses_no_new_message() {
-    finds("numbers-reused", || {
+    finds("numbers-reused", "a message is missing", || {
         let mut world = World::with(&["ann/1"]);
         let backup = world.homes[0].log.clone();
         world.ask("ann/1", &chat("bob", "1"));
@@ -64,7 +64,7 @@ fn a_restored_shard_that_is_older_than_its_receiver_loses_no_new_message() {
         (1..=2).for_each(|node| world.kill(node));
         world.log_in("ann/1");
         world.ask("ann/1", &chat("bob", "2"));
-        assert_eq!(world.archived("bob"), ["1", "2"]);
+        assert_eq!(world.archived("bob"), ["1", "2"], "a message is missing");
     });
 }
 

@@ -8,7 +8,7 @@ use crate::bench::finds;
 
 #[test]
 fn a_blocked_sender_reaches_nothing_and_sees_an_account_that_does_not_exist() {
-    finds("blocklist-ignored", || {
+    finds("blocklist-ignored", "the sender is not refused", || {
         let mut world = World::with(&["ann/1", "bob/1"]);
         world.befriend("ann", "bob");
         world.ask("bob/1", &publish("n", "i", &payload(20), &[("access_model", "open")]));
@@ -18,7 +18,7 @@ fn a_blocked_sender_reaches_nothing_and_sees_an_account_that_does_not_exist() {
         for stanza in [chat("bob", "1"), items("bob", "n"), subscribe("ann", "bob", "n")].iter().chain(&queries) {
             let of_nobody = world.ask("ann/1", &stanza.replace("bob", "eve"));
             has(&of_nobody, "<service-unavailable");
-            assert_eq!(world.ask("ann/1", stanza), of_nobody.replace("eve", "bob"));
+            assert_eq!(world.ask("ann/1", stanza), of_nobody.replace("eve", "bob"), "the sender is not refused");
         }
         for stanza in [presence("bob", "probe"), presence("bob", "subscribe"), "<presence/>".into()] {
             lacks(&world.ask("ann/1", &stanza), "bob");
@@ -30,12 +30,12 @@ fn a_blocked_sender_reaches_nothing_and_sees_an_account_that_does_not_exist() {
 
 #[test]
 fn bookmarks_stay_private_and_do_not_evict_each_other() {
-    finds("bookmarks-shared", || {
+    finds("bookmarks-shared", "a contact sees bookmarks", || {
         let (mut world, room) = (World::with(&["ann/1", "bob/1"]), "<conference xmlns='urn:xmpp:bookmarks:1'/>");
         world.send_all("bob/1", wanting(ns::BOOKMARKS));
         world.befriend("ann", "bob");
         world.send_all("ann/1", ["a@rooms", "b@rooms"].map(|id| publish(ns::BOOKMARKS, id, room, &[("max_items", "1")])));
-        assert_eq!(world.read("bob/1"), "");
+        assert_eq!(world.read("bob/1"), "", "a contact sees bookmarks");
         has(&world.ask("ann/1", &publish(ns::BOOKMARKS, "c@rooms", room, &[("access_model", "open")])), "<precondition-not-met");
         assert_eq!(between(&world.ask("ann/1", &items("ann", ns::BOOKMARKS)), "<item id='", '@'), ["a", "b"]);
         for stanza in [items("ann", ns::BOOKMARKS), items("ann", ns::BOOKMARKS_OLD), subscribe("bob", "ann", ns::BOOKMARKS)] {
@@ -46,7 +46,7 @@ fn bookmarks_stay_private_and_do_not_evict_each_other() {
 
 #[test]
 fn forged_elements_are_removed_and_forged_pushes_are_refused() {
-    finds("forged-id-kept", || {
+    finds("forged-id-kept", "forged in", || {
         let mut world = World::with(&["ann/1", "bob/1"]);
         for forged in
             ["stanza-id xmlns='urn:xmpp:sid:0' by='BOB@o'", "sent xmlns='urn:xmpp:carbons:2'", "result xmlns='urn:xmpp:mam:2'"]

@@ -71,7 +71,7 @@ impl World {
 /// A number in a story is a wait in seconds, and `!` marks the events that cause a push.
 #[test]
 fn pushes_pause_and_are_retried_until_the_service_answers() {
-    finds("parked-phones-get-no-push", || {
+    finds("parked-phones-get-no-push", "chat call asleep!", || {
         for story in [
             "chat call asleep! ok 60",
             "lost! ok 60 chat!",

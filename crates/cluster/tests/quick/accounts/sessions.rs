@@ -14,17 +14,17 @@ fn friends() -> World {
 
 #[test]
 fn a_crowded_session_gets_every_archived_message() {
-    finds("message-skipped", || {
+    finds("message-skipped", "a message is missing", || {
         let (mut world, sent) = (World::with(&["ann/1", "bob/1"]), Vec::from_iter((0..40).map(|number| number.to_string())));
         world.client("bob/1").is_crowded.set(true);
         world.send_all("ann/1", sent.iter().map(|body| chat("bob", body)));
-        assert_eq!(bodies(&world.read("bob/1")), sent);
+        assert_eq!(bodies(&world.read("bob/1")), sent, "a message is missing");
     });
 }
 
 #[test]
 fn carbons_survive_a_failover_and_a_node_that_was_taken_for_dead() {
-    finds("carbons-forgotten", || {
+    finds("carbons-forgotten", "a carbon is missing", || {
         let mut world = friends();
         world.ask("bob/2", &carbons("enable"));
         world.checkpoint(1);
@@ -35,7 +35,7 @@ fn carbons_survive_a_failover_and_a_node_that_was_taken_for_dead() {
         world.revive(2);
         world.wait();
         world.ask("bob/1", &chat("ann", "3"));
-        assert_eq!(bodies(&world.read("bob/2")), ["1", "2", "3"]);
+        assert_eq!(bodies(&world.read("bob/2")), ["1", "2", "3"], "a carbon is missing");
         lacks(&world.read("ann/1"), "unavailable");
     });
 }
@@ -52,7 +52,7 @@ fn a_replaced_session_cannot_turn_off_the_carbons_of_the_next() {
 
 #[test]
 fn a_dead_nodes_sessions_end_as_unavailable_whenever_a_contact_probes_them() {
-    finds("unavailable-unsent", || {
+    finds("unavailable-unsent", "no type='unavailable' in", || {
         let probing = || {
             let mut world = friends();
             world.send("ann/1", &presence("bob", "probe"));
@@ -82,7 +82,7 @@ fn the_answer_to_a_probe_does_not_reach_an_unavailable_session() {
 
 #[test]
 fn a_result_is_never_older_than_a_push_before_it() {
-    finds("result-stale", || {
+    finds("result-stale", "no cat@o in", || {
         let mut world = friends();
         world.held.push((1, Lane::Barrier));
         world.send("bob/1", ROSTER);

@@ -224,15 +224,16 @@ impl Bench {
     }
 }
 
-/// Checks that a story passes, and that it fails with the planted bug that it is there to find.
-pub fn finds(_bug: &str, story: fn()) {
+/// Checks that a story passes, and that it fails with the planted bug that it is there to find. `_symptom` is a part of
+/// the message of that failure.
+pub fn finds(_bug: &str, _symptom: &str, story: fn()) {
     // A planted bug is process-wide.
     conclave_testkit::in_own_process(|| {
         story();
         #[cfg(debug_assertions)]
         {
             assert!(conclave_cluster::planted::plant(_bug) || conclave_accounts::planted::plant(_bug), "there is no bug {_bug}");
-            assert!(std::panic::catch_unwind(story).is_err(), "{_bug} is not found");
+            conclave_testkit::assert_fails_with(&[_symptom], story);
         }
     });
 }
