@@ -10,5 +10,5 @@ fn pods_form_one_cluster_and_find_each_other_again_when_all_restart() {
     let play = Command::new(env!("CARGO_BIN_EXE_play")).args(["--dir", dir, "restart-all"]).stdin(Stdio::null()).output();
     let play = play.expect("it was built");
     let said = [&play.stdout, &play.stderr].map(|said| String::from_utf8_lossy(said));
-    assert!(play.status.success(), "{}", said.join("\n"));
+    assert!(play.status.success(), "the play failed:\n{}", said.join("\n"));
 }

@@ -2,6 +2,7 @@
 //! that invariant broken. Without the bug, the same seed finds nothing.
 
 use std::collections::BTreeSet;
+use std::io::Write;
 use std::process::Command;
 
 use cluster_tests::judge::{InvariantVerdict, Judgement, RunJudgement, judge};
@@ -12,7 +13,7 @@ use cluster_tests::traffic::simulated::play;
 use conclave_cluster::shard::repeats::Repeats;
 use conclave_muc::Origin;
 use conclave_node::planted;
-use conclave_testkit::in_own_process;
+use conclave_testkit::{Execute, in_own_process};
 use conclave_xmpp::{FullJid, Session, Timestamp};
 
 use crate::MACHINE;
@@ -104,9 +105,9 @@ fn phones_die_with_their_node() {
     };
     let finds = |seed| run(seed, &["--planted", "phones-die-with-their-node"]).broken.contains("I31");
     std::thread::scope(|scope| {
-        scope.spawn(|| assert!((1..=RUNS).any(finds), "no run finds I31 broken"));
+        scope.spawn(|| assert!((1..=RUNS).any(finds), "inconclusive: no run finds I31 broken"));
         let whole = run(1, &[]);
-        assert!(whole.passes, "without the bug: {whole:?}");
+        assert!(whole.passes, "without the bug:\n{}", whole.printed);
     });
 }
 
@@ -138,39 +139,45 @@ fn found_by_runs(name: &str) {
                 chaos(&[&["--seed", &seed.to_string(), "--traffic", traffic, "--faults", &faults][..], more].concat())
             };
             let finds = |seed: &u64| {
-                let Found { passes, broken, findings } = run(*seed, &["--planted", known.name]);
-                assert!(!passes, "the bug is not found");
+                let Found { passes, broken, findings, .. } = run(*seed, &["--planted", known.name]);
+                assert!(!passes, "inconclusive: the run passes with the bug");
                 let complains = complaint.is_some_and(|words| findings.contains(words));
                 complains || promises.iter().all(|promise| broken.contains(*promise))
             };
-            let seed = (*first..first + RUNS).find(finds).unwrap_or_else(|| panic!("no run finds {promises:?} broken"));
+            let seed =
+                (*first..first + RUNS).find(finds).unwrap_or_else(|| panic!("inconclusive: no run finds {promises:?} broken"));
             let whole = run(seed, &[]);
-            assert!(whole.passes && whole.broken.is_empty(), "without the bug: {whole:?}");
+            assert!(whole.passes && whole.broken.is_empty(), "without the bug:\n{}", whole.printed);
         }
     }
 }
 
 /// The verdict on a run.
-#[derive(Debug)]
 struct Found {
     passes: bool,
     /// The invariants that the judge finds broken.
     broken: BTreeSet<String>,
     /// Everything else that is wrong.
     findings: String,
+    /// The judgement as text, from which `.ci/repeat` tells a timeout from a loss.
+    printed: String,
 }
 
 fn chaos(arguments: &[&str]) -> Found {
     let dir = tempfile::tempdir().expect("a directory for the run");
-    let run = Command::new(env!("CARGO_BIN_EXE_chaos")).arg("run").args(arguments).arg("--dir").arg(dir.path()).status();
-    let passes = run.expect("the run is made").success();
+    let run = Command::new(env!("CARGO_BIN_EXE_chaos")).arg("run").args(arguments).arg("--dir").arg(dir.path()).execute();
+    let (passes, printed) = run.outcome();
+    // This bypasses the capture of the test's output, where the verdict on a planted bug would read like a real loss.
+    std::io::stdout().write_all(printed.as_bytes()).unwrap();
+
     let made =
         std::fs::read_dir(dir.path()).expect("it is there").next().expect("the run has a directory").expect("it can be read");
-    let judged = std::fs::read(made.path().join("verdicts.json")).expect("the run was judged");
+    let judged =
+        std::fs::read(made.path().join("verdicts.json")).unwrap_or_else(|_| panic!("the run has no verdicts:\n{printed}"));
     let judged: serde_json::Value = serde_json::from_slice(&judged).expect("verdicts are JSON");
     let verdicts = judged["verdicts"].as_array().expect("there are verdicts");
     let broken = verdicts.iter().filter(|is| is["verdict"] == "fail").filter_map(|is| is["promise"].as_str());
-    Found { passes, broken: broken.map(str::to_owned).collect(), findings: judged["findings"].to_string() }
+    Found { passes, broken: broken.map(str::to_owned).collect(), findings: judged["findings"].to_string(), printed }
 }
 
 /// Checks the proofs that run in the simulation.

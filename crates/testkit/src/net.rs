@@ -31,7 +31,7 @@ pub fn talk(stream: &mut (impl Read + Write), say: &str, hear: &str) -> String {
     stream.write_all(say.as_bytes()).unwrap();
     let (mut heard, mut buffer) = (String::new(), [0; 4096]);
     while !heard.contains(hear) {
-        let length = stream.read(&mut buffer).unwrap();
+        let length = stream.read(&mut buffer).unwrap_or_else(|error| panic!("\"{hear}\" did not come, but: {heard}\n{error}"));
         assert!(length > 0, "\"{hear}\" did not come, but: {heard}");
         heard.push_str(&String::from_utf8_lossy(&buffer[..length]));
     }

@@ -64,9 +64,12 @@ fn run(classes: &[Class]) {
     drop(clients);
     let history = recorder.history();
     println!("{history}");
-    assert_eq!((result, healed, arena.deaths()), (Ok(()), Ok(()), Vec::new()), "{history}");
+    assert_eq!(arena.deaths(), Vec::new(), "nodes have exited");
+    result.unwrap();
+    healed.unwrap();
     for class in classes {
         let stages: Vec<FaultStage> = lines(&history).filter(|line| line.class == class.name()).map(|line| line.stage).collect();
+        assert_ne!(stages, [FaultStage::Begun, FaultStage::Ended], "inconclusive: {class} had no effect");
         assert_eq!(stages, [FaultStage::Begun, FaultStage::Felt, FaultStage::Ended], "{class}:\n{history}");
     }
     arena.end(HEALED_MAX).unwrap();

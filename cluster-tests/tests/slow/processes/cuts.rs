@@ -180,7 +180,7 @@ impl Scene {
                         told.push((who, why));
                         self.enter_again(who).await;
                     }
-                    (who, Outcome::Wait) => assert!(start.elapsed() < LIMIT, "the wire is whole, and {who} must still wait"),
+                    (who, Outcome::Wait) => assert!(start.elapsed() < LIMIT, "timed out waiting for service to {who}"),
                 }
             }
         }

@@ -54,7 +54,7 @@ async fn speaks_again(client: &mut ClusterClient) {
         if is_groupchat(&answer) {
             return;
         }
-        assert!(start.elapsed() < LIMIT, "the majority is back, and still: {answer}");
+        assert!(start.elapsed() < LIMIT, "timed out waiting for the majority to serve: {answer}");
     }
 }
 

@@ -86,6 +86,6 @@ async fn upload(cluster: &ProcessCluster, node: SidePorts, account: &str) -> usi
 
 async fn put(client: &mut ClusterClient, node: SidePorts, content: &[u8]) -> Slot {
     let slot = Slot::of(&client.ask(UPLOAD_SERVICE, "get", &Slot::request("photo.png", content.len())).await).unwrap();
-    assert_eq!(timeout(LIMIT, slot.put(node.web, content)).await.unwrap().unwrap().status, 201);
+    assert_eq!(timeout(LIMIT, slot.put(node.web, content)).await.expect("timed out waiting for a PUT").unwrap().status, 201);
     slot
 }

@@ -204,7 +204,7 @@ fn a_transfer_to_a_silent_node_finds_another_unless_that_is_barred() {
         let answer = cluster.ask(leader, &format!("transfer 1 {silent}"));
         let took = start.elapsed();
         println!("{leader} to the silent {silent}: {answer} after {took:?}");
-        assert!(took < TRANSFER_LIMIT, "{took:?}");
+        assert!(took < TRANSFER_LIMIT, "it took {took:?}");
         let other = 6 - leader - silent;
         assert!(answer == format!("ok {other}") || answer.starts_with("refused "), "{answer}");
         answer.starts_with("ok ").then_some(())
@@ -226,7 +226,8 @@ fn a_transfer_that_nobody_can_take_is_refused() {
     let answer = cluster.ask(leader, "transfer 1 any");
     let took = start.elapsed();
     println!("{leader} to nobody: {answer} after {took:?}");
-    assert!(answer.starts_with("refused ") && took < TRANSFER_LIMIT, "{answer} after {took:?}");
+    assert!(answer.starts_with("refused "), "{answer}");
+    assert!(took < TRANSFER_LIMIT, "it took {took:?}");
     others.iter().for_each(|id| cluster.node(*id).resume());
     clients.await_each_group();
     cluster.finish(clients);

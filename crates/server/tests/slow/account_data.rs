@@ -14,7 +14,7 @@ use crate::common::{CONCLAVE, LIMIT, Reach};
 fn leave_message(node: &Serving, text: &str) {
     let (mut owner, mut sender) = (node.bind("user", "reader"), node.bind("user2", "sender"));
     sender.send(&format!("<message type='chat' to='user@localhost'><body>{text}</body></message>"));
-    within(LIMIT, text, || request(&mut owner, "set", ARCHIVE).contains(text).then_some(()));
+    within(LIMIT, &format!("the archived message {text}"), || request(&mut owner, "set", ARCHIVE).contains(text).then_some(()));
 }
 
 /// Checks all data, and takes the offline message, which is the last of `messages`.

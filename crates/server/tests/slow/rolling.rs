@@ -130,5 +130,5 @@ fn stop_all(machines: &Machines, nodes: &mut [Serving]) {
         nodes[machine].signal(Signal::TERM);
     }
     nodes.iter_mut().for_each(|node| assert!(node.wait().success()));
-    assert!(began.elapsed() < LIMIT);
+    assert!(began.elapsed() < LIMIT, "it took {:?}", began.elapsed());
 }
