@@ -1,4 +1,4 @@
-"""Breaks the connection of one client three times while it talks in a room. `resume` runs this; `docs/testing.md` tells the steps.
+"""Breaks the connection of one client three times while it talks in a room. `resume` runs this; `README.md` tells the steps.
 
 breaks.py PROGRAM DIR CLIENT TRACE ADAPTER...       DIR is that of `conclave dev`, and loses a node
 """

@@ -16,7 +16,7 @@ imagePullSecrets: []
 # NAME, with which the names of all objects begin. By default it is RELEASE-conclave, or RELEASE if that contains "conclave".
 fullnameOverride: ""
 
-# 3 or more, or 1 for a trial. Before you lower it, remove the nodes: see "Kubernetes" in docs/operations.md.
+# 3 or more, or 1 for a trial. Before you lower it, remove the nodes: see "Upgrade and scale" in docs/kubernetes.md.
 replicas: 3
 
 # How long a pod may wait until the others can do without it. After that, the kubelet stops it, safe or not. It has to outlast the

@@ -1,4 +1,4 @@
-// What the adapters in JavaScript share. `docs/testing.md` has the protocol.
+// What the adapters in JavaScript share. `../README.md` has the protocol.
 
 import { createInterface } from "node:readline";
 

@@ -1,4 +1,4 @@
-"""What the adapters in Python share. `docs/testing.md` has the protocol."""
+"""What the adapters in Python share. `../README.md` has the protocol."""
 
 import asyncio
 import logging

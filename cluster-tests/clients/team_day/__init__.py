@@ -1,1 +1,1 @@
-"""Five real clients play a team's day. `team-day` runs this package; `docs/testing.md` lists the steps."""
+"""Five real clients play a team's day. `team-day` runs this package; `../README.md` lists the steps."""

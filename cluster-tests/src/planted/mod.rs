@@ -66,7 +66,7 @@ impl Planted {
     }
 }
 
-/// The table of `docs/planted-bugs.md`, with a line for each proof. The last column has the command of the test.
+/// The table of `README.md`, with a line for each proof. The last column has the command of the test.
 pub fn markdown() -> String {
     let mut text = "| bug | what is broken | found by | seed | promise | command |\n|---|---|---|---|---|---|\n".to_owned();
     for Planted { name, what, proofs } in PLANTED {
@@ -104,7 +104,7 @@ mod tests {
 
     #[test]
     fn the_page_has_the_table() {
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/planted-bugs.md");
+        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/src/planted/README.md");
         let (page, table) = (std::fs::read_to_string(path).expect("the page exists"), markdown());
         let head = table.lines().next().expect("the table has a head");
         let (prose, _) = page.split_once(head).expect("the page ends with the table");
