@@ -75,13 +75,12 @@ fn reference() -> String {
 
 fn entry(key: &Key) -> String {
     let (help, default) = help_and_default(key);
-    let place = key.table.map_or_else(|| "at the top".to_owned(), |table| format!("under `[{table}]`"));
+    let place = key.table.map(|table| format!("; under `[{table}]`")).unwrap_or_default();
     let mut text = format!("\n#### `{}`\n\n{}\n", key.name, wrapped(&format!("{}.", help.trim_end_matches('.')), ""));
     for fact in [
         format!("- Default: {default}"),
         format!("- Allowed: {}", key.parser.allowed),
-        format!("- Scope: {}", scope(key.scope)),
-        format!("- In the file: {place}"),
+        format!("- Scope: {}{place}", scope(key.scope)),
     ] {
         text += &wrapped(&fact, "  ");
     }
@@ -106,7 +105,7 @@ fn scope(scope: Scope) -> &'static str {
     match scope {
         Scope::Domain => "service; never changes, and must be the same on every node",
         Scope::Creation => "cluster creation only",
-        Scope::Service => "service; change it with `conclave settings set`",
+        Scope::Service => "service",
         Scope::Node => "node",
     }
 }

@@ -26,6 +26,7 @@ mod moderating;
 mod nicknames;
 mod owning;
 mod rank_lists;
+mod reference;
 mod refused_items;
 mod retracting;
 mod returning;

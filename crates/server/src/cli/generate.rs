@@ -1,6 +1,8 @@
 //! `conclave generate`: writes the manual pages and shell completions that distribution packages install.
 
 #[cfg(test)]
+mod reference;
+#[cfg(test)]
 mod tests;
 
 use std::fs;

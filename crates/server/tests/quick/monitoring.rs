@@ -1,5 +1,7 @@
 //! What `deploy/monitoring` and `docs/events.md` say is true of the program.
 
+mod reference;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::read_to_string;
 use std::path::{Path, PathBuf};
