@@ -1,4 +1,4 @@
-//! Follows the procedures of `operations.md` and `recovery.md` on real nodes, with the commands that the pages have.
+//! Follows the procedures of the manual on real nodes, with the commands that its pages have.
 //!
 //! A cluster has five nodes, or `MANUAL_NODES`. The upgrade begins with the program `CONCLAVE_OLD`, if that is set.
 
@@ -13,6 +13,7 @@ mod membership;
 mod outages;
 mod page;
 mod restarts;
+mod rooms;
 mod shell;
 mod site;
 
@@ -23,7 +24,8 @@ use crate::common::CONCLAVE;
 use page::Section;
 use site::Site;
 
-const PAGES: [&str; 2] = ["operations.md", "recovery.md"];
+const PAGES: [&str; 7] =
+    ["operations.md", "upgrades.md", "backups.md", "monitoring.md", "recovery.md", "accounts.md", "rooms.md"];
 
 /// The title of a section or of a situation in recovery's table, and the function that follows it.
 struct Procedure(&'static str, fn(&mut Site, &Section));
@@ -60,8 +62,16 @@ const REPLACEMENTS: &[Procedure] = &[
 
 const BACKUPS: &[Procedure] = &[
     Procedure("Operations", outages::inspect),
+    Procedure("Add an account", accounts::add),
+    Procedure("Suspension", accounts::suspend),
+    Procedure("Passwords and deletion", accounts::delete),
     Procedure("Add accounts from a CSV file", accounts::import),
     Procedure("Export an account", accounts::export),
+    Procedure("Manage a room", rooms::create),
+    Procedure("Kick, mute and ban", rooms::moderate),
+    Procedure("New rooms", rooms::set_defaults),
+    Procedure("Guests", rooms::admit_guests),
+    Procedure("Destroy a room", rooms::destroy),
     Procedure("Backups", backups::create),
     Procedure("Restore a backup", backups::restore),
     Procedure("Several disks are lost", backups::salvage),
@@ -69,17 +79,16 @@ const BACKUPS: &[Procedure] = &[
 
 /// What no procedure runs: the title of a section, and the beginning of its commands. An empty one stands for the whole section.
 const EXCEPTIONS: &[(&str, &str)] = &[
-    // The plays of `cluster-tests/src/kubelet` and `deploy/helm/check` have the pods that these need.
-    ("Kubernetes", ""),
-    ("Restore a backup", "kubectl "),
+    // This needs pods. `deploy/helm/check` checks that the chart keeps the rolling update off.
+    ("Upgrade four or more pods from 0.12.0", ""),
     // This is for the first release only.
-    ("Upgrade", "conclave cluster drain NODE"),
+    ("What old nodes lack", "conclave cluster drain NODE"),
     // This opens an editor.
     ("Files in a backup", "systemctl edit "),
     // The way out is the salvage above. The test `old_disks` of `raft` brings the situation about.
     ("A node exits with `has two histories`", ""),
-    // These configure fail2ban, and do not reach a node.
-    ("Password guessing", ""),
+    // The description of a metric names this. "Upgrade" runs it.
+    ("All metrics", "conclave cluster upgrade"),
     // These concern one process, whatever its cluster: see the tests `certificate` and `open_files`.
     ("Operations", "conclave reload"),
     ("Alarms", "prlimit "),

@@ -1,4 +1,4 @@
-//! The import and the export of accounts.
+//! The commands for accounts.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -9,6 +9,32 @@ use super::content::{DIRECT_MESSAGE, user_shard};
 use super::page::Section;
 use super::site::{META, Site};
 use crate::common::{RawClient, Reach};
+
+/// Takes the place of the prompt for a password.
+const SET_PASSWORD: &str = "export CONCLAVE_PASSWORD=password\n";
+
+pub fn add(site: &mut Site, section: &Section) {
+    let script = section.script("user add").with("romeo", "mercutio");
+    site.run(0, &format!("{SET_PASSWORD}{}", &*script));
+    site.machines[0].node().bind("mercutio", "desk");
+}
+
+pub fn suspend(site: &mut Site, section: &Section) {
+    let printed = site.run(0, &section.script("user suspend").with("romeo", "mercutio"));
+    assert!(printed.contains("\"suspended\": true"), "{printed}");
+}
+
+pub fn delete(site: &mut Site, section: &Section) {
+    let mut client = site.machines[0].node().bind("mercutio", "phone");
+    let script = section.script("user passwd").with("NAME", "mercutio");
+    site.run(0, &format!("{SET_PASSWORD}{}", &*script));
+
+    site.run(0, &section.script("session end").with("JID", "mercutio@localhost"));
+    client.until("</stream:stream>");
+
+    site.run(0, &section.script("user del").with("NAME", "mercutio"));
+    assert!(!site.run(0, "conclave user list").contains("mercutio"));
+}
 
 pub fn import(site: &mut Site, section: &Section) {
     let machine = site.non_voters(META).pop().unwrap_or(0);

@@ -1,0 +1,35 @@
+//! The life of the room `garden`, from its creation to its end.
+
+use super::page::Section;
+use super::site::Site;
+use crate::common::{Reach, join};
+
+const MACHINE: usize = 0;
+
+pub fn create(site: &mut Site, section: &Section) {
+    let script = section.script("room create").with("juliet", "user2").with("example.org", "localhost");
+    site.run(MACHINE, &script);
+}
+
+pub fn moderate(site: &mut Site, section: &Section) {
+    let mut occupant = site.machines[MACHINE].node().bind("user2", "manual");
+    occupant.enter("garden", "Tybalt");
+
+    let printed = site.run(MACHINE, &section.script("room kick").with("tybalt@example.org", "user2@localhost"));
+    occupant.until("role='visitor'");
+    occupant.until("code='307'");
+    assert!(printed.contains("outcast"), "{printed}");
+}
+
+pub fn set_defaults(site: &mut Site, section: &Section) {
+    site.run(MACHINE, &section.script("room_defaults"));
+}
+
+pub fn admit_guests(site: &mut Site, section: &Section) {
+    site.run(MACHINE, &section.script("guests").with("lobby", "garden"));
+}
+
+pub fn destroy(site: &mut Site, section: &Section) {
+    site.run(MACHINE, &section.script("room destroy"));
+    site.client(MACHINE).ask(&join("garden", "Ada"), "<gone");
+}
