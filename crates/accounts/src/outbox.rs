@@ -145,6 +145,8 @@ impl Outbox {
             self.envelopes.remove_mut(&(shard, number));
             peer.bytes -= bytes;
         }
+        debug_assert!(peer.bytes > 0 || self.after(shard, 0).next().is_none(), "envelopes to shard {shard} are not counted");
+
         // After this shard has lost the end of its log, the receiver may have heard higher numbers than `posted`.
         self.peers.set(&shard, Some(Exchange { delivered, posted: peer.posted.max(delivered), ..peer }));
     }

@@ -451,6 +451,7 @@ impl BoundSessions {
         sessions.insert_mut(jid, bound);
         self.accounts.insert_mut(account, sessions);
         self.len += 1;
+        self.debug_assert_count();
     }
 
     fn take(&mut self, jid: &FullJid) -> Option<BoundSession> {
@@ -469,6 +470,17 @@ impl BoundSessions {
             self.attached.insert_mut(bound.attachment, left);
         }
         self.len -= 1;
+        self.debug_assert_count();
         Some(bound)
+    }
+
+    /// This visits each attachment, of which a node has about one.
+    fn debug_assert_count(&self) {
+        debug_assert_eq!(
+            self.attached.values().map(|jids| jids.size()).sum::<usize>(),
+            self.len,
+            "each session has one attachment"
+        );
+        debug_assert!(self.accounts.size() <= self.len, "an account is listed without a session");
     }
 }

@@ -331,7 +331,7 @@ impl Home {
             _ => self.epoch == Some(entry.epoch),
         };
         if ours {
-            self.ahead.land();
+            self.ahead.land(shard, entry.number);
         }
         out.extend(applied.frame.clone().map(HomeOutput::Frame));
         if let ShardChange::Lost(attachment) = &entry.change {

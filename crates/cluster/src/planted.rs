@@ -104,6 +104,17 @@ switch::bugs! {
     }
 }
 
+/// Whether the planted bug makes replicas apply entries to another state than the one that the home decided them against.
+/// Assertions that rely on equal states must then pass, so that the bug reaches the checker that it is there to prove.
+pub(crate) fn diverges_state() -> bool {
+    #[cfg(debug_assertions)]
+    if is(Bug::BanUnseen) {
+        return true;
+    }
+
+    [Bug::AcknowledgeBeforeCommit, Bug::EpochCheckOff, Bug::JudgedByCommitted, Bug::SnapshotWithoutOccupancy].into_iter().any(is)
+}
+
 /// Planted bug: with `Bug::FrameDropped`, edges drop one frame in every `FRAME_LOST_EVERY`.
 #[cfg(debug_assertions)]
 const FRAME_LOST_EVERY: usize = 97;

@@ -3,6 +3,7 @@
 mod accounts;
 pub mod entry;
 mod holdings;
+mod invariants;
 pub mod map;
 pub mod repeats;
 pub(crate) mod resumption;
@@ -134,11 +135,13 @@ impl Shard {
 
     /// Skips an internal Raft entry.
     pub fn pass(&mut self, index: u64) {
+        self.debug_assert_index_rises(index);
         self.applied = index;
     }
 
     /// Applies the next entry.
     pub fn apply(&mut self, index: u64, entry: &ShardEntry) -> AppliedEntry {
+        self.debug_assert_index_rises(index);
         self.applied = index;
         let follows = entry.epoch == self.epoch && entry.number == self.number + 1;
         let void = !matches!(entry.change, ShardChange::Activate { .. }) && !follows && !planted::is(Bug::EpochCheckOff);
@@ -294,6 +297,7 @@ impl Shard {
         } else {
             self.rooms.insert(jid.clone(), room);
         }
+        self.debug_assert_seat_indexes(jid);
     }
 
     /// Removes the room tombstones whose dates passed at least `delay_ms` ago. Returns the ids of the archives of those rooms.

@@ -91,6 +91,7 @@ impl Occupants {
         }
         self.by_role[*role as usize].insert_mut(nick.clone(), ListedOccupant::new(occupant.clone()));
         self.by_nick.insert_mut(nick.clone(), occupant);
+        self.debug_assert_indexes();
     }
 
     pub fn remove(&mut self, nick: &Nick) {
@@ -99,6 +100,16 @@ impl Occupants {
         self.by_account.remove_mut(&(former.jid.clone(), nick.clone()));
         self.irregular.remove(nick);
         self.by_nick.remove_mut(nick);
+        self.debug_assert_indexes();
+    }
+
+    fn debug_assert_indexes(&self) {
+        debug_assert_eq!(
+            self.by_role.iter().map(ListedOccupants::size).sum::<usize>(),
+            self.size(),
+            "each occupant has one role"
+        );
+        debug_assert_eq!(self.by_account.size(), self.size(), "each occupant has one account");
     }
 }
 

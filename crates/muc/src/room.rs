@@ -284,6 +284,11 @@ impl Room {
         self.existing.as_deref().map_or(0, |existing| existing.occupants.size())
     }
 
+    /// The number of sessions in the room.
+    pub fn seat_count(&self) -> usize {
+        self.existing.as_deref().map_or(0, |existing| existing.sessions.size())
+    }
+
     /// All sessions in the room, each with its nick.
     pub fn seats(&self) -> impl Iterator<Item = (&Nick, &Seat)> {
         let occupants = self.existing.as_deref().into_iter().flat_map(|existing| existing.occupants.values());

@@ -64,6 +64,9 @@ impl<H> Seats<H> {
             }
             SeatChange::RealJidsForAll(shown) => self.real_jids_for_all = *shown,
         }
+
+        debug_assert_eq!(self.groups.values().sum::<usize>(), self.seated.len(), "each seat is in one group");
+        debug_assert!(self.by_nick.len() <= self.seated.len(), "a nick is indexed without a seat");
     }
 
     fn insert(&mut self, jid: FullJid, place: SeatLocation<H>) {
@@ -89,6 +92,11 @@ impl<H> Seats<H> {
     /// Whether every session sees real JIDs.
     pub fn shows_jids_to_all(&self) -> bool {
         self.real_jids_for_all
+    }
+
+    /// The number of seats.
+    pub fn len(&self) -> usize {
+        self.seated.len()
     }
 
     /// Whether no session has a seat.

@@ -105,6 +105,13 @@ impl FileRecords {
         self.by_age(record.stage).insert_mut((record.since, id));
         self.by_slot.insert_mut(record.slot, id);
         self.by_id.insert_mut(id, record);
+
+        debug_assert_eq!(
+            self.slots.size() + self.stored.size() + self.ended.size(),
+            self.by_id.size(),
+            "each file has one stage"
+        );
+        debug_assert!(self.usage.size() <= self.by_id.size(), "an account has usage without a file");
     }
 
     fn remove(&mut self, id: FileId) {

@@ -172,6 +172,7 @@ impl Home {
         if read.epoch != self.epoch {
             return;
         }
+        debug_assert!(self.disk_reads > 0, "a read has ended that never began");
         self.disk_reads = self.disk_reads.saturating_sub(1);
         match (read.reader, result) {
             (Reader::Offline(account), Ok(ReadResult::Messages(messages))) => {

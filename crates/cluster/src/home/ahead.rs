@@ -9,6 +9,7 @@ use conclave_muc::{Change, Entry, Room};
 use conclave_xmpp::{BareJid, Timestamp};
 
 use crate::ledger::Part;
+use crate::planted;
 use crate::room_quota::Claim;
 use crate::shard::Shard;
 
@@ -146,20 +147,31 @@ impl Ahead {
     }
 
     /// Removes the oldest entry in flight, which is now committed. If a speculative copy of a room or of the sessions now equals
-    /// the committed state, the copy is dropped.
-    pub fn land(&mut self) {
+    /// the committed state, the copy is dropped. `number` is the entry's sequence number in this activation.
+    pub fn land(&mut self, shard: &Shard, number: u64) {
+        let is_oldest = !self.in_flight.is_empty() && number == self.committed();
+        debug_assert!(is_oldest || planted::diverges_state(), "entry {number} is committed, but is not the oldest in flight");
+
         let Some(entry) = self.in_flight.pop_front() else { return };
         self.bytes -= entry.bytes;
         let committed = self.committed();
         let landed = self.changed.partition_point(|(number, _)| *number <= committed);
         for (_, jid) in self.changed.drain(..landed) {
             self.deferred.remove(&jid);
-            if self.rooms.get(&jid).is_some_and(|(_, last)| *last <= committed) {
-                self.rooms.remove(&jid);
+            if self.rooms.get(&jid).is_some_and(|(_, last)| *last <= committed)
+                && let Some((room, _)) = self.rooms.remove(&jid)
+            {
+                shard.debug_assert_same_seats(&room);
             }
         }
-        if self.sessions.as_ref().is_some_and(|(_, last)| *last <= committed) {
-            self.sessions = None;
+        if let Some((sessions, _)) = self.sessions.take_if(|(_, last)| *last <= committed) {
+            debug_assert!(sessions.len() == shard.sessions.len() || planted::diverges_state(), "the speculative sessions differ");
+        }
+
+        if self.in_flight.is_empty() {
+            debug_assert_eq!(self.bytes, 0, "bytes are counted without an entry in flight");
+            debug_assert!(self.rooms.is_empty() && self.deferred.is_empty(), "a speculative room outlives its entries");
+            debug_assert!(self.sessions.is_none(), "the speculative sessions outlive their entries");
         }
     }
 }

@@ -29,6 +29,7 @@ impl Endings {
             self.by_room.insert(room.clone(), end);
             self.by_time.insert((end, room.clone()));
         }
+        debug_assert_eq!(self.by_time.len(), self.by_room.len());
     }
 
     /// The earliest deadline.

@@ -69,6 +69,7 @@ impl Home {
     /// A round waits for the entries in flight, because only the committed state has the true indexes.
     fn begin_round(&mut self, account: BareJid, rounds: u32, out: &mut Vec<HomeOutput>) {
         self.fetches.running.insert(account.clone(), rounds);
+        debug_assert!(self.fetches.running.len() <= RUNNING_MAX);
         self.queue_reader(Reader::Offline(account));
         self.begin_barrier(out);
     }

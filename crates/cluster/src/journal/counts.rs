@@ -120,6 +120,7 @@ impl Counts {
 
     /// Records that the standby has stored `count` as the number of handled stanzas.
     pub(super) fn confirm(&mut self, count: u64) {
+        debug_assert!(count <= self.begun, "the standby confirms {count} of {} stanzas", self.begun);
         self.confirmed = self.confirmed.map(|confirmed| confirmed.max(count));
     }
 

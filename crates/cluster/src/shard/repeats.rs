@@ -151,6 +151,8 @@ impl Repeats {
     }
 
     fn forget(&mut self, index: u64, now: Timestamp) {
+        debug_assert_eq!(self.by_age.len(), self.sessions.len(), "each session has one age");
+
         let is_recent = |logged: &Logged| logged.time.0 > 0 && logged.time.plus(REMEMBERED_MS) > now;
         while let Some((newest, session)) = self.by_age.first() {
             let is_needed = || self.sessions.get(session).is_some_and(is_recent) && !planted::is(Bug::RepeatsForgotten);

@@ -98,6 +98,10 @@ impl Ring {
                 self.drop_first();
             }
         }
+
+        debug_assert!(self.compacted < self.frames.len(), "the newest frame is compacted");
+        debug_assert!(self.compacted_weight <= self.weight);
+        debug_assert!(self.compacted > 0 || self.compacted_weight == 0, "weight is counted without a compacted frame");
     }
 
     /// Drops old frames that all edges have, that is, frames up to index `acknowledged`. A frame stays unless it is at least

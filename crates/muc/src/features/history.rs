@@ -133,6 +133,7 @@ pub(crate) fn is_full(existing: &Existing) -> bool {
 pub(crate) fn trim(existing: &mut Existing) {
     while existing.history.len() > existing.config.history_length as usize || existing.history_bytes > HISTORY_BYTES_MAX {
         let forgotten = existing.history.peek().map_or(0, |message| message.content.as_str().len());
+        debug_assert!(!existing.history.is_empty(), "{} bytes are counted in an empty history", existing.history_bytes);
         existing.history_bytes -= forgotten;
         if !existing.history.dequeue_mut() {
             return;
