@@ -291,7 +291,7 @@ impl<H: Clone> Edge<H> {
             let Some(Waiting { request, .. }) = self.waiting.remove(&place) else { continue };
             self.places.remove(&(request.session.id, request.number));
             let owner =
-                if matches!(request.kind, RequestKind::Accounts(_) | RequestKind::Remote(_)) { "account" } else { "room" };
+                if matches!(request.kind, RequestKind::AccountStanza(_) | RequestKind::Remote(_)) { "account" } else { "room" };
             let text =
                 format!("the {owner}'s servers are currently unreachable; it is not known whether the request was carried out");
             give_up(&request, &StanzaError::wait(text), sessions, out);
@@ -383,9 +383,9 @@ impl<H: Clone> Edge<H> {
     /// because a retry would take effect after the session has left. Stanzas to accounts do not depend on seats, so they stay.
     fn forget_before(&mut self, gone: &Request, sessions: &impl Sessions<Handle = H>, out: &mut Vec<EdgeOutput>) {
         let is_of_node = |kind: &RequestKind| kind.is_repeated_until_answered() && !matches!(kind, RequestKind::LeaveRooms(_));
-        for request in
-            self.take_waiting(gone.session.id, gone.number, |kind| !is_of_node(kind) && !matches!(kind, RequestKind::Accounts(_)))
-        {
+        for request in self.take_waiting(gone.session.id, gone.number, |kind| {
+            !is_of_node(kind) && !matches!(kind, RequestKind::AccountStanza(_))
+        }) {
             let text = "the response was lost before you left; it is not known whether the request was carried out";
             give_up(&request, &StanzaError::wait(text), sessions, out);
         }

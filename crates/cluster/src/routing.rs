@@ -62,7 +62,7 @@ pub enum Destination {
     User(Jid, Stanza),
     /// Send the vCard IQ of a session without the account features to the home of the account.
     Account(AccountIq),
-    /// Send the stanza to the home of this account, as `RequestKind::Accounts`.
+    /// Send the stanza to the home of this account, as `RequestKind::AccountStanza`.
     Accounts(BareJid, Stanza),
     /// Carry out this request about the sender's account, and answer the IQ.
     Registration(Registration, Iq),

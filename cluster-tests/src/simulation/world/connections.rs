@@ -88,7 +88,7 @@ impl World {
     pub fn send_to(&mut self, client: usize, to: usize, stanza: Element) {
         let to = Jid::from(self.clients[to].session.jid.clone());
         let stanza = Stanza::from_element(stanza.with("to", to.as_str())).unwrap_or_else(|error| panic!("{error:?}"));
-        self.ask(client, RequestKind::User(to, stanza));
+        self.ask(client, RequestKind::DirectStanza(to, stanza));
     }
 
     /// How many stanzas between users found no session at the edge of their receiver.

@@ -38,7 +38,7 @@ pub enum RequestKind {
     LeaveRooms(Vec<Element>),
     /// A stanza that goes straight to the shard of its receiver: a chat state, a letter, a bounce, or any stanza of a session
     /// without the account features.
-    User(Jid, Stanza),
+    DirectStanza(Jid, Stanza),
     /// The session binds or unbinds its full JID, or reports its priority.
     Session(SessionRequest),
     /// The edge is about to close its client streams, and the clients will reconnect to other nodes. The home detaches the seats
@@ -47,11 +47,11 @@ pub enum RequestKind {
     /// A request that this version cannot decode.
     Unreadable,
     /// Lists all public rooms. Used in place of [`RequestKind::RoomPage`] below feature level 4.
-    Listings,
+    LegacyRoomList,
     /// Lists one page of the public rooms. Since feature level 4.
     RoomPage(RoomQuery),
     /// Describes one room, or all rooms if `None`, for administrators.
-    Rooms(Option<BareJid>),
+    DescribeRooms(Option<BareJid>),
     /// Searches the rooms, for administrators.
     Search(Search),
     /// Lists bound sessions, for administrators.
@@ -60,9 +60,9 @@ pub enum RequestKind {
     /// if its node is unreachable.
     EndSessions(Vec<Session>),
     /// A vCard IQ of a session without the account features. Since feature level 8.
-    Account(Box<AccountIq>),
+    LegacyVCardIq(Box<AccountIq>),
     /// Reads an account's vCard. From feature level 8 on, it serves only queries that are addressed to a room occupant; other
-    /// queries use [`RequestKind::Account`]. At levels 4 to 7 it serves all vCard queries.
+    /// queries use [`RequestKind::LegacyVCardIq`]. At levels 4 to 7 it serves all vCard queries.
     VCardOf(BareJid),
     /// Replaces the vCard of the session's account; `None` deletes it. The sending node has validated the vCard. Used only at
     /// feature levels 4 to 7.
@@ -75,7 +75,7 @@ pub enum RequestKind {
     File(FileId, FileAction),
     /// A session's stanza to its own account or to another user, at the shard of its own account. Or its query to any account, at
     /// the shard of that account. Since feature level 10, like the following kinds.
-    Accounts(Stanza),
+    AccountStanza(Stanza),
     /// The oldest unconfirmed envelopes from this shard.
     Envelopes(u16, Vec<Envelope>),
     /// A session of this account has ended without taking an archived message.
@@ -136,18 +136,18 @@ impl RequestKind {
     pub fn stanza(&self) -> Option<&Stanza> {
         match self {
             RequestKind::Room(_, stanza) => Some(stanza),
-            RequestKind::User(_, stanza) | RequestKind::Accounts(stanza) => Some(stanza),
+            RequestKind::DirectStanza(_, stanza) | RequestKind::AccountStanza(stanza) => Some(stanza),
             RequestKind::Remote(remote) => Some(&remote.stanza),
             RequestKind::LeaveRooms(_)
             | RequestKind::Session(_)
             | RequestKind::EdgeEnds
             | RequestKind::Unreadable
-            | RequestKind::Listings
+            | RequestKind::LegacyRoomList
             | RequestKind::RoomPage(_)
-            | RequestKind::Rooms(_)
+            | RequestKind::DescribeRooms(_)
             | RequestKind::Search(_)
             | RequestKind::Sessions(_)
-            | RequestKind::Account(_)
+            | RequestKind::LegacyVCardIq(_)
             | RequestKind::VCardOf(_)
             | RequestKind::SetVCard(_)
             | RequestKind::FastTokens(_)

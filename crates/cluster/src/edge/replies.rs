@@ -63,7 +63,7 @@ impl<H: Clone> Edge<H> {
         // Only the reply to a read-only query may be replaced with an error. A logged change has succeeded, so an error would be
         // false. The reply to a change is short, and is always delivered.
         let is_query = !reply.is_logged
-            && !matches!(request.kind, RequestKind::User(..))
+            && !matches!(request.kind, RequestKind::DirectStanza(..))
             && matches!(request.kind.stanza(), Some(Stanza::Iq(iq)) if iq.is_request());
         let Some(handle) = is_query.then(|| sessions.find(&request.session)).flatten() else { return Some(reply) };
         let error = match reply.amount(frame) {

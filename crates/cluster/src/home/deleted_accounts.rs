@@ -75,8 +75,8 @@ impl Home {
         match &request.kind {
             RequestKind::Session(SessionRequest::Rebind { .. }) => self.tell(asking, Verdict::Replaced, out),
             kind if kind.is_repeated_until_answered() => return false,
-            RequestKind::User(_, stanza) if !is_over || is_error(stanza) => return false,
-            RequestKind::User(to, stanza) => self.refuse(&to.to_bare(), stanza, asking, &deleted(), out),
+            RequestKind::DirectStanza(_, stanza) if !is_over || is_error(stanza) => return false,
+            RequestKind::DirectStanza(to, stanza) => self.refuse(&to.to_bare(), stanza, asking, &deleted(), out),
             RequestKind::Room(room, stanza) if is_over => self.refuse(room, stanza, asking, &deleted(), out),
             RequestKind::Room(room, stanza) => {
                 let error = StanzaError::wait(
@@ -84,8 +84,8 @@ impl Home {
                 );
                 self.refuse(room, stanza, asking, &error, out);
             }
-            RequestKind::Accounts(stanza) => self.answer_user(stanza.error_reply(&deleted()), asking, out),
-            RequestKind::Account(_) | RequestKind::SetVCard(_) => self.tell(asking, Verdict::Declined, out),
+            RequestKind::AccountStanza(stanza) => self.answer_user(stanza.error_reply(&deleted()), asking, out),
+            RequestKind::LegacyVCardIq(_) | RequestKind::SetVCard(_) => self.tell(asking, Verdict::Declined, out),
             _ => self.done(asking, out),
         }
         true

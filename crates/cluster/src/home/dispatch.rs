@@ -51,7 +51,7 @@ impl Home {
             // This is a retry, and the original's entry is in flight. The answer will go to the node that sent the original. But
             // the session may have moved since. For a direct stanza, this shard would not know of the move, so answer the retry
             // too.
-            if matches!(request.kind, RequestKind::User(..)) && self.settings.has(Feature::SessionMoves) {
+            if matches!(request.kind, RequestKind::DirectStanza(..)) && self.settings.has(Feature::SessionMoves) {
                 self.done(asking, out);
             }
             return;
@@ -77,13 +77,13 @@ impl Home {
                 None => self.ask_room(shard, (room, stanza), found, asking, context, out),
             },
             RequestKind::LeaveRooms(presence) => self.leave_all(shard, presence, asking, context, out),
-            RequestKind::User(_, stanza) if context.disk_full && full_disk::is_message(stanza) => {
+            RequestKind::DirectStanza(_, stanza) if context.disk_full && full_disk::is_message(stanza) => {
                 let error = self.refuse_for_disk();
                 self.answer_user(stanza.error_reply(&error), asking, out);
             }
-            RequestKind::User(to, stanza) => self.ask_user(shard, to, stanza, asking, context.now, out),
+            RequestKind::DirectStanza(to, stanza) => self.ask_user(shard, to, stanza, asking, context.now, out),
             RequestKind::Session(asked) => self.ask_session(shard, asked, asking, context.now, out),
-            RequestKind::Account(iq) => self.ask_account(shard, iq, asking, context, out),
+            RequestKind::LegacyVCardIq(iq) => self.ask_account(shard, iq, asking, context, out),
             RequestKind::VCardOf(account) => {
                 self.query(Query::VCard(account.clone()), asking);
                 self.begin_barrier(out);
@@ -96,7 +96,7 @@ impl Home {
             RequestKind::SetVCard(vcard) => {
                 self.set_vcard(shard, (&request.session.jid.to_bare(), vcard.clone()), asking, context, out)
             }
-            RequestKind::Accounts(stanza) => match files::slot_request(&request.session.jid, stanza, &context.service) {
+            RequestKind::AccountStanza(stanza) => match files::slot_request(&request.session.jid, stanza, &context.service) {
                 Some(iq) => self.ask_slot(shard, iq, asking, context, out),
                 None => self.ask_accounts(shard, stanza, asking, context, out),
             },
@@ -118,9 +118,11 @@ impl Home {
             RequestKind::Resume(resume) => self.resume(shard, *resume, asking, out),
             RequestKind::EdgeEnds => self.edge_ends(shard, asking, out),
             RequestKind::Unreadable => self.tell(asking, Verdict::Unreadable, out),
-            RequestKind::Listings => self.tell(asking, Verdict::Listings(shard.listings()), out),
+            RequestKind::LegacyRoomList => self.tell(asking, Verdict::Listings(shard.listings()), out),
             RequestKind::RoomPage(query) => self.tell(asking, Verdict::RoomPage(shard.room_page(query)), out),
-            RequestKind::Rooms(one) => self.tell(asking, Verdict::Rooms(shard.room_lines_at(one.as_ref(), context.now)), out),
+            RequestKind::DescribeRooms(one) => {
+                self.tell(asking, Verdict::Rooms(shard.room_lines_at(one.as_ref(), context.now)), out)
+            }
             RequestKind::Search(search) => {
                 self.tell(asking, Verdict::Found(shard.found(search, context.now, &context.service.clock_gaps)), out)
             }

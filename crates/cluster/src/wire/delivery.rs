@@ -268,7 +268,7 @@ fn encode_request(request: &Request) -> proto::Request {
             let to = stanza.head().to.clone().unwrap_or_else(|| Jid::from(room.clone()));
             To::Room(proto::ToRoom { room: room.to_string(), stanza: stanza.to_text(from, &to).into() })
         }
-        RequestKind::User(to, stanza) => To::User(stanza.to_text(from, to).into()),
+        RequestKind::DirectStanza(to, stanza) => To::User(stanza.to_text(from, to).into()),
         RequestKind::LeaveRooms(payloads) => {
             let presence = Presence { head: Default::default(), kind: PresenceKind::Unavailable, payloads: payloads.clone() };
             To::Gone(Stanza::Presence(presence).to_text(from, &Jid::from(from.to_bare())).into())
@@ -292,9 +292,9 @@ fn encode_request(request: &Request) -> proto::Request {
             To::Resume(proto::Resume { moves, after, of_account, shards })
         }
         RequestKind::EdgeEnds => To::EdgeEnds(proto::Nothing {}),
-        RequestKind::Listings => To::Listings(proto::Nothing {}),
-        RequestKind::Account(request) => To::Account(accounts::encode_iq(request)),
-        RequestKind::Accounts(stanza) => To::Accounts(accounts::encode_stanza(&from.to_bare(), from, stanza)),
+        RequestKind::LegacyRoomList => To::Listings(proto::Nothing {}),
+        RequestKind::LegacyVCardIq(request) => To::Account(accounts::encode_iq(request)),
+        RequestKind::AccountStanza(stanza) => To::Accounts(accounts::encode_stanza(&from.to_bare(), from, stanza)),
         RequestKind::Envelopes(shard, envelopes) => To::Envelopes(account_steps::encode_envelopes(*shard, envelopes)),
         RequestKind::Push(request) => To::Push(accounts::encode_push(request)),
         RequestKind::Untaken(account, untaken) => To::Untaken(accounts::encode_untaken(account, *untaken)),
@@ -312,7 +312,7 @@ fn encode_request(request: &Request) -> proto::Request {
         RequestKind::RoomPage(query) => To::RoomPage(listings::encode_query(query)),
         // No edge sends `Unreadable`; only the decoder produces it. The value here is just a placeholder.
         RequestKind::Unreadable => To::User(Default::default()),
-        RequestKind::Rooms(room) => To::Rooms(room.as_ref().map(ToString::to_string).unwrap_or_default()),
+        RequestKind::DescribeRooms(room) => To::Rooms(room.as_ref().map(ToString::to_string).unwrap_or_default()),
         RequestKind::Search(Search::Of(account)) => To::RoomsOf(account.to_string()),
         RequestKind::Search(Search::IdleFor(days)) => To::IdleRooms(*days),
         RequestKind::Search(Search::CreatedBy(account)) => To::RoomsCreatedBy(account.to_string()),
@@ -350,7 +350,7 @@ fn decode_kind(kind: proto::request::Ask, session: &Session) -> Decoded<RequestK
         From::Room(to) => RequestKind::Room(BareJid::from_stored(&to.room), stanza(&to.stanza)?.into()),
         From::User(text) => {
             let stanza = stanza(&text)?;
-            RequestKind::User(stanza.head().to.clone().ok_or_else(|| Undecodable::lacks("an addressee"))?, stanza)
+            RequestKind::DirectStanza(stanza.head().to.clone().ok_or_else(|| Undecodable::lacks("an addressee"))?, stanza)
         }
         From::Gone(text) => RequestKind::LeaveRooms(stanza(&text)?.payloads().to_vec()),
         From::Bind(_) => bind(None),
@@ -370,9 +370,9 @@ fn decode_kind(kind: proto::request::Ask, session: &Session) -> Decoded<RequestK
             RequestKind::Resume(Resume { moves, after, of_account, shards })
         }
         From::EdgeEnds(_) => RequestKind::EdgeEnds,
-        From::Listings(_) => RequestKind::Listings,
-        From::Account(request) => RequestKind::Account(Box::new(accounts::decode_iq(&request)?)),
-        From::Accounts(request) => RequestKind::Accounts(accounts::decode_stanza(&request)?),
+        From::Listings(_) => RequestKind::LegacyRoomList,
+        From::Account(request) => RequestKind::LegacyVCardIq(Box::new(accounts::decode_iq(&request)?)),
+        From::Accounts(request) => RequestKind::AccountStanza(accounts::decode_stanza(&request)?),
         From::Envelopes(batch) => {
             RequestKind::Envelopes(account_steps::decode_shard(batch.from)?, account_steps::decode_envelopes(batch)?)
         }
@@ -392,7 +392,7 @@ fn decode_kind(kind: proto::request::Ask, session: &Session) -> Decoded<RequestK
         From::SetVcard(card) => RequestKind::SetVCard(card.xml.as_deref().map(Fragment::from_stored)),
         From::FastTokens(request) => RequestKind::FastTokens(account_steps::fast_tokens::decode_request(request)?),
         From::RoomPage(query) => RequestKind::RoomPage(listings::decode_query(query)?),
-        From::Rooms(room) => RequestKind::Rooms((!room.is_empty()).then(|| BareJid::from_stored(&room))),
+        From::Rooms(room) => RequestKind::DescribeRooms((!room.is_empty()).then(|| BareJid::from_stored(&room))),
         From::RoomsOf(account) => RequestKind::Search(Search::Of(BareJid::from_stored(&account))),
         From::IdleRooms(days) => RequestKind::Search(Search::IdleFor(days)),
         From::RoomsCreatedBy(account) => RequestKind::Search(Search::CreatedBy(BareJid::from_stored(&account))),

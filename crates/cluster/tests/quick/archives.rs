@@ -145,7 +145,7 @@ fn asked(kind: RequestKind) -> (Bench, Edge<Session>, Request) {
 }
 
 fn to_nobody() -> RequestKind {
-    RequestKind::User(Jid::parse("nobody@h/1").unwrap(), Stanza::from_element(ping()).unwrap())
+    RequestKind::DirectStanza(Jid::parse("nobody@h/1").unwrap(), Stanza::from_element(ping()).unwrap())
 }
 
 fn page() -> Element {

@@ -111,13 +111,13 @@ fn what_is_asked_of_every_shard_is_read_as_it_was_said() {
     let of = |of: &str| Some(Jid::parse(of).unwrap());
     for kind in [
         RequestKind::EdgeEnds,
-        RequestKind::Listings,
+        RequestKind::LegacyRoomList,
         RequestKind::RoomPage(room_query(PageAnchor::Index(7))),
         RequestKind::RoomPage(room_query(PageAnchor::After("a@c".into()))),
         RequestKind::RoomPage(RoomQuery { order: RoomOrder::Address, ..room_query(PageAnchor::Before("b@c".into())) }),
         RequestKind::RoomPage(RoomQuery::all(PageRequest { place: PageAnchor::Last, max: 0 })),
-        RequestKind::Rooms(None),
-        RequestKind::Rooms(Some(bare("r@c"))),
+        RequestKind::DescribeRooms(None),
+        RequestKind::DescribeRooms(Some(bare("r@c"))),
         RequestKind::Search(Search::Of(bare("a@h"))),
         RequestKind::Search(Search::IdleFor(30)),
         RequestKind::Search(Search::CreatedBy(bare("a@h"))),
@@ -135,7 +135,7 @@ fn what_is_asked_of_every_shard_is_read_as_it_was_said() {
 fn a_request_that_cannot_be_read_is_known_by_session_and_number() {
     let session = Session { jid: FullJid::parse("a@h/1").unwrap(), id: 7 };
     let text = "<message xmlns='jabber:client' to='b@h'><body>good</body></message>";
-    let kind = RequestKind::User(Jid::parse("b@h").unwrap(), Stanza::from_text(text.as_bytes()).unwrap());
+    let kind = RequestKind::DirectStanza(Jid::parse("b@h").unwrap(), Stanza::from_text(text.as_bytes()).unwrap());
     let request = Request { session: session.clone(), generation: 0, number: 3, floor: 2, kind };
     let mut bytes = ToHome::Request(Box::new(request)).encode();
     let at = bytes.windows(6).position(|six| six == b"<body>").unwrap();

@@ -77,7 +77,10 @@ fn a_session_of_a_deleted_account_is_not_taken_for_the_next_one() {
 
     let message = || Stanza::from_element(say("it is me")).unwrap();
     assert!(bench.ask("ann", join("Ann"))[0].contains("your account was deleted"));
-    assert!(bench.put("ann", RequestKind::User(Jid::parse("bob@h").unwrap(), message()))[0].contains("your account was deleted"));
+    assert!(
+        bench.put("ann", RequestKind::DirectStanza(Jid::parse("bob@h").unwrap(), message()))[0]
+            .contains("your account was deleted")
+    );
     bench.put(
         "ann",
         RequestKind::Session(SessionRequest::Rebind { session: former.clone(), attachment, priority: Some(0), has_state: false }),

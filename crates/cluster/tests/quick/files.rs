@@ -37,7 +37,7 @@ impl Bench {
         let iq = format!(
             "<iq xmlns='jabber:client' type='get' id='s' to='upload.h'><request xmlns='urn:xmpp:http:upload:0' {attributes}/></iq>"
         );
-        self.put(who, RequestKind::Accounts(Stanza::from_text(iq.as_bytes()).unwrap()));
+        self.put(who, RequestKind::AccountStanza(Stanza::from_text(iq.as_bytes()).unwrap()));
     }
 
     /// The id of a new slot, or the error stanza.

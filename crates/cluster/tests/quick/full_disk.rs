@@ -43,7 +43,7 @@ fn only_what_adds_data_has_to_wait() {
         assert_eq!((sent.contains("<error type='wait'"), sent.contains("<error")), (waits, waits), "{asked}: {sent}");
     }
     let direct = Stanza::from_element(element("<message type='chat' to='bob@h'><body>hi</body></message>")).unwrap();
-    bench.put("ann", RequestKind::User(Jid::parse("bob@h").unwrap(), direct));
+    bench.put("ann", RequestKind::DirectStanza(Jid::parse("bob@h").unwrap(), direct));
     let [Direct::Stanza { bytes, .. }] = &bench.last_frame.direct[..] else { panic!("{:?}", bench.last_frame) };
     assert!(String::from_utf8_lossy(bytes).contains("disk is full"));
     assert_eq!(bench.replica.take_refused().disk, 7);

@@ -178,7 +178,7 @@ fn a_stanza_from_user_to_user_is_logged_once_and_who_is_typing_is_not() {
     let body = Element::new("body", ns::CLIENT).with_text("psst");
     let message =
         |payload: Element| Element::new("message", ns::CLIENT).with("to", "bob@h/1").with("type", "chat").with_child(payload);
-    let ask = |payload: Element| RequestKind::User(to.clone(), Stanza::from_element(message(payload)).unwrap());
+    let ask = |payload: Element| RequestKind::DirectStanza(to.clone(), Stanza::from_element(message(payload)).unwrap());
     let request = Request { session: session("ann"), generation: 0, number: 9, floor: 9, kind: ask(body) };
     assert!(bench.repeat(&request).is_empty(), "not before it is committed");
     bench.repeat(&request);

@@ -162,7 +162,7 @@ fn the_next_process_of_a_node_does_not_give_back_what_waits_for_a_session() {
     let mut bench = with_a_session_whose_node_has_restarted();
     let (after, bob) = (bench.index, session("bob"));
     let message = Element::new("message", ns::CLIENT).with("to", bob.jid.as_str()).with("type", "chat");
-    bench.put("ann", RequestKind::User(Jid::from(bob.jid.clone()), Stanza::from_element(message).unwrap()));
+    bench.put("ann", RequestKind::DirectStanza(Jid::from(bob.jid.clone()), Stanza::from_element(message).unwrap()));
     bench.commit_all();
     let (table, mut edge, mut out) =
         (RecordedSessions { is_empty: true, ..RecordedSessions::default() }, Edge::new(THERE.node), Vec::new());
@@ -177,7 +177,7 @@ fn a_node_that_was_wrongly_taken_for_dead_delivers_what_has_waited_for_its_sessi
     let mut bench = with_a_session_whose_node_has_restarted();
     let (after, bob, mut out) = (bench.index, session("bob"), Vec::new());
     let message = Element::new("message", ns::CLIENT).with("to", bob.jid.as_str()).with("type", "chat").with("id", "meanwhile");
-    bench.put("ann", RequestKind::User(Jid::from(bob.jid.clone()), Stanza::from_element(message).unwrap()));
+    bench.put("ann", RequestKind::DirectStanza(Jid::from(bob.jid.clone()), Stanza::from_element(message).unwrap()));
     bench.commit_all();
     // The second incarnation is the same process, and still has the session.
     let (lives, after) = (vec![1, 2], Some(after));
@@ -201,7 +201,7 @@ fn a_message_to_a_session_without_a_node_goes_one_way() {
             let mut bench = with_a_session_whose_node_has_restarted();
             let (after, bob, mut out) = (bench.index, session("bob"), Vec::new());
             let message = Element::new("message", ns::CLIENT).with("to", bob.jid.as_str()).with("type", "chat");
-            bench.put("ann", RequestKind::User(Jid::from(bob.jid.clone()), Stanza::from_element(message).unwrap()));
+            bench.put("ann", RequestKind::DirectStanza(Jid::from(bob.jid.clone()), Stanza::from_element(message).unwrap()));
             if is_resumed {
                 bench.put("bob", RequestKind::Resume(Resume { moves: 1, after, of_account: true, shards: 2 }));
             }

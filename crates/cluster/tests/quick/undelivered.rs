@@ -34,7 +34,7 @@ fn whisper(bench: &mut Bench) -> Vec<String> {
 }
 
 fn write(bench: &mut Bench) {
-    let ask = RequestKind::User(Jid::parse("bob@h/1").unwrap(), Stanza::from_element(message("bob@h/1")).unwrap());
+    let ask = RequestKind::DirectStanza(Jid::parse("bob@h/1").unwrap(), Stanza::from_element(message("bob@h/1")).unwrap());
     bench.put("ann", ask);
 }
 

@@ -83,14 +83,15 @@ fn way_back(hub: &Hub, session: Session, text: &[u8], why: Undelivered) -> Optio
     let remote_receiver = stanza.head().to.as_ref().filter(|to| domains.is_remote(to));
     let receiver = remote_receiver.unwrap_or(&session.jid);
     if let Some(WayBack { from, at, kind }) = invitations::to_inviter(&stanza, receiver, &hub.service_domain, why) {
-        let kind = if let RequestKind::User(to, error) = kind { hub.request_to_user(&from.to_bare(), to, error) } else { kind };
+        let kind =
+            if let RequestKind::DirectStanza(to, error) = kind { hub.request_to_user(&from.to_bare(), to, error) } else { kind };
         return Some(WayBack { from, at, kind });
     }
     if remote_receiver.is_some() || stanza.head().from.as_ref().is_some_and(|from| domains.is_remote(from)) {
         return remote::way_back(hub, &stanza, remote_receiver.is_some(), why);
     }
     let (sender, error) = bounced(stanza, why)?;
-    Some(WayBack { from: session.jid, at: sender.to_bare(), kind: RequestKind::User(Jid::from(sender), error) })
+    Some(WayBack { from: session.jid, at: sender.to_bare(), kind: RequestKind::DirectStanza(Jid::from(sender), error) })
 }
 
 /// The request that delivers a bounce error to the original sender.

@@ -234,7 +234,7 @@ impl Hub {
     async fn pages(&self, of_shard: &RoomQuery) -> Result<Vec<RoomPage>, Vec<u16>> {
         // Without this feature, a home can only list all its rooms, so this node selects the page itself.
         let has_pages = self.service().has(Feature::RoomPages);
-        let request = || if has_pages { RequestKind::RoomPage(of_shard.clone()) } else { RequestKind::Listings };
+        let request = || if has_pages { RequestKind::RoomPage(of_shard.clone()) } else { RequestKind::LegacyRoomList };
         let pages = |verdict| match verdict {
             Verdict::RoomPage(page) => Some(vec![page]),
             Verdict::Listings(rooms) => Some(vec![of_shard.page_of(rooms)]),
@@ -249,14 +249,14 @@ impl Hub {
             Verdict::Rooms(rooms) => Some(rooms),
             _ => None,
         };
-        let mut all = self.ask_all(|| RequestKind::Rooms(None), rooms).await?;
+        let mut all = self.ask_all(|| RequestKind::DescribeRooms(None), rooms).await?;
         all.sort_by(|one, other| one.jid.cmp(&other.jid));
         Ok(all)
     }
 
     /// Looks up one room. The flag says whether the room's shard answered. `(None, true)` means that the room does not exist.
     pub async fn room(&self, room: &BareJid) -> (Option<RoomLine>, bool) {
-        let answer = self.ask_own(self.shard_of(room), RequestKind::Rooms(Some(room.clone())));
+        let answer = self.ask_own(self.shard_of(room), RequestKind::DescribeRooms(Some(room.clone())));
         match timeout(LIST_MAX, answer).await {
             Ok(Ok(Some(Verdict::Rooms(rooms)))) => (rooms.into_iter().next(), true),
             _ => (None, false),

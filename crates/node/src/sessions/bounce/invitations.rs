@@ -29,7 +29,7 @@ pub(super) fn to_inviter(stanza: &Stanza, invitee: &Jid, rooms: &BareJid, why: U
     let (from, kind) = if at == room {
         (rooms, RequestKind::Room(room.clone(), error.into()))
     } else {
-        (&room, RequestKind::User(inviter, error))
+        (&room, RequestKind::DirectStanza(inviter, error))
     };
     Some(WayBack { from: from.with_resource("node").ok()?, at, kind })
 }

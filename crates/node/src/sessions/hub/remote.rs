@@ -20,7 +20,7 @@ impl Hub {
         let service = self.service();
         match service.has_gateway() && [from, &to].iter().any(|jid| service.domains.is_remote(jid)) {
             true => RequestKind::Remote(Box::new(RemoteStanza::new(from.clone(), to, stanza))),
-            false => RequestKind::User(to, stanza),
+            false => RequestKind::DirectStanza(to, stanza),
         }
     }
 

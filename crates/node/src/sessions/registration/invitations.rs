@@ -60,7 +60,7 @@ impl Registrar {
 async fn introduce(hub: Arc<Hub>, newcomer: BareJid, (inviter, generation): (BareJid, u64)) {
     for (sender, presence) in invitation::introductions(&newcomer, &inviter) {
         if hub.generation_of(&inviter) == generation {
-            _ = ask_as(&hub, sender, hub.shard_of(sender), RequestKind::Accounts(presence)).await;
+            _ = ask_as(&hub, sender, hub.shard_of(sender), RequestKind::AccountStanza(presence)).await;
         }
     }
 }

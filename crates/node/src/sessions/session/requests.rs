@@ -178,7 +178,7 @@ impl Requests {
     /// Sends a stanza to a user of this service. The home's answer, if any, arrives in the session's queue.
     pub async fn ask_user(&self, to: Jid, stanza: Stanza) {
         let shard = self.hub.shard_of(&to.to_bare());
-        drop(self.ask(shard, RequestKind::User(to, stanza)).await);
+        drop(self.ask(shard, RequestKind::DirectStanza(to, stanza)).await);
     }
 
     /// Sends a stanza to the home of `account`. The home's answer, if any, arrives in the session's queue.
@@ -195,7 +195,7 @@ impl Requests {
             return self.reply(stanza.error_reply(&StanzaError::wait("the account's nodes cannot be reached; try again later")));
         }
         let turn = self.turn_for(is_query).await;
-        drop(self.hub.ask(&self.handle, shard, RequestKind::Accounts(stanza), turn));
+        drop(self.hub.ask(&self.handle, shard, RequestKind::AccountStanza(stanza), turn));
     }
 
     /// Sets the session's priority, and sends the presence to the sessions of its account (RFC 6121 §4.2.2, §4.4.2, §4.5.2).
@@ -208,7 +208,7 @@ impl Requests {
         self.handle.change_header(|header| header.priority = priority);
         if self.handle.has_account_features() {
             // The edge sends the client an error if the request fails.
-            return drop(self.hub.ask(&self.handle, shard, RequestKind::Accounts(Stanza::Presence(presence)), turn).await);
+            return drop(self.hub.ask(&self.handle, shard, RequestKind::AccountStanza(Stanza::Presence(presence)), turn).await);
         }
         // This presence needs two requests: the first sets the priority, and the second broadcasts the presence. Homes detect
         // duplicates by number, and a stanza has only one number. The first request is idempotent, so it goes without. The home
@@ -220,7 +220,8 @@ impl Requests {
             Turn::default(),
         ));
         // The result is ignored, because the edge sends the client an error if the request fails.
-        let _ = self.hub.ask(&self.handle, shard, RequestKind::User(account.into(), Stanza::Presence(presence)), turn).await;
+        let _ =
+            self.hub.ask(&self.handle, shard, RequestKind::DirectStanza(account.into(), Stanza::Presence(presence)), turn).await;
     }
 
     /// Makes the session non-resumable, and leaves all its rooms. Private messages from occupants bounce if the client has not

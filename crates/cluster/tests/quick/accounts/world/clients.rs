@@ -142,14 +142,14 @@ impl World {
                 reply.inspect(|reply| client.take(reply));
                 0
             }
-            Destination::Accounts(at, stanza) => self.put(who, &at, RequestKind::Accounts(stanza)),
-            Destination::User(to, stanza) => self.put(who, &to.to_bare(), RequestKind::User(to, stanza)),
+            Destination::Accounts(at, stanza) => self.put(who, &at, RequestKind::AccountStanza(stanza)),
+            Destination::User(to, stanza) => self.put(who, &to.to_bare(), RequestKind::DirectStanza(to, stanza)),
             Destination::Broadcast { presence, .. } if client.has_account_features => {
-                self.put(who, &own, RequestKind::Accounts(Stanza::Presence(presence)))
+                self.put(who, &own, RequestKind::AccountStanza(Stanza::Presence(presence)))
             }
             Destination::Broadcast { presence, priority, .. } => {
                 self.change_binding(who, |session| SessionRequest::Presence { session, priority });
-                self.put(who, &own, RequestKind::User(own.clone().into(), Stanza::Presence(presence)))
+                self.put(who, &own, RequestKind::DirectStanza(own.clone().into(), Stanza::Presence(presence)))
             }
             other => panic!("the bench has no route for {other:?}"),
         }
