@@ -404,7 +404,7 @@ impl Home {
         self.end_detached_sessions(shard, now, out);
         self.absent.tick(now, self.settings.grace_ms);
         self.clear_deleted_accounts(shard, now, out);
-        self.end_what_is_over(shard, out);
+        self.expire_bans_and_mutes(shard, out);
         self.give_up_lookups(shard, now, out);
         self.tend_outbox(shard, now, out);
         self.tend_pushes(shard, out);

@@ -10,7 +10,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tonic::service::Routes;
 
-use crate::consensus::{self, Mine, Replicas, Service, SnapshotQueues, SnapshotReceiver, SnapshotShortage, Streams, Turns};
+use crate::consensus::{self, GroupGuard, Replicas, Service, SnapshotQueues, SnapshotReceiver, SnapshotShortage, Streams, Turns};
 use crate::disk::{Disk, unreadable};
 use crate::memory::PeerMemory;
 use crate::transport::{Channel, Death, Transport, TransportLimits, says_old_copy};
@@ -186,8 +186,8 @@ impl RaftNode {
             if group.0 >= GroupId::RESERVED {
                 return Err(GroupStartError::Reserved(group));
             }
-            let mine = self.0.turns.start(group).await;
-            let (replica, applied) = consensus::start(&self.0, group, &mine).await?;
+            let guard = self.0.turns.lock_for_start(group).await;
+            let (replica, applied) = consensus::start(&self.0, group, &guard).await?;
             Ok((Group(replica), applied))
         })
     }
@@ -200,12 +200,12 @@ impl RaftNode {
     /// Stops this node's replica of `group`, and keeps the replica's data on disk.
     pub fn stop(&self, group: GroupId) -> Later<'_, ()> {
         Box::pin(async move {
-            let mine = self.0.turns.stop(group).await;
-            self.end(group, &mine).await;
+            let guard = self.0.turns.lock_for_stop(group).await;
+            self.end(group, &guard).await;
         })
     }
 
-    async fn end(&self, group: GroupId, _mine: &Mine) {
+    async fn end(&self, group: GroupId, _guard: &GroupGuard) {
         if let Some(replica) = self.0.replicas.remove(group) {
             replica.shutdown().await;
         }
@@ -215,8 +215,8 @@ impl RaftNode {
     /// from the group. The node may later rejoin as a learner.
     pub fn forget(&self, group: GroupId) -> Later<'_, ()> {
         Box::pin(async move {
-            let mine = self.0.turns.stop(group).await;
-            self.end(group, &mine).await;
+            let guard = self.0.turns.lock_for_stop(group).await;
+            self.end(group, &guard).await;
             consensus::forget(&self.0, group).await;
         })
     }

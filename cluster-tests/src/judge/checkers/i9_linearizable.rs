@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn who_enters_is_told_what_it_is_at_that_place_of_the_log() {
+    fn a_join_reports_the_affiliation_at_its_log_index() {
         let enters = "a/x asks s1 affiliation b admin\nb/y asks s2 enter bob\na/x told s1 done\nb/y told s2 inside bob none";
         let history = format!("{MADE}{enters}");
         passes(&history, &format!("{MADE_LOG}2 b/y join bob\n3 a/x affiliation b admin"), 3);

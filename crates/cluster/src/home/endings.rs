@@ -48,7 +48,7 @@ impl Endings {
 impl Home {
     /// Lifts all expired bans and mutes. A moderator may have changed an expiry since it was scheduled, so the room's current
     /// state decides what has expired.
-    pub(super) fn end_what_is_over(&mut self, shard: &Shard, out: &mut Vec<HomeOutput>) {
+    pub(super) fn expire_bans_and_mutes(&mut self, shard: &Shard, out: &mut Vec<HomeOutput>) {
         while self.has_capacity()
             && let Some(jid) = self.endings.over(self.clock)
         {

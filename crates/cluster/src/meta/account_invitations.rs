@@ -148,7 +148,8 @@ impl Meta {
         now < invitation.until() && self.is_authorized(invitation)
     }
 
-    /// Whether the inviter exists and could create this invitation now. Only admins fix a name, because it may be an admin's.
+    /// Whether the inviter exists and could create this invitation now. Only admins may choose the invitee's name: it could be
+    /// listed in `admins`.
     fn is_authorized(&self, invitation: &AccountInvitation) -> bool {
         let Some((inviter, generation)) = &invitation.inviter else { return true };
         let is_active =

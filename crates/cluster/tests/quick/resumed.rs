@@ -195,7 +195,7 @@ fn a_node_that_was_wrongly_taken_for_dead_delivers_what_has_waited_for_its_sessi
 }
 
 #[test]
-fn a_message_to_a_session_without_a_node_goes_one_way() {
+fn a_message_to_a_detached_session_bounces_unless_it_resumes() {
     bench::finds("untaken-after-resume", "a wrong number of bounces", || {
         for is_resumed in [false, true] {
             let mut bench = with_a_session_whose_node_has_restarted();

@@ -80,7 +80,7 @@ async fn open(
     crate::telemetry::logging::name_node(identity.record.node, &identity.record.cluster);
     warn_of_other_cluster(&settings, &identity);
     if let Some(door) = &door {
-        door.belongs_to(&identity.record.cluster, &settings);
+        door.mark_member_of(&identity.record.cluster, &settings);
     }
     let address = asked_for(&settings, &identity);
     let failed = |cause| ClusterError::Listen(address, cause);

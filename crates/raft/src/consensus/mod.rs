@@ -59,4 +59,4 @@ pub(crate) use snapshot_receiver::SnapshotReceiver;
 pub(crate) use start::{create, forget, start};
 pub(crate) use state_export::acknowledged;
 pub(crate) use transfer::transfer;
-pub(crate) use turn::{Mine, Turns};
+pub(crate) use turn::{GroupGuard, Turns};

@@ -24,7 +24,7 @@ use super::pulse;
 use super::replica::Replica;
 use super::snapshot::LastOutgoing;
 use super::state_export::ForBackups;
-use super::turn::Mine;
+use super::turn::GroupGuard;
 use super::types::{Raft, SnapshotMeta};
 use crate::node::{Inner, blocking};
 use crate::open_error::advice;
@@ -33,14 +33,18 @@ use crate::steps::Pair;
 use crate::{Applied, GroupId, GroupStartError, NodeId, RaftSettings, Step, recovery};
 
 /// Starts the replica of a group and registers it, so that requests from peers reach it.
-pub(crate) async fn start(node: &Arc<Inner>, group: GroupId, mine: &Mine) -> Result<(Arc<Replica>, Applied), GroupStartError> {
+pub(crate) async fn start(
+    node: &Arc<Inner>,
+    group: GroupId,
+    guard: &GroupGuard,
+) -> Result<(Arc<Replica>, Applied), GroupStartError> {
     if node.replicas.get(group).is_some() {
         return Err(GroupStartError::Running(group));
     }
     let failed = |reason: String| GroupStartError::Failed { group, reason };
     let log = GroupLog::new(node.disk.log.clone(), group.0);
     log.remember().await;
-    let waiting = mine.interrupted.run_until_cancelled(state(node, group, &log));
+    let waiting = guard.interrupted.run_until_cancelled(state(node, group, &log));
     let (position, pairs) = waiting.await.ok_or_else(|| failed("the replica was stopped during startup".to_owned()))??;
     let (steps, applied) = Applied::new();
     let index = position.last_log_id.as_ref().map(|id| id.index);

@@ -21,7 +21,7 @@ struct Turn {
 }
 
 /// A guard that gives exclusive control of a group until it is dropped.
-pub(crate) struct Mine {
+pub(crate) struct GroupGuard {
     /// Cancelled when another task wants to stop the group. A task that is still starting the group then gives up.
     pub interrupted: CancellationToken,
     _lock: OwnedMutexGuard<()>,
@@ -29,20 +29,20 @@ pub(crate) struct Mine {
 
 impl Turns {
     /// Takes the group's lock, so that the caller can start the group.
-    pub async fn start(&self, group: GroupId) -> Mine {
+    pub async fn lock_for_start(&self, group: GroupId) -> GroupGuard {
         let turn = self.of(group);
         let lock = turn.lock.clone().lock_owned().await;
         let interrupted = CancellationToken::new();
         *held(&turn.starting) = interrupted.clone();
-        Mine { interrupted, _lock: lock }
+        GroupGuard { interrupted, _lock: lock }
     }
 
     /// Takes the group's lock, so that the caller can stop the group. Interrupts any task that is still starting the group.
-    pub async fn stop(&self, group: GroupId) -> Mine {
+    pub async fn lock_for_stop(&self, group: GroupId) -> GroupGuard {
         let turn = self.of(group);
         held(&turn.starting).cancel();
         let lock = turn.lock.clone().lock_owned().await;
-        Mine { interrupted: CancellationToken::new(), _lock: lock }
+        GroupGuard { interrupted: CancellationToken::new(), _lock: lock }
     }
 
     fn of(&self, group: GroupId) -> Arc<Turn> {

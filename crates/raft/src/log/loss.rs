@@ -103,7 +103,7 @@ fn scan_later_frames(settings: &LogSettings, index: &mut Index, next_frame: u64)
         while let Some((offset, frame)) = frame::find(&loaded.bytes, at, next_frame..=u64::MAX, &binding) {
             at = offset + frame::HEAD_BYTES;
             if frame.kind == FrameKind::Unknown {
-                return Err(loaded.newer(offset, "frame"));
+                return Err(loaded.unknown_type_error(offset, "frame"));
             }
             if frame.kind != FrameKind::Seal {
                 at = frame.end;

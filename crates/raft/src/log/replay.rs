@@ -110,7 +110,7 @@ impl<'a> Replay<'a> {
                 FrameKind::Start => return Err(loaded.damaged(at, "unexpected start frame in the middle of a segment")),
                 FrameKind::Changes => self.apply(loaded, &loaded.ops(&frame)?, at)?,
                 FrameKind::Last => return self.last(loaded, frame.end),
-                FrameKind::Unknown => return Err(loaded.newer(at, "frame")),
+                FrameKind::Unknown => return Err(loaded.unknown_type_error(at, "frame")),
                 FrameKind::Seal => return self.open_end(loaded, at, frame.end),
             }
             at = frame.end;
@@ -125,7 +125,7 @@ impl<'a> Replay<'a> {
         let frame = frame::read(&loaded.bytes, HEADER_BYTES, &loaded.binding);
         let frame = frame.ok_or_else(|| loaded.damaged(HEADER_BYTES, "the first frame is invalid"))?;
         if frame.kind == FrameKind::Unknown {
-            return Err(loaded.newer(HEADER_BYTES, "frame"));
+            return Err(loaded.unknown_type_error(HEADER_BYTES, "frame"));
         }
         let ops = loaded.ops(&frame)?;
         if self.next_frame.is_none() {
@@ -208,7 +208,7 @@ impl Loaded {
         while !body.is_empty() {
             let (offset, kind) = (frame.body.end - body.len(), body[0]);
             let op = Op::read(&mut body).ok_or_else(|| match op::is_unknown(kind) {
-                true => self.newer(offset, "change"),
+                true => self.unknown_type_error(offset, "change"),
                 false => self.damaged(offset, "this change is truncated"),
             })?;
             ops.push((offset as u32, op));
@@ -218,7 +218,7 @@ impl Loaded {
 
     /// The error for an unknown type of segment frame or op. The checksum is valid, so a newer version must have written the
     /// data.
-    pub fn newer(&self, offset: usize, what: &str) -> LogError {
+    pub fn unknown_type_error(&self, offset: usize, what: &str) -> LogError {
         let what = format!("the {what} at byte {offset} has a type that this version does not know");
         LogError::Newer { file: self.segment.path.clone(), what }
     }

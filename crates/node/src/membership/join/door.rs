@@ -95,7 +95,7 @@ impl Door {
     }
 
     /// Makes the join port report this node as a member of `cluster`. The node need not have registered with meta yet.
-    pub fn belongs_to(&self, cluster: &str, settings: &ClusterSettings) {
+    pub fn mark_member_of(&self, cluster: &str, settings: &ClusterSettings) {
         *self.state.locked() = joining(cluster, settings);
     }
 

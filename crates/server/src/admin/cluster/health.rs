@@ -49,7 +49,7 @@ impl ClusterStatus {
         let homeless: Vec<Option<u16>> = self.groups.iter().filter(|group| !group.is_led()).map(|group| group.shard).collect();
         if !homeless.is_empty() {
             let text = format!("{} no reachable leader; check that a majority of the replicas is running", have(&homeless));
-            self.say(ClusterHealth::Unavailable, text);
+            self.degrade(ClusterHealth::Unavailable, text);
         }
     }
 
@@ -58,14 +58,14 @@ impl ClusterStatus {
         if self.members() == 2 && all_serve {
             let text =
                 "the cluster has only two nodes and loses quorum if either fails; add a third node to tolerate one failure";
-            self.say(ClusterHealth::Degraded, text.to_owned());
+            self.degrade(ClusterHealth::Degraded, text.to_owned());
         }
         let said: Vec<String> = self.nodes.iter().filter_map(|line| self.against(line)).collect();
-        said.into_iter().for_each(|text| self.say(ClusterHealth::Degraded, text));
+        said.into_iter().for_each(|text| self.degrade(ClusterHealth::Degraded, text));
         if self.nodes.iter().any(|line| self.is_missed(line)) {
             let text = "the missing nodes cannot be removed, because their shards have lost quorum. Restart them. If \
                 their disks are lost, recover the data of the other nodes with `conclave backup salvage`";
-            self.say(ClusterHealth::Unavailable, text.to_owned());
+            self.degrade(ClusterHealth::Unavailable, text.to_owned());
         }
     }
 
@@ -106,13 +106,16 @@ impl ClusterStatus {
         let short = |group: &&GroupLine| group.voters.len() < replicas;
         let few: Vec<Option<u16>> = self.groups.iter().filter(short).map(|group| group.shard).collect();
         if !few.is_empty() {
-            self.say(ClusterHealth::Degraded, format!("{} fewer than {replicas} replicas; more are being added", have(&few)));
+            self.degrade(ClusterHealth::Degraded, format!("{} fewer than {replicas} replicas; more are being added", have(&few)));
         }
         let is_up = |node: u32| self.nodes.iter().any(|line| line.node == node && line.stands == NodeStands::Serving);
         let late = |group: &&GroupLine| group.behind.iter().any(|behind| behind.entries > BEHIND_MAX && is_up(behind.node));
         let late: Vec<Option<u16>> = self.groups.iter().filter(late).map(|group| group.shard).collect();
         if !late.is_empty() {
-            self.say(ClusterHealth::Degraded, format!("a replica of {} is more than {BEHIND_MAX} entries behind", named(&late)));
+            self.degrade(
+                ClusterHealth::Degraded,
+                format!("a replica of {} is more than {BEHIND_MAX} entries behind", named(&late)),
+            );
         }
     }
 
@@ -126,16 +129,16 @@ impl ClusterStatus {
             }
             _ => Vec::new(),
         }));
-        texts.into_iter().for_each(|text| self.say(ClusterHealth::Degraded, text));
+        texts.into_iter().for_each(|text| self.degrade(ClusterHealth::Degraded, text));
     }
 
     fn judge_alarms(&mut self) {
         for text in self.alarms() {
-            self.say(ClusterHealth::Degraded, text);
+            self.degrade(ClusterHealth::Degraded, text);
         }
     }
 
-    fn say(&mut self, health: ClusterHealth, reason: String) {
+    fn degrade(&mut self, health: ClusterHealth, reason: String) {
         self.health = self.health.max(health);
         self.reasons.push(reason);
     }

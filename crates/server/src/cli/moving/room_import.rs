@@ -47,7 +47,7 @@ struct CheckedRoom<'a> {
 #[derive(Default)]
 struct NewMessages {
     first: u64,
-    /// The refused and repeated ones, in order.
+    /// Positions of the refused and duplicate messages to skip, ascending.
     except: Vec<u64>,
     count: u64,
     bytes: u64,
