@@ -21,13 +21,6 @@ use conclave_xmpp::{
 
 pub use domain::caps;
 
-/// The authenticated sender of a stanza.
-#[derive(Clone, Copy, Debug)]
-pub enum StanzaOrigin<'a> {
-    /// A client of a local account, or a remote user of the rooms, with the JID of its session.
-    Client(&'a FullJid),
-}
-
 /// What routing needs to know about the server. The functions are lazy, because each costs a lock or a system
 /// call. Routing a stanza to a room calls none of them.
 pub struct RoutingContext<'a> {
@@ -83,9 +76,8 @@ pub enum Destination {
     RoomList(Box<RoomQuery>, Stanza),
 }
 
-/// Routes one stanza.
-pub fn route(origin: StanzaOrigin, stanza: Stanza, context: &RoutingContext) -> Destination {
-    let StanzaOrigin::Client(sender) = origin;
+/// Routes one stanza. `sender` is the authenticated session of a local client or of a remote user.
+pub fn route(sender: &FullJid, stanza: Stanza, context: &RoutingContext) -> Destination {
     if let Some(reply) = guests::intercept(sender, &stanza, context) {
         return reply;
     }

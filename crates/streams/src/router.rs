@@ -5,7 +5,7 @@ use std::sync::Arc;
 use conclave_accounts::RemoteStanza;
 use conclave_accounts::features::push::PushId;
 use conclave_cluster::delivery::request::RequestKind;
-use conclave_cluster::routing::{self, Destination, RoutingContext, StanzaOrigin};
+use conclave_cluster::routing::{self, Destination, RoutingContext};
 use conclave_muc::discovery;
 use conclave_muc::discovery::commands::{self, CommandPlan};
 use conclave_node::locks::Locked;
@@ -31,9 +31,9 @@ pub async fn route(requests: &mut Requests, stanza: Stanza, terms: &Terms) {
 /// Routes a stanza that is within its sender's budget. A remote session needs no `registrar`.
 pub(crate) async fn deliver(requests: &mut Requests, stanza: Stanza, rooms_max: usize, registrar: Option<&Arc<Registrar>>) {
     let handle = requests.handle();
-    let origin = StanzaOrigin::Client(&handle.session.jid);
+    let sender = &handle.session.jid;
     // Box the futures for rare destinations. Otherwise they would increase the memory size of every connection's task.
-    match in_context(requests, handle.has_account_features(), |context| routing::route(origin, stanza, context)) {
+    match in_context(requests, handle.has_account_features(), |context| routing::route(sender, stanza, context)) {
         Destination::Reply(answer) => requests.reply(answer),
         Destination::Room(room, stanza) => requests.ask_room(room, stanza, rooms_max).await,
         Destination::User(to, stanza) => requests.ask_user(to, stanza).await,

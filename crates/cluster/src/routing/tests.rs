@@ -153,7 +153,7 @@ fn route_from_ann(stanza: Stanza, feature_level: u32) -> Destination {
         components: &Vec::new,
         has_blocklist: &|| false,
     };
-    route(StanzaOrigin::Client(&FullJid::parse("ann@host/desk").unwrap()), stanza, &context)
+    route(&FullJid::parse("ann@host/desk").unwrap(), stanza, &context)
 }
 
 fn describe(destination: Destination) -> String {

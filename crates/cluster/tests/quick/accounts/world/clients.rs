@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use conclave_accounts::{BindOptions, SessionRequest};
 use conclave_cluster::Sessions;
 use conclave_cluster::delivery::request::RequestKind;
-use conclave_cluster::routing::{Destination, RoutingContext, StanzaOrigin, route};
+use conclave_cluster::routing::{Destination, RoutingContext, route};
 use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{BareJid, Encoded, Session, Stanza, Timestamp};
 
@@ -137,7 +137,7 @@ impl World {
             components: &Vec::new,
             has_blocklist: &|| self.data(own.local().unwrap()).profile().has_blocklist,
         };
-        match route(StanzaOrigin::Client(&client.session.jid), stanza, &context) {
+        match route(&client.session.jid, stanza, &context) {
             Destination::Reply(reply) => {
                 reply.inspect(|reply| client.take(reply));
                 0
