@@ -5,42 +5,69 @@
 //! barrier has passed. Each room therefore has a single order of events.
 
 mod absent;
+#[path = "home/accounts/imports.rs"]
 mod account_imports;
+#[path = "home/accounts/queries.rs"]
 mod account_queries;
 mod ahead;
+#[path = "home/rooms/archive_queries.rs"]
 mod archive_queries;
 mod barrier;
+#[path = "home/sessions/bounces.rs"]
 mod bounces;
+#[path = "home/rooms/budgets.rs"]
 mod budgets;
+#[path = "home/accounts/decisions.rs"]
 mod decisions;
+#[path = "home/accounts/deleted_accounts.rs"]
 mod deleted_accounts;
+#[path = "home/sessions/detached_sessions.rs"]
 mod detached_sessions;
 mod directory;
 mod dispatch;
+#[path = "home/rooms/endings.rs"]
 mod endings;
+#[path = "home/accounts/fast_tokens.rs"]
 mod fast_tokens;
+#[path = "home/accounts/files.rs"]
 mod files;
 mod full_disk;
+#[path = "home/rooms/grace.rs"]
 mod grace;
+#[path = "home/rooms/histories.rs"]
 mod histories;
+#[path = "home/accounts/inbox.rs"]
 mod inbox;
 mod late_repeats;
+#[path = "home/rooms/letters.rs"]
 mod letters;
+#[path = "home/sessions/lives.rs"]
 mod lives;
 mod lookups;
+#[path = "home/rooms/member_wakes.rs"]
 mod member_wakes;
+#[path = "home/accounts/offline_messages.rs"]
 mod offline_messages;
+#[path = "home/accounts/outbox.rs"]
 mod outbox;
+#[path = "home/rooms/parked_sessions.rs"]
 mod parked_sessions;
+#[path = "home/sessions/presences.rs"]
 mod presences;
 mod proposals;
+#[path = "home/accounts/pushes.rs"]
 mod pushes;
+#[path = "home/rooms/questions.rs"]
 mod questions;
 mod refusal_counts;
+#[path = "home/rooms/requests.rs"]
 mod requests;
+#[path = "home/sessions/resumption.rs"]
 mod resumption;
+#[path = "home/rooms/shared_whispers.rs"]
 mod shared_whispers;
 mod unlogged_answers;
+#[path = "home/accounts/vcards.rs"]
 mod vcards;
 
 use std::borrow::Cow;
