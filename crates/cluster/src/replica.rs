@@ -16,7 +16,8 @@ use crate::delivery::answer::RoomLine;
 use crate::delivery::frame::Frame;
 use crate::delivery::request::Request;
 use crate::home::{
-    AccountRead, Counting, Directory, Home, HomeOutput, HomeSettings, LookingUp, ReadResult, Reading, RefusalCounts,
+    AccountRead, ActivationStart, Counting, Directory, Home, HomeOutput, HomeSettings, LookingUp, ReadResult, Reading,
+    RefusalCounts,
 };
 use crate::incarnation::Incarnation;
 use crate::ledger::Ledger;
@@ -115,7 +116,7 @@ impl Replica {
     pub fn set_clock_gaps(&mut self, gaps: &ClockGaps) {
         self.clock_gaps.clone_from(gaps);
         if let Some(home) = &mut self.home {
-            home.clock_gaps.clone_from(gaps);
+            home.set_clock_gaps(gaps);
         }
     }
 
@@ -194,10 +195,12 @@ impl Replica {
         // Gaps never count, even when they are confirmed later: adding them then would shorten the bans given in between.
         let age = now.0.saturating_sub(self.shard.time.0) - self.clock_gaps.within(&(self.shard.time..now));
         let clock = self.clock.begin(self.shard.clock, age);
-        let mut home =
-            Home::begin(me, self.activations, self.settings, &self.shard, (now, clock, rewinds), self.clock_gaps.clone(), out);
+        let start =
+            ActivationStart { me, activation: self.activations, now, clock, clock_gaps: self.clock_gaps.clone(), rewinds };
+
+        let mut home = Home::begin(start, self.settings, &self.shard, out);
         home.note_deleted_accounts(&self.deleted_accounts);
-        home.directory = self.directory.clone();
+        home.note_directory(self.directory.clone());
         self.home = Some(home);
     }
 
@@ -311,7 +314,7 @@ impl Replica {
     /// Answers `request` without executing it, because the session's next request makes it obsolete.
     pub fn superseded(&mut self, from: Incarnation, request: &Request, out: &mut Vec<HomeOutput>) {
         if let Some(home) = &mut self.home {
-            home.superseded(from, request, out);
+            home.superseded(&self.shard, from, request, out);
         }
     }
 
@@ -347,7 +350,7 @@ impl Replica {
     pub fn note_directory(&mut self, directory: Directory) {
         self.directory = Arc::new(directory);
         if let Some(home) = &mut self.home {
-            home.directory = self.directory.clone();
+            home.note_directory(self.directory.clone());
         }
     }
 
@@ -369,7 +372,7 @@ impl Replica {
     pub fn tick(&mut self, now: u64, time: Timestamp, out: &mut Vec<HomeOutput>) {
         let clock = self.clock.at(now);
         if let Some(home) = &mut self.home {
-            home.tick(&self.shard, now, (time, clock), out);
+            home.tick(&self.shard, now, time, clock, out);
         }
     }
 
@@ -395,7 +398,7 @@ impl Replica {
     pub fn was_read(&mut self, reading: Reading, stanzas: Result<Vec<Encoded>, StanzaError>, out: &mut Vec<HomeOutput>) {
         if let Some(home) = &mut self.home {
             let stanzas = reading.check_not_ended(&self.shard).and(stanzas);
-            home.was_read(reading, stanzas, out);
+            home.was_read(&self.shard, reading, stanzas, out);
         }
     }
 
@@ -430,7 +433,7 @@ impl Replica {
     /// Tells the home how many more bytes of files the disk of its node can take.
     pub fn note_file_room(&mut self, bytes: u64) {
         if let Some(home) = &mut self.home {
-            home.file_room = bytes;
+            home.note_file_room(bytes);
         }
     }
 

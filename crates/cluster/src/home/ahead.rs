@@ -4,8 +4,9 @@
 use std::borrow::Cow;
 use std::collections::{BTreeMap, VecDeque};
 
-use conclave_accounts::sessions::{BoundSessions, SessionChange};
-use conclave_muc::{Change, Entry, Room};
+use conclave_accounts::SessionChange;
+use conclave_accounts::sessions::BoundSessions;
+use conclave_muc::{Change, Entry, Origin, Room};
 use conclave_xmpp::{BareJid, Timestamp};
 
 use crate::ledger::Part;
@@ -29,11 +30,24 @@ pub struct Ahead {
     bytes: usize,
 }
 
+/// Identifies a request, and each retry of it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct RequestId {
+    pub session: u64,
+    pub number: u64,
+}
+
+impl RequestId {
+    pub fn of_origin(origin: &Origin) -> RequestId {
+        RequestId { session: origin.session.id, number: origin.number }
+    }
+}
+
 #[derive(Debug)]
 struct InFlight {
     bytes: usize,
-    /// The request that led to the entry, as (session id, request number).
-    request: Option<(u64, u64)>,
+    /// The request that led to the entry.
+    request: Option<RequestId>,
     /// The share of the requesting account's resource limits that is reserved for this entry.
     reserved: Option<Part>,
     /// Counts the room that this entry creates.
@@ -61,12 +75,12 @@ impl Ahead {
 
     /// Whether request `number` of `session` has led to an entry in flight.
     pub fn has(&self, session: u64, number: u64) -> bool {
-        self.in_flight.iter().any(|entry| entry.request == Some((session, number)))
+        self.in_flight.iter().any(|entry| entry.request == Some(RequestId { session, number }))
     }
 
     /// Whether a request of `session` with a number above `number` has led to an entry in flight.
     pub fn has_later(&self, session: u64, number: u64) -> bool {
-        self.in_flight.iter().any(|entry| entry.request.is_some_and(|(of, later)| of == session && later > number))
+        self.in_flight.iter().any(|entry| entry.request.is_some_and(|later| later.session == session && later.number > number))
     }
 
     /// The room at `jid` with all entries in flight applied.
@@ -98,8 +112,8 @@ impl Ahead {
         self.sessions.as_ref().map_or(&shard.sessions, |(sessions, _)| sessions)
     }
 
-    /// Records a newly proposed entry of size `bytes`. `request` is its cause, as (session id, request number).
-    pub fn push(&mut self, bytes: usize, request: Option<(u64, u64)>) {
+    /// Records a newly proposed entry of size `bytes`. `request` is its cause.
+    pub fn push(&mut self, bytes: usize, request: Option<RequestId>) {
         self.in_flight.push_back(InFlight { bytes, request, reserved: None, claim: None });
         self.bytes += bytes;
         self.proposed += 1;

@@ -10,13 +10,14 @@ use std::sync::Arc;
 use conclave_muc::{Effect, Letter, What};
 use conclave_xmpp::{Attachment, BareJid, Session};
 
-use super::{Home, HomeOutput, resumption};
-use crate::delivery::answer::{Answer, Verdict};
+use super::accounts::queries::Reader;
+use super::context::HomeContext;
+use super::lookups::LookingUp;
+use super::rooms::archive_queries::Reading;
+use super::sessions::resumption::caught_up;
+use super::{HomeOutput, Parts};
+use crate::delivery::answer::Answer;
 use crate::delivery::frame::{Direct, Frame};
-use crate::home::account_queries::Reader;
-use crate::home::archive_queries::Reading;
-use crate::home::lookups::LookingUp;
-use crate::home::questions::Settled;
 use crate::planted::{self, Bug};
 use crate::shard::Shard;
 
@@ -126,8 +127,13 @@ impl Barrier {
     }
 }
 
-impl Home {
-    pub(super) fn push_soft(
+impl HomeContext<'_> {
+    /// Queues output behind the entries in flight. The caller must call `begin_barrier`.
+    pub fn queue(&mut self, unlogged: Unlogged) {
+        self.shared.barrier.push(unlogged, self.shared.ahead.proposed());
+    }
+
+    pub fn push_soft(
         &mut self,
         room: BareJid,
         effects: Vec<Effect>,
@@ -135,52 +141,43 @@ impl Home {
         asker: Option<(Session, Attachment)>,
     ) {
         let unlogged = Unlogged { room: Some((room, effects)), answers, asker, ..Unlogged::default() };
-        self.barrier.push(unlogged, self.ahead.proposed());
+        self.queue(unlogged);
     }
 
-    /// Queues the answers for finished IQs between occupants. An IQ is finished when its reply arrives or when it fails. The edge
-    /// drops duplicate answers.
-    pub(super) fn settle(&mut self, settled: impl IntoIterator<Item = Settled>, out: &mut Vec<HomeOutput>) {
-        for Settled { asker, at, number, reply } in settled {
-            let answer = Answer { session: asker.id, number, verdict: reply.map_or(Verdict::Done, Verdict::Reply) };
-            let unlogged = Unlogged { answers: vec![(answer, at)], ..Unlogged::default() };
-            self.barrier.push(unlogged, self.ahead.proposed());
+    pub fn begin_barrier(&mut self) {
+        if self.shared.barrier.begin(self.shared.ahead.proposed()) {
+            self.out.push(HomeOutput::Barrier);
         }
-        self.begin_barrier(out);
-    }
-
-    pub(super) fn begin_barrier(&mut self, out: &mut Vec<HomeOutput>) {
-        if self.barrier.begin(self.ahead.proposed()) {
-            out.push(HomeOutput::Barrier);
-        }
-    }
-
-    pub(super) fn release(&mut self, shard: &Shard, out: &mut Vec<HomeOutput>) {
-        while let Some(mut unlogged) = self.barrier.pop(self.ahead.committed()) {
-            out.extend(unlogged.cleared.take().map(|(account, number)| HomeOutput::Cleared(account, number)));
-            out.extend(unlogged.reading.take().map(|reading| HomeOutput::Read(reading.of_committed(shard))));
-            out.extend(unlogged.looking_up.take().map(|asked| HomeOutput::LookUp(asked.of_committed(shard))));
-            out.extend(std::mem::take(&mut unlogged.letters).into_iter().map(Box::new).map(HomeOutput::Letter));
-            if let (Some((session, after)), Some((answer, _))) = (unlogged.catching_up.take(), unlogged.answers.first_mut()) {
-                answer.verdict = resumption::caught_up(shard, &session, after, &self.directory.domains);
-            }
-            match unlogged.reader.take() {
-                Some(reader) => self.start_reader(shard, reader, out),
-                None => self.send_now(shard, unlogged, out),
-            }
-        }
-        self.begin_barrier(out);
     }
 
     /// Sends stanzas and answers that need no further proof of leadership.
-    pub(super) fn send_now(&mut self, shard: &Shard, unlogged: Unlogged, out: &mut Vec<HomeOutput>) {
+    pub fn send_now(&mut self, unlogged: Unlogged) {
         for (answer, at) in &unlogged.answers {
-            self.answered.note(at.node(), answer.session, answer.number);
+            self.shared.answered.note(at.node(), answer.session, answer.number);
         }
-        let frame = soft_frame(shard, unlogged);
+        let frame = soft_frame(self.shard, unlogged);
         if !frame.nodes.is_empty() {
-            out.push(HomeOutput::Frame(Arc::new(frame)));
+            self.out.push(HomeOutput::Frame(Arc::new(frame)));
         }
+    }
+}
+
+impl Parts {
+    pub fn release(&mut self, home: &mut HomeContext) {
+        while let Some(mut unlogged) = home.shared.barrier.pop(home.shared.ahead.committed()) {
+            home.out.extend(unlogged.cleared.take().map(|(account, number)| HomeOutput::Cleared(account, number)));
+            home.out.extend(unlogged.reading.take().map(|reading| HomeOutput::Read(reading.of_committed(home.shard))));
+            home.out.extend(unlogged.looking_up.take().map(|asked| HomeOutput::LookUp(asked.of_committed(home.shard))));
+            home.out.extend(std::mem::take(&mut unlogged.letters).into_iter().map(Box::new).map(HomeOutput::Letter));
+            if let (Some((session, after)), Some((answer, _))) = (unlogged.catching_up.take(), unlogged.answers.first_mut()) {
+                answer.verdict = caught_up(home.shard, &session, after, &home.shared.directory.domains);
+            }
+            match unlogged.reader.take() {
+                Some(reader) => self.accounts.start_reader(home, reader),
+                None => home.send_now(unlogged),
+            }
+        }
+        home.begin_barrier();
     }
 }
 

@@ -3,138 +3,126 @@
 use conclave_muc::Context;
 use conclave_xmpp::Feature;
 
-use super::account_queries::Query;
+use super::accounts::files::slot_request;
+use super::accounts::queries::Query;
+use super::answers::Asking;
+use super::context::HomeContext;
 use super::lookups::Found;
-use super::requests::Asking;
-use super::{Home, HomeOutput, files, full_disk, parked_sessions};
+use super::rooms::parked_sessions::says_parked;
+use super::{Parts, full_disk};
 use crate::delivery::answer::Verdict;
 use crate::delivery::request::{Request, RequestKind};
 use crate::incarnation::Incarnation;
 use crate::planted::{self, Bug};
-use crate::shard::Shard;
 
-impl Home {
+impl Parts {
     /// Decides a request from the edge `from`. Ignores it if that edge's node has stopped or was declared dead.
-    pub fn request(&mut self, shard: &Shard, from: Incarnation, request: &Request, context: &Context, out: &mut Vec<HomeOutput>) {
-        if !self.holds_back(from, request, context) {
-            self.judge(shard, from, (request, Found::default()), context, out);
+    pub fn request(&mut self, home: &mut HomeContext, from: Incarnation, request: &Request, context: &Context) {
+        if !home.holds_back(from, request, context) {
+            self.judge(home, from, request, Found::default(), context);
         }
     }
 
-    pub(super) fn judge(
-        &mut self,
-        shard: &Shard,
-        from: Incarnation,
-        (request, found): (&Request, Found),
-        context: &Context,
-        out: &mut Vec<HomeOutput>,
-    ) {
-        if self.epoch.is_none() || !self.living.contains(from) {
+    pub fn judge(&mut self, home: &mut HomeContext, from: Incarnation, request: &Request, found: Found, context: &Context) {
+        if !home.serves() || !home.shared.living.contains(from) {
             return;
         }
-        if self.declines_deleted(shard, from, request, out) {
+        if self.accounts.declines_deleted(home, from, request) {
             return;
         }
         let asking = Asking { request, at: from.attachment() };
         let (session, number) = (request.session.id, request.number);
-        let is_answered = self.barrier.answers(from.node, session, number) || self.answered.has(from.node, session, number);
+        let is_answered =
+            home.shared.barrier.answers(from.node, session, number) || home.shared.answered.has(from.node, session, number);
         // Decide a retried `LeaveRooms` again, even if it was answered. The edge may have retried an earlier join too, which
         // could have put the session back into a room.
         let is_answered = is_answered && !matches!(request.kind, RequestKind::LeaveRooms(_));
-        if self.has_moved_away(shard, asking) {
-            return self.tell(asking, Verdict::Moved, out);
+        if self.sessions.has_moved_away(home, asking) {
+            return home.tell(asking, Verdict::Moved);
         }
-        if is_answered || self.reading.contains(&(session, number)) {
+        if is_answered || home.shared.reading.contains(&(session, number)) {
             return;
         }
-        if self.ahead.has(session, number) {
+        if home.shared.ahead.has(session, number) {
             // This is a retry, and the original's entry is in flight. The answer will go to the node that sent the original. But
             // the session may have moved since. For a direct stanza, this shard would not know of the move, so answer the retry
             // too.
-            if matches!(request.kind, RequestKind::DirectStanza(..)) && self.settings.has(Feature::SessionMoves) {
-                self.done(asking, out);
+            if matches!(request.kind, RequestKind::DirectStanza(..)) && home.has(Feature::SessionMoves) {
+                home.done(asking);
             }
             return;
         }
-        if shard.repeats.find(session, number).is_some() && !planted::is(Bug::DuplicateCheckOff) {
+        if home.shard.repeats.find(session, number).is_some() && !planted::is(Bug::DuplicateCheckOff) {
             // This is a retry of a committed request, so only confirm it. The edge gets the resulting stanzas from the original
             // frame, because a new subscription replays the frames that the edge missed.
-            return self.done(asking, out);
+            return home.done(asking);
         }
         if matches!(request.kind, RequestKind::Room(..) | RequestKind::LeaveRooms(_) | RequestKind::Resume(_)) {
             // A request of these kinds shows that the session is no longer parked: it reconnected, ended or changed nodes.
-            self.parked.remove(&session);
+            self.rooms.unpark(session);
         }
-        self.dispatch(shard, asking, found, context, out);
+        self.dispatch(home, asking, found, context);
     }
 
-    fn dispatch(&mut self, shard: &Shard, asking: Asking<'_>, found: Found, context: &Context, out: &mut Vec<HomeOutput>) {
+    fn dispatch(&mut self, home: &mut HomeContext, asking: Asking<'_>, found: Found, context: &Context) {
         let request = asking.request;
         match &request.kind {
-            RequestKind::Room(_, stanza) if parked_sessions::says_parked(stanza) => self.note_parked(shard, asking, out),
-            RequestKind::Room(room, stanza) => match self.account_asked(shard, (room, stanza), &request.session, context) {
-                Some(account) => self.tell(asking, Verdict::AskAccount(account), out),
-                None => self.ask_room(shard, (room, stanza), found, asking, context, out),
+            RequestKind::Room(_, stanza) if says_parked(stanza) => self.rooms.note_parked(home, asking),
+            RequestKind::Room(room, stanza) => match self.rooms.account_asked(home, room, stanza, &request.session, context) {
+                Some(account) => home.tell(asking, Verdict::AskAccount(account)),
+                None => self.rooms.ask_room(home, room, stanza, found, asking, context),
             },
-            RequestKind::LeaveRooms(presence) => self.leave_all(shard, presence, asking, context, out),
+            RequestKind::LeaveRooms(presence) => self.rooms.leave_all(home, presence, asking, context),
             RequestKind::DirectStanza(_, stanza) if context.disk_full && full_disk::is_message(stanza) => {
-                let error = self.refuse_for_disk();
-                self.answer_user(stanza.error_reply(&error), asking, out);
+                let error = home.refuse_for_disk();
+                home.answer_user(stanza.error_reply(&error), asking);
             }
-            RequestKind::DirectStanza(to, stanza) => self.ask_user(shard, to, stanza, asking, context.now, out),
-            RequestKind::Session(asked) => self.ask_session(shard, asked, asking, context.now, out),
-            RequestKind::LegacyVCardIq(iq) => self.ask_account(shard, iq, asking, context, out),
+            RequestKind::DirectStanza(to, stanza) => self.accounts.ask_user(home, to, stanza, asking, context.now),
+            RequestKind::Session(asked) => self.sessions.ask_session(home, &mut self.accounts, asked, asking, context.now),
+            RequestKind::LegacyVCardIq(iq) => self.accounts.ask_account(home, iq, asking, context),
             RequestKind::VCardOf(account) => {
-                self.query(Query::VCard(account.clone()), asking);
-                self.begin_barrier(out);
+                self.accounts.query(home, Query::VCard(account.clone()), asking);
+                home.begin_barrier();
             }
             RequestKind::Export(account, page) => {
-                self.query(Query::Export(account.clone(), *page), asking);
-                self.begin_barrier(out);
+                self.accounts.query(home, Query::Export(account.clone(), *page), asking);
+                home.begin_barrier();
             }
-            RequestKind::Import(request) => self.import_account(shard, request, asking, context, out),
+            RequestKind::Import(request) => self.accounts.import_account(home, request, asking, context),
             RequestKind::SetVCard(vcard) => {
-                self.set_vcard(shard, (&request.session.jid.to_bare(), vcard.clone()), asking, context, out)
+                self.accounts.set_vcard(home, &request.session.jid.to_bare(), vcard.clone(), asking, context)
             }
-            RequestKind::AccountStanza(stanza) => match files::slot_request(&request.session.jid, stanza, &context.service) {
-                Some(iq) => self.ask_slot(shard, iq, asking, context, out),
-                None => self.ask_accounts(shard, stanza, asking, context, out),
+            RequestKind::AccountStanza(stanza) => match slot_request(&request.session.jid, stanza, &context.service) {
+                Some(iq) => self.accounts.ask_slot(home, iq, asking, context),
+                None => self.accounts.ask_accounts(home, stanza, asking, context),
             },
-            RequestKind::File(id, action) => self.ask_file(shard, *id, *action, asking, out),
-            RequestKind::Remote(remote) => self.ask_remote(shard, remote, asking, context, out),
-            RequestKind::RemoteSessions(after) => self.tell(
+            RequestKind::File(id, action) => self.accounts.ask_file(home, *id, *action, asking),
+            RequestKind::Remote(remote) => self.accounts.ask_remote(home, remote, asking, context),
+            RequestKind::RemoteSessions(after) => home.tell(
                 asking,
-                Verdict::RemoteSessions(Box::new(shard.remote_page(&context.service.domains, after.as_ref()))),
-                out,
+                Verdict::RemoteSessions(Box::new(home.shard.remote_page(&context.service.domains, after.as_ref()))),
             ),
-            RequestKind::Envelopes(from, envelopes) => self.take_envelopes(shard, (*from, envelopes), asking, context, out),
-            RequestKind::Push(request) => self.ask_push(shard, request, asking, out),
-            RequestKind::Untaken(account, untaken) => self.keep_untaken(shard, (account, *untaken), asking, out),
+            RequestKind::Envelopes(from, envelopes) => self.accounts.take_envelopes(home, *from, envelopes, asking, context),
+            RequestKind::Push(request) => self.accounts.ask_push(home, request, asking),
+            RequestKind::Untaken(account, untaken) => self.accounts.keep_untaken(home, account, *untaken, asking),
             RequestKind::Unconfirmed(only) => {
-                let unconfirmed = self.unconfirmed(shard, Some(&only[..]).filter(|only| !only.is_empty()));
-                self.tell(asking, Verdict::Unconfirmed(unconfirmed), out);
+                let unconfirmed = self.accounts.unconfirmed(home, Some(&only[..]).filter(|only| !only.is_empty()));
+                home.tell(asking, Verdict::Unconfirmed(unconfirmed));
             }
-            RequestKind::FastTokens(request) => self.ask_tokens(shard, request, asking, context, out),
-            RequestKind::Resume(resume) => self.resume(shard, *resume, asking, out),
-            RequestKind::EdgeEnds => self.edge_ends(shard, asking, out),
-            RequestKind::Unreadable => self.tell(asking, Verdict::Unreadable, out),
-            RequestKind::LegacyRoomList => self.tell(asking, Verdict::Listings(shard.listings()), out),
-            RequestKind::RoomPage(query) => self.tell(asking, Verdict::RoomPage(shard.room_page(query)), out),
+            RequestKind::FastTokens(request) => self.accounts.ask_tokens(home, request, asking, context),
+            RequestKind::Resume(resume) => self.sessions.resume(home, &mut self.rooms, *resume, asking),
+            RequestKind::EdgeEnds => self.sessions.edge_ends(home, asking),
+            RequestKind::Unreadable => home.tell(asking, Verdict::Unreadable),
+            RequestKind::LegacyRoomList => home.tell(asking, Verdict::Listings(home.shard.listings())),
+            RequestKind::RoomPage(query) => home.tell(asking, Verdict::RoomPage(home.shard.room_page(query))),
             RequestKind::DescribeRooms(one) => {
-                self.tell(asking, Verdict::Rooms(shard.room_lines_at(one.as_ref(), context.now)), out)
+                home.tell(asking, Verdict::Rooms(home.shard.room_lines_at(one.as_ref(), context.now)))
             }
             RequestKind::Search(search) => {
-                self.tell(asking, Verdict::Found(shard.found(search, context.now, &context.service.clock_gaps)), out)
+                home.tell(asking, Verdict::Found(home.shard.found(search, context.now, &context.service.clock_gaps)))
             }
-            RequestKind::Sessions(which) => self.tell(asking, Verdict::Sessions(shard.bound(which)), out),
-            RequestKind::EndSessions(sessions) => self.end_sessions(shard, sessions, asking, out),
-        }
-    }
-
-    /// Answers `request` as done without executing it. Use this when a later request of the same session has made it obsolete.
-    pub fn superseded(&mut self, from: Incarnation, request: &Request, out: &mut Vec<HomeOutput>) {
-        if self.epoch.is_some() {
-            self.done(Asking { request, at: from.attachment() }, out);
+            RequestKind::Sessions(which) => home.tell(asking, Verdict::Sessions(home.shard.bound(which))),
+            RequestKind::EndSessions(sessions) => self.sessions.end_sessions(home, &mut self.accounts, sessions, asking),
         }
     }
 }

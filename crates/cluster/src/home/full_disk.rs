@@ -4,12 +4,12 @@ use conclave_muc::change::TokenChange;
 use conclave_muc::{Change, Outcome};
 use conclave_xmpp::{BareJid, MessageKind, Session, Stanza, StanzaError};
 
-use super::Home;
+use super::context::HomeContext;
 
-impl Home {
+impl HomeContext<'_> {
     /// Counts a refusal, and returns its error.
-    pub(super) fn refuse_for_disk(&mut self) -> StanzaError {
-        self.refused.disk += 1;
+    pub fn refuse_for_disk(&mut self) -> StanzaError {
+        self.shared.refused.disk += 1;
         conclave_accounts::disk_full()
     }
 }

@@ -4,35 +4,27 @@
 use conclave_muc::Change;
 use conclave_xmpp::{BareJid, Stanza, StanzaError};
 
-use super::requests::Asking;
-use super::{Home, HomeOutput};
+use super::answers::Asking;
+use super::context::HomeContext;
 use crate::delivery::request::Request;
-use crate::shard::Shard;
 
-impl Home {
+impl HomeContext<'_> {
     /// Whether a newer request of the same session is in the log or in flight.
     ///
     /// Requests arrive in order, so `request` must then be a retry. Its first attempt produced no log entry, and the answer was
     /// lost. Executing it now would reorder the session's requests.
-    pub(super) fn is_overtaken(&self, shard: &Shard, request: &Request) -> bool {
+    pub fn is_overtaken(&self, request: &Request) -> bool {
         let (session, number) = (request.session.id, request.number);
-        shard.repeats.has_later(session, number) || self.ahead.has_later(session, number)
+        self.shard.repeats.has_later(session, number) || self.shared.ahead.has_later(session, number)
     }
 
     /// Answers a late retry without executing it. The client gets an error. A presence update is dropped silently instead,
     /// because a newer presence may have superseded it.
-    pub(super) fn decline(
-        &mut self,
-        room: &BareJid,
-        change: &Change,
-        stanza: &Stanza,
-        asking: Asking<'_>,
-        out: &mut Vec<HomeOutput>,
-    ) {
+    pub fn decline(&mut self, room: &BareJid, change: &Change, stanza: &Stanza, asking: Asking<'_>) {
         if matches!(change, Change::Presence(_)) {
-            return self.done(asking, out);
+            return self.done(asking);
         }
         let error = StanzaError::wait("the request was not carried out, and the original error was lost; try again");
-        self.refuse(room, stanza, asking, &error, out);
+        self.refuse(room, stanza, asking, &error);
     }
 }

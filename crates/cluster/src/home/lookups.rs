@@ -8,10 +8,11 @@ use conclave_muc::Context;
 use conclave_muc::archive::{Lookup, Revision};
 use conclave_xmpp::BareJid;
 
-use super::requests::Asking;
-use super::{Home, HomeOutput};
+use super::answers::Asking;
+use super::barrier::Unlogged;
+use super::context::HomeContext;
+use super::{HomeOutput, Parts};
 use crate::delivery::request::{Request, RequestKind};
-use crate::home::barrier::Unlogged;
 use crate::incarnation::Incarnation;
 use crate::room_quota::{Claim, CountQuery, ReplicaCount, RoomCount};
 use crate::shard::Shard;
@@ -75,54 +76,31 @@ impl Lookups {
     }
 }
 
-impl Home {
+impl HomeContext<'_> {
     /// Schedules the archive lookup for a retraction. The lookup runs after all earlier proposals have committed, because one of
     /// them may be a correction of the retracted message.
-    pub(super) fn look_up(&mut self, lookup: Box<Lookup>, Asking { request, at }: Asking<'_>, context: &Context) {
+    pub fn look_up(&mut self, lookup: Box<Lookup>, Asking { request, at }: Asking<'_>, context: &Context) {
         let (session, number) = (request.session.id, request.number);
-        self.lookups.0.insert(session, vec![Held::new(Incarnation::of(at), request, context)]);
+        self.shared.lookups.0.insert(session, vec![Held::new(Incarnation::of(at), request, context)]);
         let unlogged = Unlogged { looking_up: Some(LookingUp { lookup, session, number }), ..Unlogged::default() };
-        self.barrier.push(unlogged, self.ahead.proposed());
+        self.queue(unlogged);
     }
 
     /// Holds a creation until the rooms are counted. The node times out its own questions, so the home needs no timeout.
-    pub(super) fn count_rooms(
-        &mut self,
-        shard: &Shard,
-        room: &BareJid,
-        Asking { request, at }: Asking<'_>,
-        context: &Context,
-        out: &mut Vec<HomeOutput>,
-    ) {
+    pub fn count_rooms(&mut self, room: &BareJid, Asking { request, at }: Asking<'_>, context: &Context) {
         let (session, creator) = (request.session.id, request.session.jid.to_bare());
         let by_domain = context.service.domains.is_foreign(&creator);
-        let claim = shard.quota.as_ref().map(|quota| quota.claim(self.me.node, room.clone(), creator, by_domain));
-        out.extend(claim.iter().map(|claim| HomeOutput::Count(Counting { query: claim.query.clone(), session })));
-        self.lookups.0.insert(session, vec![Held { claim, ..Held::new(Incarnation::of(at), request, context) }]);
-    }
-
-    /// Decides the creation that waited for the count `asked`. `answers` are those of the other nodes.
-    pub fn counted(
-        &mut self,
-        shard: &Shard,
-        asked: &Counting,
-        answers: Vec<ReplicaCount>,
-        rooms_max: u64,
-        out: &mut Vec<HomeOutput>,
-    ) {
-        let Some(first) = self.lookups.0.get_mut(&asked.session).and_then(|held| held.first_mut()) else { return };
-        let Some(claim) = first.claim.take_if(|claim| claim.query == asked.query) else { return };
-        let rooms = claim.count(answers);
-        first.context.rooms_full = rooms.all >= rooms_max;
-        self.go_on(shard, asked.session, Found { revisions: None, counted: Some((rooms, claim)) }, out);
+        let claim = self.shard.quota.as_ref().map(|quota| quota.claim(self.shared.me.node, room.clone(), creator, by_domain));
+        self.out.extend(claim.iter().map(|claim| HomeOutput::Count(Counting { query: claim.query.clone(), session })));
+        self.shared.lookups.0.insert(session, vec![Held { claim, ..Held::new(Incarnation::of(at), request, context) }]);
     }
 
     /// Queues a request if its session is waiting, and returns whether it did. `EdgeEnds` concerns all sessions of an edge, so it is
     /// queued if any of them is waiting.
-    pub(super) fn holds_back(&mut self, from: Incarnation, request: &Request, context: &Context) -> bool {
+    pub fn holds_back(&mut self, from: Incarnation, request: &Request, context: &Context) -> bool {
         let queue = match request.kind {
-            RequestKind::EdgeEnds => self.lookups.0.values_mut().find(|held| held.iter().any(|held| held.from == from)),
-            _ => self.lookups.0.get_mut(&request.session.id),
+            RequestKind::EdgeEnds => self.shared.lookups.0.values_mut().find(|held| held.iter().any(|held| held.from == from)),
+            _ => self.shared.lookups.0.get_mut(&request.session.id),
         };
         let Some(held) = queue else { return false };
         if !held.iter().any(|held| {
@@ -132,19 +110,30 @@ impl Home {
         }
         true
     }
+}
+
+impl Parts {
+    /// Decides the creation that waited for the count `asked`. `answers` are those of the other nodes.
+    pub fn counted(&mut self, home: &mut HomeContext, asked: &Counting, answers: Vec<ReplicaCount>, rooms_max: u64) {
+        let Some(first) = home.shared.lookups.0.get_mut(&asked.session).and_then(|held| held.first_mut()) else { return };
+        let Some(claim) = first.claim.take_if(|claim| claim.query == asked.query) else { return };
+        let rooms = claim.count(answers);
+        first.context.rooms_full = rooms.all >= rooms_max;
+        self.go_on(home, asked.session, Found { revisions: None, counted: Some((rooms, claim)) });
+    }
 
     /// Times out slow archive lookups. The retractions that waited for them are decided without the archive. `now` is the home's
     /// monotonic time in milliseconds.
-    pub(super) fn give_up_lookups(&mut self, shard: &Shard, now: u64, out: &mut Vec<HomeOutput>) {
+    pub fn give_up_lookups(&mut self, home: &mut HomeContext, now: u64) {
         let is_late = |(session, held): (&u64, &mut Vec<Held>)| {
             let first = held.first_mut().filter(|first| first.claim.is_none())?;
             (now >= *first.since.get_or_insert(now) + LOOKUP_MS_MAX).then_some(*session)
         };
-        for session in self.lookups.0.iter_mut().filter_map(is_late).collect::<Vec<u64>>() {
-            for Held { from, request, context, .. } in self.lookups.0.remove(&session).unwrap_or_default() {
+        for session in home.shared.lookups.0.iter_mut().filter_map(is_late).collect::<Vec<u64>>() {
+            for Held { from, request, context, .. } in home.shared.lookups.0.remove(&session).unwrap_or_default() {
                 // An earlier request of the queue may be waiting by now, or for `EdgeEnds` another session.
-                if !self.holds_back(from, &request, &context) {
-                    self.judge(shard, from, (&request, Found { revisions: Some(Vec::new()), counted: None }), &context, out);
+                if !home.holds_back(from, &request, &context) {
+                    self.judge(home, from, &request, Found { revisions: Some(Vec::new()), counted: None }, &context);
                 }
             }
         }
@@ -152,19 +141,19 @@ impl Home {
 
     /// Decides the retraction that waited for the archive lookup `asked`. `revisions` is the lookup's result; it is empty if the
     /// archive could not be read.
-    pub fn looked_up(&mut self, shard: &Shard, asked: &LookingUp, revisions: Vec<Revision>, out: &mut Vec<HomeOutput>) {
-        let first = self.lookups.0.get(&asked.session).and_then(|held| held.first());
+    pub fn looked_up(&mut self, home: &mut HomeContext, asked: &LookingUp, revisions: Vec<Revision>) {
+        let first = home.shared.lookups.0.get(&asked.session).and_then(|held| held.first());
         if first.is_some_and(|first| first.request.number == asked.number) {
-            self.go_on(shard, asked.session, Found { revisions: Some(revisions), counted: None }, out);
+            self.go_on(home, asked.session, Found { revisions: Some(revisions), counted: None });
         }
     }
 
-    fn go_on(&mut self, shard: &Shard, session: u64, found: Found, out: &mut Vec<HomeOutput>) {
-        let mut held = self.lookups.0.remove(&session).into_iter().flatten();
+    fn go_on(&mut self, home: &mut HomeContext, session: u64, found: Found) {
+        let mut held = home.shared.lookups.0.remove(&session).into_iter().flatten();
         if let Some(Held { from, request, context, .. }) = held.next() {
-            self.judge(shard, from, (&request, found), &context, out);
+            self.judge(home, from, &request, found, &context);
         }
-        held.for_each(|Held { from, request, context, .. }| self.request(shard, from, &request, &context, out));
+        held.for_each(|Held { from, request, context, .. }| self.request(home, from, &request, &context));
     }
 }
 

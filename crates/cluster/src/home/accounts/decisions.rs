@@ -4,18 +4,20 @@ use std::collections::BTreeMap;
 
 use conclave_accounts::byte_rate::{ByteRate, Excess};
 use conclave_accounts::features::push::PushId;
-use conclave_accounts::sessions::relayed;
 use conclave_accounts::{
-    AccountIq, AccountStep, Circumstances, Decision, Delivery, Payloads, QueryOutcome, RemoteStanza, Serial,
+    AccountIq, AccountStep, Circumstances, Decision, Delivery, Payloads, QueryOutcome, RemoteStanza, Serial, SessionChange,
 };
 use conclave_muc::{Context, Origin};
-use conclave_xmpp::{BareJid, Condition, Jid, Stanza, StanzaError};
+use conclave_xmpp::{BareJid, Stanza, StanzaError};
 
-use super::account_queries::Query;
-use super::requests::{Asking, origin};
-use super::{ENTRY_BYTES_MAX, Home, HomeOutput};
+use super::Accounts;
+use super::queries::Query;
+use crate::home::ENTRY_BYTES_MAX;
+use crate::home::ahead::RequestId;
+use crate::home::answers::{Asking, origin};
+use crate::home::context::HomeContext;
+use crate::home::proposals::too_large;
 use crate::planted::{self, Bug};
-use crate::shard::Shard;
 use crate::shard::entry::ShardChange;
 use crate::wire::account_steps;
 
@@ -48,61 +50,56 @@ impl Charges {
     }
 }
 
-pub(super) fn too_large() -> StanzaError {
-    StanzaError::new(Condition::PolicyViolation)
-        .text(format!("the resulting change exceeds the maximum of {ENTRY_BYTES_MAX} bytes"))
-}
-
-impl Home {
+impl Accounts {
     /// Begins a decision. The caller must log or drop it before the home proposes anything else.
-    pub(super) fn decision(&self, shard: &Shard, disk_full: bool) -> Decision {
+    pub fn decision(&self, home: &HomeContext, disk_full: bool) -> Decision {
         let at = Circumstances {
-            now: self.time,
-            clock: self.clock.0,
-            serial: Serial { epoch: self.epoch.unwrap_or(0), entry: self.ahead.proposed(), part: 0 },
-            index: shard.applied + self.ahead.len() as u64 + 1,
-            node: self.me.node,
+            now: home.shared.time,
+            clock: home.shared.clock.0,
+            serial: Serial { epoch: home.shared.epoch.unwrap_or(0), entry: home.shared.ahead.proposed(), part: 0 },
+            index: home.shard.applied + home.shared.ahead.len() as u64 + 1,
+            node: home.shared.me.node,
             disk_full,
-            directory: self.directory.clone(),
+            directory: home.shared.directory.clone(),
         };
-        Decision::new(self.ahead.sessions(shard).clone(), at)
+        Decision::new(home.speculative_accounts().clone(), at)
     }
 
     /// Logs a decision that no request waits for.
-    pub(super) fn decide(&mut self, shard: &Shard, out: &mut Vec<HomeOutput>, rule: impl FnOnce(&mut Decision)) {
-        let mut decision = self.decision(shard, false);
+    pub(super) fn decide(&mut self, home: &mut HomeContext, rule: impl FnOnce(&mut Decision)) {
+        let mut decision = self.decision(home, false);
         rule(&mut decision);
-        self.log_decision(decision, None, out);
+        self.log_decision(home, decision, None);
     }
 
     /// Proposes the steps of a decision. Returns false if they are too large, and nothing was proposed.
-    pub(super) fn log_decision(&mut self, decision: Decision, origin: Option<Origin>, out: &mut Vec<HomeOutput>) -> bool {
+    pub fn log_decision(&mut self, home: &mut HomeContext, decision: Decision, origin: Option<Origin>) -> bool {
         let Decision { state, steps, .. } = decision;
         if steps.is_empty() {
             return true;
         }
-        if !self.propose_steps(steps.clone(), origin.clone(), out) && !self.propose_in_parts(&steps, origin, out) {
+        if !self.propose_steps(home, steps.clone(), origin.clone()) && !self.propose_in_parts(home, &steps, origin) {
             return false;
         }
-        self.ahead.replace_sessions(state);
+        home.shared.ahead.replace_sessions(state);
         for step in &steps {
             if let AccountStep::State(session, _, state) = step
                 && state.is_fetching
             {
-                self.fetch_offline(session.jid.to_bare(), out);
+                self.fetch_offline(home, session.jid.to_bare());
             }
         }
         true
     }
 
-    fn propose_steps(&mut self, steps: Vec<AccountStep>, origin: Option<Origin>, out: &mut Vec<HomeOutput>) -> bool {
-        let request = origin.as_ref().map(|origin| (origin.session.id, origin.number));
-        self.propose(ShardChange::Account { origin, steps }, request, out)
+    fn propose_steps(&mut self, home: &mut HomeContext, steps: Vec<AccountStep>, origin: Option<Origin>) -> bool {
+        let request = origin.as_ref().map(RequestId::of_origin);
+        home.propose(ShardChange::Account { origin, steps }, request)
     }
 
     /// Proposes a decision with more presences and events than one entry holds. They go ahead in entries of their own, and the last
     /// entry makes all changes. If the home crashes in between, the request is retried, and sends them again.
-    fn propose_in_parts(&mut self, steps: &[AccountStep], origin: Option<Origin>, out: &mut Vec<HomeOutput>) -> bool {
+    fn propose_in_parts(&mut self, home: &mut HomeContext, steps: &[AccountStep], origin: Option<Origin>) -> bool {
         let (sending, changes): (Vec<_>, Vec<_>) = steps.iter().cloned().partition(AccountStep::only_sends);
         // An empty entry goes first. It releases the waiting queries, whose results are older than the events.
         let (mut parts, mut bytes) = (vec![Vec::new()], BATCH_BYTES);
@@ -119,120 +116,102 @@ impl Home {
         }
         let fits = |steps: &Vec<AccountStep>| account_steps::encode(steps).len() + HEADER_BYTES_MAX <= ENTRY_BYTES_MAX;
         parts.iter().chain([&changes]).all(fits)
-            && parts.into_iter().all(|part| self.propose_steps(part, None, out))
-            && self.propose_steps(changes, origin, out)
+            && parts.into_iter().all(|part| self.propose_steps(home, part, None))
+            && self.propose_steps(home, changes, origin)
     }
 
     /// Decides a session's stanza to its own account or to another user, or its query to an account of this shard.
-    pub(super) fn ask_accounts(
-        &mut self,
-        shard: &Shard,
-        stanza: &Stanza,
-        asking: Asking<'_>,
-        context: &Context,
-        out: &mut Vec<HomeOutput>,
-    ) {
+    pub fn ask_accounts(&mut self, home: &mut HomeContext, stanza: &Stanza, asking: Asking<'_>, context: &Context) {
         let session = &asking.request.session;
-        self.time = self.time.max(context.now);
+        home.advance_time(context.now);
         if let Stanza::Iq(iq) = stanza
             && let Some(request) = AccountIq::of(&session.jid, iq).filter(AccountIq::is_query)
-            && !self.directory.domains.is_remote(&request.account)
+            && !home.shared.directory.domains.is_remote(&request.account)
         {
             // The entry has no origin. Otherwise a retry of the query would count as done, and get no result.
-            self.decide(shard, out, |decision| decision.note_query(session, &request));
+            self.decide(home, |decision| decision.note_query(session, &request));
             if planted::is(Bug::ResultStale)
                 && let Ok(QueryOutcome::Reply(result)) =
-                    shard.sessions.query(&request, &*self.directory, &Payloads::new(&|_| None), self.time)
+                    home.shard.sessions.query(&request, &*home.shared.directory, &Payloads::new(&|_| None), home.shared.time)
             {
-                return self.answer_user(Some(result), asking, out);
+                return home.answer_user(Some(result), asking);
             }
-            self.query(Query::OfSession(request), asking);
-            return self.begin_barrier(out);
+            self.query(home, Query::OfSession(request), asking);
+            return home.begin_barrier();
         }
-        let mut decision = self.decision(shard, context.disk_full);
-        let decided = decision.outbound(session, stanza).and_then(|()| self.count_registration(shard, &decision));
+        let mut decision = self.decision(home, context.disk_full);
+        let decided = decision.outbound(session, stanza).and_then(|()| self.count_registration(home, &decision));
         if decided.is_ok()
-            && let Some(Excess::Refused(error)) = self.charge(session.jid.to_bare(), stanza, &decision, context)
+            && let Some(Excess::Refused(error)) = self.charge(home, session.jid.to_bare(), stanza, &decision, context)
         {
-            self.refused.budget += 1;
-            return self.answer_user(error, asking, out);
+            home.shared.refused.budget += 1;
+            return home.answer_user(error, asking);
         }
-        self.conclude(shard, decided.map(|()| decision), stanza, asking, out);
-    }
-
-    /// Decides a message that has not passed the outbox: one from a room, a bounce, or one from a session of an earlier feature
-    /// level.
-    pub(super) fn receive_message(
-        &mut self,
-        shard: &Shard,
-        (to, stanza): (&Jid, &Stanza),
-        asking: Asking<'_>,
-        out: &mut Vec<HomeOutput>,
-    ) {
-        let sender = &asking.request.session.jid;
-        let from: Jid = if sender.domain() == to.domain() { sender.clone().into() } else { sender.to_bare().into() };
-        let mut decision = self.decision(shard, false);
-        let decided = decision.inbound(&from, to, stanza, &relayed(sender, stanza));
-        self.conclude(shard, decided.map(|()| decision), stanza, asking, out);
+        self.conclude(home, decided.map(|()| decision), stanza, asking);
     }
 
     /// Decides a stanza from or to a remote address.
-    pub(super) fn ask_remote(
-        &mut self,
-        shard: &Shard,
-        remote: &RemoteStanza,
-        asking: Asking<'_>,
-        context: &Context,
-        out: &mut Vec<HomeOutput>,
-    ) {
-        self.time = self.time.max(context.now);
+    pub fn ask_remote(&mut self, home: &mut HomeContext, remote: &RemoteStanza, asking: Asking<'_>, context: &Context) {
+        home.advance_time(context.now);
         if let (Some(id), Stanza::Iq(answer)) = (PushId::answered_by(remote), &remote.stanza) {
-            self.take_push_answer(shard, id, answer, out);
-            return self.done(asking, out);
+            self.take_push_answer(home, id, answer);
+            return home.done(asking);
         }
         if let Some(request) = remote.account_iq().filter(AccountIq::is_query) {
-            self.query(Query::OfSession(request), asking);
-            return self.begin_barrier(out);
+            self.query(home, Query::OfSession(request), asking);
+            return home.begin_barrier();
         }
-        let mut decision = self.decision(shard, context.disk_full);
+        let mut decision = self.decision(home, context.disk_full);
         let decided = decision.remote(remote);
         // A short probe or subscription can bring many presences and items.
-        let posts = self.directory.domains.is_remote(&remote.from)
+        let posts = home.shared.directory.domains.is_remote(&remote.from)
             && !matches!(remote.stanza, Stanza::Message(_))
             && decision.steps.iter().any(|step| matches!(step, AccountStep::Post(..)));
-        if posts && let Some(Excess::Refused(error)) = self.charge(remote.from.to_bare(), &remote.stanza, &decision, context) {
-            self.refused.budget += 1;
-            return self.answer_user(error, asking, out);
+        if posts
+            && let Some(Excess::Refused(error)) = self.charge(home, remote.from.to_bare(), &remote.stanza, &decision, context)
+        {
+            home.shared.refused.budget += 1;
+            return home.answer_user(error, asking);
         }
-        self.conclude(shard, decided.map(|()| decision), &remote.stanza, asking, out);
+        self.conclude(home, decided.map(|()| decision), &remote.stanza, asking);
     }
 
-    fn charge(&mut self, account: BareJid, stanza: &Stanza, decision: &Decision, context: &Context) -> Option<Excess> {
+    fn charge(
+        &mut self,
+        home: &mut HomeContext,
+        account: BareJid,
+        stanza: &Stanza,
+        decision: &Decision,
+        context: &Context,
+    ) -> Option<Excess> {
         let per_minute = Some(context.service.budgets_of(&account).bytes_per_minute).filter(|limit| *limit > 0)?;
         self.charges.per_minute = per_minute;
-        let counted =
-            self.charges.rates.entry(account).or_default().count(stanza, decision.weight() as u64, per_minute, self.clock.0);
+        let counted = self.charges.rates.entry(account).or_default().count(
+            stanza,
+            decision.weight() as u64,
+            per_minute,
+            home.shared.clock.0,
+        );
         counted.err().map(|wait_ms| Excess::of(stanza.clone(), per_minute, wait_ms))
     }
 
     /// Logs a decision, or answers its request.
     pub(super) fn conclude(
         &mut self,
-        shard: &Shard,
+        home: &mut HomeContext,
         decided: Result<Decision, StanzaError>,
         stanza: &Stanza,
         asking: Asking<'_>,
-        out: &mut Vec<HomeOutput>,
     ) {
         let error = match decided {
             Ok(decision) => match &decision.steps[..] {
-                [] => return self.done(asking, out),
-                [AccountStep::Send(_, Delivery::Reply, result)] => return self.answer_user(Some(result.clone()), asking, out),
-                _ if self.is_overtaken(shard, asking.request) => {
+                [] => return home.done(asking),
+                [AccountStep::Send(_, Delivery::Reply, result)] => return home.answer_user(Some(result.clone()), asking),
+                _ if home.is_overtaken(asking.request) => {
                     StanzaError::wait("the stanza was not delivered, and the original error was lost; send it again")
                 }
                 _ => {
-                    if self.log_decision(decision, Some(origin(asking)), out) {
+                    if self.log_decision(home, decision, Some(origin(asking))) {
                         return;
                     }
                     too_large()
@@ -240,7 +219,22 @@ impl Home {
             },
             Err(error) => error,
         };
-        self.refused.note(&error);
-        self.answer_user(stanza.error_reply(&error), asking, out);
+        home.shared.refused.note(&error);
+        home.answer_user(stanza.error_reply(&error), asking);
+    }
+
+    /// Proposes a change of sessions or account data. Returns false if the entry is too long and was not proposed.
+    pub fn change_sessions(&mut self, home: &mut HomeContext, origin: Option<Origin>, change: SessionChange) -> bool {
+        if home.speculative_accounts().ended_by(&change).is_some_and(|leaving| leaving.state.is_some()) {
+            let mut decision = self.decision(home, false);
+            decision.change_binding(change, None);
+            return self.log_decision(home, decision, origin);
+        }
+        let request = origin.as_ref().map(RequestId::of_origin);
+        let proposed = home.propose(ShardChange::Session { origin, change: change.clone() }, request);
+        if proposed {
+            home.shared.ahead.change_sessions(home.shard, &change);
+        }
+        proposed
     }
 }

@@ -4,10 +4,10 @@ use conclave_accounts::files::{FileAction, FileId};
 use conclave_muc::{Context, Service};
 use conclave_xmpp::{BareJid, Iq, Jid, Stanza, upload};
 
-use super::requests::Asking;
-use super::{Home, HomeOutput};
+use super::Accounts;
 use crate::delivery::answer::Verdict;
-use crate::shard::Shard;
+use crate::home::answers::Asking;
+use crate::home::context::HomeContext;
 
 /// How many files one entry ends. With the longest JIDs, they still fit.
 const ENDS_PER_ENTRY: usize = 100;
@@ -15,54 +15,47 @@ const ENDS_PER_ENTRY: usize = 100;
 const ENDS_PER_TICK: usize = 1000;
 
 /// The IQ in `stanza`, if it is for the upload service. While uploads are off, a component may have that address.
-pub(super) fn slot_request<'a>(sender: &Jid, stanza: &'a Stanza, service: &Service) -> Option<&'a Iq> {
+pub(in crate::home) fn slot_request<'a>(sender: &Jid, stanza: &'a Stanza, service: &Service) -> Option<&'a Iq> {
     let Stanza::Iq(iq) = stanza else { return None };
     let is_ours = service.uploads.url.is_some() || !service.has_gateway();
     (is_ours && upload::is_service_of(sender, iq.head.to.as_ref()?)).then_some(iq)
 }
 
-impl Home {
-    pub(super) fn ask_slot(&mut self, shard: &Shard, iq: &Iq, asking: Asking<'_>, context: &Context, out: &mut Vec<HomeOutput>) {
-        self.time = self.time.max(context.now);
-        let mut decision = self.decision(shard, context.disk_full);
+impl Accounts {
+    pub fn ask_slot(&mut self, home: &mut HomeContext, iq: &Iq, asking: Asking<'_>, context: &Context) {
+        home.advance_time(context.now);
+        let mut decision = self.decision(home, context.disk_full);
         let decided = decision.give_slot(&asking.request.session, iq, &context.service.uploads, self.file_room);
-        self.conclude(shard, decided.map(|()| decision), &Stanza::Iq(iq.clone()), asking, out);
+        self.conclude(home, decided.map(|()| decision), &Stanza::Iq(iq.clone()), asking);
     }
 
     /// The answer waits for the entries in flight and for a barrier, so the record in it is committed.
-    pub(super) fn ask_file(
-        &mut self,
-        shard: &Shard,
-        id: FileId,
-        action: FileAction,
-        asking: Asking<'_>,
-        out: &mut Vec<HomeOutput>,
-    ) {
-        self.decide(shard, out, |decision| decision.change_file(id, action));
-        let record = self.ahead.sessions(shard).files.get(&id).cloned();
-        self.tell(asking, Verdict::File(record.map(Box::new)), out);
+    pub fn ask_file(&mut self, home: &mut HomeContext, id: FileId, action: FileAction, asking: Asking<'_>) {
+        self.decide(home, |decision| decision.change_file(id, action));
+        let record = home.speculative_accounts().files.get(&id).cloned();
+        home.tell(asking, Verdict::File(record.map(Box::new)));
     }
 
     /// Ends unused slots, and the files that are older than `days`.
-    pub(crate) fn expire_files(&mut self, shard: &Shard, days: u32, out: &mut Vec<HomeOutput>) {
-        if self.epoch.is_some() {
-            let expired = self.ahead.sessions(shard).files.expired(self.clock.0, days).take(ENDS_PER_TICK).collect();
-            self.end_files(shard, expired, out);
+    pub fn expire_files(&mut self, home: &mut HomeContext, days: u32) {
+        if home.serves() {
+            let expired = home.speculative_accounts().files.expired(home.shared.clock.0, days).take(ENDS_PER_TICK).collect();
+            self.end_files(home, expired);
         }
     }
 
     /// Ends the files of a deleted account. Returns false if the log ran out of capacity.
-    pub(super) fn clear_files(&mut self, shard: &Shard, deleted: &BareJid, out: &mut Vec<HomeOutput>) -> bool {
-        let owned = self.ahead.sessions(shard).files.owned_by(deleted).collect();
-        self.end_files(shard, owned, out)
+    pub(super) fn clear_files(&mut self, home: &mut HomeContext, deleted: &BareJid) -> bool {
+        let owned = home.speculative_accounts().files.owned_by(deleted).collect();
+        self.end_files(home, owned)
     }
 
-    fn end_files(&mut self, shard: &Shard, ids: Vec<FileId>, out: &mut Vec<HomeOutput>) -> bool {
+    fn end_files(&mut self, home: &mut HomeContext, ids: Vec<FileId>) -> bool {
         for ids in ids.chunks(ENDS_PER_ENTRY) {
-            if !self.has_capacity() {
+            if !home.has_capacity() {
                 return false;
             }
-            self.decide(shard, out, |decision| ids.iter().for_each(|id| decision.change_file(*id, FileAction::End)));
+            self.decide(home, |decision| ids.iter().for_each(|id| decision.change_file(*id, FileAction::End)));
         }
         true
     }

@@ -3,34 +3,27 @@
 use conclave_accounts::features::import::ImportRequest;
 use conclave_muc::Context;
 
+use super::Accounts;
 use super::decisions::BATCH_BYTES;
-use super::requests::Asking;
-use super::{Home, HomeOutput};
 use crate::delivery::answer::Verdict;
-use crate::shard::Shard;
+use crate::home::answers::Asking;
+use crate::home::context::HomeContext;
 use crate::wire::account_steps;
 
-impl Home {
+impl Accounts {
     /// The entries need no origin: after a failover between them, the retry makes the account equal to its file again.
-    pub(super) fn import_account(
-        &mut self,
-        shard: &Shard,
-        request: &ImportRequest,
-        asking: Asking<'_>,
-        context: &Context,
-        out: &mut Vec<HomeOutput>,
-    ) {
-        let groups = self.decision(shard, context.disk_full).import(request);
+    pub fn import_account(&mut self, home: &mut HomeContext, request: &ImportRequest, asking: Asking<'_>, context: &Context) {
+        let groups = self.decision(home, context.disk_full).import(request);
         let mut is_stored = groups.is_some();
         let mut groups = groups.into_iter().flatten().peekable();
         while is_stored && groups.peek().is_some() {
-            let (mut decision, mut bytes) = (self.decision(shard, false), 0);
+            let (mut decision, mut bytes) = (self.decision(home, false), 0);
             while let Some(group) = groups.next_if(|_| bytes < BATCH_BYTES) {
                 bytes += account_steps::encode(&group).len();
                 group.into_iter().for_each(|step| decision.push(step));
             }
-            is_stored = self.log_decision(decision, None, out);
+            is_stored = self.log_decision(home, decision, None);
         }
-        self.tell(asking, if is_stored { Verdict::Done } else { Verdict::Declined }, out);
+        home.tell(asking, if is_stored { Verdict::Done } else { Verdict::Declined });
     }
 }

@@ -6,14 +6,15 @@ use conclave_accounts::{AccountStep, Content, Decision, Envelope, remote};
 use conclave_muc::Context;
 use conclave_xmpp::{Attachment, Condition, Session, StanzaError};
 
-use super::barrier::Unlogged;
-use super::decisions::{BATCH_BYTES, too_large};
-use super::requests::Asking;
-use super::{Home, HomeOutput};
+use super::Accounts;
+use super::decisions::BATCH_BYTES;
 use crate::delivery::answer::{Answer, Verdict};
 use crate::gateway;
+use crate::home::answers::Asking;
+use crate::home::barrier::Unlogged;
+use crate::home::context::HomeContext;
+use crate::home::proposals::too_large;
 use crate::planted::{self, Bug};
-use crate::shard::Shard;
 
 /// The answer to a batch, which waits for the batch's entries. There is about one for each sending shard.
 #[derive(Debug)]
@@ -23,21 +24,21 @@ pub(super) struct Confirmation {
     answer: (Answer, Attachment),
 }
 
-impl Home {
-    pub(super) fn take_envelopes(
+impl Accounts {
+    pub fn take_envelopes(
         &mut self,
-        shard: &Shard,
-        (from, envelopes): (u16, &[Envelope]),
-        Asking { request, at }: Asking<'_>,
+        home: &mut HomeContext,
+        from: u16,
+        envelopes: &[Envelope],
+        asking: Asking<'_>,
         context: &Context,
-        out: &mut Vec<HomeOutput>,
     ) {
-        self.time = self.time.max(context.now);
-        let heard = |home: &Home| home.ahead.sessions(shard).outbox().with(from).heard;
-        let is_known = |envelope: &Envelope| envelope.number <= heard(self) && !planted::is(Bug::HeardIgnored);
+        home.advance_time(context.now);
+        let heard = |home: &HomeContext| home.speculative_accounts().outbox().with(from).heard;
+        let is_known = |envelope: &Envelope| envelope.number <= heard(home) && !planted::is(Bug::HeardIgnored);
         let mut rest = &envelopes[envelopes.partition_point(is_known)..];
         let is_remote = from & remote::LANE != 0;
-        let gateway = if is_remote { self.gateway(shard) } else { None };
+        let gateway = if is_remote { self.gateway(home) } else { None };
         if is_remote && gateway.is_none() && context.service.domains.has_gateway {
             // The envelopes wait in their outbox for the next gateway.
             rest = &[];
@@ -47,10 +48,10 @@ impl Home {
             None if is_remote => decision.refuse(envelope, &StanzaError::new(Condition::RemoteServerNotFound)),
             None => decision.open(envelope),
         };
-        while self.has_capacity()
-            && let Some(first) = rest.first().filter(|first| !self.must_wait(shard, first))
+        while home.has_capacity()
+            && let Some(first) = rest.first().filter(|first| !self.must_wait(home, first))
         {
-            let (mut decision, mut taken) = (self.decision(shard, context.disk_full), 1);
+            let (mut decision, mut taken) = (self.decision(home, context.disk_full), 1);
             open(&mut decision, first);
             // Presences, probes and events share an entry. A user's stanza has its own, whose index becomes its stanza id.
             while !is_stanza(first)
@@ -62,43 +63,43 @@ impl Home {
             }
             let step = AccountStep::Heard(from, rest[taken - 1].number);
             decision.push(step.clone());
-            if !self.log_decision(decision, None, out) {
-                self.refused.size += 1;
-                self.decide(shard, out, |decision| {
+            if !self.log_decision(home, decision, None) {
+                home.shared.refused.size += 1;
+                self.decide(home, |decision| {
                     decision.refuse(first, &too_large());
                     decision.push(step);
                 });
             }
             rest = &rest[taken..];
         }
-        let answer = Answer { session: request.session.id, number: request.number, verdict: Verdict::Heard(heard(self)) };
-        self.confirmations.push_back(Confirmation { after: self.ahead.proposed(), answer: (answer, at) });
-        self.confirm_envelopes(shard, out);
+        let answer = asking.answer(Verdict::Heard(heard(home)));
+        self.confirmations.push_back(Confirmation { after: home.shared.ahead.proposed(), answer });
+        self.confirm_envelopes(home);
     }
 
     /// The gateway's session, if it belongs to this shard and its node runs.
-    pub(super) fn gateway(&self, shard: &Shard) -> Option<Session> {
-        let holder = self.ahead.sessions(shard).holder(&gateway::own_jid(&self.directory.domains.rooms));
+    pub fn gateway(&self, home: &HomeContext) -> Option<Session> {
+        let holder = home.speculative_accounts().holder(&gateway::own_jid(&home.shared.directory.domains.rooms));
         holder.filter(|bound| !bound.is_detached()).map(|bound| bound.session.clone())
     }
 
     /// Whether the envelope must stay in its outbox until its receiver has fetched the offline messages.
-    fn must_wait(&self, shard: &Shard, envelope: &Envelope) -> bool {
+    fn must_wait(&self, home: &HomeContext, envelope: &Envelope) -> bool {
         let is_busy = |account| {
-            self.fetches.is_catching_up(&account) || self.ahead.sessions(shard).would_evict_awaited(&account, envelope.bytes())
+            self.fetches.is_catching_up(&account) || home.speculative_accounts().would_evict_awaited(&account, envelope.bytes())
         };
         is_stanza(envelope) && envelope.to.iter().any(|to| is_busy(to.to_bare()))
     }
 
     /// Confirms the batches whose entries are committed. That needs no barrier, because a committed number stays true.
-    pub(super) fn confirm_envelopes(&mut self, shard: &Shard, out: &mut Vec<HomeOutput>) {
+    pub(super) fn confirm_envelopes(&mut self, home: &mut HomeContext) {
         while self
             .confirmations
             .front()
-            .is_some_and(|first| first.after <= self.ahead.committed() || planted::is(Bug::HeardUnlogged))
+            .is_some_and(|first| first.after <= home.shared.ahead.committed() || planted::is(Bug::HeardUnlogged))
         {
             let answers = Vec::from_iter(self.confirmations.pop_front().map(|confirmation| confirmation.answer));
-            self.send_now(shard, Unlogged { answers, ..Unlogged::default() }, out);
+            home.send_now(Unlogged { answers, ..Unlogged::default() });
         }
     }
 }

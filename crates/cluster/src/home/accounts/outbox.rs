@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 
 use conclave_accounts::{AccountStep, Envelope, remote};
 
-use super::{Home, HomeOutput};
+use super::Accounts;
 use crate::delivery::request::RequestKind;
-use crate::shard::Shard;
+use crate::home::HomeOutput;
+use crate::home::context::HomeContext;
 
 /// A batch has up to this many bytes, or one larger envelope.
 const BATCH_BYTES_MAX: usize = 256 * 1024;
@@ -34,11 +35,15 @@ struct Lane {
     is_paused: bool,
 }
 
-impl Home {
+impl Accounts {
     /// Sends a batch to each shard that has unconfirmed envelopes, unless one is under way.
-    pub(super) fn send_envelopes(&mut self, shard: &Shard, out: &mut Vec<HomeOutput>) {
-        let outbox = shard.sessions.outbox();
-        for (to, last) in outbox.pending().filter(|_| self.epoch.is_some()) {
+    pub(super) fn send_envelopes(&mut self, home: &mut HomeContext) {
+        if !home.serves() {
+            return;
+        }
+
+        let outbox = home.shard.sessions.outbox();
+        for (to, last) in outbox.pending() {
             let lane = self.sending.lanes.entry(to).or_default();
             if lane.is_under_way || lane.is_paused || lane.confirmed >= last {
                 continue;
@@ -51,48 +56,48 @@ impl Home {
             };
             let envelopes = outbox.after(to, lane.confirmed).take_while(fits).cloned().collect();
             lane.is_under_way = true;
-            out.push(HomeOutput::Envelopes(
+            home.out.push(HomeOutput::Envelopes(
                 to,
-                Box::new(RequestKind::Envelopes(self.directory.shard | (to & remote::LANE), envelopes)),
+                Box::new(RequestKind::Envelopes(home.shared.directory.shard | (to & remote::LANE), envelopes)),
             ));
         }
     }
 
     /// Handles the answer of the shard `to` to a batch; `None` if there was no answer.
-    pub fn envelopes_heard(&mut self, shard: &Shard, to: u16, heard: Option<u64>, out: &mut Vec<HomeOutput>) {
+    pub fn envelopes_heard(&mut self, home: &mut HomeContext, to: u16, heard: Option<u64>) {
         let Some(lane) = self.sending.lanes.get_mut(&to) else { return };
-        let (outbox, heard) = (shard.sessions.outbox(), heard.unwrap_or(0));
+        let (outbox, heard) = (home.shard.sessions.outbox(), heard.unwrap_or(0));
         let confirmed = outbox.after(to, lane.confirmed).take_while(|envelope| envelope.number <= heard);
         let bytes: usize = confirmed.map(Envelope::bytes).sum();
         *lane = Lane { confirmed: lane.confirmed.max(heard), is_under_way: false, is_paused: bytes == 0 };
         self.sending.unlogged_bytes += bytes;
         // A number that this shard has not used means that it has lost entries. It must skip ahead before it posts again.
         if self.sending.unlogged_bytes >= UNLOGGED_BYTES_MAX || heard > outbox.with(to).posted {
-            self.log_confirmations(shard, out);
+            self.log_confirmations(home);
         }
-        self.send_envelopes(shard, out);
+        self.send_envelopes(home);
     }
 
-    pub(super) fn tend_outbox(&mut self, shard: &Shard, now: u64, out: &mut Vec<HomeOutput>) {
+    pub(super) fn tend_outbox(&mut self, home: &mut HomeContext, now: u64) {
         if self.sending.unlogged_bytes > 0 && now >= *self.sending.unlogged_since.get_or_insert(now) + UNLOGGED_MS_MAX {
-            self.log_confirmations(shard, out);
+            self.log_confirmations(home);
         }
         self.sending.lanes.values_mut().for_each(|lane| lane.is_paused = false);
-        self.send_envelopes(shard, out);
+        self.send_envelopes(home);
     }
 
-    fn log_confirmations(&mut self, shard: &Shard, out: &mut Vec<HomeOutput>) {
-        let outbox = self.ahead.sessions(shard).outbox();
+    fn log_confirmations(&mut self, home: &mut HomeContext) {
+        let outbox = home.speculative_accounts().outbox();
         let news = self.sending.lanes.iter().filter(|(to, lane)| lane.confirmed > outbox.with(**to).delivered);
         let steps: Vec<_> = news.map(|(to, lane)| AccountStep::Delivered(*to, lane.confirmed)).collect();
         (self.sending.unlogged_bytes, self.sending.unlogged_since) = (0, None);
-        self.decide(shard, out, |decision| steps.into_iter().for_each(|step| decision.push(step)));
+        self.decide(home, |decision| steps.into_iter().for_each(|step| decision.push(step)));
     }
 
     /// Each shard that has yet to confirm envelopes, with the number of the last one. With `only`, an earlier result, this
     /// considers only the envelopes that existed then.
-    pub(super) fn unconfirmed(&self, shard: &Shard, only: Option<&[(u16, u64)]>) -> Vec<(u16, u64)> {
-        let outbox = self.ahead.sessions(shard).outbox();
+    pub fn unconfirmed(&self, home: &HomeContext, only: Option<&[(u16, u64)]>) -> Vec<(u16, u64)> {
+        let outbox = home.speculative_accounts().outbox();
         let confirmed = |to: &u16| self.sending.lanes.get(to).map_or(0, |lane| lane.confirmed).max(outbox.with(*to).delivered);
         let mut all = only.map_or_else(|| outbox.pending().collect(), <[_]>::to_vec);
         // A backup or a deletion must not wait for a gateway.

@@ -8,11 +8,11 @@ use conclave_accounts::{AccountStep, DataChange, Decision};
 use conclave_muc::ClockTime;
 use conclave_xmpp::{BareJid, Iq, StanzaError};
 
+use super::Accounts;
 use super::decisions::BATCH_BYTES;
-use super::endings::Endings;
-use super::requests::Asking;
-use super::{Home, HomeOutput};
-use crate::shard::Shard;
+use crate::home::answers::Asking;
+use crate::home::context::HomeContext;
+use crate::home::deadlines::Deadlines;
 use crate::shard::entry::ShardChange;
 
 /// A later answer to a push is ignored. The gateway gives up on a peer after that time.
@@ -27,7 +27,7 @@ const OUTCOMES_MAX: usize = 4096;
 
 #[derive(Debug, Default)]
 pub(super) struct Pushes {
-    pub deadlines: Endings,
+    pub deadlines: Deadlines,
     /// The account of each recent push.
     recent: BTreeMap<PushId, BareJid>,
     added: BTreeMap<BareJid, ByteRate>,
@@ -45,54 +45,56 @@ fn registrations(steps: &[AccountStep]) -> impl Iterator<Item = &BareJid> {
     steps.iter().filter_map(|step| if let AccountStep::Data(account, DataChange::Push(..)) = step { Some(account) } else { None })
 }
 
-impl Home {
+impl Accounts {
     /// Returns the outcomes of pushes since the last call.
     pub fn take_push_outcomes(&mut self) -> Vec<PushOutcome> {
         std::mem::take(&mut self.pushes.outcomes)
     }
 
     /// Follows a committed entry of this activation.
-    pub(super) fn note_pushes(&mut self, shard: &Shard, change: &ShardChange) {
+    pub(super) fn note_pushes(&mut self, home: &mut HomeContext, change: &ShardChange) {
         match change {
             ShardChange::Activate { .. } => {
-                let registered = shard.sessions.all_data().filter(|(_, data)| !data.pushes.entries().is_empty());
-                registered.for_each(|(account, _)| self.schedule_pushes(shard, account));
+                let registered = home.shard.sessions.all_data().filter(|(_, data)| !data.pushes.entries().is_empty());
+                registered.for_each(|(account, _)| self.schedule_pushes(home, account));
             }
-            ShardChange::Account { steps, .. } => registrations(steps).for_each(|account| self.schedule_pushes(shard, account)),
+            ShardChange::Account { steps, .. } => registrations(steps).for_each(|account| self.schedule_pushes(home, account)),
             _ => {}
         }
     }
 
-    fn schedule_pushes(&mut self, shard: &Shard, account: &BareJid) {
-        let data = shard.sessions.data(account);
+    fn schedule_pushes(&mut self, home: &mut HomeContext, account: &BareJid) {
+        let data = home.shard.sessions.data(account);
         self.pushes.deadlines.set(account, data.next_push_deadline().map(ClockTime));
         for (target, registration) in data.pushes.entries() {
-            let sent = registration.sent.filter(|sent| sent + ANSWER_MS_MAX > self.clock.0);
-            self.pushes.recent.extend(sent.map(|sent| (PushId::new(&*self.directory, account, target, sent), account.clone())));
+            let sent = registration.sent.filter(|sent| sent + ANSWER_MS_MAX > home.shared.clock.0);
+            self.pushes
+                .recent
+                .extend(sent.map(|sent| (PushId::new(&*home.shared.directory, account, target, sent), account.clone())));
         }
     }
 
-    pub(super) fn tend_pushes(&mut self, shard: &Shard, out: &mut Vec<HomeOutput>) {
+    pub(super) fn tend_pushes(&mut self, home: &mut HomeContext) {
         // The entry that changes a registration schedules the account again.
-        while self.has_capacity()
-            && let Some(account) = self.pushes.deadlines.over(self.clock)
+        while home.has_capacity()
+            && let Some(account) = self.pushes.deadlines.over(home.shared.clock)
         {
             let mut outcomes = Vec::new();
-            self.decide(shard, out, |decision| outcomes = decision.tend_pushes(&account));
+            self.decide(home, |decision| outcomes = decision.tend_pushes(&account));
             self.pushes.note_outcomes(outcomes);
         }
         while let Some(oldest) =
-            self.pushes.recent.first_entry().filter(|oldest| oldest.key().sent + ANSWER_MS_MAX <= self.clock.0)
+            self.pushes.recent.first_entry().filter(|oldest| oldest.key().sent + ANSWER_MS_MAX <= home.shared.clock.0)
         {
             oldest.remove();
         }
-        self.pushes.added.retain(|_, rate| !rate.is_rested(REGISTRATIONS_PER_MINUTE, self.clock.0));
+        self.pushes.added.retain(|_, rate| !rate.is_rested(REGISTRATIONS_PER_MINUTE, home.shared.clock.0));
     }
 
-    pub(super) fn ask_push(&mut self, shard: &Shard, request: &PushRequest, asking: Asking<'_>, out: &mut Vec<HomeOutput>) {
+    pub fn ask_push(&mut self, home: &mut HomeContext, request: &PushRequest, asking: Asking<'_>) {
         let mut accounts = request.accounts();
         while !accounts.is_empty() {
-            self.decide(shard, out, |decision| {
+            self.decide(home, |decision| {
                 while decision.weight() < BATCH_BYTES
                     && let Some(account) = accounts.pop()
                 {
@@ -100,25 +102,25 @@ impl Home {
                 }
             });
         }
-        self.done(asking, out);
+        home.done(asking);
     }
 
-    pub(super) fn take_push_answer(&mut self, shard: &Shard, id: PushId, answer: &Iq, out: &mut Vec<HomeOutput>) {
+    pub(super) fn take_push_answer(&mut self, home: &mut HomeContext, id: PushId, answer: &Iq) {
         if let Some(account) = self.pushes.recent.remove(&id) {
             let mut outcomes = Vec::new();
-            self.decide(shard, out, |decision| outcomes = decision.push_answered(&account, id, answer));
+            self.decide(home, |decision| outcomes = decision.push_answered(&account, id, answer));
             self.pushes.note_outcomes(outcomes);
         }
     }
 
     /// Counts the registration that a decision adds, if any.
-    pub(super) fn count_registration(&mut self, shard: &Shard, decision: &Decision) -> Result<(), StanzaError> {
+    pub(super) fn count_registration(&mut self, home: &mut HomeContext, decision: &Decision) -> Result<(), StanzaError> {
         let Some(AccountStep::Data(account, DataChange::Push(target, Some(_)))) = decision.steps.last() else { return Ok(()) };
-        if self.ahead.sessions(shard).data(account).pushes.get(target).is_some() {
+        if home.speculative_accounts().data(account).pushes.get(target).is_some() {
             return Ok(());
         }
         let counted =
-            self.pushes.added.entry(account.clone()).or_default().count_bytes(1, REGISTRATIONS_PER_MINUTE, self.clock.0);
+            self.pushes.added.entry(account.clone()).or_default().count_bytes(1, REGISTRATIONS_PER_MINUTE, home.shared.clock.0);
         counted.map_err(|_| {
             StanzaError::wait(format!("an account may add at most {REGISTRATIONS_PER_MINUTE} push registrations a minute"))
         })

@@ -10,10 +10,12 @@ use conclave_accounts::{AccountIq, Payloads, QueryOutcome, Serial};
 use conclave_xmpp::archive::{self, AccountMessage, ArchiveRequest, InMemory, MessageSource, Retention};
 use conclave_xmpp::{Attachment, BareJid, Encoded, Fragment, Jid, Session, Stanza, StanzaError};
 
-use super::barrier::Unlogged;
-use super::requests::{Asking, direct};
-use super::{Home, HomeOutput};
+use super::Accounts;
 use crate::delivery::answer::{Answer, Verdict};
+use crate::home::HomeOutput;
+use crate::home::answers::{Asking, direct};
+use crate::home::barrier::Unlogged;
+use crate::home::context::HomeContext;
 use crate::shard::Shard;
 
 /// While this many reads wait for the disk, further ones get `wait`. A session whose query has timed out may send the next, so
@@ -22,7 +24,7 @@ const DISK_READS_MAX: usize = 4096;
 
 /// What a requester wants to know, and how it gets the answer.
 #[derive(Clone, PartialEq, Debug)]
-pub(super) enum Query {
+pub(in crate::home) enum Query {
     /// The edge sends the reply to the session, in the order of the frames.
     OfSession(AccountIq),
     /// The requester's node gets the reply as [`Verdict::AccountReply`].
@@ -35,7 +37,7 @@ pub(super) enum Query {
 
 /// A query in progress.
 #[derive(Clone, PartialEq, Debug)]
-pub(super) struct OpenQuery {
+pub(in crate::home) struct OpenQuery {
     query: Query,
     session: Session,
     /// The address of the reply.
@@ -48,7 +50,7 @@ pub(super) struct OpenQuery {
 
 /// Work that waits for a barrier, and then perhaps for the disk.
 #[derive(Clone, PartialEq, Debug)]
-pub(super) enum Reader {
+pub(in crate::home) enum Reader {
     Query(Box<OpenQuery>),
     Offline(BareJid),
 }
@@ -122,132 +124,115 @@ impl ArchiveJob {
     }
 }
 
-impl Home {
+impl Accounts {
     /// Queues a query behind the entries in flight, and behind a barrier. The caller must call `begin_barrier`.
-    pub(super) fn query(&mut self, query: Query, Asking { request, at }: Asking<'_>) {
+    pub fn query(&mut self, home: &mut HomeContext, query: Query, Asking { request, at }: Asking<'_>) {
         let (session, number) = (request.session.clone(), request.number);
-        self.reading.insert((session.id, number));
-        self.queue_reader(Reader::Query(Box::new(OpenQuery {
-            query,
-            session,
-            sender: request.sender().clone(),
-            number,
-            at,
-            values: BTreeMap::new(),
-        })));
+        home.shared.reading.insert((session.id, number));
+        self.queue_reader(
+            home,
+            Reader::Query(Box::new(OpenQuery {
+                query,
+                session,
+                sender: request.sender().clone(),
+                number,
+                at,
+                values: BTreeMap::new(),
+            })),
+        );
     }
 
-    pub(super) fn queue_reader(&mut self, reader: Reader) {
-        self.barrier.push(Unlogged { reader: Some(reader), ..Unlogged::default() }, self.ahead.proposed());
+    pub(super) fn queue_reader(&mut self, home: &mut HomeContext, reader: Reader) {
+        home.queue(Unlogged { reader: Some(reader), ..Unlogged::default() });
     }
 
-    pub(super) fn start_reader(&mut self, shard: &Shard, reader: Reader, out: &mut Vec<HomeOutput>) {
+    pub fn start_reader(&mut self, home: &mut HomeContext, reader: Reader) {
         match reader {
-            Reader::Query(open) => self.run_query(shard, open, out),
-            Reader::Offline(account) => self.read_offline(shard, account, out),
+            Reader::Query(open) => self.run_query(home, open),
+            Reader::Offline(account) => self.read_offline(home, account),
         }
     }
 
-    pub(super) fn read_for(&mut self, reader: Reader, job: ReadJob) -> HomeOutput {
+    pub(super) fn read_for(&mut self, home: &mut HomeContext, reader: Reader, job: ReadJob) {
         self.disk_reads += 1;
-        HomeOutput::ReadAccount(Box::new(AccountRead { job, reader, epoch: self.epoch }))
+        home.out.push(HomeOutput::ReadAccount(Box::new(AccountRead { job, reader, epoch: home.shared.epoch })));
     }
 
-    fn read_for_query(&mut self, shard: &Shard, open: Box<OpenQuery>, job: ReadJob, out: &mut Vec<HomeOutput>) {
+    fn read_for_query(&mut self, home: &mut HomeContext, open: Box<OpenQuery>, job: ReadJob) {
         if self.disk_reads >= DISK_READS_MAX {
-            return self.finish_query(shard, &open, Err(unreadable()), out);
+            return self.finish_query(home, &open, Err(unreadable()));
         }
-        out.push(self.read_for(Reader::Query(open), job));
+        self.read_for(home, Reader::Query(open), job);
     }
 
     /// Continues the work that waited for `read`.
-    pub fn account_was_read(
-        &mut self,
-        shard: &Shard,
-        read: AccountRead,
-        result: Result<ReadResult, StanzaError>,
-        out: &mut Vec<HomeOutput>,
-    ) {
+    pub fn account_was_read(&mut self, home: &mut HomeContext, read: AccountRead, result: Result<ReadResult, StanzaError>) {
         // The read began in an earlier activation. The edge retries its query, and this home has begun its own fetches.
-        if read.epoch != self.epoch {
+        if read.epoch != home.shared.epoch {
             return;
         }
         debug_assert!(self.disk_reads > 0, "a read has ended that never began");
         self.disk_reads = self.disk_reads.saturating_sub(1);
         match (read.reader, result) {
-            (Reader::Offline(account), Ok(ReadResult::Messages(messages))) => {
-                self.deliver_offline(shard, account, &messages, out)
-            }
-            (Reader::Offline(account), _) => self.end_fetch(shard, &account, out),
+            (Reader::Offline(account), Ok(ReadResult::Messages(messages))) => self.deliver_offline(home, account, &messages),
+            (Reader::Offline(account), _) => self.end_fetch(home, &account),
             (Reader::Query(mut open), Ok(ReadResult::Values(values))) => {
                 open.values.extend(values);
-                self.run_query(shard, open, out);
+                self.run_query(home, open);
             }
-            (Reader::Query(open), Ok(ReadResult::Page(stanzas))) => {
-                self.finish_query(shard, &open, Ok((stanzas, Verdict::Done)), out)
-            }
+            (Reader::Query(open), Ok(ReadResult::Page(stanzas))) => self.finish_query(home, &open, Ok((stanzas, Verdict::Done))),
             (Reader::Query(open), Ok(ReadResult::Exported(page))) => {
-                self.finish_query(shard, &open, Ok((Vec::new(), Verdict::Exported(page))), out)
+                self.finish_query(home, &open, Ok((Vec::new(), Verdict::Exported(page))))
             }
-            (Reader::Query(open), other) => self.finish_query(shard, &open, Err(other.err().unwrap_or_else(unreadable)), out),
+            (Reader::Query(open), other) => self.finish_query(home, &open, Err(other.err().unwrap_or_else(unreadable))),
         }
     }
 
-    fn run_query(&mut self, shard: &Shard, open: Box<OpenQuery>, out: &mut Vec<HomeOutput>) {
-        let find = |serial| shard.values.get(serial).or_else(|| open.values.get(&serial)?.clone());
+    fn run_query(&mut self, home: &mut HomeContext, open: Box<OpenQuery>) {
+        let find = |serial| home.shard.values.get(serial).or_else(|| open.values.get(&serial)?.clone());
         let payloads = Payloads::new(&find);
         let reply = match &open.query {
-            Query::Export(account, page) => match export(shard, account, *page, &payloads) {
+            Query::Export(account, page) => match export(home.shard, account, *page, &payloads) {
                 ControlFlow::Break(page) => Ok((Vec::new(), Verdict::Exported(page))),
-                ControlFlow::Continue(job) => return self.read_for_query(shard, open.clone(), ReadJob::Archive(job), out),
+                ControlFlow::Continue(job) => return self.read_for_query(home, open.clone(), ReadJob::Archive(job)),
             },
-            Query::VCard(account) => Ok((Vec::new(), Verdict::VCard(shard.sessions.data(account).vcard_for(None, &payloads)))),
+            Query::VCard(account) => {
+                Ok((Vec::new(), Verdict::VCard(home.shard.sessions.data(account).vcard_for(None, &payloads))))
+            }
             Query::OfSession(request) | Query::OfNode(request) => {
-                match shard.sessions.query(request, &*self.directory, &payloads, self.time) {
+                match home.shard.sessions.query(request, &*home.shared.directory, &payloads, home.shared.time) {
                     Ok(QueryOutcome::Reply(result)) => Ok((vec![result], Verdict::Done)),
                     Ok(QueryOutcome::Archive(asked)) => {
-                        return self.read_page(shard, (request.clone(), asked), open.clone(), out);
+                        return self.read_page(home, request.clone(), asked, open.clone());
                     }
                     Err(error) => Err(error),
                 }
             }
         };
         match payloads.into_missing() {
-            missing if missing.is_empty() => self.finish_query(shard, &open, reply, out),
+            missing if missing.is_empty() => self.finish_query(home, &open, reply),
             missing if missing.iter().any(|serial| open.values.contains_key(serial)) => {
-                self.finish_query(shard, &open, Err(unreadable()), out)
+                self.finish_query(home, &open, Err(unreadable()))
             }
-            missing => self.read_for_query(shard, open, ReadJob::Values(missing), out),
+            missing => self.read_for_query(home, open, ReadJob::Values(missing)),
         }
     }
 
-    fn read_page(
-        &mut self,
-        shard: &Shard,
-        (request, asked): (AccountIq, ArchiveRequest),
-        open: Box<OpenQuery>,
-        out: &mut Vec<HomeOutput>,
-    ) {
+    fn read_page(&mut self, home: &mut HomeContext, request: AccountIq, asked: ArchiveRequest, open: Box<OpenQuery>) {
         let account = request.account.clone();
-        let Some(archive) = shard.sessions.data(&account).archive else {
+        let Some(archive) = home.shard.sessions.data(&account).archive else {
             let query = OwnArchiveQuery { request: &request, archive: 0 };
             let Ok(stanzas) = archive::answer(&query, &asked, Retention::default(), &InMemory(&[]));
-            return self.finish_query(shard, &open, Ok((stanzas, Verdict::Done)), out);
+            return self.finish_query(home, &open, Ok((stanzas, Verdict::Done)));
         };
         let job = ArchiveJob { account, archive, wanted: ArchiveWanted::Page(Box::new(request), asked) };
-        self.read_for_query(shard, open, ReadJob::Archive(job), out);
+        self.read_for_query(home, open, ReadJob::Archive(job));
     }
 
-    fn finish_query(
-        &mut self,
-        shard: &Shard,
-        open: &OpenQuery,
-        reply: Result<(Vec<Encoded>, Verdict), StanzaError>,
-        out: &mut Vec<HomeOutput>,
-    ) {
+    fn finish_query(&mut self, home: &mut HomeContext, open: &OpenQuery, reply: Result<(Vec<Encoded>, Verdict), StanzaError>) {
         let OpenQuery { query, session, sender, number, at, .. } = open;
         // If the session has moved to another node, its client sends the query again.
-        if !self.reading.remove(&(session.id, *number)) {
+        if !home.shared.reading.remove(&(session.id, *number)) {
             return;
         }
         let (mut stanzas, mut verdict) = reply.unwrap_or_else(|error| match query {
@@ -262,7 +247,7 @@ impl Home {
         let direct =
             stanzas.iter().map(|stanza| (direct(session.clone(), *at, stanza.for_receiver(sender.as_str())), *at)).collect();
         let answers = vec![(Answer { session: session.id, number: *number, verdict }, *at)];
-        self.send_now(shard, Unlogged { direct, answers, ..Unlogged::default() }, out);
+        home.send_now(Unlogged { direct, answers, ..Unlogged::default() });
     }
 }
 

@@ -3,10 +3,11 @@
 use conclave_muc::archive::Query;
 use conclave_xmpp::{Attachment, Condition, Encoded, Session, Stanza, StanzaError};
 
-use super::requests::{Asking, direct};
-use super::{Home, HomeOutput};
+use super::Rooms;
 use crate::delivery::answer::{Answer, Verdict};
+use crate::home::answers::{Asking, direct};
 use crate::home::barrier::Unlogged;
+use crate::home::context::HomeContext;
 use crate::shard::Shard;
 
 /// A query that the home's node must answer from the archive files.
@@ -23,7 +24,7 @@ pub struct Reading {
 impl Reading {
     /// Updates the query's archive id from the room's committed state. When the room authorised the query, the archive's first
     /// entry may have been uncommitted. The id was then only a guess.
-    pub(super) fn of_committed(mut self, shard: &Shard) -> Reading {
+    pub(in crate::home) fn of_committed(mut self, shard: &Shard) -> Reading {
         self.query.archive = self.archive_in(shard).unwrap_or(self.query.archive);
         self
     }
@@ -39,22 +40,22 @@ impl Reading {
     }
 }
 
-impl Home {
+impl Rooms {
     /// Queues a query behind a barrier, so that its result includes everything committed before it.
-    pub(super) fn read(&mut self, query: Box<Query>, Asking { request, at }: Asking<'_>, out: &mut Vec<HomeOutput>) {
+    pub(super) fn read(&mut self, home: &mut HomeContext, query: Box<Query>, Asking { request, at }: Asking<'_>) {
         let (session, number) = (request.session.clone(), request.number);
-        self.reading.insert((session.id, number));
+        home.shared.reading.insert((session.id, number));
         let unlogged = Unlogged { reading: Some(Reading { query, session, number, at }), ..Unlogged::default() };
-        self.barrier.push(unlogged, self.ahead.proposed());
-        self.begin_barrier(out);
+        home.queue(unlogged);
+        home.begin_barrier();
     }
 
     /// Answers a query with the stanzas read from the archive, or with the read error.
-    pub fn was_read(&mut self, reading: Reading, stanzas: Result<Vec<Encoded>, StanzaError>, out: &mut Vec<HomeOutput>) {
+    pub fn was_read(&mut self, home: &mut HomeContext, reading: Reading, stanzas: Result<Vec<Encoded>, StanzaError>) {
         let Reading { query, session, number, at } = reading;
-        // If the query is not in `self.reading`, it began in an earlier activation. Drop the result, because the edge will retry
+        // If the query is not in `home.shared.reading`, it began in an earlier activation. Drop the result, because the edge will retry
         // the query.
-        if !self.reading.remove(&(session.id, number)) {
+        if !home.shared.reading.remove(&(session.id, number)) {
             return;
         }
         let refused = |error| Stanza::Iq(query.iq.clone()).error_reply(&error).into_iter().collect();
@@ -67,7 +68,7 @@ impl Home {
             asker: Some((session.clone(), at)),
             ..Unlogged::default()
         };
-        self.barrier.push(unlogged, self.ahead.proposed());
-        self.begin_barrier(out);
+        home.queue(unlogged);
+        home.begin_barrier();
     }
 }

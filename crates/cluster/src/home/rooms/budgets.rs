@@ -13,7 +13,8 @@ use crate::shard::Shard;
 pub(super) fn reserve(
     shard: &Shard,
     room: &Room,
-    (outcome, counted): (&Outcome, Option<&RoomCount>),
+    outcome: &Outcome,
+    counted: Option<&RoomCount>,
     asker: &BareJid,
     service: &Service,
 ) -> Result<Option<Part>, StanzaError> {

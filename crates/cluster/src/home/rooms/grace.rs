@@ -2,11 +2,12 @@
 
 use std::collections::VecDeque;
 
+use conclave_muc::{Change, Room};
 use conclave_xmpp::{BareJid, Session};
 
-use super::Home;
+use super::Rooms;
+use crate::home::context::HomeContext;
 use crate::planted::{self, Bug};
-use crate::shard::Shard;
 
 /// The detached seats, in the order in which their grace periods began. Times are the home's monotonic milliseconds.
 #[derive(Debug, Default)]
@@ -24,19 +25,38 @@ pub struct DetachedSeat {
     pub since: u64,
 }
 
-impl Home {
+impl Rooms {
     /// Starts the grace period of all seats that were detached at index `from` or later.
-    pub(super) fn begin_graces<'a>(&mut self, shard: &Shard, rooms: impl Iterator<Item = &'a BareJid>, from: u64, now: u64) {
+    pub(super) fn begin_graces<'a>(
+        &mut self,
+        home: &mut HomeContext,
+        rooms: impl Iterator<Item = &'a BareJid>,
+        from: u64,
+        now: u64,
+    ) {
         if planted::is(Bug::DetachEndless) {
             return;
         }
-        let until = now + self.settings.grace_ms;
+        let until = now + home.shared.settings.grace_ms;
         for jid in rooms {
-            let Some(room) = shard.rooms.get(jid) else { continue };
+            let Some(room) = home.shard.rooms.get(jid) else { continue };
             for detached in room.detached().filter(|detached| detached.since >= from) {
-                let at = shard.seating.get(jid).and_then(|seats| seats.get(&detached.session));
-                at.into_iter().for_each(|at| self.absent.gone(at.node()));
+                let at = home.shard.seating.get(jid).and_then(|seats| seats.get(&detached.session));
+                at.into_iter().for_each(|at| home.shared.absent.gone(at.node()));
                 self.grace.begin(DetachedSeat { until, room: jid.clone(), session: detached.session, since: detached.since });
+            }
+        }
+    }
+
+    /// Removes the seats whose grace period has expired.
+    pub(super) fn expire_seats(&mut self, home: &mut HomeContext, now: u64) {
+        while home.has_capacity()
+            && let Some(seat) = self.grace.over(now)
+        {
+            let still = |room: &Room| room.seat(&seat.session).is_some_and(|now| now.detached == Some(seat.since));
+            if home.shard.rooms.get(&seat.room).is_some_and(still) || planted::is(Bug::ExpireStale) {
+                let change = Change::Expire { session: seat.session, since: seat.since };
+                self.change_room(home, &seat.room, None, change);
             }
         }
     }

@@ -8,39 +8,39 @@
 use conclave_muc::{Change, Effect, Letter, What};
 use conclave_xmpp::{BareJid, Feature, Stanza};
 
-use super::requests::Asking;
-use super::{Home, HomeOutput};
-use crate::delivery::answer::{Answer, Verdict};
+use super::Rooms;
+use crate::delivery::answer::Verdict;
+use crate::home::HomeOutput;
+use crate::home::answers::Asking;
 use crate::home::barrier::Unlogged;
+use crate::home::context::HomeContext;
 use crate::shard::{AppliedEntry, Shard};
 
-impl Home {
+impl Rooms {
     /// Sends `letters`. `first` is the room change that they depend on, if any. It is proposed here, and must commit before the
     /// letters go out.
     pub(super) fn send_letters(
         &mut self,
-        shard: &Shard,
-        (room, stanza): (&BareJid, &Stanza),
-        (first, letters): (Option<Change>, Vec<Letter>),
+        home: &mut HomeContext,
+        room: &BareJid,
+        stanza: &Stanza,
+        first: Option<Change>,
+        letters: Vec<Letter>,
         asking: Asking<'_>,
-        out: &mut Vec<HomeOutput>,
     ) {
         if let Some(change) = first
-            && !self.change_room(shard, room, None, change, out)
+            && !self.change_room(home, room, None, change)
         {
-            return self.refuse_size(room, stanza, asking, out);
+            return home.refuse_size(room, stanza, asking);
         }
-        let Asking { request, at } = asking;
+
         // An edge retries a request until it is answered, and accepts only one answer. So a crash of the home neither loses nor
         // duplicates the letters in an answer. Without that feature, the home's node delivers them.
-        let (verdict, letters) = if self.settings.has(Feature::LettersInAnswers) {
-            (Verdict::Letters(letters), Vec::new())
-        } else {
-            (Verdict::Done, letters)
-        };
-        let answer = Answer { session: request.session.id, number: request.number, verdict };
-        let unlogged = Unlogged { letters, answers: vec![(answer, at)], ..Unlogged::default() };
-        self.barrier.push(unlogged, self.ahead.proposed());
+        let (verdict, letters) =
+            if home.has(Feature::LettersInAnswers) { (Verdict::Letters(letters), Vec::new()) } else { (Verdict::Done, letters) };
+        let answer = asking.answer(verdict);
+        let unlogged = Unlogged { letters, answers: vec![answer], ..Unlogged::default() };
+        home.queue(unlogged);
     }
 }
 

@@ -7,11 +7,11 @@
 use conclave_muc::RelayedIq;
 use conclave_xmpp::{BareJid, Element, Head, Iq, IqKind, Stanza};
 
-use super::requests::Asking;
-use super::{Home, HomeOutput};
+use super::Rooms;
 use crate::delivery::answer::Verdict;
 use crate::delivery::request::RequestKind;
-use crate::shard::Shard;
+use crate::home::answers::Asking;
+use crate::home::context::HomeContext;
 
 const NS: &str = "urn:conclave:parked:1";
 
@@ -25,29 +25,40 @@ pub fn parking_notice(room: &BareJid, is_parked: bool) -> RequestKind {
     RequestKind::Room(room.clone(), Stanza::Iq(Iq { head, kind: IqKind::Result, payloads }).into())
 }
 
-pub(super) fn says_parked(stanza: &Stanza) -> bool {
+pub(in crate::home) fn says_parked(stanza: &Stanza) -> bool {
     matches!(stanza, Stanza::Iq(iq) if iq.kind == IqKind::Result && iq.payload().is_some_and(|payload| payload.is("parked", NS)))
 }
 
-impl Home {
+impl Rooms {
     /// Records a session as parked, so that IQs go to another session with the same nick.
     ///
     /// Declines if no other session shares the nick. If one joins later, it gets the IQs anyway, because the room prefers the
     /// newest presence.
-    pub(super) fn note_parked(&mut self, shard: &Shard, asking: Asking<'_>, out: &mut Vec<HomeOutput>) {
+    pub fn note_parked(&mut self, home: &mut HomeContext, asking: Asking<'_>) {
         let session = &asking.request.session;
-        let mut rooms = shard.rooms_by_session.get(&session.jid).into_iter().flatten();
-        if !rooms.any(|room| self.speculative_room(shard, room).shares_nick(session)) {
-            return self.tell(asking, Verdict::Declined, out);
+        let mut rooms = home.shard.rooms_by_session.get(&session.jid).into_iter().flatten();
+        if !rooms.any(|room| home.speculative_room(room).shares_nick(session)) {
+            return home.tell(asking, Verdict::Declined);
         }
         self.parked.insert(session.id, asking.at.node());
-        self.done(asking, out);
+        home.done(asking);
+    }
+
+    /// Lets the session with this id get its IQs again.
+    pub fn unpark(&mut self, session: u64) {
+        self.parked.remove(&session);
     }
 
     /// Redirects an IQ from a parked session to a connected session with the same nick. `chosen` is the IQ as the room addressed
     /// it. Returns `None` if the IQ keeps its receiver.
-    pub(super) fn redirected(&self, shard: &Shard, (room, stanza): (&BareJid, &Stanza), chosen: &RelayedIq) -> Option<RelayedIq> {
+    pub(super) fn redirected(
+        &self,
+        home: &HomeContext,
+        room: &BareJid,
+        stanza: &Stanza,
+        chosen: &RelayedIq,
+    ) -> Option<RelayedIq> {
         let Stanza::Iq(iq) = stanza else { return None };
-        self.speculative_room(shard, room).redirected(iq, chosen, |session| self.parked.contains_key(&session.id))
+        home.speculative_room(room).redirected(iq, chosen, |session| self.parked.contains_key(&session.id))
     }
 }

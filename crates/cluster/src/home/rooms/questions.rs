@@ -7,6 +7,11 @@ use std::collections::{BTreeMap, VecDeque};
 use conclave_muc::RelayedIq;
 use conclave_xmpp::{Attachment, BareJid, Encoded, FullJid, Session};
 
+use super::Rooms;
+use crate::delivery::answer::{Answer, Verdict};
+use crate::home::barrier::Unlogged;
+use crate::home::context::HomeContext;
+
 /// The maximum number of unanswered IQs to one session in one room. If another arrives, the sender of the oldest gets an error.
 const OPEN_MAX: usize = 64;
 
@@ -102,6 +107,43 @@ impl RelayedIqs {
             self.open.remove(room);
         }
         taken.into()
+    }
+}
+
+impl Rooms {
+    /// Fails the open IQs to `session`.
+    pub fn fail_iqs_to(&mut self, home: &mut HomeContext, session: &Session) {
+        let settled = self.questions.reconnected(|_, asked| asked == session);
+        self.settle(home, settled);
+    }
+
+    /// Fails the open IQs to all sessions on `node`.
+    pub fn fail_iqs_to_node(&mut self, home: &mut HomeContext, node: u32) {
+        let is_on_node = |room: &BareJid, session: &Session| {
+            let seat = home.shard.seating.get(room).and_then(|seats| seats.get(session));
+            seat.is_some_and(|at| at.node() == node)
+        };
+        let settled = self.questions.reconnected(is_on_node);
+        self.settle(home, settled);
+    }
+
+    /// Fails the open IQs to the sessions that have left `room`, or are detached.
+    pub(super) fn fail_iqs_to_departed(&mut self, home: &mut HomeContext, room: &BareJid) {
+        let is_there =
+            |asked: &Session| home.shard.room(room).and_then(|room| room.seat(asked)).is_some_and(|seat| seat.detached.is_none());
+        let settled = self.questions.changed(room, is_there);
+        self.settle(home, settled);
+    }
+
+    /// Queues the answers for finished IQs between occupants. An IQ is finished when its reply arrives or when it fails. The edge
+    /// drops duplicate answers.
+    pub(super) fn settle(&mut self, home: &mut HomeContext, settled: impl IntoIterator<Item = Settled>) {
+        for Settled { asker, at, number, reply } in settled {
+            let answer = Answer { session: asker.id, number, verdict: reply.map_or(Verdict::Done, Verdict::Reply) };
+            let unlogged = Unlogged { answers: vec![(answer, at)], ..Unlogged::default() };
+            home.queue(unlogged);
+        }
+        home.begin_barrier();
     }
 }
 

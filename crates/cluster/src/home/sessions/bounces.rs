@@ -4,9 +4,11 @@
 use conclave_muc::{Audience, Effect, What, private_undelivered};
 use conclave_xmpp::{Attachment, Feature, Nick, Session};
 
-use super::{Home, HomeOutput};
+use super::Sessions;
 use crate::delivery::frame::{Direct, Frame};
 use crate::edge::{Bounce, Undelivered};
+use crate::home::HomeOutput;
+use crate::home::context::HomeContext;
 use crate::incarnation::Incarnation;
 use crate::shard::Shard;
 
@@ -14,44 +16,48 @@ use crate::shard::Shard;
 /// `UNCERTAIN_MS` before its activation as undelivered. The value is twice the failover time.
 pub(super) const UNCERTAIN_MS: u64 = 3_000;
 
-impl Home {
+impl Sessions {
     /// Bounces the stanzas that a dead node may not have delivered. Some may have arrived, so the error says that the outcome is
     /// unknown. `ended` is the index of the entry that recorded the node's death.
-    pub(super) fn give_back(&mut self, shard: &Shard, attachment: Attachment, ended: u64, out: &mut Vec<HomeOutput>) {
+    pub(super) fn give_back(&mut self, home: &mut HomeContext, attachment: Attachment, ended: u64) {
         // `last_heard` has no entry for a node that shut down cleanly. Such a node delivered all its stanzas, so nothing needs to
         // bounce.
         // Bounces need edges that acknowledge each one-to-one stanza at once. Older ones do so only every 64 entries.
-        let Some(had) = self.last_heard.remove(&attachment).filter(|_| self.settings.has(Feature::Bounces)) else {
+        let Some(had) = self.last_heard.remove(&attachment).filter(|_| home.has(Feature::Bounces)) else {
             return;
         };
         let node = Incarnation::of(attachment).node;
-        for frame in shard.ring.all_of(node).1 {
+        for frame in home.shard.ring.all_of(node).1 {
             if frame.index >= Some(ended) || self.has_arrived(&frame, had) {
                 continue;
             }
             // Bounce a stanza only if all its receiving sessions have ended with the dead node. A session that is still bound, or
             // that another node has resumed, can still get the stanza.
             let goes_on = |session: &Session| {
-                shard.sessions.get(session).is_some_and(|bound| !bound.is_orphaned()) || has_moved(shard, session, node)
+                home.shard.sessions.get(session).is_some_and(|bound| !bound.is_orphaned()) || has_moved(home.shard, session, node)
             };
             let to_others =
                 |direct: &Direct| matches!(direct, Direct::Stanza { node: to, session, .. } if *to != node || goes_on(session));
             if let (Some(Direct::Stanza { session, bytes, .. }), false) =
                 (frame.direct.first(), frame.direct.iter().any(to_others))
             {
-                out.push(HomeOutput::Bounce(Bounce { session: session.clone(), stanza: bytes.clone(), why: Undelivered::Gone }));
+                home.out.push(HomeOutput::Bounce(Bounce {
+                    session: session.clone(),
+                    stanza: bytes.clone(),
+                    why: Undelivered::Gone,
+                }));
             }
             for spliced in frame.spliced() {
                 let ended = spliced.to.iter().filter(|(session, to)| *to == node && !goes_on(session));
-                out.extend(
+                home.out.extend(
                     ended
                         .filter_map(|(session, _)| Bounce::of_unread(session, &spliced.for_session(session)))
                         .map(HomeOutput::Bounce),
                 );
             }
-            let is_over = |at: &Attachment| *at == attachment || self.living.has_ended(Incarnation::of(*at));
+            let is_over = |at: &Attachment| *at == attachment || home.shared.living.has_ended(Incarnation::of(*at));
             if frame.whispered.contains(&attachment) && frame.whispered.iter().all(is_over) {
-                self.give_back_whispers(shard, &frame, node);
+                self.give_back_whispers(home, &frame, node);
             }
         }
     }
@@ -63,11 +69,12 @@ impl Home {
         }
     }
 
-    fn give_back_whispers(&mut self, shard: &Shard, frame: &Frame, node: u32) {
+    fn give_back_whispers(&mut self, home: &mut HomeContext, frame: &Frame, node: u32) {
         for section in &frame.sections {
-            let room = shard.room(&section.room);
-            let is_resumed =
-                |to: &Nick| room.is_some_and(|room| room.seats_of(to).iter().any(|seat| has_moved(shard, &seat.session, node)));
+            let room = home.shard.room(&section.room);
+            let is_resumed = |to: &Nick| {
+                room.is_some_and(|room| room.seats_of(to).iter().any(|seat| has_moved(home.shard, &seat.session, node)))
+            };
             let errors = section.effects.iter().filter_map(|routed| match &routed.effect {
                 Effect::Send { what: What::Private { room, private, .. }, .. } if !is_resumed(&private.to) => {
                     let what = What::Stanza(private_undelivered(room, private));
@@ -77,7 +84,7 @@ impl Home {
             });
             let errors: Vec<Effect> = errors.collect();
             if !errors.is_empty() {
-                self.push_soft(section.room.clone(), errors, Vec::new(), None);
+                home.push_soft(section.room.clone(), errors, Vec::new(), None);
             }
         }
     }

@@ -3,13 +3,15 @@
 
 use conclave_accounts::{BoundSession, SessionChange};
 
+use super::Sessions;
 use super::bounces::UNCERTAIN_MS;
-use super::{Home, HomeOutput};
 use crate::delivery::frame::{Direct, Frame};
 use crate::edge::{Bounce, Undelivered};
+use crate::home::HomeOutput;
+use crate::home::accounts::Accounts;
+use crate::home::context::HomeContext;
 use crate::incarnation::Incarnation;
 use crate::planted::{self, Bug};
-use crate::shard::Shard;
 
 /// A session in its grace period.
 #[derive(Debug)]
@@ -21,12 +23,22 @@ pub(super) struct DetachedSession {
     had: Option<u64>,
 }
 
-impl Home {
+impl Sessions {
     /// Starts the grace period of each detached session. `had` is the last log index that their node acknowledged, if known.
-    pub(super) fn await_clients<'a>(&mut self, sessions: impl Iterator<Item = &'a BoundSession>, had: Option<u64>, now: u64) {
+    pub(super) fn await_clients<'a>(
+        &mut self,
+        home: &mut HomeContext,
+        sessions: impl Iterator<Item = &'a BoundSession>,
+        had: Option<u64>,
+        now: u64,
+    ) {
         for bound in sessions.filter(|bound| bound.is_detached()) {
-            self.absent.gone(bound.attachment.node());
-            self.detached_sessions.push_back(DetachedSession { bound: bound.clone(), until: now + self.settings.grace_ms, had });
+            home.shared.absent.gone(bound.attachment.node());
+            self.detached_sessions.push_back(DetachedSession {
+                bound: bound.clone(),
+                until: now + home.shared.settings.grace_ms,
+                had,
+            });
         }
     }
 
@@ -36,14 +48,14 @@ impl Home {
     }
 
     /// Ends the sessions whose grace period has expired, and bounces the stanzas that were waiting for them.
-    pub(super) fn end_detached_sessions(&mut self, shard: &Shard, now: u64, out: &mut Vec<HomeOutput>) {
+    pub(super) fn end_detached_sessions(&mut self, home: &mut HomeContext, accounts: &mut Accounts, now: u64) {
         let mut all = std::mem::take(&mut self.detached_sessions);
-        all.retain(|detached| !self.has_capacity() || self.awaits(shard, detached, now, out));
+        all.retain(|detached| !home.has_capacity() || self.awaits(home, accounts, detached, now));
         self.detached_sessions = all;
     }
 
     /// Does what is due for one session. Returns whether more remains to do.
-    fn awaits(&mut self, shard: &Shard, detached: &DetachedSession, now: u64, out: &mut Vec<HomeOutput>) -> bool {
+    fn awaits(&mut self, home: &mut HomeContext, accounts: &mut Accounts, detached: &DetachedSession, now: u64) -> bool {
         let DetachedSession { bound, until, .. } = detached;
         let (session, moves) = (&bound.session, bound.resumption.map(|resumption| resumption.moves));
         let Incarnation { node, number } = Incarnation::of(bound.attachment);
@@ -51,43 +63,43 @@ impl Home {
         let is_same = |present: &BoundSession| {
             present.is_detached() && (present.attachment, present.resumption) == (bound.attachment, bound.resumption)
         };
-        match self.ahead.sessions(shard).get(session) {
+        match home.speculative_accounts().get(session) {
             Some(present) if is_same(present) && !is_over => return true,
             Some(present) if is_same(present) => {
-                _ = self.change_sessions(shard, None, SessionChange::Unbound { session: session.clone() }, out)
+                _ = accounts.change_sessions(home, None, SessionChange::Unbound { session: session.clone() })
             }
             // The session was not resumed. It is unbound already, perhaps because a newer session has taken its resource.
-            None if shard.repeats.holder(session.id).map(|holder| holder.moves) <= moves => {}
+            None if home.shard.repeats.holder(session.id).map(|holder| holder.moves) <= moves => {}
             Some(_) if planted::is(Bug::UntakenAfterResume) => {
-                self.bounce_waiting(shard, detached, out);
+                self.bounce_waiting(home, detached);
                 return false;
             }
             Some(_) | None => return false,
         }
         // Entries in flight may still have archived messages for the session.
-        if bound.state.is_some() && shard.sessions.get(session).is_some() {
+        if bound.state.is_some() && home.shard.sessions.get(session).is_some() {
             return true;
         }
         // The stanzas for an orphaned session have bounced when its node was declared dead.
         if !bound.is_orphaned() {
-            self.bounce_waiting(shard, detached, out);
+            self.bounce_waiting(home, detached);
         }
         false
     }
 
-    fn bounce_waiting(&self, shard: &Shard, DetachedSession { bound, had, .. }: &DetachedSession, out: &mut Vec<HomeOutput>) {
-        let (session, since) = (&bound.session, self.served_since.minus(self.settings.grace_ms + UNCERTAIN_MS));
+    fn bounce_waiting(&self, home: &mut HomeContext, DetachedSession { bound, had, .. }: &DetachedSession) {
+        let (session, since) = (&bound.session, self.served_since.minus(home.shared.settings.grace_ms + UNCERTAIN_MS));
         let has_waited = |frame: &Frame| had.map_or(frame.time >= since, |had| frame.index > Some(had));
-        let frames = shard.ring.of_receiver(&session.jid, 0);
+        let frames = home.shard.ring.of_receiver(&session.jid, 0);
         for frame in frames.filter(|frame| frame.concerns(bound.attachment.node()) && has_waited(frame)) {
             if let Some(Direct::Stanza { session: to, bytes, .. }) = frame.direct.first()
                 && !Direct::are_copies(&frame.direct)
                 && to == session
             {
-                out.push(HomeOutput::Bounce(Bounce { session: to.clone(), stanza: bytes.clone(), why: Undelivered::Gone }));
+                home.out.push(HomeOutput::Bounce(Bounce { session: to.clone(), stanza: bytes.clone(), why: Undelivered::Gone }));
             }
             let unread = frame.spliced().filter(|spliced| spliced.is_for(session)).map(|spliced| spliced.for_session(session));
-            out.extend(unread.filter_map(|unread| Bounce::of_unread(session, &unread)).map(HomeOutput::Bounce));
+            home.out.extend(unread.filter_map(|unread| Bounce::of_unread(session, &unread)).map(HomeOutput::Bounce));
         }
     }
 }

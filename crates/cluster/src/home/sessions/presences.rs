@@ -7,12 +7,15 @@
 
 use std::collections::VecDeque;
 
-use conclave_accounts::sessions::{BoundSessions, SessionChange, Unannounced};
+use conclave_accounts::SessionChange;
+use conclave_accounts::sessions::{BoundSessions, Unannounced};
 use conclave_muc::Origin;
 
-use super::barrier::{Unlogged, soft_frame};
-use super::requests::direct;
-use super::{Home, HomeOutput};
+use super::Sessions;
+use crate::home::HomeOutput;
+use crate::home::answers::direct;
+use crate::home::barrier::{Unlogged, soft_frame};
+use crate::home::context::HomeContext;
 use crate::shard::Shard;
 use crate::shard::entry::ShardChange;
 
@@ -41,21 +44,22 @@ impl Presences {
     }
 }
 
-impl Home {
+impl Sessions {
     /// Derives the presences that a committed entry causes for the other sessions of an account.
-    pub(super) fn note_availability(&mut self, shard: &Shard, change: &ShardChange, out: &mut Vec<HomeOutput>) {
+    pub fn note_availability(&mut self, home: &mut HomeContext, change: &ShardChange) {
         let change = match change {
             ShardChange::Session { change, .. } => change,
             ShardChange::Ended(attachment) => &SessionChange::Ended { attachment: *attachment },
             ShardChange::Moved { .. } | ShardChange::Resumed { .. } | ShardChange::Account { .. } => {
-                self.presences.before = shard.sessions.clone();
+                self.presences.before = home.shard.sessions.clone();
                 return;
             }
             ShardChange::Activate { .. } | ShardChange::Room { .. } | ShardChange::Lost(_) | ShardChange::User { .. } => return,
         };
-        let before = std::mem::replace(&mut self.presences.before, shard.sessions.clone());
-        self.presences.waiting.extend(shard.sessions.unannounced(&before, change));
-        let Some((newcomer, others)) = shard.sessions.introductions(&before, change).filter(|(_, others)| !others.is_empty())
+        let before = std::mem::replace(&mut self.presences.before, home.shard.sessions.clone());
+        self.presences.waiting.extend(home.shard.sessions.unannounced(&before, change));
+        let Some((newcomer, others)) =
+            home.shard.sessions.introductions(&before, change).filter(|(_, others)| !others.is_empty())
         else {
             return;
         };
@@ -64,21 +68,22 @@ impl Home {
         // an entry each.
         let (session, at) = (&newcomer.session, newcomer.attachment);
         let direct = others.iter().map(|other| (direct(session.clone(), at, other.for_receiver(session.jid.as_str())), at));
-        out.push(HomeOutput::Frame(soft_frame(shard, Unlogged { direct: direct.collect(), ..Unlogged::default() }).into()));
+        home.out
+            .push(HomeOutput::Frame(soft_frame(home.shard, Unlogged { direct: direct.collect(), ..Unlogged::default() }).into()));
     }
 
     /// Proposes each queued presence as a log entry, like a direct message. Because it is logged, the presence reaches even a
     /// session that is resumed on another node.
-    pub(super) fn announce_availability(&mut self, shard: &Shard, out: &mut Vec<HomeOutput>) {
-        while self.epoch.is_some()
-            && self.has_capacity()
+    pub fn announce_availability(&mut self, home: &mut HomeContext) {
+        while home.serves()
+            && home.has_capacity()
             && let Some(unannounced) = self.presences.waiting.pop_front()
         {
-            let Some((to, presence)) = self.ahead.sessions(shard).announcement(&unannounced) else { continue };
-            let (session, attachment) = (unannounced.session, self.me.attachment());
+            let Some((to, presence)) = home.speculative_accounts().announcement(&unannounced) else { continue };
+            let (session, attachment) = (unannounced.session, home.shared.me.attachment());
             let stanza = presence.for_receiver(session.jid.to_bare().as_str());
             let origin = Origin { session, attachment, number: UNASKED, floor: UNASKED, iq: None, presence: None };
-            self.propose(ShardChange::User { origin, to, stanza }, None, out);
+            home.propose(ShardChange::User { origin, to, stanza }, None);
         }
     }
 }

@@ -5,89 +5,96 @@
 use conclave_muc::{Change, OwnDomains};
 use conclave_xmpp::{Feature, Session};
 
-use super::barrier::Unlogged;
-use super::requests::Asking;
-use super::{Home, HomeOutput};
-use crate::delivery::answer::{Answer, Verdict};
+use super::Sessions;
+use crate::delivery::answer::Verdict;
 use crate::delivery::request::{RequestKind, Resume};
 use crate::gateway;
+use crate::home::answers::Asking;
+use crate::home::barrier::Unlogged;
+use crate::home::context::HomeContext;
+use crate::home::rooms::Rooms;
 use crate::planted::{self, Bug};
 use crate::shard::entry::ShardChange;
 use crate::shard::repeats::Holder;
 use crate::shard::{Shard, resumption};
 
-impl Home {
+impl Sessions {
     /// Whether the requesting session has moved away from the node that sent the request.
-    pub(super) fn has_moved_away(&self, shard: &Shard, Asking { request, at }: Asking<'_>) -> bool {
-        let may_move = self.settings.has(Feature::SessionMoves) && !planted::is(Bug::FormerNodeHeard);
+    pub fn has_moved_away(&self, home: &HomeContext, Asking { request, at }: Asking<'_>) -> bool {
+        let may_move = home.has(Feature::SessionMoves) && !planted::is(Bug::FormerNodeHeard);
         if !may_move || matches!(request.kind, RequestKind::Resume(_)) {
             return false;
         }
         // The shard forgets the holder of a long-idle session. In that case, use the node recorded in the session's seat or
         // binding.
-        let node = self.holder(shard, &request.session).map(|holder| holder.node).or_else(|| shard.node_of(&request.session));
+        let node = self.holder(home, &request.session).map(|holder| holder.node).or_else(|| home.shard.node_of(&request.session));
         node.is_some_and(|node| node != at.node())
     }
 
     /// Moves a resumed session to the requesting node. A retried request does not move it again. The answer carries the stanzas
     /// that the session has missed.
-    pub(super) fn resume(&mut self, shard: &Shard, resume: Resume, asking: Asking<'_>, out: &mut Vec<HomeOutput>) {
+    pub fn resume(&mut self, home: &mut HomeContext, rooms: &mut Rooms, resume: Resume, asking: Asking<'_>) {
         let Asking { request, at } = asking;
         let (session, next) = (&request.session, Holder { node: at.node(), moves: resume.moves });
         let (holder, may_move) = if resume.of_account {
-            let bound = self.ahead.sessions(shard).get(session);
+            let bound = home.speculative_accounts().get(session);
             let holder = bound.and_then(|bound| Some(Holder { node: bound.attachment.node(), moves: bound.resumption?.moves }));
             // The session snapshot is stale if it lists fewer shards than the session has used. An unlisted shard would not learn
             // of the move, and would keep accepting requests from the former holder.
             let is_stale = bound.and_then(|bound| bound.resumption).is_some_and(|resumption| resumption.shards > resume.shards);
             (holder, !is_stale && holder.is_some_and(|holder| holder.moves.checked_add(1) == Some(next.moves)))
         } else {
-            let holder = self.holder(shard, session);
+            let holder = self.holder(home, session);
             (holder, holder.is_none_or(|holder| holder.moves < next.moves))
         };
-        if may_move && self.settings.has(Feature::SessionMoves) {
-            self.propose_move(shard, asking, next, out);
+        if may_move && home.has(Feature::SessionMoves) {
+            self.propose_move(home, asking, next);
         } else if holder != Some(next) {
-            return self.tell(asking, Verdict::Moved, out);
+            return home.tell(asking, Verdict::Moved);
         }
-        let answer = Answer { session: session.id, number: request.number, verdict: Verdict::Missed };
+        let answer = asking.answer(Verdict::Missed);
         let unlogged =
-            Unlogged { answers: vec![(answer, at)], catching_up: Some((session.clone(), resume.after)), ..Unlogged::default() };
-        self.barrier.push(unlogged, self.ahead.proposed());
+            Unlogged { answers: vec![answer], catching_up: Some((session.clone(), resume.after)), ..Unlogged::default() };
+        home.queue(unlogged);
         // Fail the open IQs that were relayed to this session, because they may have been lost on its former node.
-        let settled = self.questions.reconnected(|_, asked| asked == session);
-        self.settle(settled, out);
+        rooms.fail_iqs_to(home, session);
     }
 
-    fn propose_move(&mut self, shard: &Shard, Asking { request, at }: Asking<'_>, next: Holder, out: &mut Vec<HomeOutput>) {
+    fn propose_move(&mut self, home: &mut HomeContext, Asking { request, at }: Asking<'_>, next: Holder) {
         let session = &request.session;
-        self.propose(
+        home.propose(
             ShardChange::Resumed { session: session.clone(), attachment: at, moves: next.moves, is_lasting: true },
             None,
-            out,
         );
         self.moving.insert(session.id, next);
-        let mut rooms = shard.rooms_by_session.get(&session.jid).cloned().unwrap_or_default();
-        let entered = self.ahead.rooms().filter(|room| !room.seated().seat_of(session).is_empty());
+        let mut rooms = home.shard.rooms_by_session.get(&session.jid).cloned().unwrap_or_default();
+        let entered = home.shared.ahead.rooms().filter(|room| !room.seated().seat_of(session).is_empty());
         rooms.extend(entered.map(|room| room.jid().clone()));
         for room in rooms {
-            self.ahead.change_room(shard, &room, &Change::Reattach { session: session.clone(), attachment: at }, self.time);
+            home.shared.ahead.change_room(
+                home.shard,
+                &room,
+                &Change::Reattach { session: session.clone(), attachment: at },
+                home.shared.time,
+            );
         }
-        resumption::resumed(session, at, next.moves).iter().for_each(|change| self.ahead.change_sessions(shard, change));
+        resumption::resumed(session, at, next.moves)
+            .iter()
+            .for_each(|change| home.shared.ahead.change_sessions(home.shard, change));
         // Forget the session's pending answers, which are addressed to the former node. The client resends its unanswered
         // stanzas, and the home must then decide them again.
-        self.answered.forget(next.node, session.id);
-        self.reading.retain(|(reader, _)| *reader != session.id);
+        home.shared.answered.forget(next.node, session.id);
+        home.shared.reading.retain(|(reader, _)| *reader != session.id);
     }
 
-    fn holder(&self, shard: &Shard, session: &Session) -> Option<Holder> {
-        self.moving.get(&session.id).copied().or_else(|| shard.repeats.holder(session.id))
+    fn holder(&self, home: &HomeContext, session: &Session) -> Option<Holder> {
+        self.moving.get(&session.id).copied().or_else(|| home.shard.repeats.holder(session.id))
     }
 }
 
 /// Builds the answer to [`RequestKind::Resume`]. It holds the stanzas sent to the session after log index `after`. The home calls
 /// this once the request's barrier has passed.
-pub(super) fn caught_up(shard: &Shard, session: &Session, after: u64, domains: &OwnDomains) -> Verdict {
+pub(in crate::home) fn caught_up(shard: &Shard, session: &Session, after: u64, domains: &OwnDomains) -> Verdict {
     // Bots ignore a delayed message as history, and a takeover lasts only seconds.
     let is_dated = !domains.is_remote(&session.jid) && !gateway::is_own(&session.jid);
     shard.replay(session, after, is_dated).map_or(Verdict::Missed, |stanzas| Verdict::CaughtUp { upto: shard.applied(), stanzas })

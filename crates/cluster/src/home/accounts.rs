@@ -1,0 +1,95 @@
+//! The part of a home that serves accounts. The rules are in `conclave_accounts`.
+
+mod decisions;
+mod deleted_accounts;
+mod direct_stanzas;
+mod fast_tokens;
+pub(super) mod files;
+mod imports;
+mod inbox;
+mod offline_messages;
+mod outbox;
+mod pushes;
+pub(super) mod queries;
+mod vcards;
+
+use std::collections::VecDeque;
+
+use conclave_muc::ClockTime;
+
+use super::context::{Commit, HomeContext};
+use super::deadlines::NEXT_TICK;
+use crate::shard::entry::ShardChange;
+use decisions::Charges;
+use deleted_accounts::DeletedAccounts;
+use inbox::Confirmation;
+use offline_messages::Fetches;
+use outbox::Sending;
+use pushes::Pushes;
+
+/// What a home knows about its accounts beyond the log.
+#[derive(Debug)]
+pub(super) struct Accounts {
+    charges: Charges,
+    sending: Sending,
+    confirmations: VecDeque<Confirmation>,
+    fetches: Fetches,
+    pushes: Pushes,
+    deleted_accounts: DeletedAccounts,
+    /// The number of reads for accounts that the node has not finished.
+    disk_reads: usize,
+    /// How many more bytes of files the disk of this node can take.
+    file_room: u64,
+}
+
+impl Accounts {
+    pub fn new() -> Accounts {
+        Accounts {
+            charges: Charges::default(),
+            sending: Sending::default(),
+            confirmations: VecDeque::new(),
+            fetches: Fetches::default(),
+            pushes: Pushes::default(),
+            deleted_accounts: DeletedAccounts::default(),
+            disk_reads: 0,
+            file_room: u64::MAX,
+        }
+    }
+
+    pub fn note_file_room(&mut self, bytes: u64) {
+        self.file_room = bytes;
+    }
+
+    /// Continues what the former home has left unfinished.
+    pub fn activated(&mut self, home: &mut HomeContext) {
+        self.resume_fetches(home);
+    }
+
+    pub fn committed(&mut self, home: &mut HomeContext, commit: &Commit) {
+        if commit.is_ours {
+            self.note_pushes(home, commit.change);
+        }
+
+        self.confirm_envelopes(home);
+        if matches!(commit.change, ShardChange::Account { .. } | ShardChange::Activate { .. }) {
+            self.send_envelopes(home);
+        }
+    }
+
+    pub fn tick(&mut self, home: &mut HomeContext, now: u64) {
+        self.tend_outbox(home, now);
+        self.tend_pushes(home);
+        self.charges.forget_rested(home.shared.clock.0);
+    }
+
+    /// When a tick next has work for this part. The pattern names each field, so that a new timer cannot be forgotten here.
+    pub fn next_deadline(&self) -> Option<ClockTime> {
+        let Accounts { sending, pushes, deleted_accounts, charges: _, confirmations: _, fetches: _, disk_reads: _, file_room: _ } =
+            self;
+
+        if !sending.is_idle() || !deleted_accounts.is_empty() {
+            return Some(NEXT_TICK);
+        }
+        pushes.deadlines.next()
+    }
+}

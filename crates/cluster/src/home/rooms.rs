@@ -1,0 +1,106 @@
+//! The part of a home that serves rooms. The rules are in `conclave_muc`.
+
+pub(super) mod archive_queries;
+mod budgets;
+mod endings;
+mod grace;
+mod histories;
+mod letters;
+mod member_wakes;
+pub(super) mod parked_sessions;
+mod questions;
+mod requests;
+mod shared_whispers;
+
+use std::collections::BTreeMap;
+
+use conclave_muc::room_pace::RoomPace;
+use conclave_muc::voice_pace::VoicePace;
+use conclave_muc::{Change, ClockTime};
+
+use super::context::{Commit, HomeContext};
+use super::deadlines::{Deadlines, NEXT_TICK};
+use crate::shard::entry::ShardChange;
+use grace::Grace;
+use member_wakes::MemberWakes;
+use questions::RelayedIqs;
+use shared_whispers::SharedWhispers;
+
+/// What a home knows about its rooms beyond the log.
+#[derive(Debug, Default)]
+pub(super) struct Rooms {
+    pace: RoomPace,
+    voice_pace: VoicePace,
+    questions: RelayedIqs,
+    /// Maps the id of a parked session to its node. It lists only sessions that share their nick with another session.
+    parked: BTreeMap<u64, u32>,
+    shared_whispers: SharedWhispers,
+    /// When the home next checks the rooms' histories for expired messages, in monotonic milliseconds.
+    next_trim: u64,
+    grace: Grace,
+    endings: Deadlines,
+    member_wakes: MemberWakes,
+}
+
+impl Rooms {
+    /// Starts the timers that the committed rooms need.
+    pub fn activated(&mut self, home: &mut HomeContext, now: u64) {
+        self.begin_graces(home, home.shard.rooms.keys(), 0, now);
+        home.shard.rooms.values().for_each(|room| self.endings.note(room));
+    }
+
+    pub fn committed(&mut self, home: &mut HomeContext, commit: &Commit) {
+        match commit.change {
+            ShardChange::Room { room, change: Change::Moderate(_), .. } => {
+                if let Some(room) = home.shard.room(room) {
+                    self.endings.note(room);
+                }
+            }
+            ShardChange::Room { room, change: Change::Private(private), .. } => {
+                if let Some(room) = home.shard.room(room) {
+                    self.shared_whispers.note(room, private);
+                }
+            }
+            ShardChange::Ended(attachment) => {
+                self.parked.retain(|_, node| *node != attachment.node());
+                self.begin_graces(home, commit.applied.rooms.iter(), commit.index, commit.now);
+            }
+            _ => {}
+        }
+
+        if commit.is_ours {
+            home.out.extend(letters::to_mentioned(home.shard, commit.applied));
+            self.note_talk(home, commit.change);
+        }
+
+        for room in &commit.applied.rooms {
+            self.fail_iqs_to_departed(home, room);
+        }
+    }
+
+    pub fn tick(&mut self, home: &mut HomeContext, now: u64) {
+        self.end_pauses(home);
+        self.expire_seats(home, now);
+    }
+
+    /// When a tick next has work for this part. The pattern names each field, so that a new timer cannot be forgotten here.
+    pub fn next_deadline(&self) -> Option<ClockTime> {
+        // Histories are trimmed hourly, for which the ticks of a resting replica are enough.
+        let Rooms {
+            grace,
+            endings,
+            member_wakes,
+            next_trim: _,
+            pace: _,
+            voice_pace: _,
+            questions: _,
+            parked: _,
+            shared_whispers: _,
+        } = self;
+
+        if !grace.is_empty() {
+            return Some(NEXT_TICK);
+        }
+        [endings.next(), member_wakes.pauses.next()].into_iter().flatten().min()
+    }
+}

@@ -1,0 +1,68 @@
+//! Binds and ends sessions. The rules are in `conclave_accounts::sessions`.
+
+use conclave_accounts::sessions::SessionRefusal;
+use conclave_accounts::{SessionChange, SessionRequest};
+use conclave_xmpp::{Feature, Session, Timestamp};
+
+use super::Sessions;
+use crate::delivery::answer::Verdict;
+use crate::delivery::frame::Direct;
+use crate::gateway;
+use crate::home::accounts::Accounts;
+use crate::home::answers::{Asking, origin};
+use crate::home::context::HomeContext;
+
+impl Sessions {
+    pub fn ask_session(
+        &mut self,
+        home: &mut HomeContext,
+        accounts: &mut Accounts,
+        asked: &SessionRequest,
+        asking: Asking<'_>,
+        now: Timestamp,
+    ) {
+        let at = asking.at;
+        home.advance_time(now);
+        let mut asked = asked.clone();
+        match &mut asked {
+            // Several nodes may bind the gateway's session at once. A later one must not depose the first.
+            SessionRequest::Bind { session, .. }
+                if gateway::is_own(&session.jid) && accounts.gateway(home).is_some_and(|holder| holder != *session) =>
+            {
+                return home.tell(asking, Verdict::Replaced);
+            }
+            SessionRequest::Bind { attachment, .. } | SessionRequest::Rebind { attachment, .. } => *attachment = at,
+            SessionRequest::Resumable { .. } if !home.has(Feature::SessionMoves) => {
+                return home.tell(asking, Verdict::Unreadable);
+            }
+            SessionRequest::Unbind { .. } | SessionRequest::Presence { .. } | SessionRequest::Resumable { .. } => {}
+        }
+        let options = if let SessionRequest::Bind { options, .. } = asked { options } else { None };
+        match home.speculative_accounts().decide(&asked, home.shared.settings.sessions_per_account_max) {
+            // The options prove that the cluster has their feature level, even if this home has not heard of it yet.
+            Ok(Some(change)) if options.is_some() => {
+                let mut decision = accounts.decision(home, false);
+                decision.change_binding(change, options);
+                accounts.log_decision(home, decision, Some(origin(asking)));
+            }
+            Ok(Some(change)) => _ = accounts.change_sessions(home, Some(origin(asking)), change),
+            Ok(None) => home.done(asking),
+            Err(SessionRefusal::TooMany) => home.tell(asking, Verdict::TooManySessions),
+            Err(SessionRefusal::Behind(id)) => home.tell(asking, Verdict::Behind(id)),
+            Err(SessionRefusal::Expired) => home.tell(asking, Verdict::Missed),
+            Err(SessionRefusal::Replaced) => home.tell(asking, Verdict::Replaced),
+        }
+    }
+
+    /// Tells the node of each of `sessions` to end that session. The session then leaves its rooms and unbinds by itself.
+    pub fn end_sessions(&mut self, home: &mut HomeContext, accounts: &mut Accounts, sessions: &[Session], asking: Asking<'_>) {
+        let bound = sessions.iter().filter_map(|session| home.shard.sessions.get(session));
+        // A detached session has no node that could end it, so the home unbinds it directly.
+        for waiting in bound.clone().filter(|bound| bound.is_detached()) {
+            let change = SessionChange::Unbound { session: waiting.session.clone() };
+            accounts.change_sessions(home, None, change);
+        }
+        let told = bound.map(|bound| (Direct::Ended(bound.session.clone()), bound.attachment)).collect();
+        home.tell_directly(told, asking);
+    }
+}
