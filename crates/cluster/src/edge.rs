@@ -172,11 +172,13 @@ impl<H: Clone> Edge<H> {
         if let RequestKind::Session(SessionRequest::Unbind { session }) = &request.kind {
             self.forget_rebinding(session, out);
         }
+
         let key = (request.session.id, request.number);
         let place = self.next;
         self.next += 1;
         self.places.insert(key, place);
         self.waiting.insert(place, Waiting { request, since: now, has_missed_frames: false });
+
         if self.is_subscribed {
             self.send(place, out);
         }
@@ -204,13 +206,17 @@ impl<H: Clone> Edge<H> {
             // `from`, and those must not be applied twice.
             self.have = self.have.max(Some(from));
         }
+
         if let Some(astray) = &mut self.astray {
             astray.note_subscription(life);
         }
+
         self.have = self.have.or(Some(from));
         let Some(epoch) = epoch else { return };
+
         self.epoch = epoch;
         self.is_subscribed = true;
+
         let places: Vec<u64> = self.waiting.keys().copied().collect();
         places.into_iter().for_each(|place| self.send(place, out));
     }
@@ -242,15 +248,18 @@ impl<H: Clone> Edge<H> {
             if previous > have {
                 return Err(Hole { have, previous });
             }
+
             self.have = Some(index);
             // A deliberate bug that tests can switch on, to check that they detect a lost frame.
             if planted::loses_frame() {
                 return Ok(());
             }
         }
+
         for (room, handle) in self.astray.iter_mut().flat_map(Astray::take_vacated) {
             sessions.seated(&handle, &room, None);
         }
+
         let unseated = self.hears_that_it_is_unseated(frame);
         let reply = self.judge_reply(frame, sessions);
         let unwanted = reply.filter(|reply| !reply.is_wanted);
@@ -258,13 +267,16 @@ impl<H: Clone> Edge<H> {
             let parts = parts.iter().filter(|part| unwanted.is_none_or(|reply| reply.in_room(part).is_none()));
             self.deliver_room(room, parts, frame.index.is_some(), sessions);
         }
+
         if unseated {
             self.begin_again(sessions);
         }
+
         self.deliver_direct(&frame.direct, reply, sessions, out);
         for answer in &frame.answers {
             self.answered(answer, sessions, out);
         }
+
         self.acknowledge(if frame.is_for_one() { 1 } else { ACKNOWLEDGE_EVERY }, out);
         Ok(())
     }
@@ -349,6 +361,7 @@ impl<H: Clone> Edge<H> {
                 None => return,
             },
         };
+
         match (&mut verdict, request) {
             (Verdict::CaughtUp { upto, stanzas }, Some(request)) => {
                 sessions.find(&request.session).iter().for_each(|handle| sessions.caught_up(handle, std::mem::take(stanzas)));
@@ -397,6 +410,7 @@ impl<H: Clone> Edge<H> {
         let places: Vec<((u64, u64), u64)> =
             self.places.range((session, 0)..(session, below)).map(|(key, place)| (*key, *place)).collect();
         let mut taken = Vec::new();
+
         for (key, place) in places {
             if self.waiting.get(&place).is_some_and(|waiting| which(&waiting.request.kind)) {
                 self.places.remove(&key);

@@ -220,9 +220,11 @@ impl Home {
             _ if home.shared.epoch == Some(entry.epoch) && applied.void => return false,
             _ => home.shared.epoch == Some(entry.epoch),
         };
+
         if is_ours {
             home.shared.ahead.land(shard, entry.number);
         }
+
         home.out.extend(applied.frame.clone().map(HomeOutput::Frame));
 
         // The order of these calls is the order of the outputs.

@@ -195,7 +195,8 @@ mod tests {
     use crate::wire::journal::{decode, encode};
 
     fn header() -> SnapshotHeader {
-        let (jid, shards) = (FullJid::parse("a@h/r").unwrap(), [(1, None), (2, Some(7))].into());
+        let jid = FullJid::parse("a@h/r").unwrap();
+        let shards = [(1, None), (2, Some(7))].into();
         SnapshotHeader {
             jid,
             generation: 2,
@@ -231,6 +232,7 @@ mod tests {
             assert_eq!(decode(&encode(&batch)).as_ref(), Ok(&batch));
             journal.apply(batch);
         }
+
         let header = SnapshotHeader { shards: [(1, Some(20)), (2, Some(7))].into(), ..header() };
         assert_eq!(journal.snapshot(5).map(SessionUpdate::from), page(Some(header), 1, 3, &[&two, &copy]));
         assert_eq!(journal.snapshot(6), None);
@@ -253,7 +255,8 @@ mod tests {
 
     #[test]
     fn a_session_that_moves_all_the_time_moves_once_a_second() {
-        let (mut header, mut now) = (header(), Timestamp(1_000_000));
+        let mut header = header();
+        let mut now = Timestamp(1_000_000);
         for _ in 0..100 {
             now = now.plus(header.count_move(now));
         }

@@ -127,7 +127,8 @@ impl Replica {
 
     /// Replaces the shard's state with the stored `records`. `index` is the last log entry that was applied to them.
     pub fn restore(&mut self, index: Option<u64>, records: &[(impl AsRef<[u8]>, impl AsRef<[u8]>)]) -> Result<(), Undecodable> {
-        let (ledger, quota) = (self.shard.holdings.ledger().clone(), self.shard.quota.clone());
+        let ledger = self.shard.holdings.ledger().clone();
+        let quota = self.shard.quota.clone();
         let ring_bytes = self.shard.ring.bytes_max;
         self.shard = Shard::read(index, records)?;
         self.set_ring_bytes(ring_bytes);
@@ -147,20 +148,24 @@ impl Replica {
         if planted::is(Bug::AcknowledgeBeforeCommit) && index <= self.shard.applied() {
             return Ok(());
         }
+
         let entry = log::decode(bytes)?;
         #[cfg(debug_assertions)]
         let entry = planted::as_applied(entry, self.home.is_some());
+
         let mut applied = self.shard.apply(index, &entry);
         match self.home {
             None if !applied.void => self.clock.follow(self.shard.clock, now),
             _ => self.clock.pass(self.shard.clock, now),
         }
+
         self.archived.append(&mut applied.archived);
         let Some(home) = &mut self.home else {
             out.extend(applied.frame.map(HomeOutput::Frame));
             return Ok(());
         };
         let served = home.epoch().is_some();
+
         if !home.committed(&self.shard, index, &entry, &applied, now, out) {
             self.home = None;
             out.extend(applied.frame.map(HomeOutput::Frame));
@@ -241,7 +246,8 @@ impl Replica {
 
     /// Handles the subscription of an edge.
     pub fn subscribe(&mut self, edge: Incarnation, subscribe: &Subscribe, out: &mut Vec<HomeOutput>) -> Subscription {
-        let (after, at_home) = (subscribe.after, !subscribe.away_from_home);
+        let after = subscribe.after;
+        let at_home = !subscribe.away_from_home;
         if at_home {
             if self.serves().is_none() {
                 return Subscription::NotHome;
@@ -250,6 +256,7 @@ impl Replica {
                 return Subscription::Unknown;
             }
         }
+
         let former =
             subscribe.lives.iter().filter(|number| **number != edge.number).map(|number| Incarnation { number: *number, ..edge });
         let Replica { shard, home, .. } = self;
@@ -265,6 +272,7 @@ impl Replica {
         {
             return Subscription::Missing;
         }
+
         // The home must remove the occupants of an astray edge only once. `hears` checks whether the frames for the edge already
         // contain that removal.
         let hears = |frames: &Vec<Arc<Frame>>| frames.iter().any(|frame| frame.unseated == Some(edge));
@@ -272,9 +280,11 @@ impl Replica {
             Some((_, frames)) => subscribe.astray && !hears(frames),
             None => after.is_some() && !(subscribe.astray && hears(&shard.ring.all_of(edge.node).1)),
         };
+
         if let Some(home) = home.as_mut().filter(|_| at_home && is_lost) {
             home.lost(shard, former.clone(), edge, out);
         }
+
         let subscription = match missed {
             Some((from, frames)) => Subscription::Joined { epoch, from, reset: false, frames },
             None => {
@@ -287,7 +297,10 @@ impl Replica {
                 Subscription::Joined { epoch, from, reset: true, frames }
             }
         };
-        if let (Some(home), Subscription::Joined { from, .. }) = (home, &subscription) {
+
+        if let Some(home) = home
+            && let Subscription::Joined { from, .. } = &subscription
+        {
             home.acknowledged(edge.node, *from);
             if at_home {
                 // Move the seats from the node's earlier incarnations to this edge. `home.lost` must run first, to remove the
@@ -330,6 +343,7 @@ impl Replica {
         if self.living == living {
             return;
         }
+
         self.living = living;
         if let Some(home) = &mut self.home {
             home.living(&self.shard, self.living.clone(), out);

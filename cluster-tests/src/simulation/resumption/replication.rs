@@ -8,7 +8,7 @@ use conclave_cluster::Incarnation;
 use conclave_cluster::journal::Batch;
 use conclave_cluster::journal::holder::{self, HolderDriver, HolderOutput, LIGHT_EVERY, NextBatch};
 use conclave_cluster::journal::mirror::{Mark, Mode};
-use conclave_cluster::journal::standby::BatchId;
+use conclave_cluster::journal::standby::{BatchId, HolderId};
 use conclave_cluster::wire::journal::{decode, encode};
 
 use super::process::Process;
@@ -170,7 +170,9 @@ impl Replicator {
 
     fn send(&mut self, process: &Rc<Process>, next: &NextBatch, now: Duration) {
         let (batch, marks) = process.journal.batch(next);
-        let (bytes, from, last) = (encode(&batch), (process.me(), process.id), self.last);
+        let bytes = encode(&batch);
+        let from = HolderId { incarnation: process.me(), process: process.id };
+        let last = self.last;
         let timeout = now + self.driver.sending(&batch, bytes.len(), now);
         let standby = self.standby.get_or_insert_with(|| process.cluster.process(next.standby.node));
         let outcome = process.call(standby.clone(), async move |standby| {

@@ -47,7 +47,8 @@ impl<H: Clone> Astray<H> {
     pub fn take(&mut self, rooms: &mut BTreeMap<BareJid, Seats<H>>) {
         for (room, seats) in std::mem::take(rooms) {
             for (session, nick, handle) in seats.sitting() {
-                let (nick, handle) = (nick.clone(), handle.clone());
+                let nick = nick.clone();
+                let handle = handle.clone();
                 self.vacated.push((room.clone(), handle.clone()));
                 self.believed.insert((room.clone(), session.id), Believed { session, nick, handle });
             }

@@ -223,6 +223,7 @@ impl<S: Sessions> EdgeDriver<S> {
         if planted::is(Bug::HomeClungTo) && self.edge.is_subscribed() {
             return;
         }
+
         if self.home.is_some_and(|home| home.id == link) {
             self.home = None;
             self.lose_home(None, now);
@@ -249,10 +250,12 @@ impl<S: Sessions> EdgeDriver<S> {
         if leader.is_none() {
             return;
         }
+
         self.hint = leader;
         if self.home.map(|home| home.node) != leader {
             self.lose_home(leader, now);
-            (self.failed, self.retry_at) = (0, now);
+            self.failed = 0;
+            self.retry_at = now;
             self.pass_on();
         }
     }
@@ -267,12 +270,14 @@ impl<S: Sessions> EdgeDriver<S> {
         if self.away.as_ref().is_some_and(is_mute) {
             self.leave_away(now);
         }
+
         if std::mem::take(&mut self.lacks) {
             self.ask_others(replicas, now);
         }
         if self.home.is_none() && self.me.number != 0 && now >= self.retry_at {
             self.find_home(replicas, now);
         }
+
         if self.next_away_at().is_some_and(|at| now >= at) {
             self.try_next_replica(replicas, now);
         }
@@ -293,7 +298,8 @@ impl<S: Sessions> EdgeDriver<S> {
                 if reset {
                     self.out.push_back(EdgeDriverOutput::Missed);
                 }
-                (self.failed, self.asked_others) = (0, 0);
+                self.failed = 0;
+                self.asked_others = 0;
                 self.leave_away(now);
                 self.out.push_back(EdgeDriverOutput::Home(self.home.map(|home| home.node)));
             }
@@ -329,10 +335,13 @@ impl<S: Sessions> EdgeDriver<S> {
         if self.edge.is_subscribed() {
             self.edge.unsubscribed(&self.sessions, &mut self.decided);
             self.out.push_back(EdgeDriverOutput::Home(None));
-            (self.without_home_since, self.failed) = (now, 0);
+            self.without_home_since = now;
+            self.failed = 0;
         }
+
         self.out.extend(self.home.take().map(|home| EdgeDriverOutput::Close(home.id)));
         self.hint = hint;
+
         let pause = PAUSE.saturating_mul(2_u64.saturating_pow(self.failed.min(8))).min(PAUSE_MAX);
         self.retry_at = now + if self.failed == 0 { 0 } else { pause };
         self.failed = self.failed.saturating_add(1);
@@ -398,6 +407,7 @@ impl<S: Sessions> EdgeDriver<S> {
             asked_others: self.asked_others >= replicas.len(),
             astray: self.edge.is_astray(),
         };
+
         self.out.push_back(EdgeDriverOutput::Open { link: link.id, node, subscribe });
         link
     }

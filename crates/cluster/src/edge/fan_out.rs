@@ -27,6 +27,7 @@ impl<H: Clone> Edge<H> {
                 sessions.find(asker).filter(|_| is_wanted).inspect(|handle| sessions.send(handle, &stanza));
                 continue;
             }
+
             match direct {
                 // A domain session carries the replies to all addresses of its domain.
                 Direct::Stanza { session, bytes, .. }
@@ -119,6 +120,7 @@ impl<H: Clone> Edge<H> {
                 }
             }
         }
+
         if !seats.is_empty() {
             self.rooms.insert(room.clone(), seats);
         }

@@ -57,15 +57,18 @@ impl<H: Clone> Edge<H> {
         let answer = frame.answers.first().filter(|answer| answer.verdict == Verdict::Done)?;
         let reply = Reply { asker: answer.session, is_logged: frame.index.is_some(), is_wanted: true };
         let waiting = self.places.get(&(answer.session, answer.number)).and_then(|place| self.waiting.get(place));
+
         // If the request is no longer pending, it has timed out, and the session already has an error. Drop this reply, because
         // RFC 6120 §8.2.3 allows only one.
         let Some(Waiting { request, has_missed_frames, .. }) = waiting else { return Some(Reply { is_wanted: false, ..reply }) };
+
         // Only the reply to a read-only query may be replaced with an error. A logged change has succeeded, so an error would be
         // false. The reply to a change is short, and is always delivered.
         let is_query = !reply.is_logged
             && !matches!(request.kind, RequestKind::DirectStanza(..))
             && matches!(request.kind.stanza(), Some(Stanza::Iq(iq)) if iq.is_request());
         let Some(handle) = is_query.then(|| sessions.find(&request.session)).flatten() else { return Some(reply) };
+
         let error = match reply.amount(frame) {
             // The edge missed the frame with the reply, and retried the request. The home recognised the duplicate, and so sent
             // no stanzas.
@@ -75,6 +78,7 @@ impl<H: Clone> Edge<H> {
             amount if !sessions.takes_reply(&handle, amount) => crowded(),
             _ => return Some(reply),
         };
+
         refuse(request, &error, &handle, sessions);
         Some(Reply { is_wanted: false, ..reply })
     }

@@ -89,6 +89,7 @@ impl Ahead {
         if let Some(room) = self.room(jid) {
             return Cow::Owned(room.clone().knowing(generations));
         }
+
         let committed = shard.room(jid).filter(|room| room.has_learned(generations));
         let mut room = committed.map_or_else(|| Cow::Owned(shard.at(jid)), Cow::Borrowed);
         if let Some(message) = self.deferred.get(jid) {
@@ -122,7 +123,8 @@ impl Ahead {
     /// Keeps the reservations against the limits until the most recently proposed entry is committed.
     pub fn keep(&mut self, reserved: Option<Part>, claim: Option<Claim>) {
         if let Some(last) = self.in_flight.back_mut() {
-            (last.reserved, last.claim) = (reserved, claim);
+            last.reserved = reserved;
+            last.claim = claim;
         }
     }
 
@@ -133,13 +135,16 @@ impl Ahead {
         let index = shard.applied + self.in_flight.len() as u64;
         let entry = |change| Entry { index, time, origin: None, notes_use: true, archives: shard.has_archives, change };
         self.changed.push_back((self.proposed, jid.clone()));
+
         let earlier = self.deferred.remove(jid);
         if matches!(change, Change::Message(_)) && earlier.is_none() && !self.rooms.contains_key(jid) {
             self.deferred.insert(jid.clone(), entry(change.clone()));
             return;
         }
+
         let (room, last) = self.rooms.entry(jid.clone()).or_insert_with(|| (shard.at(jid), 0));
         *last = self.proposed;
+
         // Accounts may have been deleted since this copy of the room was made, so give it the current account generations.
         room.learn(shard.sessions.generations());
         if let Some(message) = earlier {
@@ -168,6 +173,7 @@ impl Ahead {
 
         let Some(entry) = self.in_flight.pop_front() else { return };
         self.bytes -= entry.bytes;
+
         let committed = self.committed();
         let landed = self.changed.partition_point(|(number, _)| *number <= committed);
         for (_, jid) in self.changed.drain(..landed) {
@@ -178,6 +184,7 @@ impl Ahead {
                 shard.debug_assert_same_seats(&room);
             }
         }
+
         if let Some((sessions, _)) = self.sessions.take_if(|(_, last)| *last <= committed) {
             debug_assert!(sessions.len() == shard.sessions.len() || planted::diverges_state(), "the speculative sessions differ");
         }

@@ -155,6 +155,7 @@ impl HomeContext<'_> {
         for (answer, at) in &unlogged.answers {
             self.shared.answered.note(at.node(), answer.session, answer.number);
         }
+
         let frame = soft_frame(self.shard, unlogged);
         if !frame.nodes.is_empty() {
             self.out.push(HomeOutput::Frame(Arc::new(frame)));
@@ -169,9 +170,12 @@ impl Parts {
             home.out.extend(unlogged.reading.take().map(|reading| HomeOutput::Read(reading.of_committed(home.shard))));
             home.out.extend(unlogged.looking_up.take().map(|asked| HomeOutput::LookUp(asked.of_committed(home.shard))));
             home.out.extend(std::mem::take(&mut unlogged.letters).into_iter().map(Box::new).map(HomeOutput::Letter));
-            if let (Some((session, after)), Some((answer, _))) = (unlogged.catching_up.take(), unlogged.answers.first_mut()) {
+            if let Some((session, after)) = unlogged.catching_up.take()
+                && let Some((answer, _)) = unlogged.answers.first_mut()
+            {
                 answer.verdict = caught_up(home.shard, &session, after, &home.shared.directory.domains);
             }
+
             match unlogged.reader.take() {
                 Some(reader) => self.accounts.start_reader(home, reader),
                 None => home.send_now(unlogged),
@@ -190,6 +194,7 @@ pub(super) fn soft_frame(shard: &Shard, unlogged: Unlogged) -> Frame {
         let asker = unlogged.asker.as_ref().map(|(session, at)| (session, *at));
         frame.add_soft(room, effects, seats, asker);
     }
+
     for (direct, attachment) in unlogged.direct {
         frame.concern(attachment);
         frame.direct.push(direct);

@@ -51,7 +51,8 @@ mod tests {
 
     #[test]
     fn a_room_is_noted_once_however_often_its_end_moves() {
-        let (mut deadlines, room) = (Deadlines::default(), BareJid::parse("r@c").unwrap());
+        let mut deadlines = Deadlines::default();
+        let room = BareJid::parse("r@c").unwrap();
         (1..=100).for_each(|end| deadlines.set(&room, Some(ClockTime(end))));
         assert_eq!(deadlines.over(ClockTime(99)), None);
         assert_eq!(deadlines.over(ClockTime(100)), Some(room));

@@ -30,10 +30,13 @@ impl Parts {
         if self.accounts.declines_deleted(home, from, request) {
             return;
         }
+
         let asking = Asking { request, at: from.attachment() };
-        let (session, number) = (request.session.id, request.number);
+        let session = request.session.id;
+        let number = request.number;
         let is_answered =
             home.shared.barrier.answers(from.node, session, number) || home.shared.answered.has(from.node, session, number);
+
         // Decide a retried `LeaveRooms` again, even if it was answered. The edge may have retried an earlier join too, which
         // could have put the session back into a room.
         let is_answered = is_answered && !matches!(request.kind, RequestKind::LeaveRooms(_));
@@ -52,11 +55,13 @@ impl Parts {
             }
             return;
         }
+
         if home.shard.repeats.find(session, number).is_some() && !planted::is(Bug::DuplicateCheckOff) {
             // This is a retry of a committed request, so only confirm it. The edge gets the resulting stanzas from the original
             // frame, because a new subscription replays the frames that the edge missed.
             return home.done(asking);
         }
+
         if matches!(request.kind, RequestKind::Room(..) | RequestKind::LeaveRooms(_) | RequestKind::Resume(_)) {
             // A request of these kinds shows that the session is no longer parked: it reconnected, ended or changed nodes.
             self.rooms.unpark(session);

@@ -14,7 +14,8 @@ impl HomeContext<'_> {
     /// Requests arrive in order, so `request` must then be a retry. Its first attempt produced no log entry, and the answer was
     /// lost. Executing it now would reorder the session's requests.
     pub fn is_overtaken(&self, request: &Request) -> bool {
-        let (session, number) = (request.session.id, request.number);
+        let session = request.session.id;
+        let number = request.number;
         self.shard.repeats.has_later(session, number) || self.shared.ahead.has_later(session, number)
     }
 

@@ -80,7 +80,8 @@ impl HomeContext<'_> {
     /// Schedules the archive lookup for a retraction. The lookup runs after all earlier proposals have committed, because one of
     /// them may be a correction of the retracted message.
     pub fn look_up(&mut self, lookup: Box<Lookup>, Asking { request, at }: Asking<'_>, context: &Context) {
-        let (session, number) = (request.session.id, request.number);
+        let session = request.session.id;
+        let number = request.number;
         self.shared.lookups.0.insert(session, vec![Held::new(Incarnation::of(at), request, context)]);
         let unlogged = Unlogged { looking_up: Some(LookingUp { lookup, session, number }), ..Unlogged::default() };
         self.queue(unlogged);
@@ -88,7 +89,8 @@ impl HomeContext<'_> {
 
     /// Holds a creation until the rooms are counted. The node times out its own questions, so the home needs no timeout.
     pub fn count_rooms(&mut self, room: &BareJid, Asking { request, at }: Asking<'_>, context: &Context) {
-        let (session, creator) = (request.session.id, request.session.jid.to_bare());
+        let session = request.session.id;
+        let creator = request.session.jid.to_bare();
         let by_domain = context.service.domains.is_foreign(&creator);
         let claim = self.shard.quota.as_ref().map(|quota| quota.claim(self.shared.me.node, room.clone(), creator, by_domain));
         self.out.extend(claim.iter().map(|claim| HomeOutput::Count(Counting { query: claim.query.clone(), session })));
@@ -103,6 +105,7 @@ impl HomeContext<'_> {
             _ => self.shared.lookups.0.get_mut(&request.session.id),
         };
         let Some(held) = queue else { return false };
+
         if !held.iter().any(|held| {
             held.from == from && held.request.session.id == request.session.id && held.request.number == request.number
         }) {
@@ -129,6 +132,7 @@ impl Parts {
             let first = held.first_mut().filter(|first| first.claim.is_none())?;
             (now >= *first.since.get_or_insert(now) + LOOKUP_MS_MAX).then_some(*session)
         };
+
         for session in home.shared.lookups.0.iter_mut().filter_map(is_late).collect::<Vec<u64>>() {
             for Held { from, request, context, .. } in home.shared.lookups.0.remove(&session).unwrap_or_default() {
                 // An earlier request of the queue may be waiting by now, or for `EdgeEnds` another session.

@@ -34,10 +34,12 @@ impl HomeContext<'_> {
             tombstone_delay_ms: RoomTombstone::delay_ms(&self.shared.clock_gaps, self.shared.time),
             change,
         };
+
         let bytes = log::encode(&entry, self.shared.settings.feature_level);
         if bytes.len() > ENTRY_BYTES_MAX {
             return false;
         }
+
         self.shared.ahead.push(bytes.len(), request);
         self.out.push(HomeOutput::Propose(bytes));
         true
@@ -51,6 +53,7 @@ impl HomeContext<'_> {
         if self.has(Feature::SessionMoves) && self.shared.absent.nodes().next().is_some() {
             return 0;
         }
+
         let of = |node: u32| self.shared.acknowledged.get(&node).copied().unwrap_or(0);
         self.shared.living.nodes().chain(self.shared.absent.nodes()).map(of).min().unwrap_or(0)
     }

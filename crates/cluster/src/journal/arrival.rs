@@ -73,7 +73,9 @@ impl MoveDriver {
         if has.is_some_and(|has| !snapshot.backlog.fits(has)) {
             return Err(NotResumed::Lost);
         }
-        let (mut header, has_client) = (snapshot.header.clone(), has.is_some());
+
+        let mut header = snapshot.header.clone();
+        let has_client = has.is_some();
         let pause = Duration::from_millis(header.count_move(time));
         let list = (!planted::is(Bug::DeafAfterMove)).then_some(MoveOutput::List);
         let out = list.into_iter().chain([MoveOutput::StartMirroring, MoveOutput::Flush]).collect();
@@ -108,6 +110,7 @@ impl MoveDriver {
                 _ => return self.abort(),
             }
         }
+
         if !std::mem::replace(&mut self.is_bound, true) {
             let others = self.header.shards.keys().filter(|shard| **shard != self.account);
             let requests = others.map(|shard| self.request(*shard)).collect();

@@ -62,6 +62,7 @@ impl Counts {
             number: stanza.map_or(numbers::floor(before), |stanza| numbers::of_stanza(before, stanza)),
             floor: numbers::floor(if planted::is(Bug::FloorAhead) { before } else { self.safe() }),
         });
+
         self.begun += 1;
         self.open.insert(before);
         Begun { before, numbered, is_duplicate: numbered.is_some_and(|numbered| self.early.contains(&numbered.number)) }

@@ -163,7 +163,8 @@ impl FetchDriver {
 
     /// The outcome; `None` while an answer is missing that could change it.
     fn choose(&mut self) -> Option<Fetched> {
-        let (mut newest, mut all_answer) = (None, true);
+        let mut newest = None;
+        let mut all_answer = true;
         for node in self.others() {
             match self.answers.get(&node)? {
                 Some(Given::Snapshot(number, _)) => newest = newest.max(Some((*number, node))),
@@ -171,6 +172,7 @@ impl FetchDriver {
                 None => all_answer = false,
             }
         }
+
         // A former standby's snapshot can be outdated, and an unreachable node may have the newest one.
         let source = newest.filter(|_| all_answer).map_or(self.holder, |(_, node)| node);
         Some(match self.answers.remove(&source)? {

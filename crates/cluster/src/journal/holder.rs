@@ -171,9 +171,11 @@ impl HolderDriver {
         if self.stage != Stage::Idle {
             return;
         }
+
         if self.link.as_ref().is_some_and(|link| !candidates.contains(&link.standby)) {
             self.close();
         }
+
         self.candidates = candidates;
         if self.candidates.is_empty() {
             self.waits_since = None;
@@ -181,6 +183,7 @@ impl HolderDriver {
         } else if self.mode == Mode::Alone {
             self.set_mode(Mode::Withholding);
         }
+
         if self.link.is_none() && (has_sessions || !self.former.is_empty()) {
             self.hurry();
         }
@@ -233,17 +236,25 @@ impl HolderDriver {
 
     /// Handles the standby's confirmation of the batch that is under way.
     pub fn confirmed(&mut self, now: Duration) {
-        let (Stage::Sending { began, is_long }, Some(link)) = (self.stage, &mut self.link) else { return };
-        let (took, number) = (now.saturating_sub(began), self.number);
+        let Stage::Sending { began, is_long } = self.stage else { return };
+        let Some(link) = &mut self.link else { return };
+
+        let took = now.saturating_sub(began);
+        let number = self.number;
         if is_long {
             link.long_took = took;
         }
-        (self.stage, self.failed, self.waits_since) = (Stage::Idle, 0, None);
+
+        self.stage = Stage::Idle;
+        self.failed = 0;
+        self.waits_since = None;
         self.patience = (4 * took).clamp(PATIENCE_MIN, PATIENCE_MAX);
         self.out.push_back(HolderOutput::Release(number));
+
         if took < WITHHELD_MAX {
             self.set_mode(Mode::Withholding);
         }
+
         let former = self.former.iter().filter(|node| **node != self.standby);
         self.out.extend(former.map(|node| HolderOutput::Forget { node: *node, number }));
         self.former.retain(|node| *node == self.standby);
@@ -254,8 +265,10 @@ impl HolderDriver {
         if has_timed_out {
             self.patience = (2 * self.patience).min(PATIENCE_MAX);
         }
+
         self.close();
-        (self.stage, self.failed) = (Stage::Idle, self.failed + 1);
+        self.stage = Stage::Idle;
+        self.failed += 1;
         if self.failed >= self.candidates.len() {
             self.set_mode(Mode::Late);
             self.next += AGAIN_AFTER;
@@ -265,10 +278,14 @@ impl HolderDriver {
     fn send(&mut self, now: Duration) {
         let after = self.candidates.iter().position(|candidate| candidate.node == self.standby).map_or(0, |last| last + 1);
         // A batch is due only while there is a candidate.
-        let (next, is_whole) = (self.candidates[after % self.candidates.len()], self.link.is_none());
+        let next = self.candidates[after % self.candidates.len()];
+        let is_whole = self.link.is_none();
         let Link { standby, told, .. } = self.link.get_or_insert_with(|| Link { standby: next, ..Link::default() });
+
         self.stage = Stage::Sending { began: now, is_long: false };
-        (self.standby, self.number, self.next) = (standby.node, self.number + 1, now + BATCH_EVERY);
+        self.standby = standby.node;
+        self.number += 1;
+        self.next = now + BATCH_EVERY;
         self.former.insert(standby.node);
         self.out.push_back(HolderOutput::Send(NextBatch {
             standby: *standby,

@@ -93,9 +93,11 @@ impl Mirror {
         // `backlog` covers the answers to all stanzas in `handled`.
         let handled = session.counts(|counts| counts.snapshot());
         let mut backlog = session.backlog(|backlog| backlog.excerpt(is_whole));
+
         if planted::is(Bug::HeldUnkept) {
             backlog.held.clear();
         }
+
         let mark = Mark { stanzas: backlog.writable(), handled: handled.count };
         (SessionUpdate { header, handled, backlog, questions: session.questions(|questions| questions.news(is_whole)) }, mark)
     }

@@ -30,6 +30,7 @@ impl PushWatch {
         if !backlog.is_counted() {
             return None;
         }
+
         let patience = if is_parked { 0 } else { ACKNOWLEDGING_MS_MAX };
         let has_filled = !std::mem::replace(&mut self.was_crowded, is_parked && is_crowded) && self.was_crowded;
         let due = [(&mut self.calls, Urgency::Call), (&mut self.messages, Urgency::Message)]
@@ -45,6 +46,7 @@ impl Cursor {
             let mut new = backlog.after(self.seen).inspect(|(number, _)| self.seen = *number);
             self.found = new.any(|(_, stanza)| urgency.is_of(stanza)).then_some(now);
         }
+
         let is_due = self.found.is_some_and(|found| now >= self.paused_until.max(found + patience));
         if is_due {
             let seen = backlog.after(self.seen).next_back().map_or(self.seen, |(newest, _)| newest);
@@ -74,8 +76,10 @@ mod tests {
             (false, "m........a.f", "............"),
             (false, "mma...........", "............M."),
         ] {
-            let (mut backlog, mut watch) = (Backlog::new(3), PushWatch::default());
+            let mut backlog = Backlog::new(3);
+            let mut watch = PushWatch::default();
             backlog.begin_counting();
+
             let pushes = story.chars().zip(0..).map(|(event, second)| {
                 let mut queue = |text: &'static str| backlog.push(Outgoing::Whole(text.into()), Timestamp(0));
                 match event {

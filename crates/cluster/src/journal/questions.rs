@@ -70,16 +70,19 @@ mod tests {
 
     #[test]
     fn a_standby_has_an_error_for_each_question_that_is_open() {
-        let (mut asker, mut standby) = (Questions::default(), Questions::default());
+        let mut asker = Questions::default();
+        let mut standby = Questions::default();
         let iq = |id: u64| format!("<iq xmlns='jabber:client' type='get' to='r@c/B' id='q{id}'><q xmlns='q'/></iq>");
         (1..=4).for_each(|number| asker.ask(number, &Stanza::from_text(iq(number).as_bytes()).unwrap()));
         asker.settle(1);
+
         let news = asker.news(false);
         assert_eq!(news.keys().copied().collect::<Vec<_>>(), [2, 3, 4]);
         standby.apply(news);
         asker.settle(3);
         standby.apply(asker.news(false));
         assert_eq!(standby.clone().news(false), asker.news(true));
+
         let errors: Vec<String> = asker.give_up().iter().map(|error| format!("{error:?}")).collect();
         assert!(matches!(&errors[..], [two, four] if two.contains("q2") && four.contains("q4")), "{errors:?}");
         standby.apply(asker.news(false));

@@ -67,7 +67,8 @@ pub struct Full;
 impl Queue {
     /// An empty queue. `to_len` is the length of the session's XML-escaped JID.
     pub fn new(limits: Amount, to_len: usize, now: Duration) -> Queue {
-        let (backlog, under_way) = (Backlog::new(to_len), Amount::default());
+        let backlog = Backlog::new(to_len);
+        let under_way = Amount::default();
         Queue { backlog, under_way, limits, to_len, moved: now, stage: Stage::Open, given: None, step_bytes: 0 }
     }
 
@@ -82,10 +83,12 @@ impl Queue {
         time: Timestamp,
         now: impl Fn() -> Duration,
     ) -> Result<bool, Full> {
-        let (before, added) = (self.unread(), Amount { stanzas: 1, bytes: outgoing.len_with(self.to_len) });
+        let before = self.unread();
+        let added = Amount { stanzas: 1, bytes: outgoing.len_with(self.to_len) };
         if before.stanzas == 0 {
             self.moved = now();
         }
+
         let is_full = self.is_full(before.plus(added), now);
         match &mut self.stage {
             Stage::Closed => return Ok(false),
@@ -105,7 +108,8 @@ impl Queue {
 
     /// Notes that the batch `under_way` has been written, or that its write has failed.
     pub fn written(&mut self, now: Duration) {
-        (self.under_way, self.moved) = (Amount::default(), now);
+        self.under_way = Amount::default();
+        self.moved = now;
     }
 
     /// Stops writes to the client, because another node is fetching the session snapshot. Writes continue only if the session is
@@ -128,7 +132,8 @@ impl Queue {
     /// Prepares the queue for a session that moves here from another node. `backlog` holds the stanzas of the session snapshot.
     /// New stanzas are held back until `end_arrival`.
     pub fn begin_arrival(&mut self, backlog: Excerpt) {
-        (self.backlog, self.stage) = (Backlog::of(backlog, self.to_len), Stage::Arriving(Box::default()));
+        self.backlog = Backlog::of(backlog, self.to_len);
+        self.stage = Stage::Arriving(Box::default());
     }
 
     /// Stores the stanzas that a session missed while moving to this node. `missed` is everything that `shard` has sent since the
@@ -148,7 +153,8 @@ impl Queue {
         if let Stage::Arriving(arrived) = &mut self.stage {
             let arrived = std::mem::take(&mut arrived.by_shard);
             arrived.into_values().flatten().for_each(|(outgoing, time)| self.backlog.push(outgoing, time));
-            (self.stage, self.moved) = (Stage::Open, now);
+            self.stage = Stage::Open;
+            self.moved = now;
         }
     }
 

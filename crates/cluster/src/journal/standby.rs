@@ -32,6 +32,15 @@ pub struct Held {
     given: BTreeSet<u64>,
 }
 
+/// The sender of a journal.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct HolderId {
+    /// The holder's current incarnation.
+    pub incarnation: Incarnation,
+    /// The holder's process, which can outlast an incarnation.
+    pub process: u64,
+}
+
 /// Identifies a batch in the whole cluster.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct BatchId {
@@ -51,15 +60,12 @@ pub enum Refusal {
 }
 
 impl Journals {
-    /// Stores a batch from the holder `of` and its `process`. `last` is the previous batch of the same stream, if there is one.
-    pub fn apply(
-        &mut self,
-        (of, process): (Incarnation, u64),
-        last: Option<BatchId>,
-        batch: Batch,
-        me: Incarnation,
-    ) -> Result<BatchId, Refusal> {
-        let (held, number) = (self.0.get(&process).map(|held| held.journal.number()), batch.number);
+    /// Stores a batch from `holder`. `last` is the previous batch of the same stream, if there is one.
+    pub fn apply(&mut self, holder: HolderId, last: Option<BatchId>, batch: Batch, me: Incarnation) -> Result<BatchId, Refusal> {
+        let HolderId { incarnation: of, process } = holder;
+        let held = self.0.get(&process).map(|held| held.journal.number());
+        let number = batch.number;
+
         match last {
             None if held.is_none_or(|held| held < number) => {
                 self.0.insert(process, Held { journal: Journal::default(), of, by: me, given: BTreeSet::new() });
@@ -67,10 +73,12 @@ impl Journals {
             Some(last) if held == Some(last.number) => {}
             _ => return Err(Refusal::Overtaken),
         }
+
         let held = self.0.get_mut(&process).filter(|held| held.by == me).ok_or(Refusal::DeclaredDead)?;
         for (session, _) in batch.pages.iter().filter(|(_, page)| page.is_none()) {
             held.given.remove(session);
         }
+
         held.of = of;
         held.journal.apply(batch);
         Ok(BatchId { process, number })
@@ -134,7 +142,7 @@ mod tests {
     /// Applies a batch with the sessions 5 and 6.
     fn apply(journals: &mut Journals, last: Option<BatchId>, number: u64, me: Incarnation) -> Result<BatchId, Refusal> {
         let pages = [5, 6].map(|id| (id, Some(snapshot(0).into()))).into();
-        journals.apply((HOLDER, 9), last, Batch { number, pages, ..Batch::default() }, me)
+        journals.apply(HolderId { incarnation: HOLDER, process: 9 }, last, Batch { number, pages, ..Batch::default() }, me)
     }
 
     #[test]
@@ -157,7 +165,8 @@ mod tests {
     #[test]
     fn only_the_unfetched_sessions_of_a_dead_holder_bounce() {
         for (does_holder_live, me, expected) in [(false, ME, &[6][..]), (true, ME, &[]), (false, MY_NEXT_LIFE, &[])] {
-            let (mut journals, header) = (Journals::default(), snapshot(0).header);
+            let mut journals = Journals::default();
+            let header = snapshot(0).header;
             let last = apply(&mut journals, None, 1, ME).unwrap();
             journals.give(&Wanted { session: Session { jid: header.jid, id: 5 }, holder: 1, moves: header.moves, has: None }, ME);
             let unread = journals.take(last).unwrap().into_unread(&Lives::new([(HOLDER, does_holder_live)], 2), me);

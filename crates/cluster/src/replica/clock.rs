@@ -51,7 +51,8 @@ impl Clock {
     /// A running replica has already counted that time with its monotonic clock. So `age` is added only just after startup.
     pub fn begin(&mut self, newest: ClockTime, age: u64) -> ClockTime {
         let least = if self.is_set { newest } else { newest.plus(age) };
-        (self.time, self.is_set) = (self.time.max(least), true);
+        self.time = self.time.max(least);
+        self.is_set = true;
         self.time
     }
 }

@@ -103,6 +103,14 @@ pub struct Moment {
     pub disk_full: bool,
 }
 
+/// A message from an edge that the home cannot take yet.
+#[derive(Debug)]
+struct Queued<M> {
+    edge: Incarnation,
+    stream_id: u64,
+    message: M,
+}
+
 /// A replica, and the edges that subscribe to it.
 #[derive(Debug)]
 pub struct ReplicaDriver<O> {
@@ -113,10 +121,10 @@ pub struct ReplicaDriver<O> {
     /// This node's current Raft leadership. `Some` only while this replica is the home or is becoming the home.
     leadership: Option<O>,
     subscribers: Vec<Subscriber>,
-    /// Subscriptions that wait until this home has committed its `Activate` entry. Each has its edge and stream id.
-    early: Vec<(Incarnation, Subscribe, u64)>,
-    /// Requests that wait for capacity in the log, each with its edge and stream id.
-    requests: VecDeque<(Incarnation, u64, Box<Request>)>,
+    /// Subscriptions that wait until this home has committed its `Activate` entry.
+    early: Vec<Queued<Subscribe>>,
+    /// Requests that wait for capacity in the log.
+    requests: VecDeque<Queued<Box<Request>>>,
     /// The number of the barrier in progress, if any. Results with another number are ignored.
     barrier: Option<u64>,
     barriers: u64,
@@ -263,6 +271,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
             None => self.replica.pass(index),
             Some(entry) => self.replica.committed(index, entry, at.now, &mut self.decided)?,
         }
+
         self.work(at);
         if !self.early.is_empty() {
             self.let_in_the_early();
@@ -279,7 +288,8 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
             KnownLeader::Us(leadership) => {
                 self.resign();
                 if self.me.number != 0 {
-                    (self.leadership, self.progress) = (Some(leadership), at.now);
+                    self.leadership = Some(leadership);
+                    self.progress = at.now;
                     self.replica.begin(self.me, at.time, &mut self.decided);
                 }
             }
@@ -306,7 +316,8 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         if let Some(leadership) = self.leadership.filter(|_| self.replica.serves().is_some() && self.replica.may_rewind(at.time))
         {
             self.resign();
-            (self.leadership, self.progress) = (Some(leadership), at.now);
+            self.leadership = Some(leadership);
+            self.progress = at.now;
             self.replica.activate(self.me, at.time, true, &mut self.decided);
             self.work(at);
         }
@@ -353,12 +364,12 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
     pub fn hear(&mut self, stream_id: u64, edge: Incarnation, word: ToHome, at: Moment) {
         match word {
             ToHome::Subscribe(subscribe) if self.is_about_to_serve() && !subscribe.away_from_home => {
-                self.early.push((edge, subscribe, stream_id));
+                self.early.push(Queued { edge, stream_id, message: subscribe });
             }
             ToHome::Subscribe(subscribe) => self.subscribe(edge, &subscribe, stream_id),
             ToHome::Request(request) => {
                 if self.subscribers.iter().any(|subscriber| subscriber.stream_id == stream_id && subscriber.at_home) {
-                    self.requests.push_back((edge, stream_id, request));
+                    self.requests.push_back(Queued { edge, stream_id, message: request });
                 }
             }
             ToHome::Acknowledge(index) => self.replica.acknowledged(edge.node, index),
@@ -369,7 +380,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
     /// Forgets an edge's stream that has ended or accepts no more messages.
     pub fn left(&mut self, stream_id: u64) {
         self.subscribers.retain(|subscriber| subscriber.stream_id != stream_id);
-        self.early.retain(|(_, _, early)| *early != stream_id);
+        self.early.retain(|early| early.stream_id != stream_id);
     }
 
     /// Runs the timers.
@@ -381,6 +392,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         if self.is_stuck(at.now) {
             self.resign();
         }
+
         if self.leadership.is_none() && matches!(self.leader, KnownLeader::Us(_)) {
             self.note_leader(self.leader, at);
         }
@@ -404,10 +416,12 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
     fn resign(&mut self) {
         self.leadership = None;
         self.replica.end();
+
         // Frames and letters have already passed a commit or a barrier, so they are still sent. All other pending outputs are
         // dropped.
         self.decided.retain(|output| matches!(output, home::HomeOutput::Frame(_) | home::HomeOutput::Letter(_)));
-        (self.barrier, self.waits_since) = (None, None);
+        self.barrier = None;
+        self.waits_since = None;
         self.requests.clear();
         self.let_in_the_early();
         self.send_away();
@@ -429,6 +443,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
             // Another replica has become the home.
             self.resign();
         }
+
         let mut decided = std::mem::take(&mut self.decided);
         for output in decided.drain(..) {
             match (output, self.leadership) {
@@ -455,6 +470,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
                 (home::HomeOutput::Read(reading), _) => self.out.push_back(ReplicaDriverOutput::Read(reading)),
             }
         }
+
         self.decided = decided;
         self.waits_since = (self.replica.in_flight() > 0).then(|| self.waits_since.unwrap_or(now));
     }
@@ -464,14 +480,16 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
         // Placeholders: the home fills in the shard clock and `rooms_full`.
         let clock = ClockTime::default();
         let context = Context { now: at.time, clock, service: self.service.clone(), rooms_full: false, disk_full: at.disk_full };
+
         while self.replica.has_capacity()
-            && let Some((from, stream_id, request)) = self.requests.pop_front()
+            && let Some(Queued { edge: from, stream_id, message: request }) = self.requests.pop_front()
         {
             if !self.has_subscriber(stream_id) {
                 continue;
             }
+
             // Skip a presence update if the session's next queued request is a newer presence for the same occupant.
-            let mut later = self.requests.iter().map(|(_, _, later)| later);
+            let mut later = self.requests.iter().map(|later| &later.message);
             if request.may_be_superseded()
                 && let Some(next) = later.find(|later| later.session == request.session)
                 && next.supersedes(&request)

@@ -81,6 +81,7 @@ impl Accounts {
         if !self.propose_steps(home, steps.clone(), origin.clone()) && !self.propose_in_parts(home, &steps, origin) {
             return false;
         }
+
         home.shared.ahead.replace_sessions(state);
         for step in &steps {
             if let AccountStep::State(session, _, state) = step
@@ -102,7 +103,9 @@ impl Accounts {
     fn propose_in_parts(&mut self, home: &mut HomeContext, steps: &[AccountStep], origin: Option<Origin>) -> bool {
         let (sending, changes): (Vec<_>, Vec<_>) = steps.iter().cloned().partition(AccountStep::only_sends);
         // An empty entry goes first. It releases the waiting queries, whose results are older than the events.
-        let (mut parts, mut bytes) = (vec![Vec::new()], BATCH_BYTES);
+        let mut parts = vec![Vec::new()];
+        let mut bytes = BATCH_BYTES;
+
         for step in sending {
             let weight = step.weight();
             match parts.last_mut().filter(|_| bytes < BATCH_BYTES) {
@@ -114,6 +117,7 @@ impl Accounts {
             }
             bytes += weight;
         }
+
         let fits = |steps: &Vec<AccountStep>| account_steps::encode(steps).len() + HEADER_BYTES_MAX <= ENTRY_BYTES_MAX;
         parts.iter().chain([&changes]).all(fits)
             && parts.into_iter().all(|part| self.propose_steps(home, part, None))
@@ -136,9 +140,11 @@ impl Accounts {
             {
                 return home.answer_user(Some(result), asking);
             }
+
             self.query(home, Query::OfSession(request), asking);
             return home.begin_barrier();
         }
+
         let mut decision = self.decision(home, context.disk_full);
         let decided = decision.outbound(session, stanza).and_then(|()| self.count_registration(home, &decision));
         if decided.is_ok()
@@ -153,14 +159,18 @@ impl Accounts {
     /// Decides a stanza from or to a remote address.
     pub fn ask_remote(&mut self, home: &mut HomeContext, remote: &RemoteStanza, asking: Asking<'_>, context: &Context) {
         home.advance_time(context.now);
-        if let (Some(id), Stanza::Iq(answer)) = (PushId::answered_by(remote), &remote.stanza) {
+        if let Some(id) = PushId::answered_by(remote)
+            && let Stanza::Iq(answer) = &remote.stanza
+        {
             self.take_push_answer(home, id, answer);
             return home.done(asking);
         }
+
         if let Some(request) = remote.account_iq().filter(AccountIq::is_query) {
             self.query(home, Query::OfSession(request), asking);
             return home.begin_barrier();
         }
+
         let mut decision = self.decision(home, context.disk_full);
         let decided = decision.remote(remote);
         // A short probe or subscription can bring many presences and items.
@@ -186,6 +196,7 @@ impl Accounts {
     ) -> Option<Excess> {
         let per_minute = Some(context.service.budgets_of(&account).bytes_per_minute).filter(|limit| *limit > 0)?;
         self.charges.per_minute = per_minute;
+
         let counted = self.charges.rates.entry(account).or_default().count(
             stanza,
             decision.weight() as u64,
@@ -219,6 +230,7 @@ impl Accounts {
             },
             Err(error) => error,
         };
+
         home.shared.refused.note(&error);
         home.answer_user(stanza.error_reply(&error), asking);
     }
@@ -230,6 +242,7 @@ impl Accounts {
             decision.change_binding(change, None);
             return self.log_decision(home, decision, origin);
         }
+
         let request = origin.as_ref().map(RequestId::of_origin);
         let proposed = home.propose(ShardChange::Session { origin, change: change.clone() }, request);
         if proposed {

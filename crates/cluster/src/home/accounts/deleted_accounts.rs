@@ -49,7 +49,8 @@ impl Accounts {
         let known = std::mem::take(&mut self.deleted_accounts.0);
         let state = |one: &DeletedAccount| {
             let known = known.get(&one.account).filter(|state| state.number == one.number).cloned();
-            let (told, unconfirmed) = known.map(|state| (state.told, state.unconfirmed)).unwrap_or_default();
+            let told = known.as_ref().and_then(|state| state.told);
+            let unconfirmed = known.and_then(|state| state.unconfirmed);
             (one.account.clone(), State { number: one.number, here: one.here, told, unconfirmed })
         };
         self.deleted_accounts.0 = deleted.iter().map(state).collect();
@@ -66,6 +67,7 @@ impl Accounts {
         if !is_over && self.deleted_accounts.0.get(&account).is_none_or(|state| request.generation >= state.number) {
             return false;
         }
+
         let asking = Asking { request, at: from.attachment() };
         match &request.kind {
             RequestKind::Session(SessionRequest::Rebind { .. }) => home.tell(asking, Verdict::Replaced),
@@ -92,6 +94,7 @@ impl Accounts {
         if !home.serves() {
             return;
         }
+
         let due = |state: &State| state.here && state.told.is_none_or(|told| now >= told + TELL_AGAIN_MS);
         let accounts: Vec<(BareJid, State)> = self
             .deleted_accounts
@@ -100,10 +103,12 @@ impl Accounts {
             .filter(|(_, state)| due(state))
             .map(|(jid, state)| (jid.clone(), state.clone()))
             .collect();
+
         for (account, state) in accounts {
             // Remove a deleted account's data only once. Whatever the JID gets afterwards, such as an affiliation, belongs to the
             // next account with that name.
             let is_logged = home.speculative_accounts().generations().get(&account).is_some_and(|next| *next >= state.number);
+
             if !is_logged && state.unconfirmed.is_none() {
                 if !(home.has_capacity()
                     && self.clear_rooms(home, rooms, &account)
@@ -114,9 +119,11 @@ impl Accounts {
                 }
                 self.end_generation(home, &account, state.number);
             }
+
             let unconfirmed = self.unconfirmed(home, state.unconfirmed.as_deref());
             let told = (unconfirmed.is_empty() || planted::is(Bug::ClearedEarly)).then_some(now);
             self.deleted_accounts.0.insert(account.clone(), State { told, unconfirmed: Some(unconfirmed), ..state });
+
             if told.is_some() {
                 // Tell meta that the account is removed, but only after a barrier. Another replica may have become the home
                 // unnoticed, and may have added the account to more rooms.
@@ -132,6 +139,7 @@ impl Accounts {
         let knows = |room: &&Room| room.forgetting(account).is_some();
         let known: Vec<BareJid> =
             home.shard.rooms.values().chain(home.shared.ahead.rooms()).filter(knows).map(|room| room.jid().clone()).collect();
+
         for room in &known {
             // `change` is `None` if an entry in flight already removes the account from this room.
             if let Some(change) = home.speculative_room(room).forgetting(account).filter(|_| home.has_capacity()) {
@@ -156,6 +164,7 @@ impl Accounts {
         for session in home.speculative_accounts().of(account).map(|bound| bound.session.clone()).collect::<Vec<_>>() {
             self.change_sessions(home, None, SessionChange::Unbound { session });
         }
+
         // Only a vCard can exist below feature level 10.
         let mut data = home.speculative_accounts().data(account);
         if data.vcard.take().is_some() {
@@ -165,6 +174,7 @@ impl Accounts {
             self.decide(home, |decision| decision.cancel_remote_subscriptions(account));
             self.decide(home, |decision| decision.push(AccountStep::Erase(account.clone())));
         }
+
         if home.has(Feature::Generations) {
             self.change_sessions(home, None, SessionChange::Deleted { account: account.clone(), generation: next });
         }

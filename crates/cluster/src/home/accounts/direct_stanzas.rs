@@ -27,17 +27,20 @@ impl Accounts {
     pub fn ask_user(&mut self, home: &mut HomeContext, to: &Jid, stanza: &Stanza, asking: Asking<'_>, now: Timestamp) {
         let request = asking.request;
         home.advance_time(now);
+
         let is_chat_state = matches!(stanza, Stanza::Message(message) if message.is_only_chat_state());
         let stores_messages = home.has(Feature::AccountData);
         if stores_messages && !is_chat_state && matches!(stanza, Stanza::Message(_)) {
             return self.receive_message(home, to, stanza, asking);
         }
+
         let mut receivers = home.speculative_accounts().receivers(&request.session, to, stanza);
         receivers.retain(|receiver| !receiver.is_orphaned());
         if receivers.is_empty() {
             let error = BoundSessions::unreachable(stanza).filter(|_| !(stores_messages && is_chat_state));
             return home.answer_user(error, asking);
         }
+
         let bytes = relayed(&request.session.jid, stanza).for_receiver(to.as_str());
         if is_chat_state {
             let typing =
@@ -48,6 +51,7 @@ impl Accounts {
             let error = StanzaError::wait("the stanza was not delivered, and the original error was lost; send it again");
             return home.answer_user(stanza.error_reply(&error), asking);
         }
+
         let to = receivers.into_iter().map(|receiver| receiver.session).collect();
         let change = ShardChange::User { origin: origin(asking), to, stanza: bytes };
         if !home.propose(change, Some(RequestId { session: request.session.id, number: request.number })) {

@@ -15,6 +15,7 @@ impl Accounts {
             let slots = home.speculative_accounts().data(&request.account).fast_tokens.get(&request.agent).copied();
             return home.tell(asking, Verdict::FastTokens(Box::new(slots.unwrap_or_default()), home.shared.clock.0));
         }
+
         // The entry needs no origin, because the version of the slots identifies a retry.
         let mut decision = self.decision(home, context.disk_full);
         let is_stored = decision.store_tokens(request) && self.log_decision(home, decision, None);

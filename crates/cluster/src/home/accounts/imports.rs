@@ -16,8 +16,10 @@ impl Accounts {
         let groups = self.decision(home, context.disk_full).import(request);
         let mut is_stored = groups.is_some();
         let mut groups = groups.into_iter().flatten().peekable();
+
         while is_stored && groups.peek().is_some() {
-            let (mut decision, mut bytes) = (self.decision(home, false), 0);
+            let mut decision = self.decision(home, false);
+            let mut bytes = 0;
             while let Some(group) = groups.next_if(|_| bytes < BATCH_BYTES) {
                 bytes += account_steps::encode(&group).len();
                 group.into_iter().for_each(|step| decision.push(step));

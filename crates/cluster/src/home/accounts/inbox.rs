@@ -39,20 +39,25 @@ impl Accounts {
         let mut rest = &envelopes[envelopes.partition_point(is_known)..];
         let is_remote = from & remote::LANE != 0;
         let gateway = if is_remote { self.gateway(home) } else { None };
+
         if is_remote && gateway.is_none() && context.service.domains.has_gateway {
             // The envelopes wait in their outbox for the next gateway.
             rest = &[];
         }
+
         let open = |decision: &mut Decision, envelope| match &gateway {
             Some(gateway) => decision.pass_to_gateway(envelope, gateway),
             None if is_remote => decision.refuse(envelope, &StanzaError::new(Condition::RemoteServerNotFound)),
             None => decision.open(envelope),
         };
+
         while home.has_capacity()
             && let Some(first) = rest.first().filter(|first| !self.must_wait(home, first))
         {
-            let (mut decision, mut taken) = (self.decision(home, context.disk_full), 1);
+            let mut decision = self.decision(home, context.disk_full);
+            let mut taken = 1;
             open(&mut decision, first);
+
             // Presences, probes and events share an entry. A user's stanza has its own, whose index becomes its stanza id.
             while !is_stanza(first)
                 && decision.weight() < BATCH_BYTES
@@ -61,6 +66,7 @@ impl Accounts {
                 open(&mut decision, next);
                 taken += 1;
             }
+
             let step = AccountStep::Heard(from, rest[taken - 1].number);
             decision.push(step.clone());
             if !self.log_decision(home, decision, None) {
@@ -72,6 +78,7 @@ impl Accounts {
             }
             rest = &rest[taken..];
         }
+
         let answer = asking.answer(Verdict::Heard(heard(home)));
         self.confirmations.push_back(Confirmation { after: home.shared.ahead.proposed(), answer });
         self.confirm_envelopes(home);

@@ -74,6 +74,7 @@ impl Accounts {
         if !self.charges.allows_offline(&account, bytes, home.shared.clock.0) {
             return self.end_fetch(home, &account);
         }
+
         let wanted = ArchiveWanted::Indexes(data.offline.entries().iter().map(|(index, _)| *index).collect());
         let job = ArchiveJob { account: account.clone(), archive: data.archive.unwrap_or(0), wanted };
         self.read_for(home, Reader::Offline(account), ReadJob::Archive(job));
@@ -88,6 +89,7 @@ impl Accounts {
         // During the read, the account may have been deleted, or a Bind2 login may have taken the messages over.
         let listed = home.shard.sessions.data(&account).offline;
         let mut messages = messages.iter().filter(|(index, _)| listed.get(index).is_some()).peekable();
+
         while messages.peek().is_some() {
             self.decide(home, |decision| {
                 while decision.weight() < BATCH_BYTES
@@ -97,8 +99,9 @@ impl Accounts {
                 }
             });
         }
-        let (ahead, rounds) =
-            (home.speculative_accounts(), self.fetches.running.get(&account).map_or(ROUNDS_MAX, |rounds| rounds + 1));
+
+        let ahead = home.speculative_accounts();
+        let rounds = self.fetches.running.get(&account).map_or(ROUNDS_MAX, |rounds| rounds + 1);
         if rounds < ROUNDS_MAX && !ahead.data(&account).offline.entries().is_empty() && ahead.awaits_offline(&account) {
             return self.begin_round(home, account, rounds);
         }

@@ -48,6 +48,7 @@ impl Accounts {
             if lane.is_under_way || lane.is_paused || lane.confirmed >= last {
                 continue;
             }
+
             let mut bytes = 0;
             let fits = |envelope: &&Envelope| {
                 let is_first = bytes == 0;
@@ -55,6 +56,7 @@ impl Accounts {
                 is_first || bytes <= BATCH_BYTES_MAX
             };
             let envelopes = outbox.after(to, lane.confirmed).take_while(fits).cloned().collect();
+
             lane.is_under_way = true;
             home.out.push(HomeOutput::Envelopes(
                 to,
@@ -66,11 +68,14 @@ impl Accounts {
     /// Handles the answer of the shard `to` to a batch; `None` if there was no answer.
     pub fn envelopes_heard(&mut self, home: &mut HomeContext, to: u16, heard: Option<u64>) {
         let Some(lane) = self.sending.lanes.get_mut(&to) else { return };
-        let (outbox, heard) = (home.shard.sessions.outbox(), heard.unwrap_or(0));
+        let outbox = home.shard.sessions.outbox();
+        let heard = heard.unwrap_or(0);
         let confirmed = outbox.after(to, lane.confirmed).take_while(|envelope| envelope.number <= heard);
         let bytes: usize = confirmed.map(Envelope::bytes).sum();
+
         *lane = Lane { confirmed: lane.confirmed.max(heard), is_under_way: false, is_paused: bytes == 0 };
         self.sending.unlogged_bytes += bytes;
+
         // A number that this shard has not used means that it has lost entries. It must skip ahead before it posts again.
         if self.sending.unlogged_bytes >= UNLOGGED_BYTES_MAX || heard > outbox.with(to).posted {
             self.log_confirmations(home);
@@ -90,7 +95,8 @@ impl Accounts {
         let outbox = home.speculative_accounts().outbox();
         let news = self.sending.lanes.iter().filter(|(to, lane)| lane.confirmed > outbox.with(**to).delivered);
         let steps: Vec<_> = news.map(|(to, lane)| AccountStep::Delivered(*to, lane.confirmed)).collect();
-        (self.sending.unlogged_bytes, self.sending.unlogged_since) = (0, None);
+        self.sending.unlogged_bytes = 0;
+        self.sending.unlogged_since = None;
         self.decide(home, |decision| steps.into_iter().for_each(|step| decision.push(step)));
     }
 

@@ -83,6 +83,7 @@ impl Accounts {
             self.decide(home, |decision| outcomes = decision.tend_pushes(&account));
             self.pushes.note_outcomes(outcomes);
         }
+
         while let Some(oldest) =
             self.pushes.recent.first_entry().filter(|oldest| oldest.key().sent + ANSWER_MS_MAX <= home.shared.clock.0)
         {
@@ -119,6 +120,7 @@ impl Accounts {
         if home.speculative_accounts().data(account).pushes.get(target).is_some() {
             return Ok(());
         }
+
         let counted =
             self.pushes.added.entry(account.clone()).or_default().count_bytes(1, REGISTRATIONS_PER_MINUTE, home.shared.clock.0);
         counted.map_err(|_| {

@@ -48,6 +48,22 @@ pub(in crate::home) struct OpenQuery {
     values: BTreeMap<Serial, Option<Fragment>>,
 }
 
+/// The outcome of a query: stanzas for the session, and a verdict for its node.
+struct QueryReply {
+    stanzas: Vec<Encoded>,
+    verdict: Verdict,
+}
+
+impl QueryReply {
+    fn of_stanzas(stanzas: Vec<Encoded>) -> QueryReply {
+        QueryReply { stanzas, verdict: Verdict::Done }
+    }
+
+    fn of_verdict(verdict: Verdict) -> QueryReply {
+        QueryReply { stanzas: Vec::new(), verdict }
+    }
+}
+
 /// Work that waits for a barrier, and then perhaps for the disk.
 #[derive(Clone, PartialEq, Debug)]
 pub(in crate::home) enum Reader {
@@ -127,7 +143,8 @@ impl ArchiveJob {
 impl Accounts {
     /// Queues a query behind the entries in flight, and behind a barrier. The caller must call `begin_barrier`.
     pub fn query(&mut self, home: &mut HomeContext, query: Query, Asking { request, at }: Asking<'_>) {
-        let (session, number) = (request.session.clone(), request.number);
+        let session = request.session.clone();
+        let number = request.number;
         home.shared.reading.insert((session.id, number));
         self.queue_reader(
             home,
@@ -171,6 +188,7 @@ impl Accounts {
         if read.epoch != home.shared.epoch {
             return;
         }
+
         debug_assert!(self.disk_reads > 0, "a read has ended that never began");
         self.disk_reads = self.disk_reads.saturating_sub(1);
         match (read.reader, result) {
@@ -180,9 +198,11 @@ impl Accounts {
                 open.values.extend(values);
                 self.run_query(home, open);
             }
-            (Reader::Query(open), Ok(ReadResult::Page(stanzas))) => self.finish_query(home, &open, Ok((stanzas, Verdict::Done))),
+            (Reader::Query(open), Ok(ReadResult::Page(stanzas))) => {
+                self.finish_query(home, &open, Ok(QueryReply::of_stanzas(stanzas)))
+            }
             (Reader::Query(open), Ok(ReadResult::Exported(page))) => {
-                self.finish_query(home, &open, Ok((Vec::new(), Verdict::Exported(page))))
+                self.finish_query(home, &open, Ok(QueryReply::of_verdict(Verdict::Exported(page))))
             }
             (Reader::Query(open), other) => self.finish_query(home, &open, Err(other.err().unwrap_or_else(unreadable))),
         }
@@ -193,15 +213,15 @@ impl Accounts {
         let payloads = Payloads::new(&find);
         let reply = match &open.query {
             Query::Export(account, page) => match export(home.shard, account, *page, &payloads) {
-                ControlFlow::Break(page) => Ok((Vec::new(), Verdict::Exported(page))),
+                ControlFlow::Break(page) => Ok(QueryReply::of_verdict(Verdict::Exported(page))),
                 ControlFlow::Continue(job) => return self.read_for_query(home, open.clone(), ReadJob::Archive(job)),
             },
             Query::VCard(account) => {
-                Ok((Vec::new(), Verdict::VCard(home.shard.sessions.data(account).vcard_for(None, &payloads))))
+                Ok(QueryReply::of_verdict(Verdict::VCard(home.shard.sessions.data(account).vcard_for(None, &payloads))))
             }
             Query::OfSession(request) | Query::OfNode(request) => {
                 match home.shard.sessions.query(request, &*home.shared.directory, &payloads, home.shared.time) {
-                    Ok(QueryOutcome::Reply(result)) => Ok((vec![result], Verdict::Done)),
+                    Ok(QueryOutcome::Reply(result)) => Ok(QueryReply::of_stanzas(vec![result])),
                     Ok(QueryOutcome::Archive(asked)) => {
                         return self.read_page(home, request.clone(), asked, open.clone());
                     }
@@ -209,6 +229,7 @@ impl Accounts {
                 }
             }
         };
+
         match payloads.into_missing() {
             missing if missing.is_empty() => self.finish_query(home, &open, reply),
             missing if missing.iter().any(|serial| open.values.contains_key(serial)) => {
@@ -223,27 +244,30 @@ impl Accounts {
         let Some(archive) = home.shard.sessions.data(&account).archive else {
             let query = OwnArchiveQuery { request: &request, archive: 0 };
             let Ok(stanzas) = archive::answer(&query, &asked, Retention::default(), &InMemory(&[]));
-            return self.finish_query(home, &open, Ok((stanzas, Verdict::Done)));
+            return self.finish_query(home, &open, Ok(QueryReply::of_stanzas(stanzas)));
         };
         let job = ArchiveJob { account, archive, wanted: ArchiveWanted::Page(Box::new(request), asked) };
         self.read_for_query(home, open, ReadJob::Archive(job));
     }
 
-    fn finish_query(&mut self, home: &mut HomeContext, open: &OpenQuery, reply: Result<(Vec<Encoded>, Verdict), StanzaError>) {
+    fn finish_query(&mut self, home: &mut HomeContext, open: &OpenQuery, reply: Result<QueryReply, StanzaError>) {
         let OpenQuery { query, session, sender, number, at, .. } = open;
         // If the session has moved to another node, its client sends the query again.
         if !home.shared.reading.remove(&(session.id, *number)) {
             return;
         }
-        let (mut stanzas, mut verdict) = reply.unwrap_or_else(|error| match query {
+
+        let QueryReply { mut stanzas, mut verdict } = reply.unwrap_or_else(|error| match query {
             Query::OfSession(request) | Query::OfNode(request) => {
-                (Vec::from_iter(Stanza::Iq(request.iq.clone()).error_reply(&error)), Verdict::Done)
+                QueryReply::of_stanzas(Vec::from_iter(Stanza::Iq(request.iq.clone()).error_reply(&error)))
             }
-            Query::VCard(_) | Query::Export(..) => (Vec::new(), Verdict::Declined),
+            Query::VCard(_) | Query::Export(..) => QueryReply::of_verdict(Verdict::Declined),
         });
+
         if let Query::OfNode(_) = query {
             verdict = stanzas.drain(..).next_back().map_or(Verdict::Unreadable, Verdict::AccountReply);
         }
+
         let direct =
             stanzas.iter().map(|stanza| (direct(session.clone(), *at, stanza.for_receiver(sender.as_str())), *at)).collect();
         let answers = vec![(Answer { session: session.id, number: *number, verdict }, *at)];

@@ -16,6 +16,7 @@ impl Accounts {
             self.query(home, Query::OfNode(request.clone()), asking);
             return home.begin_barrier();
         }
+
         let reply = match vcard::validate(request) {
             Ok(vcard) => return self.set_vcard(home, &request.account, vcard, asking, context),
             Err(error) => Stanza::Iq(request.iq.clone()).error_reply(&error),
@@ -34,11 +35,13 @@ impl Accounts {
         if context.disk_full && vcard.is_some() {
             return home.tell(asking, Verdict::Declined);
         }
+
         let data = home.speculative_accounts().data(account);
         // Log nothing if the data is unchanged. Many clients send the same data after each login.
         if data.vcard == vcard {
             return home.done(asking);
         }
+
         let may_log = home.has(Feature::AccountVCards) && !home.is_overtaken(asking.request);
         if !(may_log && self.change_sessions(home, Some(origin(asking)), SessionChange::VCard(account.clone(), vcard))) {
             home.tell(asking, Verdict::Declined);

@@ -43,7 +43,8 @@ impl Reading {
 impl Rooms {
     /// Queues a query behind a barrier, so that its result includes everything committed before it.
     pub(super) fn read(&mut self, home: &mut HomeContext, query: Box<Query>, Asking { request, at }: Asking<'_>) {
-        let (session, number) = (request.session.clone(), request.number);
+        let session = request.session.clone();
+        let number = request.number;
         home.shared.reading.insert((session.id, number));
         let unlogged = Unlogged { reading: Some(Reading { query, session, number, at }), ..Unlogged::default() };
         home.queue(unlogged);
@@ -58,6 +59,7 @@ impl Rooms {
         if !home.shared.reading.remove(&(session.id, number)) {
             return;
         }
+
         let refused = |error| Stanza::Iq(query.iq.clone()).error_reply(&error).into_iter().collect();
         let stanzas = stanzas.unwrap_or_else(refused);
         let bytes = |stanza: Encoded| (direct(session.clone(), at, stanza.for_receiver(session.jid.as_str())), at);
@@ -68,6 +70,7 @@ impl Rooms {
             asker: Some((session.clone(), at)),
             ..Unlogged::default()
         };
+
         home.queue(unlogged);
         home.begin_barrier();
     }

@@ -24,20 +24,25 @@ pub(super) fn reserve(
     if more == Holdings::default() {
         return Ok(None);
     }
+
     if let Some(counted) = counted.filter(|_| more.rooms > 0 && service.domains.is_foreign(asker)) {
         check_domain(counted, asker, service).map_err(|error| error.by(room.jid().domain()))?;
     }
+
     let rooms = counted.map(|counted| counted.of_creator);
     shard.holdings.reserve(asker, more, rooms, budgets).map(Some).map_err(|error| error.by(room.jid().domain()))
 }
 
 /// A foreign domain makes addresses for free, so it has a limit of rooms as a whole.
 fn check_domain(counted: &RoomCount, creator: &BareJid, service: &Service) -> Result<(), StanzaError> {
-    let (max, mut own, mut all) = (service.budgets.rooms_max * service.remote_domain_factor, 0, 0);
+    let max = service.budgets.rooms_max * service.remote_domain_factor;
+    let mut own = 0;
+    let mut all = 0;
     for (domain, rooms) in counted.by_domain.iter().filter(|(domain, _)| service.domains.is_foreign(domain)) {
         own += if registered_domain(domain) == registered_domain(creator) { *rooms } else { 0 };
         all += rooms;
     }
+
     if max > 0 && (own >= max || all >= ALL_DOMAINS_FACTOR * max) {
         return Err(StanzaError::wait("users of other servers have created as many rooms as this service allows"));
     }

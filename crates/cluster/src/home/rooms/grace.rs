@@ -37,6 +37,7 @@ impl Rooms {
         if planted::is(Bug::DetachEndless) {
             return;
         }
+
         let until = now + home.shared.settings.grace_ms;
         for jid in rooms {
             let Some(room) = home.shard.rooms.get(jid) else { continue };

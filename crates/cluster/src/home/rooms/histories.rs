@@ -15,6 +15,7 @@ impl Rooms {
     pub fn trim_histories(&mut self, home: &mut HomeContext, service: &Service, now: u64) {
         let is_due = home.serves() && home.has(Feature::HistoryExpiry) && now >= self.next_trim;
         let Some(before) = service.archives_since(home.shared.time).filter(|_| is_due) else { return };
+
         for (jid, room) in &home.shard.rooms {
             if !home.has_capacity() {
                 return;

@@ -43,6 +43,7 @@ impl Rooms {
         {
             return;
         }
+
         let speaker = Speakers::Only(origin.session.jid.to_bare());
         match before {
             None => self.wake_members(home, room, &speaker),
@@ -63,6 +64,7 @@ impl Rooms {
     fn wake_members(&mut self, home: &mut HomeContext, room: &BareJid, speakers: &Speakers) {
         self.member_wakes.pauses.set(room, Some(home.shared.clock.plus(PAUSE_MS)));
         self.member_wakes.speakers.insert(room.clone(), Speakers::Nobody);
+
         let mut by_shard = BTreeMap::<u16, Vec<BareJid>>::new();
         for member in home.shard.room(room).into_iter().flat_map(Room::members_to_wake) {
             if !home.shared.directory.domains.is_remote(member)

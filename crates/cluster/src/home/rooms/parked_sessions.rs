@@ -40,6 +40,7 @@ impl Rooms {
         if !rooms.any(|room| home.speculative_room(room).shares_nick(session)) {
             return home.tell(asking, Verdict::Declined);
         }
+
         self.parked.insert(session.id, asking.at.node());
         home.done(asking);
     }

@@ -59,6 +59,7 @@ impl RelayedIqs {
             same.at = at;
             return (false, None);
         }
+
         let open = of_room.entry(iq.asked.jid.clone()).or_default();
         let oldest = if open.len() >= OPEN_MAX { open.pop_front() } else { None };
         open.push_back(Question { iq, number, at });
@@ -98,6 +99,7 @@ impl RelayedIqs {
     fn take(&mut self, room: &BareJid, asked: &FullJid, is_so: impl FnMut(&Question) -> bool) -> Vec<Question> {
         let Some(of_room) = self.open.get_mut(room) else { return Vec::new() };
         let Some(open) = of_room.get_mut(asked) else { return Vec::new() };
+
         let (taken, left) = std::mem::take(open).into_iter().partition::<VecDeque<_>, _>(is_so);
         *open = left;
         if open.is_empty() {
@@ -171,7 +173,8 @@ mod tests {
     #[test]
     fn every_question_is_answered_once() {
         let mut questions = RelayedIqs::default();
-        let (room, asked) = (BareJid::parse("r@c").unwrap(), question(0).asked);
+        let room = BareJid::parse("r@c").unwrap();
+        let asked = question(0).asked;
         let given_up = |number: usize| unanswered(Question { iq: question(number), number: number as u64, at: AT });
         assert!((0..OPEN_MAX).all(|number| questions.ask(&room, question(number), number as u64, AT) == (true, None)));
         assert_eq!(questions.answered(&room, &asked, "1").unwrap().number, 1);
@@ -181,6 +184,7 @@ mod tests {
         assert_eq!(questions.ask(&room, question(101), 101, AT), (true, Some(given_up(0))), "the oldest is given up");
         assert_eq!(questions.changed(&BareJid::parse("s@c").unwrap(), |_| false), [], "of another room");
         assert_eq!(questions.changed(&room, |session| *session == asked), [], "it is still there");
+
         let left = questions.changed(&room, |_| false);
         assert_eq!(left.len(), OPEN_MAX);
         assert!(!left.contains(&given_up(1)), "what was answered is not answered again");
@@ -191,7 +195,8 @@ mod tests {
     #[test]
     fn two_questions_with_one_id_have_an_answer_each() {
         let mut questions = RelayedIqs::default();
-        let (room, asked) = (BareJid::parse("r@c").unwrap(), question(0).asked);
+        let room = BareJid::parse("r@c").unwrap();
+        let asked = question(0).asked;
         (1..=2).for_each(|number| drop(questions.ask(&room, question(7), number, AT)));
         let answered = [(); 3].map(|()| questions.answered(&room, &asked, "7").map(|settled| settled.number));
         assert_eq!(answered, [Some(1), Some(2), None]);
@@ -199,7 +204,8 @@ mod tests {
 
     #[test]
     fn a_repeat_does_not_go_to_a_second_session_of_the_account() {
-        let (mut questions, room) = (RelayedIqs::default(), BareJid::parse("r@c").unwrap());
+        let mut questions = RelayedIqs::default();
+        let room = BareJid::parse("r@c").unwrap();
         let other = Session { jid: FullJid::parse("b@h/2").unwrap(), id: 2 };
         assert_eq!(questions.ask(&room, question(3), 3, AT), (true, None));
         assert_eq!(questions.ask(&room, RelayedIq { asked: other, ..question(3) }, 3, AT), (false, None));
@@ -209,9 +215,11 @@ mod tests {
     #[test]
     fn a_new_connection_settles_what_the_old_one_may_have_lost() {
         let mut questions = RelayedIqs::default();
-        let (room, asked) = (BareJid::parse("r@c").unwrap(), question(0).asked);
+        let room = BareJid::parse("r@c").unwrap();
+        let asked = question(0).asked;
         questions.ask(&room, question(3), 3, AT);
         assert_eq!(questions.reconnected(|_, _| false), []);
+
         let settled = questions.reconnected(|_, session| *session == asked);
         assert!(matches!(&settled[..], [Settled { number: 3, reply: Some(_), .. }]), "{settled:?}");
         assert_eq!(questions.answered(&room, &asked, "3"), None);

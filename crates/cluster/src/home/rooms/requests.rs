@@ -43,6 +43,7 @@ impl Rooms {
         // Entry times must never decrease, even if the wall clock is set back. The room's rate limit still uses the unadjusted
         // `context.now`.
         home.advance_time(context.now);
+
         let at_entry = Context { now: home.shared.time, clock: home.shared.clock, ..context.clone() };
         let judged = home.speculative_room(room);
 
@@ -173,6 +174,7 @@ impl Rooms {
         if home.is_overtaken(request) {
             return home.done(asking);
         }
+
         let mut rooms = home.shard.rooms_by_session.get(&request.session.jid).cloned().unwrap_or_default();
         rooms.extend(home.shared.ahead.rooms().map(|room| room.jid().clone()));
         for room in rooms {

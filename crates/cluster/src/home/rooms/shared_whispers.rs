@@ -45,9 +45,11 @@ impl SharedWhispers {
         if seats.len() < 2 {
             return;
         }
+
         if self.0.len() >= REMEMBERED_MAX {
             self.0.pop_front();
         }
+
         let receivers = seats.iter().map(|seat| Receiver { session: seat.session.id, bounced_by: None }).collect();
         let id = private.id.as_deref().map(str::to_owned);
         self.0.push_back(Whisper { room: room.jid().clone(), from: private.from.clone(), id, receivers });
@@ -63,6 +65,7 @@ impl SharedWhispers {
         let is_open = |receiver: &Receiver| {
             receiver.session == request.session.id && receiver.bounced_by.is_none_or(|number| number == request.number)
         };
+
         let is_it = |whisper: &&mut Whisper| whisper.id.as_deref() == id && whisper.from == sender && whisper.room == *room;
         for whisper in self.0.iter_mut().rev().filter(is_it) {
             if let Some(receiver) = whisper.receivers.iter_mut().find(|receiver| is_open(receiver)) {

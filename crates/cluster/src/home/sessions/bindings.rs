@@ -23,6 +23,7 @@ impl Sessions {
     ) {
         let at = asking.at;
         home.advance_time(now);
+
         let mut asked = asked.clone();
         match &mut asked {
             // Several nodes may bind the gateway's session at once. A later one must not depose the first.
@@ -37,6 +38,7 @@ impl Sessions {
             }
             SessionRequest::Unbind { .. } | SessionRequest::Presence { .. } | SessionRequest::Resumable { .. } => {}
         }
+
         let options = if let SessionRequest::Bind { options, .. } = asked { options } else { None };
         match home.speculative_accounts().decide(&asked, home.shared.settings.sessions_per_account_max) {
             // The options prove that the cluster has their feature level, even if this home has not heard of it yet.
@@ -62,6 +64,7 @@ impl Sessions {
             let change = SessionChange::Unbound { session: waiting.session.clone() };
             accounts.change_sessions(home, None, change);
         }
+
         let told = bound.map(|bound| (Direct::Ended(bound.session.clone()), bound.attachment)).collect();
         home.tell_directly(told, asking);
     }

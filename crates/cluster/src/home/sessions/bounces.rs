@@ -26,11 +26,13 @@ impl Sessions {
         let Some(had) = self.last_heard.remove(&attachment).filter(|_| home.has(Feature::Bounces)) else {
             return;
         };
+
         let node = Incarnation::of(attachment).node;
         for frame in home.shard.ring.all_of(node).1 {
             if frame.index >= Some(ended) || self.has_arrived(&frame, had) {
                 continue;
             }
+
             // Bounce a stanza only if all its receiving sessions have ended with the dead node. A session that is still bound, or
             // that another node has resumed, can still get the stanza.
             let goes_on = |session: &Session| {
@@ -38,8 +40,9 @@ impl Sessions {
             };
             let to_others =
                 |direct: &Direct| matches!(direct, Direct::Stanza { node: to, session, .. } if *to != node || goes_on(session));
-            if let (Some(Direct::Stanza { session, bytes, .. }), false) =
-                (frame.direct.first(), frame.direct.iter().any(to_others))
+
+            if let Some(Direct::Stanza { session, bytes, .. }) = frame.direct.first()
+                && !frame.direct.iter().any(to_others)
             {
                 home.out.push(HomeOutput::Bounce(Bounce {
                     session: session.clone(),
@@ -47,6 +50,7 @@ impl Sessions {
                     why: Undelivered::Gone,
                 }));
             }
+
             for spliced in frame.spliced() {
                 let ended = spliced.to.iter().filter(|(session, to)| *to == node && !goes_on(session));
                 home.out.extend(
@@ -55,6 +59,7 @@ impl Sessions {
                         .map(HomeOutput::Bounce),
                 );
             }
+
             let is_over = |at: &Attachment| *at == attachment || home.shared.living.has_ended(Incarnation::of(*at));
             if frame.whispered.contains(&attachment) && frame.whispered.iter().all(is_over) {
                 self.give_back_whispers(home, &frame, node);
@@ -82,6 +87,7 @@ impl Sessions {
                 }
                 _ => None,
             });
+
             let errors: Vec<Effect> = errors.collect();
             if !errors.is_empty() {
                 home.push_soft(section.room.clone(), errors, Vec::new(), None);

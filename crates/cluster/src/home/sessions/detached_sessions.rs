@@ -57,12 +57,14 @@ impl Sessions {
     /// Does what is due for one session. Returns whether more remains to do.
     fn awaits(&mut self, home: &mut HomeContext, accounts: &mut Accounts, detached: &DetachedSession, now: u64) -> bool {
         let DetachedSession { bound, until, .. } = detached;
-        let (session, moves) = (&bound.session, bound.resumption.map(|resumption| resumption.moves));
+        let session = &bound.session;
+        let moves = bound.resumption.map(|resumption| resumption.moves);
         let Incarnation { node, number } = Incarnation::of(bound.attachment);
         let is_over = *until <= now || (bound.is_orphaned() && self.restarts.get(&node).is_some_and(|first| number < *first));
         let is_same = |present: &BoundSession| {
             present.is_detached() && (present.attachment, present.resumption) == (bound.attachment, bound.resumption)
         };
+
         match home.speculative_accounts().get(session) {
             Some(present) if is_same(present) && !is_over => return true,
             Some(present) if is_same(present) => {
@@ -76,10 +78,12 @@ impl Sessions {
             }
             Some(_) | None => return false,
         }
+
         // Entries in flight may still have archived messages for the session.
         if bound.state.is_some() && home.shard.sessions.get(session).is_some() {
             return true;
         }
+
         // The stanzas for an orphaned session have bounced when its node was declared dead.
         if !bound.is_orphaned() {
             self.bounce_waiting(home, detached);
@@ -88,9 +92,11 @@ impl Sessions {
     }
 
     fn bounce_waiting(&self, home: &mut HomeContext, DetachedSession { bound, had, .. }: &DetachedSession) {
-        let (session, since) = (&bound.session, self.served_since.minus(home.shared.settings.grace_ms + UNCERTAIN_MS));
+        let session = &bound.session;
+        let since = self.served_since.minus(home.shared.settings.grace_ms + UNCERTAIN_MS);
         let has_waited = |frame: &Frame| had.map_or(frame.time >= since, |had| frame.index > Some(had));
         let frames = home.shard.ring.of_receiver(&session.jid, 0);
+
         for frame in frames.filter(|frame| frame.concerns(bound.attachment.node()) && has_waited(frame)) {
             if let Some(Direct::Stanza { session: to, bytes, .. }) = frame.direct.first()
                 && !Direct::are_copies(&frame.direct)

@@ -23,6 +23,7 @@ impl Sessions {
             // elsewhere. Each of them then fetches missed stanzas from every shard that it has used.
             living.ended_since(&home.shared.living).for_each(|ended| home.shared.absent.gone(ended.node));
         }
+
         home.shared.living = living;
         self.end_the_dead(home);
     }
@@ -33,6 +34,7 @@ impl Sessions {
         if !home.serves() || planted::is(Bug::GhostSweepOff) {
             return;
         }
+
         for attachment in attachments(home) {
             let incarnation = Incarnation::of(attachment);
             if home.shared.living.has_ended(incarnation) && self.ending.insert(attachment) {
@@ -41,6 +43,7 @@ impl Sessions {
                 change_all(home, ShardChange::Ended(attachment), attachment);
             }
         }
+
         let kept: BTreeSet<u32> = home.shared.living.nodes().chain(home.shared.absent.nodes()).collect();
         home.shared.acknowledged.retain(|node, _| kept.contains(node));
     }
@@ -51,7 +54,8 @@ impl Sessions {
     /// Sessions on that edge may still join rooms after this call. Their seats are detached when meta ends the node's
     /// incarnation.
     pub fn edge_ends(&mut self, home: &mut HomeContext, asking: Asking<'_>) {
-        let (edge, stopping) = (asking.at, Incarnation::of(asking.at));
+        let edge = asking.at;
+        let stopping = Incarnation::of(asking.at);
         self.note_restart(Incarnation { number: stopping.number + 1, ..stopping });
         if attachments(home).contains(&edge) {
             change_all(home, ShardChange::Ended(edge), edge);
@@ -75,6 +79,7 @@ impl Sessions {
         if !home.serves() || !self.losing.insert(edge) {
             return;
         }
+
         for life in former.map(Incarnation::attachment).filter(|life| sits_by(home, *life)).collect::<Vec<_>>() {
             change_all(home, ShardChange::Lost(life), life);
         }
@@ -103,12 +108,14 @@ fn change_all(home: &mut HomeContext, change: ShardChange, attachment: Attachmen
     home.propose(change.clone(), None);
     let mut rooms: BTreeSet<BareJid> = home.shard.rooms_of(attachment).into_iter().collect();
     rooms.extend(home.shared.ahead.rooms().filter(|room| sits_in(room, attachment)).map(|room| room.jid().clone()));
+
     for jid in rooms {
         let room = home.speculative_room(&jid);
         for change in changes_of(&change, &room) {
             home.shared.ahead.change_room(home.shard, &jid, &change, home.shared.time);
         }
     }
+
     match change {
         ShardChange::Ended(attachment) => {
             home.shared.ahead.change_sessions(home.shard, &SessionChange::Ended { attachment });

@@ -56,6 +56,7 @@ impl Sessions {
             }
             ShardChange::Activate { .. } | ShardChange::Room { .. } | ShardChange::Lost(_) | ShardChange::User { .. } => return,
         };
+
         let before = std::mem::replace(&mut self.presences.before, home.shard.sessions.clone());
         self.presences.waiting.extend(home.shard.sessions.unannounced(&before, change));
         let Some((newcomer, others)) =
@@ -63,11 +64,14 @@ impl Sessions {
         else {
             return;
         };
+
         // Send the newly available session the presences of the account's other sessions. Do it at once, so that no newer
         // presence arrives first. These presences derive from committed state, so they need no barrier. Logging them would cost
         // an entry each.
-        let (session, at) = (&newcomer.session, newcomer.attachment);
+        let session = &newcomer.session;
+        let at = newcomer.attachment;
         let direct = others.iter().map(|other| (direct(session.clone(), at, other.for_receiver(session.jid.as_str())), at));
+
         home.out
             .push(HomeOutput::Frame(soft_frame(home.shard, Unlogged { direct: direct.collect(), ..Unlogged::default() }).into()));
     }
@@ -80,7 +84,8 @@ impl Sessions {
             && let Some(unannounced) = self.presences.waiting.pop_front()
         {
             let Some((to, presence)) = home.speculative_accounts().announcement(&unannounced) else { continue };
-            let (session, attachment) = (unannounced.session, home.shared.me.attachment());
+            let session = unannounced.session;
+            let attachment = home.shared.me.attachment();
             let stanza = presence.for_receiver(session.jid.to_bare().as_str());
             let origin = Origin { session, attachment, number: UNASKED, floor: UNASKED, iq: None, presence: None };
             home.propose(ShardChange::User { origin, to, stanza }, None);

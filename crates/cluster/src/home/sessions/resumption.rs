@@ -25,6 +25,7 @@ impl Sessions {
         if !may_move || matches!(request.kind, RequestKind::Resume(_)) {
             return false;
         }
+
         // The shard forgets the holder of a long-idle session. In that case, use the node recorded in the session's seat or
         // binding.
         let node = self.holder(home, &request.session).map(|holder| holder.node).or_else(|| home.shard.node_of(&request.session));
@@ -35,7 +36,8 @@ impl Sessions {
     /// that the session has missed.
     pub fn resume(&mut self, home: &mut HomeContext, rooms: &mut Rooms, resume: Resume, asking: Asking<'_>) {
         let Asking { request, at } = asking;
-        let (session, next) = (&request.session, Holder { node: at.node(), moves: resume.moves });
+        let session = &request.session;
+        let next = Holder { node: at.node(), moves: resume.moves };
         let (holder, may_move) = if resume.of_account {
             let bound = home.speculative_accounts().get(session);
             let holder = bound.and_then(|bound| Some(Holder { node: bound.attachment.node(), moves: bound.resumption?.moves }));
@@ -47,15 +49,18 @@ impl Sessions {
             let holder = self.holder(home, session);
             (holder, holder.is_none_or(|holder| holder.moves < next.moves))
         };
+
         if may_move && home.has(Feature::SessionMoves) {
             self.propose_move(home, asking, next);
         } else if holder != Some(next) {
             return home.tell(asking, Verdict::Moved);
         }
+
         let answer = asking.answer(Verdict::Missed);
         let unlogged =
             Unlogged { answers: vec![answer], catching_up: Some((session.clone(), resume.after)), ..Unlogged::default() };
         home.queue(unlogged);
+
         // Fail the open IQs that were relayed to this session, because they may have been lost on its former node.
         rooms.fail_iqs_to(home, session);
     }
@@ -67,9 +72,11 @@ impl Sessions {
             None,
         );
         self.moving.insert(session.id, next);
+
         let mut rooms = home.shard.rooms_by_session.get(&session.jid).cloned().unwrap_or_default();
         let entered = home.shared.ahead.rooms().filter(|room| !room.seated().seat_of(session).is_empty());
         rooms.extend(entered.map(|room| room.jid().clone()));
+
         for room in rooms {
             home.shared.ahead.change_room(
                 home.shard,
@@ -78,9 +85,11 @@ impl Sessions {
                 home.shared.time,
             );
         }
+
         resumption::resumed(session, at, next.moves)
             .iter()
             .for_each(|change| home.shared.ahead.change_sessions(home.shard, change));
+
         // Forget the session's pending answers, which are addressed to the former node. The client resends its unanswered
         // stanzas, and the home must then decide them again.
         home.shared.answered.forget(next.node, session.id);

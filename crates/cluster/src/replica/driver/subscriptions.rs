@@ -1,6 +1,6 @@
 //! A replica accepts the subscriptions of edges, sends frames to those edges, and disconnects them.
 
-use super::{KnownLeader, ReplicaDriver, ReplicaDriverOutput};
+use super::{KnownLeader, Queued, ReplicaDriver, ReplicaDriverOutput};
 use crate::delivery::frame::Frame;
 use crate::delivery::{EncodedFrame, SharedFrame};
 use crate::incarnation::Incarnation;
@@ -50,7 +50,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
     /// Answers the subscriptions in `early`. They wait there for as long as this replica is about to become the home.
     pub(super) fn let_in_the_early(&mut self) {
         if !self.is_about_to_serve() {
-            for (edge, subscribe, stream_id) in std::mem::take(&mut self.early) {
+            for Queued { edge, stream_id, message: subscribe } in std::mem::take(&mut self.early) {
                 self.subscribe(edge, &subscribe, stream_id);
             }
         }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use conclave_cluster::Incarnation;
 use conclave_cluster::journal::fetch::{Given, Wanted};
-use conclave_cluster::journal::standby::{BatchId, Held, Journals, KEPT_BEYOND_GRACE, Refusal};
+use conclave_cluster::journal::standby::{BatchId, Held, HolderId, Journals, KEPT_BEYOND_GRACE, Refusal};
 use conclave_cluster::wire::journal::{decode, encode_snapshot};
 use conclave_xmpp::{FullJid, Session};
 use futures_util::{Stream, StreamExt};
@@ -93,8 +93,9 @@ impl Standby {
 
     fn apply(&self, node: u32, told: &wire::Told, stream: &mut JournalStream) -> Result<wire::Nothing, Status> {
         let batch = decode(&told.batch).map_err(|undecodable| Status::invalid_argument(undecodable.to_string()))?;
-        let (of, me) = (Incarnation { node, number: told.incarnation }, *self.hub()?.peers.me.borrow());
-        let applied = self.0.journals.locked().apply((of, told.process), stream.last, batch, me);
+        let holder = HolderId { incarnation: Incarnation { node, number: told.incarnation }, process: told.process };
+        let me = *self.hub()?.peers.me.borrow();
+        let applied = self.0.journals.locked().apply(holder, stream.last, batch, me);
         stream.last = Some(applied.map_err(|refusal| match refusal {
             Refusal::Overtaken => Status::aborted("a newer stream has taken over the journal"),
             Refusal::DeclaredDead => Status::aborted("the standby has been declared dead since the stream began"),
