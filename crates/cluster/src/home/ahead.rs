@@ -200,12 +200,13 @@ impl Ahead {
 /// Adapts a `Change::Expire` to the speculative copy of a room.
 ///
 /// A seat expires only if `since` equals the log index at which the seat was detached. The speculative copy may hold a wrong
-/// guess of that index. So replace `since` with the copy's value.
+/// guess of that index. So replace `since` with the copy's value. A guess is never too high, so a higher value means that
+/// an entry in flight has detached the seat again, and the seat stays.
 fn since_then(room: &Room, change: &Change) -> Change {
     match change {
-        Change::Expire { session, .. } => {
-            let since = room.seat(session).and_then(|seat| seat.detached);
-            since.map_or_else(|| change.clone(), |since| Change::Expire { session: session.clone(), since })
+        Change::Expire { session, since } => {
+            let guess = room.seat(session).and_then(|seat| seat.detached).filter(|guess| guess <= since);
+            guess.map_or_else(|| change.clone(), |since| Change::Expire { session: session.clone(), since })
         }
         _ => change.clone(),
     }

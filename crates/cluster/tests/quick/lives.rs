@@ -4,7 +4,7 @@
 use conclave_accounts::SessionRequest;
 use conclave_cluster::Incarnation;
 use conclave_cluster::delivery::answer::Verdict;
-use conclave_cluster::delivery::request::{Request, RequestKind};
+use conclave_cluster::delivery::request::{Request, RequestKind, Resume};
 use conclave_cluster::delivery::{EncodedFrame, RoomEvent, Views};
 use conclave_cluster::edge::Edge;
 use conclave_cluster::home::HomeOutput;
@@ -243,4 +243,21 @@ fn what_came_by_way_of_another_replica_does_not_come_again() {
     edge.subscribed(Some(9), 50, true, 1, &mut out);
     edge.deliver(50, &frame(60, vec![taken("cid"), said("once")]), &table, &mut out).unwrap();
     assert_eq!(table.texts().len(), 1);
+}
+
+#[test]
+fn an_earlier_grace_period_leaves_a_seat_that_entries_in_flight_detach_again() {
+    let mut bench = with_a_seat_in_flight();
+    bench.living(&[(1, 1), (2, 2)]);
+    bench.commit_all();
+
+    let resume = Resume { moves: 1, after: bench.index, of_account: false, shards: 2 };
+    bench.put_by(SECOND, session("bob"), RequestKind::Resume(resume));
+    bench.living(&[(1, 1), (2, 3)]);
+    bench.after_grace();
+    bench.ask("cy", join("Bob"));
+
+    let delivered = bench.commit_all();
+    assert!(delivered.iter().any(|stanza| stanza.contains("conflict")), "{delivered:?}");
+    assert_eq!(seat_of_bob(&bench), Some((SECOND.attachment(), true)));
 }

@@ -54,7 +54,7 @@ impl Rooms {
     /// Answers a query with the stanzas read from the archive, or with the read error.
     pub fn was_read(&mut self, home: &mut HomeContext, reading: Reading, stanzas: Result<Vec<Encoded>, StanzaError>) {
         let Reading { query, session, number, at } = reading;
-        // If the query is not in `home.shared.reading`, it began in an earlier activation. Drop the result, because the edge will retry
+        // If the query is not in `reading`, it began in an earlier activation. Drop the result, because the edge will retry
         // the query.
         if !home.shared.reading.remove(&(session.id, number)) {
             return;
