@@ -6,7 +6,7 @@ use conclave_xmpp::{Attachment, BareJid, Nick, Session};
 use super::Shard;
 use crate::planted::{self, Bug};
 
-/// How many seats of a room one check compares; it only counts the others. A full scan would make filling a room quadratic.
+/// In a room with more seats, a check only counts them. Comparing each would make filling a room quadratic.
 const COMPARED_SEATS_MAX: usize = 16;
 
 /// A seat without the log index of its detachment, which a speculative room only guesses.
@@ -66,7 +66,7 @@ fn are_seats_checked() -> bool {
 }
 
 fn compared_seats(room: Option<&Room>) -> Vec<ComparedSeat<'_>> {
-    let seats = room.into_iter().flat_map(Room::seats).take(COMPARED_SEATS_MAX);
+    let seats = room.filter(|room| room.seat_count() <= COMPARED_SEATS_MAX).into_iter().flat_map(Room::seats);
     seats
         .map(|(nick, seat)| ComparedSeat {
             nick,
