@@ -1,6 +1,7 @@
 //! Decides which room, account or service gets a stanza (RFC 6120 §10). The caller carries the decision out.
 
 mod accounts;
+pub mod bounce;
 mod domain;
 mod guests;
 #[cfg(test)]

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use conclave_accounts::RemoteStanza;
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::edge::Bounce;
 use conclave_cluster::gateway::takeover::RemotePage;
+use conclave_cluster::routing::bounce;
 use conclave_xmpp::{Jid, Stanza};
 use futures_util::future::join_all;
 
@@ -17,11 +17,7 @@ use crate::sessions::session::handle::SessionHandle;
 impl Hub {
     /// The request that carries a letter or a bounce. It goes to the shard of `to`.
     pub fn request_to_user(&self, from: &Jid, to: Jid, stanza: Stanza) -> RequestKind {
-        let service = self.service();
-        match service.has_gateway() && [from, &to].iter().any(|jid| service.domains.is_remote(jid)) {
-            true => RequestKind::Remote(Box::new(RemoteStanza::new(from.clone(), to, stanza))),
-            false => RequestKind::DirectStanza(to, stanza),
-        }
+        bounce::request_to_user(&self.service(), from, to, stanza)
     }
 
     /// The remote sessions of all shards; `None` if a shard does not answer.

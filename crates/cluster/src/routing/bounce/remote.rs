@@ -2,13 +2,12 @@
 
 use conclave_accounts::RemoteStanza;
 use conclave_accounts::remote::can_bounce;
-use conclave_cluster::edge::Undelivered;
 use conclave_xmpp::{Condition, Stanza, StanzaError};
 
-use super::WayBack;
-use crate::sessions::hub::Hub;
+use super::{BounceContext, WayBack, request_to_user};
+use crate::edge::Undelivered;
 
-pub(super) fn way_back(hub: &Hub, stanza: &Stanza, is_outbound: bool, why: Undelivered) -> Option<WayBack> {
+pub(super) fn way_back(context: &BounceContext, stanza: &Stanza, is_outbound: bool, why: Undelivered) -> Option<WayBack> {
     let is_awaited = can_bounce(stanza) && (is_outbound || !matches!(stanza, Stanza::Presence(_)));
     let error = match why {
         Undelivered::Gone if is_outbound => StanzaError::new(Condition::RemoteServerTimeout)
@@ -23,7 +22,7 @@ pub(super) fn way_back(hub: &Hub, stanza: &Stanza, is_outbound: bool, why: Undel
         .head()
         .from
         .as_ref()
-        .filter(|from| is_awaited && hub.domain != **from && from.domain() != hub.service_domain.as_str())?;
+        .filter(|from| is_awaited && *context.domain != **from && from.domain() != context.service_domain.as_str())?;
     let RemoteStanza { from, to, stanza } = RemoteStanza::from_text(&stanza.error_reply(&error)?.for_receiver(sender.as_str()))?;
-    Some(WayBack { from: hub.own.jid.clone(), at: to.to_bare(), kind: hub.request_to_user(&from, to, stanza) })
+    Some(WayBack { from: context.node.clone(), at: to.to_bare(), kind: request_to_user(context.service, &from, to, stanza) })
 }

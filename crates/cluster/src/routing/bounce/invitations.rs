@@ -3,11 +3,11 @@
 //! An invitation from a semi-anonymous room names the inviter only by nick, so the room must relay the error. Another user may
 //! have taken that nick meanwhile, and must not learn who was invited. So a relayed error omits the invitee's JID.
 
-use conclave_cluster::delivery::request::RequestKind;
-use conclave_cluster::edge::Undelivered;
 use conclave_xmpp::{BareJid, Condition, FullJid, Head, Jid, Message, MessageKind, Stanza, StanzaError, ns};
 
 use super::WayBack;
+use crate::delivery::request::RequestKind;
+use crate::edge::Undelivered;
 
 /// Builds the error that tells the inviter of an undelivered invitation. Returns `None` if `stanza` is not an invitation from a
 /// room. `rooms` is the domain of the MUC service.
