@@ -5,10 +5,10 @@ mod all_crates;
 #[path = "../../testkit/include/planted_switch.rs"]
 mod switch;
 
-#[cfg(all(test, debug_assertions))]
-pub(crate) use all_crates::assert_found;
 #[cfg(debug_assertions)]
 pub use all_crates::{NoSuchBug, VARIABLE, names, plant, plant_by_environment, weed};
+#[cfg(all(test, debug_assertions))]
+pub(crate) use all_crates::{Proof, assert_found};
 pub(crate) use switch::is;
 
 switch::bugs! {

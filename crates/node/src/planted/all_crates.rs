@@ -61,13 +61,26 @@ pub fn plant_by_environment() -> Result<(), NoSuchBug> {
     }
 }
 
+/// A test that finds a planted bug.
+#[cfg(test)]
+pub(crate) struct Proof {
+    pub bug: &'static str,
+    pub test: fn(),
+    /// A part of the message with which the test must fail. Any other panic proves nothing.
+    pub message: &'static str,
+}
+
 /// Checks that each test fails with its bug, and passes without it. Call this as the only statement of a test.
 #[cfg(test)]
-pub(crate) fn assert_found(bugs: &[(&str, fn())]) {
+pub(crate) fn assert_found(proofs: &[Proof]) {
     conclave_testkit::in_own_process(|| {
-        for (bug, test) in bugs {
+        for Proof { bug, test, message } in proofs {
             plant(bug).unwrap();
-            assert!(std::panic::catch_unwind(test).is_err(), "{bug} is not found");
+            let Err(panic) = std::panic::catch_unwind(test) else { panic!("{bug} is not found") };
+            let formatted = panic.downcast_ref::<String>().map(String::as_str);
+            let said = formatted.or(panic.downcast_ref::<&str>().copied()).unwrap_or_default();
+            assert!(said.contains(message), "with {bug}, the test must fail with \"{message}\", but says: {said}");
+
             weed();
             test();
         }

@@ -184,16 +184,17 @@ mod tests {
         outbound.end_arrival();
         assert_eq!(outbound.resume(7, "b"), Ok(()));
         outbound.with(Backlog::prove);
-        assert!(written(&outbound, &mut Outflow::default()).await.starts_with("1234<r "));
+        assert!(written(&outbound, &mut Outflow::default()).await.starts_with("1234<r "), "the stanzas are out of order");
     }
 
     #[test]
     #[cfg(debug_assertions)]
     fn bugs_of_the_journal_are_found() {
-        crate::planted::assert_found(&[(
-            "new-before-old",
-            a_session_that_arrives_gets_the_old_stanzas_before_the_new_ones_and_each_once,
-        )]);
+        crate::planted::assert_found(&[crate::planted::Proof {
+            bug: "new-before-old",
+            test: a_session_that_arrives_gets_the_old_stanzas_before_the_new_ones_and_each_once,
+            message: "out of order",
+        }]);
     }
 
     #[tokio::test]

@@ -78,7 +78,9 @@ impl Bench {
 fn a_client_is_told_only_what_the_standby_has() {
     let mut bench = Bench::new();
     bench.exchange();
-    assert_eq!(bench.told(), (0, 0));
+    let (written, acknowledged) = bench.told();
+    assert_eq!(written, 0, "a stanza is written too early");
+    assert_eq!(acknowledged, 0, "a stanza is acknowledged too early");
     let snapshot = bench.tell().unwrap();
     assert_eq!((snapshot.backlog.end, snapshot.handled.count), (1, 1));
     bench.exchange();
@@ -106,7 +108,7 @@ fn a_shard_forgets_only_what_the_standby_knows_to_be_handled() {
     let mut bench = Bench::new();
     let floor = |bench: &Bench| bench.acks.begin(None).unwrap().numbered().unwrap().floor;
     bench.exchange();
-    assert_eq!(floor(&bench), numbers::floor(0));
+    assert_eq!(floor(&bench), numbers::floor(0), "the floor is ahead of the standby");
     bench.tell();
     assert_eq!(floor(&bench), numbers::floor(2));
 }
@@ -119,17 +121,24 @@ fn the_standby_has_the_presences_that_are_held_back() {
     bench.handle.push_at(Some(0), Outgoing::Stanza(presence.clone()), Timestamp(5));
     bench.journal.set_position(0, 7);
     let snapshot = bench.tell().unwrap();
-    assert_eq!((snapshot.backlog.held, snapshot.header.shards), (vec![(presence, Timestamp(5))], [(0, Some(7))].into()));
+    assert_eq!(snapshot.backlog.held, vec![(presence, Timestamp(5))], "the standby lacks a held presence");
+    assert_eq!(snapshot.header.shards, [(0, Some(7))].into());
 }
 
 #[test]
 #[cfg(debug_assertions)]
 fn bugs_of_the_journal_are_found() {
-    crate::planted::assert_found(&[
-        ("acknowledged-unkept", a_client_is_told_only_what_the_standby_has),
-        ("written-unkept", a_client_is_told_only_what_the_standby_has),
-        ("floor-ahead", a_shard_forgets_only_what_the_standby_knows_to_be_handled),
-        ("held-unkept", the_standby_has_the_presences_that_are_held_back),
+    use crate::planted::{Proof, assert_found};
+
+    assert_found(&[
+        Proof { bug: "acknowledged-unkept", test: a_client_is_told_only_what_the_standby_has, message: "acknowledged too early" },
+        Proof { bug: "written-unkept", test: a_client_is_told_only_what_the_standby_has, message: "written too early" },
+        Proof {
+            bug: "floor-ahead",
+            test: a_shard_forgets_only_what_the_standby_knows_to_be_handled,
+            message: "the floor is ahead",
+        },
+        Proof { bug: "held-unkept", test: the_standby_has_the_presences_that_are_held_back, message: "lacks a held presence" },
     ]);
 }
 
