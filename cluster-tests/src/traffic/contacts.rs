@@ -8,10 +8,11 @@
 //! | liveness | send a few more messages, and fall silent; some go or stay offline |
 //! | looking | log in if they must, and read their lists and their whole archive |
 
+pub(crate) mod client_state;
 mod conversation;
 mod device;
 mod reading;
-mod wishes;
+pub(crate) mod wishes;
 pub(crate) mod writing;
 
 use std::sync::Arc;
@@ -30,10 +31,10 @@ use crate::judge::{AccountEvent, Event, Phase};
 pub const NAMES: [&str; 5] = ["ada", "ben", "cleo", "dan", DELETED];
 
 /// A run may delete this account and create it again.
-const DELETED: &str = "eve";
+pub(crate) const DELETED: &str = "eve";
 
-const PHONE: &str = "phone";
-const RESOURCES: [&str; 2] = [PHONE, "desk"];
+pub(crate) const PHONE: &str = "phone";
+pub(crate) const RESOURCES: [&str; 2] = [PHONE, "desk"];
 
 /// What all devices share.
 pub struct Surroundings {

@@ -94,7 +94,7 @@ impl Device {
             };
             let mut talk = Conversation::begin(session, bare(self.name), self.memory.last_id.take());
             let end = self.live(&mut talk).await;
-            (self.memory.last_id, self.node) = (talk.last_id.take(), talk.session.node + self.dice.below(2) as u32);
+            (self.memory.last_id, self.node) = (talk.state.last_id.take(), talk.session.node + self.dice.below(2) as u32);
             match end {
                 End::Audited => return around.progress.send_modify(|progress| progress.audited += 1),
                 End::Broken(why) | End::Lost(why) => {
@@ -163,22 +163,26 @@ impl Device {
             self.troubled = Instant::now();
         }
         talk.do_duty(|| self.next_send()).await;
-        if talk.duties.is_empty() { self.follow_phase(talk).await } else { Ok(()) }
+        if talk.state.duties.is_empty() { self.follow_phase(talk).await } else { Ok(()) }
     }
 
     async fn follow_phase(&mut self, talk: &mut Conversation<'_>) -> Result<(), End> {
         let (phase, is_phone) = (self.around.phase(), self.resource == PHONE);
         // The feature level may have risen. Desks find that out first, so that old and new sessions write to each other.
         let renewal = if is_phone { Phase::Looking } else { Phase::Liveness };
-        if !talk.has_features && self.bound_in < renewal && renewal <= phase {
+        if !talk.state.has_features && self.bound_in < renewal && renewal <= phase {
             return Err(End::LogOut);
         }
-        if phase < Phase::Liveness && is_phone && talk.has_features && !std::mem::replace(&mut self.memory.is_introduced, true) {
+        if phase < Phase::Liveness
+            && is_phone
+            && talk.state.has_features
+            && !std::mem::replace(&mut self.memory.is_introduced, true)
+        {
             for request in wishes::introductions(self.name) {
                 talk.ask(self.next_send(), request).await;
             }
         }
-        if talk.under_way() == 0 && !std::mem::replace(&mut self.has_arrived, true) {
+        if talk.state.under_way() == 0 && !std::mem::replace(&mut self.has_arrived, true) {
             self.around.progress.send_modify(|progress| progress.arrived += 1);
         }
         match phase {
@@ -190,7 +194,7 @@ impl Device {
     }
 
     async fn wish(&mut self, talk: &mut Conversation<'_>, phase: Phase) -> Result<(), End> {
-        if self.next_wish > Instant::now() || self.troubled.elapsed() > LAST_MESSAGES || talk.under_way() >= UNDER_WAY_MAX {
+        if self.next_wish > Instant::now() || self.troubled.elapsed() > LAST_MESSAGES || talk.state.under_way() >= UNDER_WAY_MAX {
             return Ok(());
         }
         let pause = self.dice.below(if self.around.is_steady { STEADY_PAUSE_MS_MAX } else { PAUSE_MS_MAX });
@@ -201,7 +205,7 @@ impl Device {
             0..2 => return Err(End::LogOut),
             2 => return Err(End::Lost("abandoned".to_owned())),
             3..7 if is_phone => return Err(End::Broken("broken off".to_owned())),
-            _ if talk.has_features => wishes::any(self.name, &send, is_phone, &mut self.dice),
+            _ if talk.state.has_features => wishes::any(self.name, &send, is_phone, &mut self.dice),
             _ => wishes::message(self.name, &mut self.dice),
         };
         talk.ask(send, request).await;
@@ -209,10 +213,10 @@ impl Device {
     }
 
     fn audit(&mut self, talk: &mut Conversation<'_>) -> Result<(), End> {
-        if !talk.has_features || std::mem::replace(&mut self.is_auditing, true) {
+        if !talk.state.has_features || std::mem::replace(&mut self.is_auditing, true) {
             return Err(End::Audited);
         }
-        talk.duties.extend(wishes::reads(&bare(self.name)).into_iter().chain([Request::Audit { after: None }]));
+        talk.state.duties.extend(wishes::reads(&bare(self.name)).into_iter().chain([Request::Audit { after: None }]));
         Ok(())
     }
 

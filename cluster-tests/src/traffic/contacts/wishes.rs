@@ -11,25 +11,25 @@ const LISTS: [List; 5] = [List::Roster, List::Blocklist, List::Keys, List::Bookm
 /// Each list has so few keys that two devices often write the same one.
 const KEYS: usize = 2;
 
-pub(super) fn reads(account: &str) -> [Request; 5] {
+pub(crate) fn reads(account: &str) -> [Request; 5] {
     LISTS.map(|list| Request::Read { owner: account.to_owned(), list })
 }
 
 /// A new account asks all others for their presence, and approves all but one of them in advance. It also greets them, because
 /// some faults let no message through.
-pub(super) fn introductions(name: &str) -> Vec<Request> {
+pub(crate) fn introductions(name: &str) -> Vec<Request> {
     let approvals = others(name).into_iter().skip(1).map(|to| subscription(to, "subscribed"));
     let greetings = others(name).into_iter().map(|to| Request::Message { to });
     approvals.chain(others(name).into_iter().map(|to| subscription(to, "subscribe"))).chain(greetings).collect()
 }
 
-pub(super) fn message(name: &str, dice: &mut Dice) -> Request {
+pub(crate) fn message(name: &str, dice: &mut Dice) -> Request {
     let to = dice.pick(&others(name)).clone();
     Request::Message { to: if dice.below(2) == 0 { to } else { format!("{to}/{}", dice.pick(&RESOURCES)) } }
 }
 
 /// Only a device that gets acknowledgements changes subscriptions, because the judge must know when they have changed.
-pub(super) fn any(name: &str, send: &str, is_acknowledged: bool, dice: &mut Dice) -> Request {
+pub(crate) fn any(name: &str, send: &str, is_acknowledged: bool, dice: &mut Dice) -> Request {
     let other = dice.pick(&others(name)).clone();
     match dice.below(100) {
         0..8 => Request::Presence,

@@ -6,7 +6,7 @@
 mod finale;
 mod life;
 mod person;
-mod scribe;
+pub(crate) mod scribe;
 
 use super::cast::Cast;
 use super::kind::TrafficKind;

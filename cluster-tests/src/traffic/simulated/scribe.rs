@@ -4,7 +4,7 @@ use crate::judge::{Event, FaultLine, FaultStage, History, HistoryLine, Phase};
 use crate::simulation::FaultNote;
 
 #[derive(Default)]
-pub(super) struct Scribe {
+pub(crate) struct Scribe {
     lines: Vec<HistoryLine>,
     at: u64,
 }
