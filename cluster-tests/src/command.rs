@@ -38,7 +38,7 @@ enum Command {
         #[arg(default_value = released::NEWEST)]
         commit: String,
     },
-    /// Runs every simulation trial with consecutive seeds for a given time.
+    /// Runs every simulation trial with consecutive seeds, for a given time or number of seeds.
     Simulate(SimulateArguments),
     /// Lists the traffic profiles and the fault classes.
     List,
@@ -132,8 +132,14 @@ struct UpgradeArguments {
 #[derive(Args, Debug)]
 struct SimulateArguments {
     /// How long to run, such as `90s`, `20m` or `2h`.
-    #[arg(long = "for", value_parser = duration)]
-    long: Duration,
+    #[arg(long = "for", value_parser = duration, required_unless_present = "seeds")]
+    long: Option<Duration>,
+    /// Stops after this many seeds, counted over all trials.
+    #[arg(long)]
+    seeds: Option<usize>,
+    /// Runs only the trials whose names contain this text.
+    #[arg(long)]
+    trial: Option<String>,
     /// The first seed of each trial.
     #[arg(long, default_value_t = 0)]
     seed: u64,
@@ -149,7 +155,7 @@ pub fn chaos() -> ExitCode {
         }
         Command::Upgrade(arguments) => said(upgrade(&arguments)),
         Command::Record { commit } => said(released::record(&commit).map(|()| true)),
-        Command::Simulate(SimulateArguments { long, seed }) => simulation::seek(long, seed),
+        Command::Simulate(arguments) => said(simulate(&arguments)),
         Command::List => {
             list();
             true
@@ -191,6 +197,22 @@ fn upgrade(arguments: &UpgradeArguments) -> Result<bool, String> {
     let kept = upgrade_and_judge(*seed, *nodes, *rounds, &programs, &common.dir);
     let held = *no_scenarios || hold_through_upgrade(&programs, *nodes, &released::source(from)?)?;
     Ok(kept && held)
+}
+
+fn simulate(arguments: &SimulateArguments) -> Result<bool, String> {
+    let part = arguments.trial.as_deref().unwrap_or_default();
+    let trials: Vec<_> = simulation::TRIALS.iter().filter(|trial| trial.name.contains(part)).collect();
+    if trials.is_empty() {
+        let names: Vec<_> = simulation::TRIALS.iter().map(|trial| trial.name).collect();
+        return Err(format!("no trial has \"{part}\" in its name; the trials are: {}", names.join(", ")));
+    }
+
+    Ok(simulation::seek(&simulation::Search {
+        trials,
+        first_seed: arguments.seed,
+        seeds_max: arguments.seeds.unwrap_or(usize::MAX),
+        time_max: arguments.long.unwrap_or(Duration::MAX),
+    }))
 }
 
 fn list() {

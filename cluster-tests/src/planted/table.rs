@@ -45,7 +45,10 @@ pub const PLANTED: &[Planted] = &[
     Planted {
         name: "carbons-forgotten",
         what: "A session that moves to another node or incarnation loses its carbons.",
-        proofs: &[Proof::Test { promise: "I26", command: "--test quick carbons_survive" }],
+        proofs: &[
+            simulated("contacts_talk_while_homes_change", 0, "I26"),
+            Proof::Test { promise: "I26", command: "--test quick carbons_survive" },
+        ],
     },
     Planted {
         name: "checkpoint-ahead",
@@ -128,7 +131,7 @@ pub const PLANTED: &[Planted] = &[
         name: "floor-ahead",
         what: "A shard is told to forget requests that a client may send again at another node.",
         proofs: &[
-            simulated("a_resumed_stream_has_no_gap_whatever_goes_wrong", 8, "I17"),
+            simulated("a_resumed_stream_has_no_gap_whatever_goes_wrong", 28, "I17"),
             Proof::Test { promise: "I17", command: "--lib bugs_of_the_journal" },
         ],
     },
@@ -160,7 +163,10 @@ pub const PLANTED: &[Planted] = &[
     Planted {
         name: "heard-ignored",
         what: "A home takes an envelope again, although its number is in the log.",
-        proofs: &[Proof::Test { promise: "I25", command: "--test quick a_crash_of_the_senders_home" }],
+        proofs: &[
+            simulated("contacts_talk_while_homes_change", 0, "I25"),
+            Proof::Test { promise: "I25", command: "--test quick a_crash_of_the_senders_home" },
+        ],
     },
     Planted {
         name: "heard-unlogged",
@@ -347,7 +353,7 @@ pub const PLANTED: &[Planted] = &[
         name: "written-unkept",
         what: "A stanza is written to a client before the standby has it.",
         proofs: &[
-            simulated("sessions_survive_the_crash_of_their_node", 0, "I17"),
+            simulated("sessions_survive_the_crash_of_their_node", 1, "I17"),
             Proof::Test { promise: "I17", command: "--lib bugs_of_the_journal" },
         ],
     },

@@ -32,6 +32,9 @@ pub trait Receiver {
     fn moved(&self, _moves: u32) {}
 
     fn caught_up(&self, _stanzas: Vec<Outgoing>) {}
+
+    /// The edge has lost frames for good. It says so before it delivers the next one.
+    fn missed(&self) {}
 }
 
 /// The way to a session that cannot be resumed.
@@ -78,6 +81,15 @@ impl Sessions for SimulatedSessions {
     fn send_whole(&self, to: &Self::Handle, bytes: &[u8]) -> bool {
         to.push(Outgoing::Whole(bytes.to_vec().into()));
         true
+    }
+
+    fn send_copy(&self, to: &Self::Handle, bytes: &[u8]) -> bool {
+        to.push(Outgoing::Copy(bytes.to_vec().into()));
+        true
+    }
+
+    fn queue(&self, to: &Self::Handle, stanza: Outgoing) {
+        to.push(stanza);
     }
 
     fn replaced(&self, session: &Self::Handle) {
@@ -210,7 +222,10 @@ impl EdgeTask {
                 EdgeDriverOutput::Answered { session, number, verdict } => self.answered.push((session, number, verdict)),
                 EdgeDriverOutput::Bounce(bounce) => self.bounced.push(bounce),
                 EdgeDriverOutput::Home(_) | EdgeDriverOutput::Hole(_) => {}
-                EdgeDriverOutput::Missed => self.missed = true,
+                EdgeDriverOutput::Missed => {
+                    self.missed = true;
+                    self.driver.sessions.bound.values().for_each(|session| session.missed());
+                }
             }
         }
         let deadline = self.driver.deadline();

@@ -30,5 +30,5 @@ pub use chaos::{ALL, Chaos, FaultNote, SimulatedFault};
 pub use client::SimulatedClient;
 pub use crowd::SimulatedCrowd;
 pub use oracle::Oracle;
-pub use trials::{FailedSeed, TRIALS, Trial, seek};
+pub use trials::{FailedSeed, Search, TRIALS, Trial, seek};
 pub use world::{World, WorldSettings};

@@ -34,6 +34,8 @@ pub enum AgendaEvent {
     BarrierEnd(u32, u64, bool),
     /// A count of rooms ends at this node.
     Counted(u32, Counting),
+    /// The disk of this node ends a read for an account.
+    AccountRead(u32),
     /// A node hears the next version of the register.
     Register(u32),
     TickReplica(u32),

@@ -2,12 +2,16 @@
 
 use std::sync::Arc;
 
-use conclave_cluster::home::{Counting, HomeSettings};
+use conclave_accounts::features::push::PushRequest;
+use conclave_cluster::delivery::request::RequestKind;
+use conclave_cluster::edge::Bounce;
+use conclave_cluster::home::{AccountRead, Counting, Directory, HomeSettings};
+use conclave_cluster::meta::DeletedAccount;
 use conclave_cluster::replica::driver::{KnownLeader, Moment, ReplicaDriver, ReplicaDriverOutput};
 use conclave_cluster::wire::delivery::ToHome;
 use conclave_cluster::{Incarnation, Lives, Replica};
-use conclave_muc::Service;
-use conclave_xmpp::Timestamp;
+use conclave_muc::{Letter, Service};
+use conclave_xmpp::{BareJid, Timestamp};
 
 use super::log::SimulatedLog;
 use super::net::{AgendaEvent, SimulatedNet};
@@ -19,6 +23,25 @@ const BARRIER_PAUSE: u64 = 50;
 /// How long a count of rooms takes, in milliseconds. It is fixed, because a node answers its counts in order.
 const COUNT_PAUSE: u64 = 10;
 
+/// How long a read for an account takes at most, in milliseconds. Entries can commit meanwhile.
+const READ_PAUSE_MAX: u64 = 30;
+
+/// What meta tells one shard about the accounts.
+#[derive(Clone, Debug, Default)]
+pub struct KnownAccounts {
+    pub directory: Directory,
+    pub deleted: Vec<DeletedAccount>,
+}
+
+/// The outputs of the driver that leave the shard, so that the node must carry them.
+pub enum Dispatch {
+    Envelopes { to: u16, batch: Box<RequestKind> },
+    Push { to: u16, request: PushRequest },
+    Letter(Box<Letter>),
+    Bounce(Bounce),
+    Cleared { account: BareJid, number: u64 },
+}
+
 /// A replica on a node.
 pub struct ReplicaTask {
     node: u32,
@@ -29,6 +52,9 @@ pub struct ReplicaTask {
     first_round: u64,
     /// Its clock is fast by this time, in milliseconds.
     skew: u64,
+    /// The reads for accounts that are under way.
+    reads: Vec<AccountRead>,
+    pub dispatches: Vec<Dispatch>,
 }
 
 impl ReplicaTask {
@@ -37,7 +63,7 @@ impl ReplicaTask {
         let mut driver = ReplicaDriver::new(Incarnation { node, number: 0 }, home, service, now);
         driver.restore(store.index, &store.pairs()).unwrap_or_else(|error| panic!("node {node} reads its store: {error}"));
         driver.count_rooms_in(Arc::default(), 0);
-        ReplicaTask { node, driver, store, first_round: now << 20, skew }
+        ReplicaTask { node, driver, store, first_round: now << 20, skew, reads: Vec::new(), dispatches: Vec::new() }
     }
 
     pub fn replica(&self) -> &Replica {
@@ -67,7 +93,11 @@ impl ReplicaTask {
 
     /// The whole state, with the archives.
     pub fn snapshot(&self) -> Store {
-        Store { archives: self.store.archives.clone(), ..Store::frozen(self.replica()) }
+        Store {
+            archives: self.store.archives.clone(),
+            account_archives: self.store.account_archives.clone(),
+            ..Store::frozen(self.replica())
+        }
     }
 
     /// Replaces the state of the replica with another one.
@@ -96,9 +126,10 @@ impl ReplicaTask {
         self.carry_out(net, log);
     }
 
-    /// Tells the replica which nodes live, by the register.
-    pub fn note_living(&mut self, living: Lives, net: &mut SimulatedNet, log: &mut SimulatedLog) {
-        self.driver.note_meta(living, Vec::new(), self.at(net));
+    /// Tells the replica which nodes live and which accounts exist, by the register.
+    pub fn note_meta(&mut self, living: Lives, accounts: KnownAccounts, net: &mut SimulatedNet, log: &mut SimulatedLog) {
+        self.driver.note_directory(accounts.directory);
+        self.driver.note_meta(living, accounts.deleted, self.at(net));
         self.carry_out(net, log);
     }
 
@@ -117,6 +148,24 @@ impl ReplicaTask {
     /// Ends a count of rooms. The simulation has one shard, so the other nodes add nothing.
     pub fn counted(&mut self, asked: &Counting, net: &mut SimulatedNet, log: &mut SimulatedLog) {
         self.driver.counted(asked, Vec::new(), u64::MAX, self.at(net));
+        self.carry_out(net, log);
+    }
+
+    /// Ends any one of the reads, because a node runs them in separate tasks. There is none if the node has restarted since.
+    pub fn end_account_read(&mut self, net: &mut SimulatedNet, log: &mut SimulatedLog) {
+        if self.reads.is_empty() {
+            return;
+        }
+
+        let read = self.reads.swap_remove(net.dice.below(self.reads.len()));
+        let result = self.store.read_account(&read.job);
+        self.driver.account_was_read(read, Ok(result), self.at(net));
+        self.carry_out(net, log);
+    }
+
+    /// Tells the replica the answer of the shard `to` to a batch of envelopes.
+    pub fn envelopes_heard(&mut self, to: u16, heard: Option<u64>, net: &mut SimulatedNet, log: &mut SimulatedLog) {
+        self.driver.envelopes_heard(to, heard, self.at(net));
         self.carry_out(net, log);
     }
 
@@ -149,13 +198,16 @@ impl ReplicaTask {
                     self.driver.looked_up(&asked, revisions, self.at(net));
                 }
                 ReplicaDriverOutput::Count(asked) => net.after(COUNT_PAUSE, AgendaEvent::Counted(self.node, asked)),
-                // The simulation has no accounts.
-                ReplicaDriverOutput::Bounce(_)
-                | ReplicaDriverOutput::Letter(_)
-                | ReplicaDriverOutput::Push(..)
-                | ReplicaDriverOutput::Cleared(..)
-                | ReplicaDriverOutput::ReadAccount(_)
-                | ReplicaDriverOutput::Envelopes(..) => {}
+                ReplicaDriverOutput::ReadAccount(read) => {
+                    self.reads.push(*read);
+                    let delay = net.up_to(READ_PAUSE_MAX);
+                    net.after(delay, AgendaEvent::AccountRead(self.node));
+                }
+                ReplicaDriverOutput::Envelopes(to, batch) => self.dispatches.push(Dispatch::Envelopes { to, batch }),
+                ReplicaDriverOutput::Push(to, request) => self.dispatches.push(Dispatch::Push { to, request }),
+                ReplicaDriverOutput::Letter(letter) => self.dispatches.push(Dispatch::Letter(letter)),
+                ReplicaDriverOutput::Bounce(bounce) => self.dispatches.push(Dispatch::Bounce(bounce)),
+                ReplicaDriverOutput::Cleared(account, number) => self.dispatches.push(Dispatch::Cleared { account, number }),
             }
         }
     }

@@ -1,27 +1,37 @@
-//! A cluster of two shards, whose clients resume their sessions at any node (XEP-0198).
+//! A cluster of two shards with rooms and accounts, whose clients resume their sessions at any node (XEP-0198).
 //!
 //! ```text
-//! Phone ── Line ──► Process ──► a World for each shard: edge, replicas, log
-//!                      │
-//!                      └── calls ──► other processes: standby, former holder, target of a migration
+//! Phone, Device ── Line ──► Process ──► a World for each shard: edge, replicas, log
+//!                              │
+//!                              └── calls ──► other processes: standby, former holder, target of a migration
 //! ```
 //!
 //! A process runs the machines of `conclave_cluster::journal`, as a node does. Its tasks are futures, which the [`Play`] polls in a
 //! fixed order after each step of the clock. The handover between the connections of one node is only a model of the node's.
 
 mod checks;
+mod client_stream;
 mod cluster;
 mod connection;
+mod contacts;
+mod device;
+mod dispatch;
 mod faults;
+mod lifetime;
+mod meta;
 mod moves;
 mod phone;
 mod play;
+mod private_group;
 mod process;
 mod replication;
+mod router;
 mod session;
 mod tasks;
 
+pub(super) use contacts::ContactsPlay;
 pub(super) use play::{Play, Talk};
+pub(super) use private_group::PrivateGroup;
 
 /// The room of each shard.
-const ROOMS: [&str; 2] = ["first@rooms.example.org", "second@rooms.example.org"];
+const ROOMS: [&str; 2] = ["second@rooms.example.org", "first@rooms.example.org"];

@@ -1,20 +1,24 @@
-//! The disk of one replica: its records after an entry, and the archives of its rooms.
+//! The disk of one replica: its records after an entry, and the archives of its rooms and accounts.
 
 use std::collections::BTreeMap;
 
 use conclave_cluster::Replica;
+use conclave_cluster::home::{ReadJob, ReadResult};
 use conclave_cluster::replica::driver::ReplicaDriver;
 use conclave_cluster::shard::stored::RecordChange;
-use conclave_muc::archive::{ArchivedMessage, InMemory, Lookup, Query, Revision, answer, look_up};
-use conclave_xmpp::Encoded;
+use conclave_cluster::shard::values;
+use conclave_muc::archive::{Archived, ArchivedMessage, InMemory, Lookup, Query, Revision, answer, look_up};
+use conclave_xmpp::archive::{AccountMessage, Retention};
+use conclave_xmpp::{Encoded, Fragment};
 
 #[derive(Clone, Debug, Default)]
 pub struct Store {
     /// The index of that entry; none if nothing was stored.
     pub index: Option<u64>,
     pub records: BTreeMap<Vec<u8>, Vec<u8>>,
-    /// The messages of each archive.
+    /// The messages of each room's archive.
     pub archives: BTreeMap<u64, Vec<ArchivedMessage>>,
+    pub account_archives: BTreeMap<u64, Vec<AccountMessage>>,
 }
 
 impl Store {
@@ -31,14 +35,21 @@ impl Store {
 
     /// The whole state of a replica, without the archives.
     pub fn frozen(replica: &Replica) -> Store {
-        Store { index: Some(replica.shard().applied()), records: replica.freeze().collect(), archives: BTreeMap::new() }
+        Store { index: Some(replica.shard().applied()), records: replica.freeze().collect(), ..Store::default() }
     }
 
     /// Takes what the newest entry adds to the archives, and what it removes from them.
     pub fn archive<O: Copy + PartialEq>(&mut self, driver: &mut ReplicaDriver<O>) {
         for change in driver.take_archived() {
-            let archive = self.archives.entry(change.archive()).or_default();
-            change.apply_to(archive);
+            let archive = change.archive();
+            match change {
+                Archived::OfAccount(message) => self.account_archives.entry(archive).or_default().push(*message),
+                Archived::Ended { .. } => {
+                    self.archives.remove(&archive);
+                    self.account_archives.remove(&archive);
+                }
+                of_room => of_room.apply_to(self.archives.entry(archive).or_default()),
+            }
         }
     }
 
@@ -46,6 +57,23 @@ impl Store {
     pub fn read(&self, query: &Query) -> Vec<Encoded> {
         let Ok(answer) = answer(query, &self.source(query.archive));
         answer
+    }
+
+    pub fn read_account(&self, job: &ReadJob) -> ReadResult {
+        match job {
+            ReadJob::Archive(job) => {
+                let messages = self.account_archives.get(&job.archive).map_or(&[][..], Vec::as_slice);
+                let Ok(result) = job.run(&InMemory(messages), Retention::default());
+                result
+            }
+            ReadJob::Values(serials) => {
+                let value = |serial| {
+                    let bytes = self.records.get(&values::key(serial))?;
+                    str::from_utf8(bytes).ok().map(Fragment::from_stored)
+                };
+                ReadResult::Values(serials.iter().map(|serial| (*serial, value(*serial))).collect())
+            }
+        }
     }
 
     /// Finds the revisions of a message.

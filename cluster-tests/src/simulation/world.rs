@@ -8,7 +8,7 @@ mod shard;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use conclave_cluster::home::HomeSettings;
+use conclave_cluster::home::{Directory, HomeSettings};
 use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_cluster::replica::driver;
 use conclave_muc::Service;
@@ -20,7 +20,7 @@ use super::edge_task::EdgeTask;
 use super::log::SimulatedLog;
 use super::net::{AgendaEvent, NetSettings, SimulatedNet};
 use super::oracle::Oracle;
-use super::replica_task::ReplicaTask;
+use super::replica_task::{KnownAccounts, ReplicaTask};
 use super::store::Store;
 use crate::judge::History;
 
@@ -32,11 +32,13 @@ pub struct WorldSettings {
     pub grace_ms: u64,
     /// Whether the judge judges the play at its end. Then the play goes on if replicas do not agree.
     pub judged: bool,
+    /// The shard, the domains, and the accounts at the beginning.
+    pub directory: Directory,
 }
 
 impl Default for WorldSettings {
     fn default() -> WorldSettings {
-        WorldSettings { nodes: 3, grace_ms: 1500, judged: false }
+        WorldSettings { nodes: 3, grace_ms: 1500, judged: false, directory: Directory::default() }
     }
 }
 
@@ -70,9 +72,11 @@ pub struct World {
     pub(crate) nodes: BTreeMap<u32, Node>,
     settings: WorldSettings,
     home: HomeSettings,
-    service: Arc<Service>,
+    pub(crate) service: Arc<Service>,
     /// All versions of the register, the oldest first.
     register: Vec<Register>,
+    /// The accounts of each version of the register.
+    accounts: Vec<KnownAccounts>,
     numbers: u32,
     /// All sessions that there have ever been.
     pub clients: Vec<SimulatedClient>,
@@ -105,6 +109,7 @@ impl World {
             groupchat_bytes_max: 2000,
             lock_milliseconds: 100_000,
             secret: [7; 32],
+            domains: settings.directory.domains.clone(),
             ..Service::default()
         };
         let mut world = World {
@@ -112,6 +117,7 @@ impl World {
             log: SimulatedLog::default(),
             nodes: BTreeMap::new(),
             home: HomeSettings { grace_ms: settings.grace_ms, sessions_per_account_max: 100, feature_level: FEATURE_LEVEL },
+            accounts: vec![KnownAccounts { directory: settings.directory.clone(), deleted: Vec::new() }],
             settings,
             service: Arc::new(service),
             register: vec![Register::new()],
@@ -244,6 +250,7 @@ impl World {
             AgendaEvent::Counted(node, asked) => {
                 self.with_replica(node, |task, net, log| task.counted(&asked, net, log));
             }
+            AgendaEvent::AccountRead(node) => self.with_replica(node, ReplicaTask::end_account_read),
             AgendaEvent::Register(node) => self.hear_register(node),
             AgendaEvent::TickReplica(node) => {
                 net.after(driver::TICK, AgendaEvent::TickReplica(node));
@@ -267,7 +274,7 @@ impl World {
         }
     }
 
-    fn with_replica(&mut self, node: u32, act: impl FnOnce(&mut ReplicaTask, &mut SimulatedNet, &mut SimulatedLog)) {
+    pub(crate) fn with_replica(&mut self, node: u32, act: impl FnOnce(&mut ReplicaTask, &mut SimulatedNet, &mut SimulatedLog)) {
         let World { net, log, nodes, .. } = self;
         if let Some(task) = nodes.get_mut(&node).filter(|node| node.alive).and_then(|node| node.replica.as_mut()) {
             act(task, net, log);

@@ -27,8 +27,8 @@ use super::recorder::Recorder;
 use crate::arena::doors::Doors;
 use crate::judge::{AccountEvent, Event, Phase};
 
-/// The accounts that the cluster must have.
-pub const NAMES: [&str; 5] = ["ada", "ben", "cleo", "dan", DELETED];
+/// The accounts that the cluster must have. Each of the simulation's two shards has one that is never deleted.
+pub const NAMES: [&str; 5] = ["ada", "ben", "cleo", "dora", DELETED];
 
 /// A run may delete this account and create it again.
 pub(crate) const DELETED: &str = "eve";

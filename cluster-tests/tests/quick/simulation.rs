@@ -45,6 +45,9 @@ trials! {
     a_private_message_reaches_its_occupant_alone
     answers_come_in_the_order_of_what_was_asked
     a_deposed_home_answers_nothing
+    contacts_talk_while_homes_change
+    contacts_talk_while_everything_goes_wrong
+    a_private_group_reaches_its_absent_members
     clients_resume_at_any_node_while_homes_change
     sessions_survive_the_crash_of_their_node
     sessions_survive_a_stop_and_the_crash_of_the_target

@@ -65,6 +65,8 @@ bugs! {
     retraction_unwiped: "retraction-unwiped"
     whisper_astray: "whisper-astray"
     snapshot_without_repeats: "snapshot-without-repeats"
+    heard_ignored: "heard-ignored"
+    carbons_forgotten: "carbons-forgotten"
     acknowledged_unkept: "acknowledged-unkept"
     written_unkept: "written-unkept"
     floor_ahead: "floor-ahead"

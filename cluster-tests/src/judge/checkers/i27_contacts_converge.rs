@@ -7,7 +7,7 @@ use crate::judge::evidence::{Accounts, DeviceSession, Evidence, bare, full};
 use crate::judge::{AccountEvent, Breach, Findings, HistoryLine, InvariantVerdict, List, Phase, Request};
 
 /// A change has reached everybody after this many microseconds.
-const SETTLED_WITHIN: u64 = 5_000_000;
+pub(crate) const SETTLED_WITHIN: u64 = 5_000_000;
 
 /// Without a fault, a subscription stanza and its automatic answer are under way for at most this many microseconds.
 const ROUND_TRIP: u64 = 2_000_000;

@@ -2,7 +2,8 @@
 
 use conclave_cluster::shard::entry::ShardChange;
 
-use super::phone::{Phone, State};
+use super::client_stream::State;
+use super::phone::Phone;
 use super::process::SHARDS;
 use super::{Play, ROOMS};
 use crate::simulation::Oracle;
@@ -14,6 +15,10 @@ impl Play {
     /// Settles, and checks that no stream has a gap or a duplicate, in either direction. The server may have ended a stream.
     pub fn check_streams(&mut self) {
         self.settle();
+        for Phone { nick, others, .. } in &self.phones {
+            assert!(others.is_empty(), "only rooms send stanzas, but {nick} gets {others:?}");
+        }
+
         for shard in SHARDS {
             let oracle = self.cluster.shards[usize::from(shard)].borrow().oracle();
             let (indexes, messages) = (oracle.indexes(), oracle.committed(ROOMS[usize::from(shard)]).messages);
@@ -29,8 +34,8 @@ impl Play {
     /// Like `check_streams`, and all seats must remain. Only a client that has overtaken itself may be refused.
     pub fn check_nobody_is_lost(&mut self) {
         self.check_streams();
-        for Phone { nick, state, has_overtaken_itself, .. } in &self.phones {
-            assert!(*state != State::Refused || *has_overtaken_itself, "I17: {nick} cannot resume");
+        for Phone { nick, stream, .. } in &self.phones {
+            assert!(stream.state != State::Refused || stream.has_overtaken_itself, "I17: {nick} cannot resume");
         }
         let left: Vec<_> = self.phones.iter().flat_map(|phone| &phone.rooms).flat_map(|view| &view.left).collect();
         assert!(left.is_empty(), "I17: {left:?} are seen leaving");
@@ -46,7 +51,7 @@ fn joined_at(phone: &Phone, oracle: &Oracle) -> u64 {
 fn check_heard(phone: &Phone, shard: u16, logged: &Logged, joined_at: u64) {
     let view = &phone.rooms[usize::from(shard)];
     let due: Vec<String> = logged.iter().filter(|(index, _)| *index > joined_at).map(|(_, id)| id.clone()).collect();
-    let is_out = phone.state == State::Refused || view.left.contains(&phone.nick);
+    let is_out = phone.stream.state == State::Refused || view.left.contains(&phone.nick);
     let holds = if is_out { due.starts_with(&view.heard) } else { due == view.heard };
     assert!(holds, "I17: {} hears in shard {shard}\n{:?}, but the log has\n{due:?}", phone.nick, view.heard);
 }
@@ -59,7 +64,7 @@ fn check_said(phone: &Phone, shard: u16, logged: &Logged) {
     for (place, id) in view.said.iter().enumerate() {
         match (places.contains(&place), view.errors.get(id)) {
             (true, Some(error)) => assert!(error.contains("not known"), "I17: {id} is logged, but its sender is told: {error}"),
-            (false, None) => assert!(phone.state == State::Refused, "I17: {id} is acknowledged, but lost"),
+            (false, None) => assert!(phone.stream.state == State::Refused, "I17: {id} is acknowledged, but lost"),
             _ => {}
         }
     }

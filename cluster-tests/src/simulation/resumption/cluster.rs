@@ -1,49 +1,94 @@
 //! What all tasks share: the shards, the processes, the dice, and the network for calls between processes.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
+use std::sync::Arc;
+
+use conclave_muc::Service;
+use conclave_xmpp::BareJid;
 
 use super::ROOMS;
-use super::process::Process;
+use super::meta::{Meta, account, shard_of};
+use super::process::{Process, SHARDS};
 use super::tasks::{Slot, Tasks, filled, until};
 use crate::dice::Dice;
 use crate::simulation::{World, WorldSettings};
 
-/// The grace period, in milliseconds. It outlasts a play, so no client comes too late.
-const GRACE_MS: u64 = 120_000;
-
 /// The longest step of the clock, in milliseconds. The shards keep their finer order within a step.
-const STEP_MAX: u64 = 6;
+pub const STEP_MAX: u64 = 6;
 
 pub struct Cluster {
     pub tasks: Tasks,
     pub shards: [RefCell<World>; 2],
     /// The newest process of each node.
     pub processes: RefCell<BTreeMap<u32, Rc<Process>>>,
+    pub meta: RefCell<Meta>,
+    pub service: Arc<Service>,
+    /// The grace period, in milliseconds. A parked session expires after the same time.
+    pub grace_ms: u64,
+    /// `STEP_MAX`, or more while a play only waits for timers.
+    pub step_max: Cell<u64>,
     dice: RefCell<Dice>,
     /// The longest time that a call or its answer takes, in milliseconds.
     latency_max: u64,
 }
 
 impl Cluster {
-    pub fn start(seed: u64) -> Rc<Cluster> {
+    pub fn start(seed: u64, accounts: &[&str], grace_ms: u64) -> Rc<Cluster> {
         let mut dice = Dice::new(seed);
-        let (nodes, latency_max) = (*dice.pick(&[3, 3, 4]), *dice.pick(&[2, 15, 40]));
-        let settings = WorldSettings { nodes, grace_ms: GRACE_MS, ..WorldSettings::default() };
-        let shards = ROOMS.map(|room| RefCell::new(World::shard(dice.throw(), settings.clone(), room)));
-        let (tasks, processes) = Default::default();
-        let cluster = Rc::new(Cluster { tasks, shards, processes, dice: dice.into(), latency_max });
+        let nodes = *dice.pick(&[3, 3, 4]);
+        let latency_max = *dice.pick(&[2, 15, 40]);
+
+        let mut meta = Meta::default();
+        accounts.iter().for_each(|name| meta.create(account(name)));
+
+        let shards = [0, 1].map(|shard| {
+            let room = ROOMS[usize::from(shard)];
+            assert_eq!(shard_of(&BareJid::from_stored(room)), shard, "the shard of {room}");
+            let settings =
+                WorldSettings { nodes, grace_ms, directory: meta.for_shard(shard).directory, ..WorldSettings::default() };
+            RefCell::new(World::shard(dice.throw(), settings, room))
+        });
+        let service = shards[0].borrow().service.clone();
+
+        let cluster = Rc::new(Cluster {
+            tasks: Tasks::default(),
+            shards,
+            processes: RefCell::default(),
+            meta: meta.into(),
+            service,
+            grace_ms,
+            step_max: STEP_MAX.into(),
+            dice: dice.into(),
+            latency_max,
+        });
         (1..=nodes).for_each(|node| Process::start(&cluster, node));
         cluster
     }
 
     pub fn step(&self) {
-        let milliseconds = 1 + self.up_to(STEP_MAX - 1);
+        let milliseconds = 1 + self.up_to(self.step_max.get() - 1);
         self.each_shard(|world| world.run(milliseconds));
         // This precedes all tasks, so that a journal batch has the stanzas, answers and positions of the same frames.
-        self.processes.borrow().values().filter(|process| process.is_alive.get()).for_each(Process::hear_edges);
+        for process in self.running() {
+            process.hear_edges();
+            process.carry_dispatches();
+        }
         self.tasks.step(milliseconds);
+    }
+
+    pub fn change_meta(&self, change: impl FnOnce(&mut Meta)) {
+        let mut meta = self.meta.borrow_mut();
+        change(&mut meta);
+        for (shard, world) in SHARDS.zip(&self.shards) {
+            world.borrow_mut().publish_accounts(meta.for_shard(shard));
+        }
+    }
+
+    /// Picks a running process; `None` if that one accepts no clients.
+    pub fn pick_serving(&self) -> Option<Rc<Process>> {
+        Some(self.pick(&self.running()).clone()).filter(|process| process.is_serving())
     }
 
     /// A number up to and including `max`.

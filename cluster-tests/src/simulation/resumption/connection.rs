@@ -5,19 +5,17 @@ use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
 use std::time::Duration;
 
-use conclave_accounts::SessionRequest;
-use conclave_cluster::delivery::answer::Verdict;
+use conclave_accounts::features::push::PushRequest;
 use conclave_cluster::delivery::request::RequestKind;
-use conclave_cluster::journal::SnapshotHeader;
 use conclave_cluster::journal::fetch::NotResumed;
 use conclave_cluster::journal::mirror::SessionParts;
 use conclave_xmpp::backlog::{Backlog, Outgoing};
-use conclave_xmpp::{BareJid, Session, Stanza, Timestamp};
+use conclave_xmpp::{Session, Stanza};
 
-use super::ROOMS;
+use super::lifetime::Login;
 use super::process::Process;
 use super::session::{End, HeldSession, LIMITS, shard_of_account};
-use super::tasks::{filled, unless, until};
+use super::tasks::{unless, until};
 
 /// How long a session waits for the node that has fetched it before it is resumed here after all, as on a real node.
 const MOVING_MAX: Duration = Duration::from_secs(1);
@@ -33,10 +31,11 @@ pub struct Line {
 }
 
 pub enum Up {
-    /// A stanza to the room of this shard.
-    Stanza(u16, Box<Stanza>),
+    Stanza(Box<Stanza>),
     Acknowledged(u32),
     Active(bool),
+    /// The client closes its stream, and so ends its session.
+    Close,
 }
 
 pub enum Down {
@@ -75,14 +74,14 @@ impl Drop for Turn<'_> {
 
 impl Process {
     /// Accepts a client that has received `has` stanzas; `None` for a new session.
-    pub fn accept(self: &Rc<Self>, session: Session, has: Option<u32>) -> Rc<Line> {
+    pub fn accept(self: &Rc<Self>, login: Login, has: Option<u32>) -> Rc<Line> {
         let of_client = Rc::new(Line::default());
         let line = of_client.clone();
         self.spawn(async move |process| {
-            let _turn = process.claims.take_turn(session.id).await;
+            let _turn = process.claims.take_turn(login.session.id).await;
             let held = match has {
-                None => Ok(process.bind(session).await),
-                Some(has) => process.resume(&session, has, &line).await,
+                None => process.bind(login).await.ok_or(NotResumed::Lost),
+                Some(has) => process.resume(&login.session, has, &line).await,
             };
             line.is_decided.set(true);
             match held {
@@ -93,36 +92,6 @@ impl Process {
             line.is_closed.set(true);
         });
         of_client
-    }
-
-    async fn bind(self: &Rc<Self>, session: Session) -> Rc<HeldSession> {
-        let header = SnapshotHeader {
-            generation: 0,
-            has_account_features: false,
-            has_push: false,
-            jid: session.jid.clone(),
-            moves: 0,
-            seconds: u32::MAX,
-            priority: None,
-            shards: [(shard_of_account(&session), None)].into(),
-            moves_level: Timestamp::default(),
-        };
-        let held = HeldSession::new(session.id, header, self.journal.is_urgent.clone());
-        self.list(&held);
-        filled(self.ask_account(&held, SessionRequest::Bind { session, attachment: Default::default(), options: None })).await;
-        held.is_bound.set(true);
-        held.backlog(Backlog::begin_counting);
-        self.journal.add(&held);
-        assert!(self.register_shards(&held).await, "a session is not bound without a fault");
-        held
-    }
-
-    /// Tells the standby, and then the account's shard, which shards the session uses.
-    async fn register_shards(&self, held: &Rc<HeldSession>) -> bool {
-        self.journal.flush().await;
-        let shards = held.mirror.borrow().header().shards.len() as u32;
-        let request = SessionRequest::Resumable { session: held.session.clone(), moves: held.moves(), shards };
-        filled(self.ask_account(held, request)).await == Some(Verdict::Done)
     }
 
     async fn resume(self: &Rc<Self>, session: &Session, has: u32, line: &Line) -> Result<Rc<HeldSession>, NotResumed> {
@@ -169,31 +138,23 @@ impl Process {
             held.touch();
         }
         match said {
-            Up::Stanza(shard, stanza) => _ = unless(|| held.is_ended(), self.route(held, shard, *stanza)).await,
+            Up::Stanza(stanza) => _ = unless(|| held.is_ended(), self.route(held, *stanza)).await,
             Up::Acknowledged(has) => {
                 held.backlog(|backlog| backlog.acknowledge(has)).expect("I17: the server accepts a true count");
                 held.is_touched.set(true);
+            }
+            Up::Close => {
+                held.stop_mirroring();
+                held.backlog(Backlog::end_counting);
+                // A node sends this only for a session with push. For any other, the home has nothing to change.
+                let closed = RequestKind::Push(PushRequest::Closed(held.session.clone()));
+                self.ask_own(shard_of_account(&held.session), closed).await;
+                held.end(End::Lost);
             }
             Up::Active(is_active) => {
                 held.backlog(|backlog| backlog.set_active(is_active));
                 held.touch();
             }
         }
-    }
-
-    async fn route(&self, held: &Rc<HeldSession>, shard: u16, stanza: Stanza) {
-        let begun = held.counts.borrow_mut().begin(Some(&stanza), true);
-        if begun.is_duplicate {
-            return held.finish(begun);
-        }
-        if !held.shards.borrow().contains(&shard) {
-            held.change_header(|header| header.shards.extend([(shard, None)]));
-            if !self.register_shards(held).await {
-                return held.finish(begun);
-            }
-            held.shards.borrow_mut().insert(shard);
-        }
-        let room = BareJid::parse(ROOMS[usize::from(shard)]).expect("it is a bare JID");
-        self.ask(held, shard, RequestKind::Room(room, stanza.into()), Some(begun));
     }
 }

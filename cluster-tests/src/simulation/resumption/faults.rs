@@ -17,6 +17,12 @@ impl Play {
         self.cluster.pick(&self.cluster.shards).borrow_mut().strike(fault);
     }
 
+    /// A shard commits nothing for a while, or one of its replicas lags and may then get a snapshot.
+    pub fn delay_shard(&self) {
+        let fault = *self.cluster.pick(&[SimulatedFault::Stall, SimulatedFault::Lag, SimulatedFault::Install]);
+        self.cluster.pick(&self.cluster.shards).borrow_mut().strike(fault);
+    }
+
     /// The node with the most sessions crashes, or vanishes with its machine.
     pub fn crash(&self) {
         let Some(process) = self.victim() else { return };

@@ -2,17 +2,22 @@
 
 use std::rc::Rc;
 
+use super::client_stream::State;
 use super::cluster::Cluster;
 use super::connection::Up;
-use super::phone::{Phone, State};
+use super::phone::Phone;
 use super::process::SHARDS;
 use super::session::shard_of_account;
 use super::tasks::Slot;
 
-const PHONES: u64 = 4;
+/// The accounts of the phones. Each shard has every second one.
+const PHONES: [&str; 4] = ["ann", "bob", "don", "cat"];
+
+/// The grace period, in milliseconds. It outlasts a play, so no client comes too late.
+const GRACE_MS: u64 = 120_000;
 
 /// Whatever a play waits for happens within this time, in milliseconds. It allows several timeouts in a row.
-const WAIT_MAX: u64 = 30_000;
+pub const WAIT_MAX: u64 = 30_000;
 
 /// A frame or a call that is under way arrives within this time, in milliseconds.
 const QUIET_MS: u64 = 150;
@@ -40,12 +45,15 @@ pub enum Talk {
 impl Play {
     /// Each client starts in the room of its account's shard, and enters the other room while it talks.
     pub fn start(seed: u64) -> Play {
-        let (cluster, phones) = (Cluster::start(seed), (1..=PHONES).map(Phone::new).collect());
-        let mut play =
-            Play { cluster, phones, talk: Talk::Nothing, are_restless: false, stay_away: false, faults: Rc::default() };
+        let mut play = Play::without_phones(Cluster::start(seed, &PHONES, GRACE_MS));
+        play.phones = PHONES.into_iter().zip(1..).map(|(name, id)| Phone::new(name, id)).collect();
         play.phones.iter_mut().for_each(|phone| phone.join(shard_of_account(&phone.session)));
         play.settle();
         play
+    }
+
+    pub(super) fn without_phones(cluster: Rc<Cluster>) -> Play {
+        Play { cluster, phones: Vec::new(), talk: Talk::Nothing, are_restless: false, stay_away: false, faults: Rc::default() }
     }
 
     /// Lets between half of this many milliseconds and all of them pass.
@@ -57,10 +65,10 @@ impl Play {
     /// Ends the talk, and waits until all faults are over, all clients are back and awake, and nothing is under way.
     pub fn settle(&mut self) {
         (self.talk, self.are_restless, self.stay_away) = (Talk::Nothing, false, false);
-        self.phones.iter().for_each(|phone| phone.write(Up::Active(true)));
+        self.phones.iter().for_each(|phone| phone.stream.write(Up::Active(true)));
         let mut busy_at = self.cluster.tasks.now();
         self.run_until("quiet", |play| {
-            if !play.has_recovered() || !play.phones.iter().all(Phone::is_settled) {
+            if !play.has_recovered() || !play.phones.iter().all(|phone| phone.stream.is_settled()) {
                 busy_at = play.cluster.tasks.now();
             }
             play.cluster.tasks.now() > busy_at + QUIET_MS
@@ -82,12 +90,12 @@ impl Play {
         }
     }
 
-    fn has_recovered(&self) -> bool {
+    pub(super) fn has_recovered(&self) -> bool {
         let mut shards = self.cluster.shards.iter().map(|world| world.borrow());
         Rc::strong_count(&self.faults) == 1 && shards.all(|world| world.is_register_known() && world.is_quiet())
     }
 
-    fn run_until(&mut self, what: &str, mut holds: impl FnMut(&Play) -> bool) {
+    pub(super) fn run_until(&mut self, what: &str, mut holds: impl FnMut(&Play) -> bool) {
         let end = self.cluster.tasks.now() + WAIT_MAX;
         while !holds(self) {
             assert!(self.cluster.tasks.now() < end, "I13: waited in vain for {what}:\n{}", self.unrest());
@@ -101,27 +109,30 @@ impl Play {
         let (cluster, phone) = (&self.cluster, &mut self.phones[phone]);
         let throw = cluster.up_to(399);
         let shard = throw as u16 % SHARDS.end;
-        match (throw, phone.state, self.talk) {
+        match (throw, phone.stream.state, self.talk) {
             (200.., ..) => phone.read(),
             (0..20, State::Away, _) if !self.stay_away => {
-                Some(cluster.pick(&cluster.running()))
-                    .filter(|process| process.is_serving())
-                    .inspect(|process| phone.connect(process));
+                if let Some(process) = cluster.pick_serving() {
+                    phone.stream.connect(&process);
+                }
             }
-            (20..23, ..) if self.are_restless => phone.disconnect(cluster.once_in(2)),
+            (20..23, ..) if self.are_restless => phone.stream.disconnect(cluster.once_in(2)),
             (_, _, Talk::Nothing) | (_, State::Away | State::Resuming | State::Refused, _) => {}
-            (30..40, ..) => phone.acknowledge(),
+            (30..40, ..) => phone.stream.acknowledge(),
             (40..52, ..) => phone.join(shard),
             (60..90, _, Talk::Messages) if phone.is_in(shard) => phone.say(shard),
-            (60..90, _, Talk::Presences) => phone.write(Up::Active(false)),
+            (60..90, _, Talk::Presences) => phone.stream.write(Up::Active(false)),
             (90..94, ..) if phone.is_in(shard) => phone.change_status(shard),
             _ => {}
         }
     }
 
-    fn unrest(&self) -> String {
-        let phones =
-            self.phones.iter().filter(|phone| !phone.is_settled()).map(|phone| format!("{} is {:?}", phone.nick, phone.state));
+    pub(super) fn unrest(&self) -> String {
+        let phones = self
+            .phones
+            .iter()
+            .filter(|phone| !phone.stream.is_settled())
+            .map(|phone| format!("{} is {:?}", phone.nick, phone.stream.state));
         phones.chain(self.cluster.shards.iter().map(|world| world.borrow().unrest())).collect::<Vec<_>>().join("\n")
     }
 }

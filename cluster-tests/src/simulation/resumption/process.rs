@@ -10,15 +10,14 @@ use conclave_cluster::delivery::answer::{BoundAt, Verdict};
 use conclave_cluster::delivery::request::{Request, RequestKind, WhichSessions};
 use conclave_cluster::journal::counts::{Begun, Numbered};
 use conclave_cluster::journal::fetch::NotResumed;
-use conclave_cluster::journal::numbers;
 use conclave_cluster::journal::standby::Journals;
-use conclave_xmpp::{FullJid, Session};
+use conclave_xmpp::{BareJid, FullJid, Session};
 
 use super::ROOMS;
 use super::cluster::Cluster;
 use super::connection::Claims;
 use super::replication::Writer;
-use super::session::{End, FromShard, HeldSession, shard_of_account};
+use super::session::{HeldSession, shard_of_account};
 use super::tasks::{Slot, filled, unless, until};
 use crate::simulation::edge_task::EdgeTask;
 use crate::simulation::net::SimulatedNet;
@@ -44,6 +43,10 @@ pub struct Process {
     /// By shard, session and number.
     waiting: RefCell<BTreeMap<(u16, u64, u64), Waiting>>,
     own_requests: Cell<u64>,
+    /// The JID under which it sends its own requests.
+    pub jid: FullJid,
+    /// How often it has bound its sessions again.
+    pub rebindings: Cell<u64>,
 }
 
 struct Waiting {
@@ -67,6 +70,8 @@ impl Process {
             bound_as: Default::default(),
             waiting: RefCell::default(),
             own_requests: Cell::default(),
+            jid: cluster.service.domains.accounts.with_resource("node").expect("it is a resource"),
+            rebindings: Cell::default(),
         });
         process.spawn(async |process| {
             until(|| process.me().number != 0).await;
@@ -102,26 +107,13 @@ impl Process {
         self.sessions.borrow().get(&session).cloned()
     }
 
-    /// Lets the edges find a session, until it ends.
-    pub fn list(self: &Rc<Self>, held: &Rc<HeldSession>) {
-        let (id, held) = (held.session.id, held.clone());
-        self.sessions.borrow_mut().insert(id, held.clone());
-        for shard in SHARDS {
-            self.with_edge(shard, |edge, _| edge.sessions().bound.insert(id, Rc::new(FromShard(shard, held.clone()))));
-        }
-        self.spawn(async move |process| {
-            until(|| held.is_ended()).await;
-            process.remove(&held);
-        });
-    }
-
     /// Sends a request of a session. The client's `stanza` counts as handled when the request is answered.
     pub fn ask(&self, held: &Rc<HeldSession>, shard: u16, kind: RequestKind, stanza: Option<Begun>) -> Slot<Option<Verdict>> {
         let Numbered { number, floor } = stanza.and_then(|stanza| stanza.numbered).unwrap_or_else(|| {
             let number = held.next_number.replace(held.next_number.get() + 1);
             Numbered { number, floor: number }
         });
-        let request = Request { session: held.session.clone(), generation: 0, number, floor, kind };
+        let request = Request { session: held.session.clone(), generation: held.generation(), number, floor, kind };
         self.send(shard, request, stanza.map(|stanza| (held.clone(), stanza)))
     }
 
@@ -130,15 +122,29 @@ impl Process {
     }
 
     pub async fn ask_own(&self, shard: u16, kind: RequestKind) -> Option<Verdict> {
-        let session = Session { jid: FullJid::parse("example.org/node").expect("it is a full JID"), id: self.id };
-        let number = self.own_requests.replace(self.own_requests.get() + 1) + 1;
-        filled(self.send(shard, Request { session, generation: 0, number, floor: number, kind }, None)).await
+        let session = Session { jid: self.jid.clone(), id: self.id };
+        filled(self.ask_as(session, self.next_number(), shard, kind)).await
+    }
+
+    /// Sends a request of a session that has no client.
+    pub fn ask_as(&self, session: Session, number: u64, shard: u16, kind: RequestKind) -> Slot<Option<Verdict>> {
+        self.send(shard, Request { session, generation: 0, number, floor: number, kind }, None)
+    }
+
+    pub fn next_number(&self) -> u64 {
+        self.own_requests.set(self.own_requests.get() + 1);
+        self.own_requests.get()
+    }
+
+    /// The generation of an account, as far as this node has heard; `None` if there is no such account.
+    pub fn generation_of(&self, account: &BareJid) -> Option<u64> {
+        self.cluster.shards[0].borrow().generation_for(self.node, account)
     }
 
     pub async fn locate(&self, session: &Session) -> Result<Option<BoundAt>, NotResumed> {
-        let which = WhichSessions { of: Some(session.jid.to_bare().into()), after: None, max: 1 };
+        let which = WhichSessions { of: Some(session.jid.to_bare().into()), after: None, max: u32::MAX };
         match self.ask_own(shard_of_account(session), RequestKind::Sessions(which)).await {
-            Some(Verdict::Sessions(mut only)) => Ok(only.pop()),
+            Some(Verdict::Sessions(all)) => Ok(all.into_iter().find(|bound| bound.session == *session)),
             _ => Err(NotResumed::NotNow),
         }
     }
@@ -152,44 +158,21 @@ impl Process {
             });
             for (session, number, verdict) in answered {
                 let Some(waiting) = self.waiting.borrow_mut().remove(&(shard, session, number)) else { continue };
-                waiting.stanza.inspect(|(held, stanza)| held.finish(*stanza));
+                match (waiting.stanza, &verdict) {
+                    (Some((held, stanza)), Some(Verdict::Letters(letters))) => {
+                        self.carry_letters(held, stanza, number, letters.clone())
+                    }
+                    (Some((held, stanza)), _) => held.finish(stanza),
+                    (None, _) => {}
+                }
                 waiting.verdict.set(Some(verdict));
             }
             if self.bound_as[usize::from(shard)].replace(me) != me || has_missed {
+                self.rebindings.set(self.rebindings.get() + 1);
                 let is_concerned = |held: &&Rc<HeldSession>| held.is_bound.get() && shard_of_account(&held.session) == shard;
                 self.sessions.borrow().values().filter(is_concerned).for_each(|held| self.rebind(held.clone()));
             }
         }
-    }
-
-    fn rebind(self: &Rc<Self>, held: Rc<HeldSession>) {
-        let (session, attachment) = (held.session.clone(), Default::default());
-        let verdict = self.ask_account(&held, SessionRequest::Rebind { session, attachment, priority: None, has_state: false });
-        self.spawn(async move |_| match filled(verdict).await {
-            Some(Verdict::Replaced | Verdict::Missed) => held.end(End::Lost),
-            Some(Verdict::Moved) => held.end(End::Moved),
-            _ => {}
-        });
-    }
-
-    /// Removes an ended session. Unless it has moved, it leaves its rooms and gives up its JID.
-    fn remove(self: &Rc<Self>, held: &Rc<HeldSession>) {
-        let id = held.session.id;
-        held.stop_mirroring();
-        held.queue.borrow_mut().shut();
-        held.next_number.set(numbers::ENDING);
-        self.sessions.borrow_mut().remove(&id);
-        for shard in SHARDS {
-            self.with_edge(shard, |edge, _| edge.sessions().bound.remove(&id));
-            match held.has_moved() {
-                true => self.with_edge(shard, |edge, net| edge.let_go(id, net)),
-                false => drop(self.ask(held, shard, RequestKind::LeaveRooms(Vec::new()), None)),
-            }
-        }
-        if !held.has_moved() {
-            self.ask_account(held, SessionRequest::Unbind { session: held.session.clone() });
-        }
-        self.hear_edges();
     }
 
     fn send(&self, shard: u16, request: Request, stanza: Option<(Rc<HeldSession>, Begun)>) -> Slot<Option<Verdict>> {
@@ -199,7 +182,7 @@ impl Process {
         verdict
     }
 
-    fn with_edge<T>(&self, shard: u16, act: impl FnOnce(&mut EdgeTask, &mut SimulatedNet) -> T) -> T {
+    pub fn with_edge<T>(&self, shard: u16, act: impl FnOnce(&mut EdgeTask, &mut SimulatedNet) -> T) -> T {
         self.cluster.shards[usize::from(shard)].borrow_mut().with_edge(self.node, act)
     }
 }

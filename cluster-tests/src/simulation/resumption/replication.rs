@@ -61,6 +61,7 @@ impl Writer {
     }
 
     pub fn add(&self, held: &Rc<HeldSession>) {
+        held.is_resumable.set(true);
         self.sessions.borrow_mut().push(held.clone());
         self.mode().apply_to(&**held);
         held.touch();

@@ -1,4 +1,4 @@
-//! A resumable session at one process.
+//! A session at one process.
 
 use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::BTreeSet;
@@ -13,7 +13,7 @@ use conclave_cluster::journal::{SnapshotHeader, numbers};
 use conclave_xmpp::backlog::{Amount, Backlog, Outgoing};
 use conclave_xmpp::{Session, Timestamp};
 
-use super::ROOMS;
+use super::meta::shard_of;
 use crate::simulation::edge_task::Receiver;
 
 /// No play fills a queue, so its times do not matter either.
@@ -29,6 +29,8 @@ pub struct HeldSession {
     /// The shards to which the session may send requests.
     pub shards: RefCell<BTreeSet<u16>>,
     pub next_number: Cell<u64>,
+    /// Whether the session is in the journal. Otherwise it has no stream management, and ends with its connection.
+    pub is_resumable: Cell<bool>,
     pub is_bound: Cell<bool>,
     pub is_touched: Cell<bool>,
     /// Shared with the journal of the process.
@@ -47,7 +49,7 @@ pub enum End {
 pub struct FromShard(pub u16, pub Rc<HeldSession>);
 
 pub fn shard_of_account(session: &Session) -> u16 {
-    (session.id % ROOMS.len() as u64) as u16
+    shard_of(&session.jid.to_bare())
 }
 
 impl HeldSession {
@@ -60,6 +62,7 @@ impl HeldSession {
             shards: RefCell::new(header.shards.keys().copied().collect()),
             next_number: numbers::of_node(header.moves).into(),
             mirror: Mirror::new(header).into(),
+            is_resumable: false.into(),
             is_bound: false.into(),
             is_touched: false.into(),
             is_urgent,
@@ -71,9 +74,21 @@ impl HeldSession {
         self.mirror.borrow().header().moves
     }
 
+    pub fn generation(&self) -> u64 {
+        self.mirror.borrow().header().generation
+    }
+
+    /// Queues a stanza from a shard, or else from the node itself.
+    pub fn push(&self, shard: Option<u16>, stanza: Outgoing) {
+        self.queue.borrow_mut().push(shard, stanza, SENT, Duration::default).expect("no play fills a queue");
+        self.touch();
+    }
+
     pub fn touch(&self) {
         self.is_touched.set(true);
-        self.is_urgent.set(true);
+        if self.is_resumable.get() {
+            self.is_urgent.set(true);
+        }
     }
 
     pub fn change_header(&self, change: impl FnOnce(&mut SnapshotHeader)) {
@@ -125,8 +140,7 @@ impl Receiver for FromShard {
     }
 
     fn push(&self, stanza: Outgoing) {
-        self.1.queue.borrow_mut().push(Some(self.0), stanza, SENT, Duration::default).expect("no play fills a queue");
-        self.1.touch();
+        self.1.push(Some(self.0), stanza);
     }
 
     fn replaced(&self) {
@@ -136,6 +150,12 @@ impl Receiver for FromShard {
     fn moved(&self, moves: u32) {
         if self.1.moves() < moves {
             self.1.end(End::Moved);
+        }
+    }
+
+    fn missed(&self) {
+        if self.1.is_bound.get() && shard_of_account(&self.1.session) == self.0 {
+            self.1.end(End::Lost);
         }
     }
 

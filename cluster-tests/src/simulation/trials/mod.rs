@@ -1,6 +1,7 @@
 //! The trials of the simulation. Each is a play of some clients and some faults, and a seed decides everything in it.
 
 mod absence;
+mod accounts;
 mod answers;
 mod reach;
 mod resuming;
@@ -64,6 +65,9 @@ pub const TRIALS: &[Trial] = &[
     trial!(answers::a_private_message_reaches_its_occupant_alone, 100),
     trial!(answers::answers_come_in_the_order_of_what_was_asked, 100),
     trial!(answers::a_deposed_home_answers_nothing, 100),
+    trial!(accounts::contacts_talk_while_homes_change, 2),
+    trial!(accounts::contacts_talk_while_everything_goes_wrong, 3),
+    trial!(accounts::a_private_group_reaches_its_absent_members, 5),
     trial!(resuming::clients_resume_at_any_node_while_homes_change, 15),
     trial!(resuming::sessions_survive_the_crash_of_their_node, 15),
     trial!(resuming::sessions_survive_a_stop_and_the_crash_of_the_target, 15),
@@ -145,26 +149,37 @@ fn is_result(stanza: &Element, id: &str) -> bool {
     stanza.is("iq", ns::CLIENT) && stanza.attribute("id") == Some(id) && stanza.attribute("type") == Some("result")
 }
 
-/// Plays all trials with seed after seed, from `first` on, until the time is over. Prints each seed that fails with the command
-/// that plays it again, and at the end how many seeds were played. Returns whether none failed.
-pub fn seek(long: Duration, first: u64) -> bool {
-    let (start, mut played, mut failed) = (Instant::now(), 0_u64, 0_u64);
+/// Which seeds [`seek`] plays. It stops at the first limit that it reaches.
+pub struct Search {
+    pub trials: Vec<&'static Trial>,
+    pub first_seed: u64,
+    /// The seeds of all trials count together.
+    pub seeds_max: usize,
+    pub time_max: Duration,
+}
+
+/// Plays the trials in turn with seed after seed. Prints each seed that fails with the command that plays it again, and at the
+/// end how many seeds were played. Returns whether none failed.
+pub fn seek(search: &Search) -> bool {
+    assert!(!search.trials.is_empty(), "a search needs a trial");
+    let start = Instant::now();
+    let plays = (search.first_seed..=u64::MAX).flat_map(|seed| search.trials.iter().map(move |trial| (trial, seed)));
+    let mut played = 0_u64;
+    let mut failed = 0_u64;
+
     // A play that fails ends with a panic. Its message is printed with the seed, so the panic itself need not print it.
     panic::set_hook(Box::new(|_| {}));
-    for seed in first.. {
-        for trial in TRIALS {
-            if start.elapsed() >= long {
-                drop(panic::take_hook());
-                let an_hour = played as f64 * 3600.0 / start.elapsed().as_secs_f64();
-                println!("{played} seeds in {:.0} s, {an_hour:.0} an hour; {failed} failed", start.elapsed().as_secs_f64());
-                return failed == 0;
-            }
-            played += 1;
-            if let Err(failure) = trial.run_seed(seed) {
-                failed += 1;
-                println!("{failure}");
-            }
+    for (trial, seed) in plays.take(search.seeds_max).take_while(|_| start.elapsed() < search.time_max) {
+        played += 1;
+        if let Err(failure) = trial.run_seed(seed) {
+            failed += 1;
+            println!("{failure}");
         }
     }
+    drop(panic::take_hook());
+
+    let seconds = start.elapsed().as_secs_f64();
+    let an_hour = played as f64 * 3600.0 / seconds;
+    println!("{played} seeds in {seconds:.0} s, {an_hour:.0} an hour; {failed} failed");
     failed == 0
 }

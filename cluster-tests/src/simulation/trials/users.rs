@@ -1,4 +1,4 @@
-//! Stanzas from one session to another.
+//! Stanzas from one session to another. The bound sessions are from before feature level 10, which outlive an upgrade.
 
 use conclave_xmpp::{Element, ns};
 
@@ -100,7 +100,7 @@ pub fn a_session_of_a_node_that_was_taken_for_dead_is_bound_again_unless_there_i
 }
 
 fn is_bound(world: &mut World, client: usize) {
-    world.bind(client);
+    world.bind_without_options(client);
     assert!(world.run_until(8000, |world| world.clients[client].pending.is_empty()), "it is not bound");
 }
 

@@ -52,8 +52,8 @@ impl World {
         self.clients.len() - 1
     }
 
-    /// A client asks to hold its full JID.
-    pub fn bind(&mut self, client: usize) {
+    /// A client asks to hold its full JID, as a session from before feature level 10: its stanzas pass no outbox.
+    pub fn bind_without_options(&mut self, client: usize) {
         self.clients[client].bound = true;
         let session = self.clients[client].session.clone();
         self.ask(

@@ -6,7 +6,7 @@ use conclave_cluster::{Incarnation, Lives};
 
 use super::super::edge_task::EdgeTask;
 use super::super::net::AgendaEvent;
-use super::super::replica_task::ReplicaTask;
+use super::super::replica_task::{KnownAccounts, ReplicaTask};
 use super::super::store::Store;
 use super::{Node, Register, World};
 
@@ -77,7 +77,16 @@ impl World {
         self.publish(living);
     }
 
-    pub(super) fn publish(&mut self, living: Register) {
+    fn publish(&mut self, living: Register) {
+        self.publish_version(living, self.accounts.last().cloned().unwrap_or_default());
+    }
+
+    pub(crate) fn publish_accounts(&mut self, accounts: KnownAccounts) {
+        self.publish_version(self.register.last().cloned().unwrap_or_default(), accounts);
+    }
+
+    fn publish_version(&mut self, living: Register, accounts: KnownAccounts) {
+        self.accounts.push(accounts);
         self.register.push(living);
         for id in self.living() {
             let longest = if self.net.once_in(4) { 1500 } else { 100 };
@@ -87,9 +96,10 @@ impl World {
     }
 
     pub(super) fn hear_register(&mut self, id: u32) {
-        let World { net, log, nodes, register, .. } = self;
+        let World { net, log, nodes, register, accounts, .. } = self;
         let Some(node) = nodes.get_mut(&id).filter(|node| node.alive) else { return };
         let Some(living) = register.get(node.heard).cloned() else { return };
+        let accounts = accounts[node.heard].clone();
         node.heard += 1;
         let mine = living.get(&id).filter(|(number, _)| node.registered.contains(number)).copied();
         let me = mine.filter(|(_, lives)| *lives).map(|(number, _)| Incarnation { node: id, number });
@@ -106,7 +116,7 @@ impl World {
                 task.note_me(me, net, log);
             }
             let newest = living.into_iter().map(|(node, (number, lives))| (Incarnation { node, number }, lives));
-            task.note_living(Lives::new(newest, nodes_ever), net, log);
+            task.note_meta(Lives::new(newest, nodes_ever), accounts, net, log);
             if let Some(me) = me {
                 task.note_me(me, net, log);
             }

@@ -1,9 +1,12 @@
 //! A world as one of the shards of a cluster. The cluster owns the sessions, and changes the registers of all shards alike.
 
+use conclave_accounts::outbox::Outbox;
 use conclave_cluster::Incarnation;
+use conclave_xmpp::BareJid;
 
 use super::super::edge_task::EdgeTask;
 use super::super::net::SimulatedNet;
+use super::super::replica_task::Dispatch;
 use super::super::stanzas;
 use super::{World, WorldSettings};
 
@@ -11,7 +14,7 @@ impl World {
     /// Starts a shard with one empty room, which shows no history.
     pub(crate) fn shard(seed: u64, settings: WorldSettings, room: &str) -> World {
         let mut world = World::new(seed, settings);
-        let owner = world.connect("owner", 1);
+        let owner = world.connect_jid(&format!("owner@{}/r", world.service.domains.accounts), 1);
         world.send(owner, stanzas::join(room, "Owner", None));
         world.send(owner, stanzas::configure(room, "open", &[("persistentroom", "1"), ("defaulthistorymessages", "0")]));
         world.disconnect(owner);
@@ -22,6 +25,28 @@ impl World {
 
     pub(crate) fn with_edge<T>(&mut self, node: u32, act: impl FnOnce(&mut EdgeTask, &mut SimulatedNet) -> T) -> T {
         act(&mut self.nodes.get_mut(&node).expect("the node exists").edge, &mut self.net)
+    }
+
+    /// Takes what the replica and the edge of a node want the node to carry.
+    pub(crate) fn take_dispatches(&mut self, node: u32) -> Vec<Dispatch> {
+        let node = self.nodes.get_mut(&node).expect("the node exists");
+        let mut dispatches = node.replica.as_mut().map(|task| std::mem::take(&mut task.dispatches)).unwrap_or_default();
+        for bounce in std::mem::take(&mut node.edge.bounced) {
+            dispatches.push(Dispatch::Bounce(bounce));
+        }
+        dispatches
+    }
+
+    /// The outbox at the leader, if there is a leader.
+    pub(crate) fn outbox(&self) -> Option<&Outbox> {
+        let task = self.nodes[&self.leader()?].replica.as_ref()?;
+        Some(task.replica().shard().accounts().outbox())
+    }
+
+    /// The generation of an account, as far as a node has heard; `None` if there is no such account.
+    pub(crate) fn generation_for(&self, node: u32, account: &BareJid) -> Option<u64> {
+        let known = &self.accounts[self.heard_by(node).saturating_sub(1)];
+        known.directory.accounts.get(account).map(|account| account.generation)
     }
 
     /// How many versions of the register a node has heard.
