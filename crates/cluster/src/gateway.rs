@@ -33,7 +33,7 @@ pub fn domain_session(remote: &Jid, local: &Jid) -> FullJid {
     joined(&BareJid::from_stored(remote.domain()), local.domain())
 }
 
-/// The JID of the session that carries a peer's stanza. All stanzas of a domain to accounts share one, because a remote room
+/// The JID of the session that carries a remote's stanza. All stanzas of a domain to accounts share one, because a remote room
 /// sends from many addresses, and they must keep their order.
 pub fn session_for(RemoteStanza { from, to, stanza }: &RemoteStanza, domains: &OwnDomains) -> Result<FullJid, StanzaError> {
     let refusal = |text: &str| Err(StanzaError::new(Condition::NotAcceptable).text(text));

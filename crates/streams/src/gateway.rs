@@ -1,9 +1,9 @@
-//! The gateway: the one node that has all streams to peers. [`conclave_cluster::gateway`] has its rules, and [`crate::peers`] its
+//! The gateway: the one node that has all streams to remotes. [`conclave_cluster::gateway`] has its rules, and [`crate::peers`] its
 //! connections.
 //!
 //! ```text
-//! peer ─► reader ─► inbox of an address ─► remote session ─► homes
-//! peer ◄─ link ◄─── queue of a remote session ◄─ rooms, or the relay ◄─ the gateway's own session ◄─ outboxes
+//! remote ─► reader ─► inbox of an address ─► remote session ─► homes
+//! remote ◄─ link ◄─── queue of a remote session ◄─ rooms, or the relay ◄─ the gateway's own session ◄─ outboxes
 //! ```
 
 mod addresses;
@@ -69,12 +69,12 @@ struct Gateway {
     domains: OwnDomains,
     own: Arc<SessionHandle>,
     /// Until this monotonic time, meta cannot have declared this node dead for its silence. Only until then may the node write to
-    /// peers, route their stanzas, or bind and move sessions.
+    /// remotes, route their stanzas, or bind and move sessions.
     lease_until: AtomicU64,
     /// `None` until the remote sessions are listed, and while another node may have taken over.
     streams: watch::Sender<Option<Arc<Streams>>>,
     addresses: Mutex<Addresses>,
-    /// By route, and by whether the peer is a component.
+    /// By route, and by whether the remote is a component.
     links: Mutex<HashMap<(Route, bool), Arc<Link>>>,
     moves: Moves,
     leftovers: Arc<Leftovers>,
@@ -150,7 +150,7 @@ impl Gateway {
         ticks::now() < self.lease_until.load(Ordering::SeqCst)
     }
 
-    /// Opens the streams once the lease holds. When it expires, they only rest at first: closing them loses what the peers have
+    /// Opens the streams once the lease holds. When it expires, they only rest at first: closing them loses what the remotes have
     /// sent. They close by the time that another node may take over. Never returns.
     async fn follow_lease(self: &Arc<Self>) {
         loop {

@@ -1,11 +1,11 @@
-//! The connections with peers: the host, components and other servers. This module authenticates them, reads them, and checks
+//! The connections with remotes: the host, components and other servers. This module authenticates them, reads them, and checks
 //! the addresses of their stanzas. The gateway decides what is written.
 //!
 //! ```text
 //!  listening ─► at another node: forwarded to the gateway
 //!      └─► components, from_server ─┐
 //!                                   ├─► connection ─► Receiver
-//!  Streams::connect ─► host, to_server (names, guard) ─► PeerStream
+//!  Streams::connect ─► host, to_server (names, guard) ─► RemoteStream
 //! ```
 
 mod components;
@@ -16,9 +16,9 @@ mod guard;
 mod host;
 mod listening;
 mod names;
-mod peer_stream;
 mod policy;
 mod quotas;
+mod remote_stream;
 mod setup;
 mod streams;
 #[cfg(test)]
@@ -30,13 +30,13 @@ mod trust;
 use conclave_xmpp::{BareJid, Encoded, Jid, Stanza};
 
 pub use conclave_node::listeners::forwarding::Listener;
-pub use peer_stream::PeerStream;
 pub use policy::a_labels;
+pub use remote_stream::RemoteStream;
 pub use setup::Setup;
 pub use streams::Streams;
 pub use transport::Transport;
 
-/// One of our domains, and a domain of a peer.
+/// One of our domains, and a domain of a remote.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Route {
     pub local: BareJid,
@@ -44,22 +44,22 @@ pub struct Route {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum PeerKind {
+pub enum RemoteKind {
     Host,
     Component,
     Server,
 }
 
-/// Takes what the peers send. No method may wait, because many users share the stream that is being read.
+/// Takes what the remotes send. No method may wait, because many users share the stream that is being read.
 pub trait Receiver: Send + Sync {
-    /// The stanza has `from` and `to`. Its peer may speak for `from`, and `to` is at one of our domains.
+    /// The stanza has `from` and `to`. Its remote may speak for `from`, and `to` is at one of our domains.
     fn stanza(&self, stanza: Stanza);
 
     /// A stanza was skipped or is invalid, and `from` must get `reply`. The addresses are checked like those of a stanza.
     fn refused(&self, from: &Jid, to: &Jid, reply: Encoded);
 
     /// A component has authenticated. Its stanzas follow.
-    fn component(&self, domain: BareJid, stream: PeerStream);
+    fn component(&self, domain: BareJid, stream: RemoteStream);
 
     /// Whether another node may be the gateway by now, as after a freeze. New connections then wait for that node.
     fn may_be_replaced(&self) -> bool;

@@ -1,12 +1,12 @@
-//! Confirms what the gateway writes to a peer. A stream can end with bytes unread, and peers do not acknowledge stanzas. So the
-//! gateway pings the peer's domain: any answer shows that the peer has read all before that ping.
+//! Confirms what the gateway writes to a remote. A stream can end with bytes unread, and remotes do not acknowledge stanzas. So the
+//! gateway pings the remote's domain: any answer shows that the remote has read all before that ping.
 
 use std::collections::VecDeque;
 
 /// The gateway takes no batch while this much is unconfirmed. It bounds the repeats after a break.
 const UNCONFIRMED_BYTES_MAX: usize = 1024 * 1024;
 
-/// A ping follows at the latest after this many bytes, so that a slow peer still confirms every few seconds.
+/// A ping follows at the latest after this many bytes, so that a slow remote still confirms every few seconds.
 const PING_EVERY_BYTES: usize = 64 * 1024;
 
 /// The gateway pings again after this time, because an answer can be lost on another stream.
@@ -15,7 +15,7 @@ const PING_AGAIN_MS: u64 = 1000;
 /// After this many breaks without a confirmation, one of the stanzas probably causes them.
 const BREAKS_MAX: u32 = 3;
 
-/// The unconfirmed batches to one peer, across its successive streams. `S` refers to a session. Times are monotonic milliseconds.
+/// The unconfirmed batches to one remote, across its successive streams. `S` refers to a session. Times are monotonic milliseconds.
 #[derive(Debug)]
 pub struct Confirmations<S> {
     /// The time from a batch to its ping.

@@ -62,7 +62,7 @@ impl Inherited {
     }
 }
 
-/// The last presence from each room that tells a session of its leave, kick or ban. The peer may not have them, and the rooms no
+/// The last presence from each room that tells a session of its leave, kick or ban. The remote may not have them, and the rooms no
 /// longer list those seats.
 pub fn unconfirmed_removals(queue: Excerpt) -> impl Iterator<Item = Encoded> {
     let by_room = queue.stanzas.into_iter().filter_map(|outgoing| {

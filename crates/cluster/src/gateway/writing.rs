@@ -14,7 +14,7 @@ const BATCH_BYTES: usize = 16 * 1024;
 /// A remote session must keep every unconfirmed stanza. The stream bounds their number.
 pub const KEEP_ALL: Amount = Amount { stanzas: usize::MAX, bytes: usize::MAX };
 
-/// The stanzas of a batch that are too long for the peer.
+/// The stanzas of a batch that are too long for the remote.
 #[derive(PartialEq, Eq, Debug, Default)]
 pub struct Unwritten {
     /// Those of users, which go back.
@@ -23,7 +23,7 @@ pub struct Unwritten {
     pub has_gap: bool,
 }
 
-/// Appends the next stanzas for `address` to `out`. `max` is the size of the longest stanza that the peer takes.
+/// Appends the next stanzas for `address` to `out`. `max` is the size of the longest stanza that the remote takes.
 pub fn write_batch(backlog: &mut Backlog, address: &Jid, max: usize, out: &mut Vec<u8>) -> Unwritten {
     let (full, mut unwritten) = (out.len() + BATCH_BYTES, Unwritten::default());
     while out.len() < full

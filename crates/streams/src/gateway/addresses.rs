@@ -19,7 +19,7 @@ use tokio::sync::{Notify, oneshot};
 
 use super::link::Link;
 use super::{Gateway, remote_session};
-use crate::peers::PeerKind;
+use crate::peers::RemoteKind;
 
 /// The inbox of a user. A shared stream cannot make one sender wait, and after a join a client asks for all vCards at once.
 const INBOX: Amount = Amount { stanzas: 1024, bytes: 1024 * 1024 };
@@ -163,7 +163,7 @@ impl Addresses {
 impl Gateway {
     /// See [`Address::payer`].
     pub(super) fn payer<'a>(&self, jid: &'a Jid) -> Option<&'a str> {
-        let is_limited = self.domains.is_foreign(jid) && self.transport.kind_of(jid.domain()) != Some(PeerKind::Component);
+        let is_limited = self.domains.is_foreign(jid) && self.transport.kind_of(jid.domain()) != Some(RemoteKind::Component);
         is_limited.then(|| registered_domain(jid))
     }
 
@@ -250,7 +250,7 @@ impl Address {
         Some(tried)
     }
 
-    /// Queues a stanza for the peer. Returns false if the session is not bound, or has no space.
+    /// Queues a stanza for the remote. Returns false if the session is not bound, or has no space.
     pub fn send(&self, stanza: &Bytes, can_bounce: bool) -> bool {
         // The task takes this lock before it closes the queue, so the stanza is written or goes back.
         let state = self.state.locked();

@@ -1,4 +1,4 @@
-//! A link is the way to one peer. It outlives its streams. Sessions and readers leave their work here, and the link's task writes.
+//! A link is the way to one remote. It outlives its streams. Sessions and readers leave their work here, and the link's task writes.
 
 mod task;
 mod writer;
@@ -15,12 +15,12 @@ use conclave_xmpp::{BareJid, Jid};
 use tokio::sync::Notify;
 
 use super::Gateway;
-use crate::peers::{PeerKind, PeerStream, Route};
+use crate::peers::{RemoteKind, RemoteStream, Route};
 
 /// The reader's own replies that may wait for the writer. More are dropped, because the reader must not wait.
 const REPLY_BYTES_MAX: usize = 256 * 1024;
 
-/// The answers to pings that may wait for the writer. An honest peer sends fewer, and the gateway pings again.
+/// The answers to pings that may wait for the writer. An honest remote sends fewer, and the gateway pings again.
 const ANSWERS_MAX: usize = 256;
 
 /// How long the status warns after the host has answered a ping on another stream.
@@ -31,7 +31,7 @@ const RECONNECT_MS: u64 = 10_000;
 
 pub(super) struct Link {
     route: Route,
-    kind: PeerKind,
+    kind: RemoteKind,
     /// The unpredictable start of the ids of the pings.
     ping_prefix: String,
     state: Mutex<State>,
@@ -45,9 +45,9 @@ struct State {
     replies: Vec<u8>,
     answers: Vec<u64>,
     /// A component's new connection.
-    offered: Option<PeerStream>,
+    offered: Option<RemoteStream>,
     is_connected: bool,
-    /// Whether this gateway or a former one has had a stream to the peer.
+    /// Whether this gateway or a former one has had a stream to the remote.
     was_reached: bool,
     expected_until: u64,
     /// Why the last attempt to connect failed.
@@ -84,14 +84,14 @@ impl Gateway {
     /// The link for the stanzas between the domains of two addresses.
     pub(super) fn link(self: &Arc<Self>, local: &Jid, remote: &Jid) -> Arc<Link> {
         let domain = |jid: &Jid| BareJid::from_stored(jid.domain());
-        let kind = self.transport.kind_of(remote.domain()).unwrap_or(PeerKind::Server);
+        let kind = self.transport.kind_of(remote.domain()).unwrap_or(RemoteKind::Server);
         let route = match kind {
-            PeerKind::Host => Route { local: self.domains.rooms.clone(), remote: self.domains.accounts.clone() },
-            PeerKind::Component => Route { local: self.domains.accounts.clone(), remote: domain(remote) },
-            PeerKind::Server => Route { local: domain(local), remote: domain(remote) },
+            RemoteKind::Host => Route { local: self.domains.rooms.clone(), remote: self.domains.accounts.clone() },
+            RemoteKind::Component => Route { local: self.domains.accounts.clone(), remote: domain(remote) },
+            RemoteKind::Server => Route { local: domain(local), remote: domain(remote) },
         };
         let mut links = self.links.locked();
-        let link = links.entry((route.clone(), kind == PeerKind::Component)).or_insert_with(|| {
+        let link = links.entry((route.clone(), kind == RemoteKind::Component)).or_insert_with(|| {
             let ping_prefix = seed::fresh()[..8].iter().map(|byte| format!("{byte:02x}")).collect();
             let link = Arc::new(Link { route, kind, ping_prefix, state: Mutex::default(), changed: Notify::new() });
             self.link_tasks.spawn(task::run(self.clone(), link.clone()));
@@ -128,7 +128,7 @@ impl Link {
         self.change(|state| state.answers.extend(number.filter(|_| state.answers.len() < ANSWERS_MAX)));
     }
 
-    pub fn offer(&self, stream: PeerStream) {
+    pub fn offer(&self, stream: RemoteStream) {
         self.change(|state| state.offered = Some(stream));
     }
 
@@ -137,7 +137,7 @@ impl Link {
         (state.was_reached, state.expected_until) = (true, ticks::now() + RECONNECT_MS);
     }
 
-    /// Whether the peer has no connection, and is not expected back from a former gateway.
+    /// Whether the remote has no connection, and is not expected back from a former gateway.
     pub fn is_absent(&self) -> bool {
         !self.is_connected() && ticks::now() >= self.state.locked().expected_until
     }
@@ -158,7 +158,7 @@ impl Link {
 
     /// What `cluster status` says about the host.
     pub fn warning(&self) -> Option<String> {
-        let state = Some(self.state.locked()).filter(|_| self.kind == PeerKind::Host)?;
+        let state = Some(self.state.locked()).filter(|_| self.kind == RemoteKind::Host)?;
         if let Some(failure) = &state.failure {
             return Some(format!("the gateway has no stream to the host: {failure}"));
         }

@@ -1,4 +1,4 @@
-//! Takes the stanzas of peers. Nothing here waits: the answer to a ping must get through while a session waits for the writer.
+//! Takes the stanzas of remotes. Nothing here waits: the answer to a ping must get through while a session waits for the writer.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use conclave_xmpp::{BareJid, Encoded, Jid, Stanza, StanzaError, ns};
 
 use super::Gateway;
 use super::addresses::Address;
-use crate::peers::{PeerStream, Receiver};
+use crate::peers::{Receiver, RemoteStream};
 
 /// The highest value of `account_bytes_per_minute`. A domain gets no more, so that its arithmetic cannot overflow.
 const BYTES_PER_MINUTE_MAX: u64 = 1 << 40;
@@ -44,7 +44,7 @@ impl Receiver for Reader {
         self.0.link(to, from).reply(&reply.for_receiver(from.as_str()));
     }
 
-    fn component(&self, domain: BareJid, stream: PeerStream) {
+    fn component(&self, domain: BareJid, stream: RemoteStream) {
         self.0.link(&self.0.domains.accounts, &domain).offer(stream);
     }
 }

@@ -19,7 +19,7 @@ use tokio::time::timeout;
 use super::Gateway;
 use super::addresses::Address;
 use super::link::Link;
-use crate::peers::PeerKind;
+use crate::peers::RemoteKind;
 
 /// The relay binds the domain sessions for this many stanzas at once.
 const BATCH_STANZAS: usize = 256;
@@ -60,7 +60,7 @@ impl Gateway {
         // After a change of the setting `accounts`, the host would end the stream for a sender of its own domain.
         let kind = self.transport.kind_of(to.domain()).filter(|_| !self.domains.is_remote(&from)).ok_or(Undelivered::NoServer)?;
         let can_bounce = can_bounce(&stanza);
-        if kind == PeerKind::Component && can_bounce && self.link(&from, &to).is_absent() {
+        if kind == RemoteKind::Component && can_bounce && self.link(&from, &to).is_absent() {
             return Err(Undelivered::Crowded);
         }
         let (jid, mut addresses) = (domain_session(&to, &from), self.addresses.locked());

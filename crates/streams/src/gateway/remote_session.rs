@@ -22,7 +22,7 @@ use super::addresses::{Address, Work};
 use super::link::Outlet;
 use crate::router;
 
-/// How many sessions in a row try to tell an address that it has left a room. Each lasts `remote_patience_seconds` if the peer is
+/// How many sessions in a row try to tell an address that it has left a room. Each lasts `remote_patience_seconds` if the remote is
 /// away.
 const NOTICE_TRIES: u32 = 10;
 
@@ -177,7 +177,7 @@ impl RemoteSession {
         }
         let RemoteStanza { from, stanza, .. } = *remote;
         if objects_to_presence(&stanza) || (needs_seat(&stanza) && !session.handle().has_seats()) {
-            // The peer bounces every stanza to a client that has gone. Those errors must not delay the client's next join.
+            // The remote bounces every stanza to a client that has gone. Those errors must not delay the client's next join.
             return;
         }
         if rooms::may_enter(&stanza)

@@ -56,7 +56,7 @@ impl Gateway {
         for (payer, mut queues) in by_payer {
             let max = if payer == Payer::All { QUEUE_BYTES_MAX } else { self.node.settings.limits.remote_queue_bytes_max };
             let sum: usize = queues.iter().map(|(bytes, _)| bytes).sum();
-            // One long message to a large room can exceed the limit. That ends nobody while the peer catches up.
+            // One long message to a large room can exceed the limit. That ends nobody while the remote catches up.
             if before.get(&payer).is_some_and(|before| sum >= *before) {
                 take_longest(&mut queues, max)
                     .iter()

@@ -9,14 +9,14 @@ use conclave_xmpp::component::FromComponent;
 use conclave_xmpp::peer::End;
 use tokio::time::timeout;
 
-use super::connection::{Io, PeerConnection, Permits};
-use super::{Listener, PeerStream, Streams};
+use super::connection::{Io, Permits, RemoteConnection};
+use super::{Listener, RemoteStream, Streams};
 
 pub(super) async fn admit(streams: Arc<Streams>, address: SocketAddr, io: Io, permits: Permits) {
     let transport = &streams.transport;
     let secrets = transport.policy.borrow().components();
     let mut connection =
-        PeerConnection::new(io, FromComponent::begin(transport.domains(), secrets.clone(), seed::fresh(), transport.limits()));
+        RemoteConnection::new(io, FromComponent::begin(transport.domains(), secrets.clone(), seed::fresh(), transport.limits()));
     let late = |_| Err(End::ours(StreamCondition::ConnectionTimeout, "the handshake took too long"));
     let domain = match timeout(transport.proof_max(), connection.proven()).await.unwrap_or_else(late) {
         Ok(domain) => domain,
@@ -30,7 +30,7 @@ pub(super) async fn admit(streams: Arc<Streams>, address: SocketAddr, io: Io, pe
     };
     let listed = domain.clone();
     let revoked = transport.revoked(move |policy| policy.components().get(&listed) == secrets.get(&listed));
-    let (stream, reading) = PeerStream::split(connection, streams.gate.clone(), revoked, permits);
+    let (stream, reading) = RemoteStream::split(connection, streams.gate.clone(), revoked, permits);
     if let Some(receiver) = streams.gate.receiver() {
         receiver.component(domain, stream);
         tokio::spawn(reading);

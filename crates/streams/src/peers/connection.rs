@@ -1,4 +1,4 @@
-//! Drives the machine of a peer's stream over a connection.
+//! Drives the machine of a remote's stream over a connection.
 
 use std::future::poll_fn;
 use std::io;
@@ -17,16 +17,16 @@ use tokio::time::timeout;
 /// Timeout for closing a stream. A gateway that stops waits this long before its successor can begin.
 pub(super) const CLOSE_MAX: Duration = Duration::from_millis(300);
 
-/// Timeout for one address of a peer to answer. After it, the next address is tried.
+/// Timeout for one address of a remote to answer. After it, the next address is tried.
 pub(super) const ADDRESS_MAX: Duration = Duration::from_secs(5);
 
 /// The size of one read: a whole TLS record.
 const READ_BYTES: usize = 16 * 1024;
 
-/// The most bytes of negotiation that may wait for a peer, which could otherwise ask for ever and read no answer.
+/// The most bytes of negotiation that may wait for a remote, which could otherwise ask for ever and read no answer.
 const UNSENT_BYTES_MAX: usize = 64 * 1024;
 
-/// Finds a vanished peer on an idle connection within two minutes, and keeps the entries of NATs alive.
+/// Finds a vanished remote on an idle connection within two minutes, and keeps the entries of NATs alive.
 const KEEPALIVE: TcpKeepalive =
     TcpKeepalive::new().with_time(Duration::from_secs(60)).with_interval(Duration::from_secs(15)).with_retries(4);
 
@@ -39,16 +39,16 @@ pub(super) type Io = Box<dyn Duplex>;
 /// Whatever must live as long as a connection, such as its slot.
 pub(super) type Permits = Box<dyn Send>;
 
-pub(super) struct PeerConnection<R> {
+pub(super) struct RemoteConnection<R> {
     pub io: Io,
     pub machine: Machine<R>,
     unsent: Vec<u8>,
     has_said_farewell: bool,
 }
 
-impl<R: Role> PeerConnection<R> {
-    pub fn new(io: Io, machine: Machine<R>) -> PeerConnection<R> {
-        PeerConnection { io, machine, unsent: Vec::new(), has_said_farewell: false }
+impl<R: Role> RemoteConnection<R> {
+    pub fn new(io: Io, machine: Machine<R>) -> RemoteConnection<R> {
+        RemoteConnection { io, machine, unsent: Vec::new(), has_said_farewell: false }
     }
 
     /// The next event other than `Send`. Reads on while a write is blocked. Cancel-safe.
@@ -86,7 +86,7 @@ impl<R: Role> PeerConnection<R> {
         std::mem::replace(&mut self.io, Box::new(tokio::io::empty()))
     }
 
-    /// Queues the end of our stream, once. The peer's stream can still be read (RFC 6120 §4.4).
+    /// Queues the end of our stream, once. The remote's stream can still be read (RFC 6120 §4.4).
     pub fn say_farewell(&mut self, error: Option<&StreamError>) {
         if !std::mem::replace(&mut self.has_said_farewell, true) {
             self.unsent.extend(self.machine.farewell(error).as_bytes());
@@ -106,7 +106,7 @@ impl<R: Role> PeerConnection<R> {
         let _ = timeout(CLOSE_MAX, closing).await;
     }
 
-    /// Discards input until the peer closes. Unread bytes would reset the connection, and the peer could lose our stream error.
+    /// Discards input until the remote closes. Unread bytes would reset the connection, and the remote could lose our stream error.
     pub async fn drain(&mut self, end: &End) {
         if end.error().is_some() {
             let _ = tokio::io::copy(&mut self.io, &mut tokio::io::sink()).await;
@@ -114,7 +114,7 @@ impl<R: Role> PeerConnection<R> {
     }
 
     fn poll_read(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        // If a write fails, the read still gets what the peer sent before, and then fails too.
+        // If a write fails, the read still gets what the remote sent before, and then fails too.
         let _ = self.poll_send(context);
         let mut bytes = [MaybeUninit::uninit(); READ_BYTES];
         let mut buffer = ReadBuf::uninit(&mut bytes);

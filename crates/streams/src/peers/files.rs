@@ -1,4 +1,4 @@
-//! Reads the files of the settings for peers, as editors and shells save them. No error quotes a line, which may hold a secret.
+//! Reads the files of the settings for remotes, as editors and shells save them. No error quotes a line, which may hold a secret.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -32,14 +32,14 @@ pub(crate) fn turn_secret(servers: &[IceServer], path: Option<&Path>) -> Result<
     secret("turn_secret_file", path, ("the TURN server", "`static-auth-secret` of the TURN server"))
 }
 
-/// Reads a secret that this node shares with `peer`, which keeps it at `source`.
-fn secret(key: &str, path: &Path, (peer, source): (&str, &str)) -> Result<String, String> {
+/// Reads a secret that this node shares with `remote`, which keeps it at `source`.
+fn secret(key: &str, path: &Path, (remote, source): (&str, &str)) -> Result<String, String> {
     read_lines(key, path, |lines| {
-        // A lone line is the secret even if it begins with #, because the peer's operator has chosen it.
+        // A lone line is the secret even if it begins with #, because the remote's operator has chosen it.
         let mut secrets = lines.iter().filter(|(_, line)| lines.len() == 1 || !line.starts_with('#'));
         match (secrets.next(), secrets.next()) {
             (Some((_, secret)), None) => Ok((*secret).to_owned()),
-            (_, Some((number, _))) => Err(format!("has a second secret in line {number}; keep only the one that {peer} has")),
+            (_, Some((number, _))) => Err(format!("has a second secret in line {number}; keep only the one that {remote} has")),
             (None, None) => Err(format!("holds no secret; copy it from {source}")),
         }
     })

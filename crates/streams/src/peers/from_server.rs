@@ -13,19 +13,19 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 use tracing::debug;
 
-use super::connection::{CLOSE_MAX, Io, PeerConnection, Permits};
+use super::connection::{CLOSE_MAX, Io, Permits, RemoteConnection};
 use super::quotas::Pace;
 use super::trust::Trust;
-use super::{Listener, PeerKind, Streams, to_server};
+use super::{Listener, RemoteKind, Streams, to_server};
 
-/// A stream without stanzas is closed after this time, to free its slot. The peer opens another when it needs one.
+/// A stream without stanzas is closed after this time, to free its slot. The remote opens another when it needs one.
 const IDLE_MAX: Duration = Duration::from_secs(60 * 60);
 
 struct Incoming<'a> {
     streams: &'a Arc<Streams>,
     trust: &'a Trust,
     address: SocketAddr,
-    connection: PeerConnection<FromServer>,
+    connection: RemoteConnection<FromServer>,
     /// When the stream has been unproven or idle for too long.
     deadline: Instant,
     /// Counts the stream for its address, and after the proof for its domain.
@@ -43,10 +43,10 @@ pub(super) async fn serve(streams: Arc<Streams>, listener: Listener, address: So
             Err(why) => return transport.note_refusal(listener, address, why),
         };
     let policy = transport.policy.subscribe();
-    let is_allowed = Box::new(move |domain: &str| policy.borrow().kind_of(domain) == Some(PeerKind::Server));
+    let is_allowed = Box::new(move |domain: &str| policy.borrow().kind_of(domain) == Some(RemoteKind::Server));
     let machine =
         FromServer::begin(transport.domains(), is_allowed, transport.dialback_secret, seed::fresh(), transport.limits());
-    let (connection, deadline) = (PeerConnection::new(io, machine), Instant::now() + transport.proof_max());
+    let (connection, deadline) = (RemoteConnection::new(io, machine), Instant::now() + transport.proof_max());
     let mut incoming = Incoming {
         streams: &streams,
         trust,
@@ -151,7 +151,7 @@ impl Incoming<'_> {
         self.dialbacks.spawn(async move {
             let outcome = to_server::verify(&transport, &claim).await.map(|()| dialback.succeeded()).map_err(|end| {
                 transport.note_refusal(Listener::Server, address, format!("cannot verify that it is {}: {end}", claim.remote));
-                // The peer gets no details, with which it could explore the node's network.
+                // The remote gets no details, with which it could explore the node's network.
                 if matches!(end, End::Rejected(_)) { Condition::Forbidden } else { Condition::RemoteServerNotFound }
             });
             (claim, outcome)

@@ -7,11 +7,11 @@ use conclave_xmpp::component::ToHost;
 use conclave_xmpp::peer::End;
 use tokio::net::{TcpStream, lookup_host};
 
-use super::connection::{ADDRESS_MAX, PeerConnection, broken, tuned, within};
+use super::connection::{ADDRESS_MAX, RemoteConnection, broken, tuned, within};
 use super::{Transport, files};
 
 /// Uses the first address that answers. The operator has chosen the addresses, so the guard does not judge them.
-pub(super) async fn connect(transport: &Transport) -> Result<PeerConnection<ToHost>, String> {
+pub(super) async fn connect(transport: &Transport) -> Result<RemoteConnection<ToHost>, String> {
     let secret = files::in_background(&transport.settings, files::host_secret).await.ok_or("the node is stopping")??;
     let mut failures = Vec::new();
     for host in &transport.settings.host {
@@ -31,10 +31,10 @@ pub(super) async fn connect(transport: &Transport) -> Result<PeerConnection<ToHo
     Err(failures.join("; "))
 }
 
-async fn open(transport: &Transport, address: SocketAddr, secret: &str) -> Result<PeerConnection<ToHost>, End> {
+async fn open(transport: &Transport, address: SocketAddr, secret: &str) -> Result<RemoteConnection<ToHost>, End> {
     let tcp = tuned(TcpStream::connect(address).await.map_err(broken)?);
     let machine = ToHost::begin(transport.settings.service_domain.clone(), secret.to_owned(), transport.limits());
-    let mut connection = PeerConnection::new(Box::new(tcp), machine);
+    let mut connection = RemoteConnection::new(Box::new(tcp), machine);
     connection.proven().await.map(|_| connection)
 }
 

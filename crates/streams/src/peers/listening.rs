@@ -39,7 +39,7 @@ struct Port {
     transport: Arc<Transport>,
     forwarding: Forwarding,
     cluster: Cluster,
-    /// Closes the listener before a handover, so that peers try their next address.
+    /// Closes the listener before a handover, so that remotes try their next address.
     leaving: CancellationToken,
     /// Closes the forwarded connections.
     shutdown: CancellationToken,
@@ -68,8 +68,8 @@ impl Service for Port {
         &self.transport.settings.proxy_protocol_from
     }
 
-    async fn serve(self: Arc<Self>, tcp: TcpStream, peer: RemoteEnd, slot: ConnectionSlot) {
-        let (tcp, address) = (tuned(tcp), peer.socket());
+    async fn serve(self: Arc<Self>, tcp: TcpStream, remote: RemoteEnd, slot: ConnectionSlot) {
+        let (tcp, address) = (tuned(tcp), remote.socket());
         match self.shutdown.run_until_cancelled(self.await_gateway(address)).await {
             Some(Ok(Gateway::Here(streams))) => streams.accept(self.listener, address, Box::new(tcp), Box::new(slot)),
             Some(Ok(Gateway::At(node, call))) => tokio::select! {
@@ -82,14 +82,14 @@ impl Service for Port {
         }
     }
 
-    fn turn_away(self: &Arc<Self>, _: TcpStream, peer: RemoteEnd, (why, max): (TurnedAway, usize), _: &Farewells) {
+    fn turn_away(self: &Arc<Self>, _: TcpStream, remote: RemoteEnd, (why, max): (TurnedAway, usize), _: &Farewells) {
         let text = match (why, self.listener) {
             (TurnedAway::AddressMax, _) => format!("its address has reached `connections_per_address_max` ({max})"),
             (TurnedAway::OpenFiles, _) => "the node has reached its open file limit".to_owned(),
             (_, Listener::Component) => format!("the node has {max} connections of components"),
             _ => format!("the node has reached `s2s_streams_max` ({max})"),
         };
-        self.transport.note_refusal(self.listener, peer.socket(), text);
+        self.transport.note_refusal(self.listener, remote.socket(), text);
     }
 }
 

@@ -1,4 +1,4 @@
-//! Which kind of peer serves a domain, by the current settings.
+//! Which kind of remote serves a domain, by the current settings.
 
 use std::borrow::Cow;
 
@@ -7,7 +7,7 @@ use conclave_config::{AccountsAt, ServiceTerms, Settings};
 use conclave_xmpp::BareJid;
 use conclave_xmpp::component::Secrets;
 
-use super::PeerKind;
+use super::RemoteKind;
 
 /// Compares domains by their A-labels, so that the other spelling of an internationalised name evades no rule.
 pub(super) struct Policy {
@@ -28,17 +28,17 @@ impl Policy {
         Policy { terms, ours, has_s2s: settings.has_s2s(), secrets }
     }
 
-    pub fn kind_of(&self, domain: &str) -> Option<PeerKind> {
+    pub fn kind_of(&self, domain: &str) -> Option<RemoteKind> {
         if self.terms.accounts == AccountsAt::Host {
-            return Some(PeerKind::Host);
+            return Some(RemoteKind::Host);
         }
         let name = a_labels(domain);
         if let Some(component) = self.secrets.keys().find(|component| a_labels(component.as_str()) == name) {
-            return (component.as_str() == domain).then_some(PeerKind::Component);
+            return (component.as_str() == domain).then_some(RemoteKind::Component);
         }
         let is_ours = self.ours.iter().any(|ours| ours.as_str() == name);
         // Preparation turns some Unicode dots into a final one, with which DNS would still find the denied domain.
-        (self.has_s2s && !is_ours && !name.ends_with('.') && self.terms.allows_server(&name)).then_some(PeerKind::Server)
+        (self.has_s2s && !is_ours && !name.ends_with('.') && self.terms.allows_server(&name)).then_some(RemoteKind::Server)
     }
 
     /// The components that may connect now.

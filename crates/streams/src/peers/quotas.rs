@@ -98,7 +98,7 @@ fn with_descriptor(streams: &Arc<Semaphore>) -> Result<Permits, &'static str> {
     Ok(Box::new((slot(streams)?, Descriptor::take(Purpose::Client).ok_or("the gateway has reached its open file limit")?)))
 }
 
-/// Counts one dialback. Dropping it counts as a failure, so a peer gains nothing by disconnecting.
+/// Counts one dialback. Dropping it counts as a failure, so a remote gains nothing by disconnecting.
 pub(super) struct Dialback {
     of_address: Option<OwnedSemaphorePermit>,
     _stream: Permits,

@@ -1,4 +1,4 @@
-//! Reads all that the settings for peers refer to. A node does so first, so that a wrong file stops its start.
+//! Reads all that the settings for remotes refer to. A node does so first, so that a wrong file stops its start.
 
 use conclave_config::Settings;
 use conclave_xmpp::component::Secrets;

@@ -1,4 +1,4 @@
-//! All connections with peers, for as long as this node is the gateway.
+//! All connections with remotes, for as long as this node is the gateway.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
@@ -10,9 +10,11 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::debug;
 
-use super::connection::{CLOSE_MAX, Io, PeerConnection, Permits};
+use super::connection::{CLOSE_MAX, Io, Permits, RemoteConnection};
 use super::quotas::Quotas;
-use super::{ConnectError, Listener, PeerKind, PeerStream, Receiver, Route, Transport, components, from_server, host, to_server};
+use super::{
+    ConnectError, Listener, Receiver, RemoteKind, RemoteStream, Route, Transport, components, from_server, host, to_server,
+};
 
 pub struct Streams {
     pub(super) transport: Arc<Transport>,
@@ -61,7 +63,7 @@ impl Streams {
     }
 
     /// Makes one attempt to open and authenticate a stream to the host or to another server. Cancel-safe.
-    pub async fn connect(&self, route: &Route) -> Result<PeerStream, ConnectError> {
+    pub async fn connect(&self, route: &Route) -> Result<RemoteStream, ConnectError> {
         let connected = self.closing.run_until_cancelled(Box::pin(self.open(route))).await;
         connected.unwrap_or_else(|| Err("this node is no longer the gateway".to_owned())).map_err(ConnectError)
     }
@@ -90,33 +92,33 @@ impl Streams {
         }
     }
 
-    async fn open(&self, route: &Route) -> Result<PeerStream, String> {
+    async fn open(&self, route: &Route) -> Result<RemoteStream, String> {
         let remote = &route.remote;
         match self.transport.kind_of(remote.as_str()) {
-            Some(kind @ PeerKind::Host) => {
+            Some(kind @ RemoteKind::Host) => {
                 let connected = host::connect(&self.transport).await;
                 *self.host_failure.locked() = connected.as_ref().err().cloned();
                 Ok(self.start(connected?, route, kind, Box::new(())))
             }
-            Some(kind @ PeerKind::Server) => {
+            Some(kind @ RemoteKind::Server) => {
                 let permits = self.quotas.outgoing(&route.remote)?;
                 Ok(self.start(to_server::connect(&self.transport, route).await?, route, kind, permits))
             }
-            Some(PeerKind::Component) => Err(format!("the component {remote} is not connected; check that it runs")),
+            Some(RemoteKind::Component) => Err(format!("the component {remote} is not connected; check that it runs")),
             None => Err(format!("this cluster does not federate with {remote}; see `s2s`, `s2s_allow` and `s2s_deny`")),
         }
     }
 
     fn start(
         &self,
-        connection: PeerConnection<impl Role + Send + 'static>,
+        connection: RemoteConnection<impl Role + Send + 'static>,
         route: &Route,
-        kind: PeerKind,
+        kind: RemoteKind,
         permits: Permits,
-    ) -> PeerStream {
+    ) -> RemoteStream {
         let remote = route.remote.clone();
         let revoked = self.transport.revoked(move |policy| policy.kind_of(remote.as_str()) == Some(kind));
-        let (stream, reading) = PeerStream::split(connection, self.gate.clone(), revoked, permits);
+        let (stream, reading) = RemoteStream::split(connection, self.gate.clone(), revoked, permits);
         tokio::spawn(reading);
         stream
     }

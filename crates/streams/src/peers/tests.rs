@@ -25,7 +25,7 @@ const LISTS_COMPONENTS: &str = "domain = 'a.example'\nc2s = ['127.0.0.1:0']\npla
 
 struct Recorder {
     lines: mpsc::UnboundedSender<String>,
-    components: mpsc::UnboundedSender<PeerStream>,
+    components: mpsc::UnboundedSender<RemoteStream>,
     replaced: CancellationToken,
 }
 
@@ -42,7 +42,7 @@ impl Receiver for Recorder {
         let _ = self.lines.send(format!("refused {from}"));
     }
 
-    fn component(&self, _: BareJid, stream: PeerStream) {
+    fn component(&self, _: BareJid, stream: RemoteStream) {
         let _ = self.components.send(stream);
     }
 }
@@ -53,7 +53,7 @@ struct Site {
     streams: Arc<Streams>,
     /// The id of each stanza that has come.
     lines: mpsc::UnboundedReceiver<String>,
-    components: mpsc::UnboundedReceiver<PeerStream>,
+    components: mpsc::UnboundedReceiver<RemoteStream>,
     replaced: CancellationToken,
 }
 
@@ -74,14 +74,14 @@ impl Site {
         let (listener, streams) = (TcpListener::bind("127.0.0.1:0").await.unwrap(), self.streams.clone());
         let address = listener.local_addr().unwrap();
         tokio::spawn(async move {
-            while let Ok((tcp, peer)) = listener.accept().await {
-                streams.clone().accept(kind, peer, Box::new(connection::tuned(tcp)), Box::new(()));
+            while let Ok((tcp, remote)) = listener.accept().await {
+                streams.clone().accept(kind, remote, Box::new(connection::tuned(tcp)), Box::new(()));
             }
         });
         address
     }
 
-    async fn connect(&self, remote: &str) -> Result<PeerStream, ConnectError> {
+    async fn connect(&self, remote: &str) -> Result<RemoteStream, ConnectError> {
         let route = Route { local: self.streams.transport.settings.domain.clone(), remote: BareJid::parse(remote).unwrap() };
         soon(self.streams.connect(&route)).await
     }
@@ -113,7 +113,7 @@ async fn soon<T>(work: impl Future<Output = T>) -> T {
     tokio::time::timeout(Duration::from_secs(20), work).await.unwrap()
 }
 
-async fn send(stream: &mut PeerStream, from: &str, to: &str, id: &str) {
+async fn send(stream: &mut RemoteStream, from: &str, to: &str, id: &str) {
     stream.write_all(format!("<message from='{from}' to='{to}' id='{id}'/>").as_bytes()).await.unwrap();
     stream.flush().await.unwrap();
 }

@@ -1,4 +1,4 @@
-//! What every node knows of its peers, whether it is the gateway or not.
+//! What every node knows of its remotes, whether it is the gateway or not.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, Weak};
@@ -19,7 +19,7 @@ use tracing::{debug, warn};
 
 use super::policy::Policy;
 use super::setup::Federation;
-use super::{Listener, PeerKind, Receiver, Setup, Streams, files, listening};
+use super::{Listener, Receiver, RemoteKind, Setup, Streams, files, listening};
 use crate::clients::parser_limits;
 
 pub struct Transport {
@@ -36,7 +36,7 @@ pub struct Transport {
 }
 
 impl Transport {
-    /// Starts accepting peers on `listeners` and from other nodes, and follows the settings and their files.
+    /// Starts accepting remotes on `listeners` and from other nodes, and follows the settings and their files.
     pub fn start(
         node: &Node,
         mut setup: Setup,
@@ -73,8 +73,8 @@ impl Transport {
         })
     }
 
-    /// Which kind of peer serves `domain`; `None` if there is no way to it, or if it is denied.
-    pub fn kind_of(&self, domain: &str) -> Option<PeerKind> {
+    /// Which kind of remote serves `domain`; `None` if there is no way to it, or if it is denied.
+    pub fn kind_of(&self, domain: &str) -> Option<RemoteKind> {
         self.policy.borrow().kind_of(domain)
     }
 
@@ -103,7 +103,7 @@ impl Transport {
         self.gateway.send_if_modified(|known| std::mem::replace(known, gateway) != gateway);
     }
 
-    /// Makes this node serve the peers itself, until the result is aborted or closed. Aborts the result of an earlier call.
+    /// Makes this node serve the remotes itself, until the result is aborted or closed. Aborts the result of an earlier call.
     pub fn open(self: &Arc<Self>, receiver: Arc<dyn Receiver>) -> Arc<Streams> {
         let streams = Arc::new(Streams::new(self.clone(), receiver));
         let former = std::mem::replace(&mut *self.streams.locked(), Arc::downgrade(&streams));
@@ -141,13 +141,13 @@ impl Transport {
         }
     }
 
-    /// Logs why a peer was refused, at most once a minute.
+    /// Logs why a remote was refused, at most once a minute.
     pub(super) fn note_refusal(&self, listener: Listener, address: SocketAddr, why: impl std::fmt::Display) {
-        let (log, peer) = match listener {
+        let (log, remote) = match listener {
             Listener::Component => (&self.refused_components, "a component"),
             Listener::Server | Listener::ServerTls => (&self.refused_servers, "another server"),
         };
-        log.note((address, format!("refused {peer}: {why}")), |(address, text), number| {
+        log.note((address, format!("refused {remote}: {why}")), |(address, text), number| {
             warn!(name: "remote_refused", address = %address.ip().to_canonical(), number, "{text}");
         });
     }

@@ -52,7 +52,7 @@ impl Trust {
         Arc::make_mut(&mut self.roots.locked()).roots.splice(self.of_system.., added);
     }
 
-    /// The handshake of an outgoing stream. It fails unless the peer's certificate is valid for `domain`.
+    /// The handshake of an outgoing stream. It fails unless the remote's certificate is valid for `domain`.
     pub async fn connect(&self, io: Io, domain: &str, is_direct_tls: bool) -> Result<Io, End> {
         let name = server_name(domain).ok_or_else(|| End::Broken(format!("no certificate can be valid for {domain}")))?;
         let mut config = ClientConfig::builder_with_provider(self.provider.clone())
@@ -65,7 +65,7 @@ impl Trust {
         Ok(Box::new(TlsConnector::from(Arc::new(config)).connect(name, io).await.map_err(failed)?))
     }
 
-    /// The handshake of an incoming stream. Also returns the check whether the peer's certificate is valid for a domain.
+    /// The handshake of an incoming stream. Also returns the check whether the remote's certificate is valid for a domain.
     pub async fn accept(&self, io: Io) -> Result<(Io, DomainCheck), End> {
         let mut config = ServerConfig::builder_with_provider(self.provider.clone())
             .with_safe_default_protocol_versions()
@@ -109,7 +109,7 @@ fn failed(cause: io::Error) -> End {
     End::Broken(format!("TLS failed: {cause}{advice}"))
 }
 
-/// Takes any chain or none, and checks only that the peer has the key. A peer with a useless chain can still use dialback.
+/// Takes any chain or none, and checks only that the remote has the key. A remote with a useless chain can still use dialback.
 #[derive(Debug)]
 struct AnyChain(WebPkiSupportedAlgorithms);
 

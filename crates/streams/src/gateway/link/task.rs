@@ -1,4 +1,4 @@
-//! The task of a link: it connects, retries, and gives up on a peer that stays away.
+//! The task of a link: it connects, retries, and gives up on a remote that stays away.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -17,7 +17,7 @@ use tracing::{info, warn};
 use super::writer::{StreamEnd, Writer};
 use super::{Link, Outlet};
 use crate::gateway::Gateway;
-use crate::peers::{PeerKind, PeerStream};
+use crate::peers::{RemoteKind, RemoteStream};
 
 /// The pauses before successive attempts to connect. The last one repeats.
 const RETRY_SECONDS: [u64; 5] = [0, 1, 2, 4, 8];
@@ -41,7 +41,7 @@ pub(super) struct LinkTask {
 }
 
 pub(super) async fn run(gateway: Arc<Gateway>, link: Arc<Link>) {
-    let confirmations = Confirmations::new(if link.kind == PeerKind::Server { SERVER_PING_DELAY_MS } else { PING_DELAY_MS });
+    let confirmations = Confirmations::new(if link.kind == RemoteKind::Server { SERVER_PING_DELAY_MS } else { PING_DELAY_MS });
     let (mut task, mut failures) = (LinkTask { gateway, link, confirmations, waits_since: None }, 0);
     while let Some(connected) = task.connect(Duration::from_secs(RETRY_SECONDS[failures.min(RETRY_SECONDS.len() - 1)])).await {
         let began = ticks::now();
@@ -55,7 +55,7 @@ pub(super) async fn run(gateway: Arc<Gateway>, link: Arc<Link>) {
 
 impl LinkTask {
     /// Makes one attempt, once a stream is needed. `None` if the link ends.
-    async fn connect(&mut self, pause: Duration) -> Option<Result<PeerStream, String>> {
+    async fn connect(&mut self, pause: Duration) -> Option<Result<RemoteStream, String>> {
         let (gateway, link) = (self.gateway.clone(), self.link.clone());
         let (mut attempt, mut checks) = (pin!(attempt(&gateway, &link, pause)), ticks::every(CHECK_EVERY));
         loop {
@@ -71,13 +71,13 @@ impl LinkTask {
             let mut links = gateway.links.locked();
             // The table and this task have three references. Addresses have the others.
             if Arc::strong_count(&link) == 3 && !link.is_needed() && !link.is_connected() {
-                links.remove(&(link.route.clone(), link.kind == PeerKind::Component));
+                links.remove(&(link.route.clone(), link.kind == RemoteKind::Component));
                 return None;
             }
         }
     }
 
-    async fn serve(&mut self, stream: PeerStream) {
+    async fn serve(&mut self, stream: RemoteStream) {
         let (kind, peer) = (self.link.kind, self.link.route.remote.clone());
         info!(name: "stream_opened", ?kind, %peer, "a stream to a peer is open");
         self.link.change(|state| (state.is_connected, state.was_reached, state.failure) = (true, true, None));
@@ -99,7 +99,7 @@ impl LinkTask {
     }
 
     fn note_failure(&self, cause: String) {
-        if self.link.kind == PeerKind::Host {
+        if self.link.kind == RemoteKind::Host {
             self.gateway.hub.metrics.dependency_failures.note(Dependency::Host);
         }
 
@@ -108,7 +108,7 @@ impl LinkTask {
             warn!(name: "stream_failed", kind = ?self.link.kind, peer = %self.link.route.remote, %cause, "cannot open a stream to a peer");
         }
         state.replies = Vec::new();
-        if self.link.kind == PeerKind::Server && !state.was_reached {
+        if self.link.kind == RemoteKind::Server && !state.was_reached {
             for outlet in state.ready.drain(..) {
                 outlet.why_ended.get_or_init(|| Undelivered::NoServer);
                 outlet.end();
@@ -117,7 +117,7 @@ impl LinkTask {
     }
 
     /// Whether stanzas have waited for `remote_patience_seconds` without any confirmation. Without a lease, that is not the
-    /// peer's fault.
+    /// remote's fault.
     pub fn is_overdue(&mut self) -> bool {
         let waits = self.confirmations.oldest().is_some() || !self.link.state.locked().ready.is_empty();
         let (now, patience) = (ticks::now(), u64::from(self.gateway.node.settings.limits.remote_patience_seconds) * 1000);
@@ -137,12 +137,12 @@ impl Link {
     fn is_needed(&self) -> bool {
         let mut state = self.state.locked();
         state.ready.retain(|outlet| !outlet.handle.is_ended());
-        self.kind == PeerKind::Host || !state.ready.is_empty() || !state.replies.is_empty()
+        self.kind == RemoteKind::Host || !state.ready.is_empty() || !state.replies.is_empty()
     }
 }
 
-async fn attempt(gateway: &Gateway, link: &Link, pause: Duration) -> Result<PeerStream, String> {
-    if link.kind == PeerKind::Component {
+async fn attempt(gateway: &Gateway, link: &Link, pause: Duration) -> Result<RemoteStream, String> {
+    if link.kind == RemoteKind::Component {
         loop {
             if let Some(stream) = link.state.locked().offered.take() {
                 return Ok(stream);
@@ -159,7 +159,7 @@ async fn attempt(gateway: &Gateway, link: &Link, pause: Duration) -> Result<Peer
         let open = streams.wait_for(Option::is_some).await.ok().and_then(|open| open.clone());
         // A former gateway would make the host drop the stream of its successor.
         let may_connect =
-            if link.kind == PeerKind::Host { gateway.renew_lease().await == Some(true) } else { gateway.has_lease() };
+            if link.kind == RemoteKind::Host { gateway.renew_lease().await == Some(true) } else { gateway.has_lease() };
         match open.filter(|_| may_connect) {
             Some(open) => return open.connect(&link.route).await.map_err(|cause| cause.to_string()),
             None => sleep(gateway.renewal_interval()).await,

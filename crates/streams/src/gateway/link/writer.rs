@@ -13,7 +13,7 @@ use tokio::io::AsyncWriteExt;
 use tokio::time::{sleep_until, timeout};
 
 use super::task::{CHECK_EVERY, LinkTask};
-use crate::peers::{PeerKind, PeerStream};
+use crate::peers::{RemoteKind, RemoteStream};
 
 /// The writer takes no batch while the socket has not taken this much.
 const BUFFER_BYTES: usize = 64 * 1024;
@@ -39,7 +39,7 @@ pub(super) enum StreamEnd {
 
 pub(super) struct Writer<'a> {
     task: &'a mut LinkTask,
-    stream: PeerStream,
+    stream: RemoteStream,
     buffer: BytesMut,
     is_flushed: bool,
     /// Some components answer no IQ. Until one has answered a ping, a write confirms.
@@ -49,9 +49,9 @@ pub(super) struct Writer<'a> {
 }
 
 impl Writer<'_> {
-    pub fn new(task: &mut LinkTask, stream: PeerStream) -> Writer<'_> {
+    pub fn new(task: &mut LinkTask, stream: RemoteStream) -> Writer<'_> {
         task.link.state.locked().answers.clear();
-        let answers_pings = task.link.kind != PeerKind::Component;
+        let answers_pings = task.link.kind != RemoteKind::Component;
         Writer {
             task,
             stream,
@@ -124,7 +124,7 @@ impl Writer<'_> {
     fn must_end(&mut self) -> Option<StreamEnd> {
         let is_settled = self.is_flushed && self.task.confirmations.oldest().is_none();
         let is_replaced = self.task.link.state.locked().offered.is_some();
-        let is_idle = self.task.link.kind == PeerKind::Server && ticks::now() >= self.written_at + IDLE_MS;
+        let is_idle = self.task.link.kind == RemoteKind::Server && ticks::now() >= self.written_at + IDLE_MS;
         let ends = [
             (is_replaced, StreamEnd::Replaced),
             (self.task.is_overdue(), StreamEnd::Overdue),

@@ -14,7 +14,7 @@ async fn sites(listed: &str) -> (Site, Site) {
     (host, Site::start(with_secret("open sesame\n"), &toml))
 }
 
-async fn connected() -> [(Site, PeerStream); 2] {
+async fn connected() -> [(Site, RemoteStream); 2] {
     let (mut host, bot) = sites(&format!("{BOT} open sesame")).await;
     let (to_host, to_bot) = (bot.connect("a.example").await.unwrap(), soon(host.components.recv()).await.unwrap());
     [(host, to_bot), (bot, to_host)]
@@ -40,7 +40,7 @@ async fn a_long_stanza_costs_an_error_and_a_forged_one_the_stream() {
 }
 
 #[tokio::test]
-async fn a_closing_stream_is_read_until_the_peer_closes_too() {
+async fn a_closing_stream_is_read_until_the_remote_closes_too() {
     let [(mut host, to_bot), (_bot, mut to_host)] = connected().await;
     tokio::spawn(to_bot.close(Some(StreamError::new(StreamCondition::Conflict))));
     assert!(soon(to_host.ended()).await.contains("conflict"));
@@ -51,7 +51,7 @@ async fn a_closing_stream_is_read_until_the_peer_closes_too() {
 #[tokio::test]
 async fn a_blocked_writer_holds_up_no_reading_and_an_abort_frees_it() {
     let [(mut host, mut to_bot), (_bot, mut to_host)] = connected().await;
-    // After a closing tag, the peer reads no more.
+    // After a closing tag, the remote reads no more.
     to_bot.write_all(b"</stream:stream>").await.unwrap();
     soon(to_host.ended()).await;
     let writing = tokio::spawn(async move { to_bot.write_all(&vec![b' '; 64 << 20]).await.is_ok() });

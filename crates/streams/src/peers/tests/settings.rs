@@ -42,15 +42,15 @@ fn no_spelling_makes_a_server_of_our_own_a_components_or_a_denied_domain() {
         )
     };
     for (kind, domains) in [
-        (Some(PeerKind::Server), "b.example notbad.example"),
-        (Some(PeerKind::Component), "böt.example"),
+        (Some(RemoteKind::Server), "b.example notbad.example"),
+        (Some(RemoteKind::Component), "böt.example"),
         (None, "a.example conference.a.example a。example xn--bt-fka.example example.net"),
         (None, "bad.example sub.bad.example bad。example bad.example。 bücher.example xn--bcher-kva.example"),
     ] {
         for domain in domains.split(' ') {
             assert_eq!(
                 (policy("here").kind_of(domain), policy("host").kind_of(domain)),
-                (kind, Some(PeerKind::Host)),
+                (kind, Some(RemoteKind::Host)),
                 "{domain}"
             );
         }

@@ -13,11 +13,11 @@ use tokio::sync::watch;
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
-use super::connection::{CLOSE_MAX, Io, PeerConnection, Permits};
+use super::connection::{CLOSE_MAX, Io, Permits, RemoteConnection};
 use super::streams::Gate;
 
 /// The writing half of a stream. TLS buffers, so flush after writing. Dropping it closes the connection at once.
-pub struct PeerStream {
+pub struct RemoteStream {
     writer: Arc<Mutex<Writer>>,
     /// Why the reader has stopped. The channel closes when nothing is left to read.
     end: watch::Receiver<Option<End>>,
@@ -25,26 +25,26 @@ pub struct PeerStream {
     stanza_bytes_max: Option<usize>,
 }
 
-/// Shared with the reading task, so that an abort closes the connection while the `PeerStream` still exists.
+/// Shared with the reading task, so that an abort closes the connection while the `RemoteStream` still exists.
 struct Writer {
     half: Option<WriteHalf<Io>>,
     blocked: Option<Waker>,
 }
 
-impl PeerStream {
+impl RemoteStream {
     /// Returns the stream, and its reader for the caller to spawn. The reader also stops when `revoked` returns.
     pub(super) fn split<R: Role, F: Future<Output = End>>(
-        mut connection: PeerConnection<R>,
+        mut connection: RemoteConnection<R>,
         gate: Arc<Gate>,
         revoked: F,
         permits: Permits,
-    ) -> (PeerStream, impl Future<Output = ()>) {
+    ) -> (RemoteStream, impl Future<Output = ()>) {
         let (reader, half) = tokio::io::split(connection.take_io());
         connection.io = Box::new(tokio::io::join(reader, tokio::io::sink()));
         let writer = Arc::new(Mutex::new(Writer { half: Some(half), blocked: None }));
         let ((ended, end), aborted) = (watch::channel(None), gate.aborted.child_token());
         let stanza_bytes_max = connection.machine.stanza_bytes_max();
-        let stream = PeerStream { writer: writer.clone(), end, aborted: aborted.clone(), stanza_bytes_max };
+        let stream = RemoteStream { writer: writer.clone(), end, aborted: aborted.clone(), stanza_bytes_max };
         let reading = async move {
             let until_closed = async {
                 let end = tokio::select! { end = read(&mut connection, &gate, &aborted) => end, end = revoked => end };
@@ -61,7 +61,7 @@ impl PeerStream {
         (stream, reading)
     }
 
-    /// The size of the longest stanza that the peer takes, if it has said so (XEP-0478).
+    /// The size of the longest stanza that the remote takes, if it has said so (XEP-0478).
     pub fn stanza_bytes_max(&self) -> Option<usize> {
         self.stanza_bytes_max
     }
@@ -75,7 +75,7 @@ impl PeerStream {
         }
     }
 
-    /// Writes `error` or else the reader's stream error, and the closing tag. The peer's stanzas reach the receiver until it
+    /// Writes `error` or else the reader's stream error, and the closing tag. The remote's stanzas reach the receiver until it
     /// closes too. Takes at most 300 ms.
     pub async fn close(mut self, error: Option<StreamError>) {
         let error = error.or_else(|| self.end.borrow().as_ref()?.error().cloned());
@@ -87,7 +87,7 @@ impl PeerStream {
             while self.end.changed().await.is_ok() {}
             io::Result::Ok(())
         };
-        // The peer may be gone already.
+        // The remote may be gone already.
         let _ = timeout(CLOSE_MAX, closing).await;
     }
 
@@ -106,7 +106,7 @@ impl PeerStream {
     }
 }
 
-async fn read<R: Role>(connection: &mut PeerConnection<R>, gate: &Gate, stop: &CancellationToken) -> End {
+async fn read<R: Role>(connection: &mut RemoteConnection<R>, gate: &Gate, stop: &CancellationToken) -> End {
     loop {
         match connection.next().await {
             Ok(_) if stop.is_cancelled() => return aborted(),
@@ -120,13 +120,13 @@ fn aborted() -> End {
     End::Broken("this node dropped the connection".to_owned())
 }
 
-impl Drop for PeerStream {
+impl Drop for RemoteStream {
     fn drop(&mut self) {
         self.aborted.cancel();
     }
 }
 
-impl AsyncWrite for PeerStream {
+impl AsyncWrite for RemoteStream {
     fn poll_write(self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         self.poll(context, |half, context| half.poll_write(context, bytes))
     }
