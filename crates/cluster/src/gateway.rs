@@ -4,6 +4,9 @@
 //! holds one more such session, [`own_jid`]. That session gets the stanzas from accounts to remote addresses.
 
 pub mod confirmations;
+pub mod election;
+pub mod lease;
+pub mod leftovers;
 pub mod limits;
 mod portable;
 pub mod takeover;

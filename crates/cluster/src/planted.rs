@@ -84,6 +84,8 @@ switch::bugs! {
         HeldUnkept = "held-unkept",
         /// Planted bug: a target node takes over parked sessions from a stopping node, but does not mirror them to its standby.
         TargetWithoutStandby = "heir-unkept",
+        /// Planted bug: the gateway's lease counts from the home's answer, however late that comes.
+        LeaseFromAnswer = "lease-from-answer",
         /// Planted bug: the home answers a presence probe only after the next entry. By then the answer may be stale.
         ProbeOvertaken = "probe-overtaken",
         /// Planted bug: the home bounces a session's messages as undelivered, although the session has been resumed.

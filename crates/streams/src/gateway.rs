@@ -16,10 +16,11 @@ mod takeover;
 mod upkeep;
 
 use std::collections::HashMap;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use conclave_cluster::gateway::lease::{Lease, Renewal, StreamsChange};
+use conclave_cluster::gateway::takeover::Round;
 use conclave_muc::OwnDomains;
 use conclave_node::locks::Locked;
 use conclave_node::sessions::hub::Hub;
@@ -36,7 +37,7 @@ use tracing::{info, warn};
 use crate::peers::{Route, Streams, Transport};
 use addresses::Addresses;
 use link::Link;
-use takeover::{Leftovers, Moves};
+use takeover::{Moves, SharedLeftovers};
 
 /// A stopping gateway waits this long for each of: its last stanzas, their confirmation, and the answers of the homes.
 const LAST_WORDS_MAX: Duration = Duration::from_secs(1);
@@ -50,7 +51,7 @@ const MOVING_MAX: Duration = Duration::from_secs(2);
 /// Makes the node a candidate for the gateway, whenever its settings and the feature level allow one.
 pub fn start(node: &Arc<Node>, transport: Arc<Transport>) {
     let running = node.hub.gateway.task.token();
-    let (node, leftovers) = (node.clone(), Arc::<Leftovers>::default());
+    let (node, leftovers) = (node.clone(), Arc::<SharedLeftovers>::default());
     vital::spawn("the gateway task", async move {
         while let Some(own) = election::win(&node, &transport, &leftovers).await {
             Gateway::new(&node, &transport, &leftovers, own.handle()).serve(own).await;
@@ -68,16 +69,14 @@ struct Gateway {
     transport: Arc<Transport>,
     domains: OwnDomains,
     own: Arc<SessionHandle>,
-    /// Until this monotonic time, meta cannot have declared this node dead for its silence. Only until then may the node write to
-    /// remotes, route their stanzas, or bind and move sessions.
-    lease_until: AtomicU64,
+    lease: Mutex<Lease>,
     /// `None` until the remote sessions are listed, and while another node may have taken over.
     streams: watch::Sender<Option<Arc<Streams>>>,
     addresses: Mutex<Addresses>,
     /// By route, and by whether the remote is a component.
     links: Mutex<HashMap<(Route, bool), Arc<Link>>>,
     moves: Moves,
-    leftovers: Arc<Leftovers>,
+    leftovers: Arc<SharedLeftovers>,
     /// Cancelled when the links must close their streams.
     closing: CancellationToken,
     link_tasks: TaskTracker,
@@ -87,14 +86,20 @@ struct Gateway {
 }
 
 impl Gateway {
-    fn new(node: &Arc<Node>, transport: &Arc<Transport>, leftovers: &Arc<Leftovers>, own: &Arc<SessionHandle>) -> Arc<Gateway> {
+    fn new(
+        node: &Arc<Node>,
+        transport: &Arc<Transport>,
+        leftovers: &Arc<SharedLeftovers>,
+        own: &Arc<SessionHandle>,
+    ) -> Arc<Gateway> {
+        let me = node.hub.peers.me.borrow().node;
         Arc::new(Gateway {
             node: node.clone(),
             hub: node.hub.clone(),
             transport: transport.clone(),
             domains: node.hub.service().domains.clone(),
             own: own.clone(),
-            lease_until: AtomicU64::new(0),
+            lease: Mutex::new(Lease::new(me, own.session.clone())),
             streams: watch::Sender::new(None),
             addresses: Mutex::default(),
             links: Mutex::default(),
@@ -119,10 +124,11 @@ impl Gateway {
         if is_leaving {
             self.close_streams().await;
         } else {
-            self.lease_until.store(0, Ordering::SeqCst);
+            self.lease.locked().revoke();
         }
         self.streams.send_replace(None).inspect(|streams| streams.abort());
         self.closing.cancel();
+        self.lease.locked().resign();
         self.resigned.cancel();
         self.session_tasks.close();
         info!(name: "gateway_left", "this node is no longer the gateway");
@@ -139,29 +145,29 @@ impl Gateway {
     /// Returns when the setting `accounts` changes.
     async fn work(self: &Arc<Self>) {
         // The streams open after the listing, so that status 333 cannot follow a client's new join.
-        tokio::join!(self.renew_lease(), self.inherit_sessions(true));
+        tokio::join!(self.renew_lease(), self.inherit_sessions(Round::First));
         tokio::select! {
             _ = async { tokio::join!(self.follow_lease(), self.finish_takeover(), self.relay()) } => {}
             () = self.upkeep() => {}
         }
     }
 
-    fn has_lease(&self) -> bool {
-        ticks::now() < self.lease_until.load(Ordering::SeqCst)
-    }
-
-    /// Opens the streams once the lease holds. When it expires, they only rest at first: closing them loses what the remotes have
-    /// sent. They close by the time that another node may take over. Never returns.
+    /// Opens and aborts the streams as the lease demands. Never returns.
     async fn follow_lease(self: &Arc<Self>) {
         loop {
-            let is_open = self.streams.borrow().is_some();
-            match (self.has_lease(), is_open) {
-                (true, false) => _ = self.streams.send_replace(Some(self.transport.open(Arc::new(reader::Reader(self.clone()))))),
-                (false, true) if self.may_be_replaced() => {
+            let are_open = self.streams.borrow().is_some();
+            let timing = self.lease_timing();
+            let change = self.lease.locked().streams_change(are_open, timing, ticks::now());
+            match change {
+                Some(StreamsChange::Open) => {
+                    let streams = self.transport.open(Arc::new(reader::Reader(self.clone())));
+                    self.streams.send_replace(Some(streams));
+                }
+                Some(StreamsChange::Abort) => {
                     warn!("the cluster has not confirmed that this node is still the gateway; closing the streams to peers");
                     self.streams.send_replace(None).inspect(|streams| streams.abort());
                 }
-                _ => {}
+                None => {}
             }
             if !self.domains.has_accounts {
                 // The host cannot connect to us.
@@ -188,7 +194,7 @@ impl Gateway {
 
     async fn hand_over(&self) {
         let _ = timeout(LAST_WORDS_MAX, self.session_tasks.wait()).await;
-        self.lease_until.store(0, Ordering::SeqCst);
+        self.lease.locked().revoke();
         // The successor may be stopping too. The standby then keeps the sessions for the next gateway.
         if self.hub.offer_gateway(&self.own).await && timeout(MOVING_MAX, self.own.ended()).await.is_ok() {
             until(|| self.session_tasks.is_empty() && self.leftovers.sweep()).await;
@@ -200,7 +206,7 @@ impl Gateway {
         while !Outflow::default().ready(handle.outbound()).await {
             // Another node has fetched the snapshot. If it does not take the session, this node goes on.
             sleep(MOVING_MAX).await;
-            if self.renew_lease().await == Some(true) {
+            if self.renew_lease().await == Renewal::Confirmed {
                 handle.resume_unconfirmed();
             }
         }

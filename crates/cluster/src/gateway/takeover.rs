@@ -41,6 +41,15 @@ pub struct Inherited {
     seats: Vec<RemoteSeat>,
 }
 
+/// Which of a new gateway's listings of the remote sessions is meant.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Round {
+    /// The listing before the streams open.
+    First,
+    /// A listing that looks only for sessions that a former gateway has bound late.
+    Later,
+}
+
 impl Inherited {
     /// Joins the pages of all shards.
     pub fn by_address(pages: impl IntoIterator<Item = RemotePage>) -> BTreeMap<FullJid, Inherited> {
@@ -50,6 +59,11 @@ impl Inherited {
             seats.into_iter().for_each(|seat| all.entry(seat.session.jid.clone()).or_default().seats.push(seat));
         }
         all
+    }
+
+    /// Whether the gateway at the node `me` must take this address over, if it has no task for it yet.
+    pub fn needs_takeover(&self, round: Round, me: u32) -> bool {
+        round == Round::First || self.bound.as_ref().is_some_and(|at| at.node != me)
     }
 
     /// The presences with status 333 for all seats but those of the session that has `arrived`.

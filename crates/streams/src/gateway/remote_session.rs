@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use conclave_accounts::{RemoteStanza, rooms};
 use conclave_cluster::edge::Undelivered;
+use conclave_cluster::gateway::lease::Renewal;
 use conclave_cluster::gateway::takeover::{Inherited, unconfirmed_removals};
 use conclave_cluster::gateway::{address_of, needs_seat, objects_to_presence};
 use conclave_node::sessions::pace::{Meter, Pace};
@@ -59,7 +60,7 @@ pub(super) async fn run(gateway: Arc<Gateway>, address: Arc<Address>, inherited:
         }
         if session.handle().is_ended() {
             // The successor of this node may have ended the session. This node must then not take the address back.
-            while !gateway.resigned.is_cancelled() && gateway.renew_lease().await != Some(true) {
+            while !gateway.resigned.is_cancelled() && gateway.renew_lease().await != Renewal::Confirmed {
                 gateway.resigned.run_until_cancelled(sleep(gateway.renewal_interval())).await;
             }
         }

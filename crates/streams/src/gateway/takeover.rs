@@ -1,18 +1,20 @@
 //! Moves the remote sessions of former gateways to this node.
 
-use std::collections::HashMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use conclave_cluster::delivery::answer::BoundAt;
 use conclave_cluster::edge::PATIENCE_MS;
-use conclave_cluster::gateway::takeover::Inherited;
+use conclave_cluster::gateway::lease::Renewal;
+use conclave_cluster::gateway::leftovers::{self, LeftoverState, Leftovers};
+use conclave_cluster::gateway::takeover::{Inherited, Round};
 use conclave_node::locks::Locked;
 use conclave_node::sessions::hub::Hub;
 use conclave_node::sessions::resumption::migration::MOVES_MAX;
 use conclave_node::sessions::session::OpenSession;
 use conclave_node::sessions::session::arrival::{NotResumed, arrive, locate};
 use conclave_node::sessions::session::handle::EndCause;
+use conclave_node::ticks;
 use conclave_xmpp::Session;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep};
@@ -38,54 +40,56 @@ impl Default for Moves {
     }
 }
 
-/// The sessions of a node that was the gateway, by id. Each stays until another node takes it, or until the grace period ends.
+/// The [`Leftovers`] of this node. They outlast each period in which it is the gateway.
 #[derive(Default)]
-pub(super) struct Leftovers(Mutex<HashMap<u64, (OpenSession, Instant)>>);
+pub(super) struct SharedLeftovers(Mutex<Leftovers<OpenSession>>);
 
-impl Leftovers {
+impl SharedLeftovers {
     pub fn put(&self, hub: &Hub, session: OpenSession) {
         if session.handle().is_mirrored() {
-            self.0.locked().insert(session.handle().session.id, (session, Instant::now() + hub.grace()));
+            let until = ticks::now() + hub.grace().as_millis() as u64;
+            self.0.locked().put(session.handle().session.id, session, until);
         }
     }
 
-    /// Drops the sessions that have moved or expired. Returns whether none is left to move.
-    ///
-    /// A session that has ended for another reason keeps its seats, so that the next gateway finds them and sends status 333.
+    /// See [`Leftovers::sweep`].
     pub fn sweep(&self) -> bool {
-        let (mut all, now) = (self.0.locked(), Instant::now());
-        all.retain(|_, (session, until)| {
-            !matches!(session.handle().why_ended(), Some(EndCause::Moved | EndCause::Replaced)) && now < *until
-        });
-        all.values().all(|(session, _)| session.handle().is_ended())
+        let state_of = |session: &OpenSession| match session.handle().why_ended() {
+            None => LeftoverState::Movable,
+            Some(EndCause::Moved | EndCause::Replaced) => LeftoverState::Taken,
+            Some(_) => LeftoverState::Ended,
+        };
+        self.0.locked().sweep(state_of, ticks::now())
     }
 
     /// Takes a session back, unless it has been at another node since.
     fn take(&self, hub: &Hub, at: &BoundAt) -> Option<OpenSession> {
-        let (session, _) = self.0.locked().remove(&at.session.id)?;
-        if at.node == hub.peers.me.borrow().node && at.moves == session.handle().moves() {
+        let session = self.0.locked().remove(at.session.id)?;
+        let me = hub.peers.me.borrow().node;
+        if leftovers::is_current(at, me, session.handle().moves()) {
             return Some(session);
         }
+
         session.handle().end(EndCause::Moved);
         None
     }
 }
 
 impl Gateway {
-    /// Starts a task for each remote session that the shards know, and returns their number. Later rounds look only for sessions
-    /// that a former gateway has bound late.
-    pub(super) async fn inherit_sessions(self: &Arc<Self>, is_first_round: bool) -> usize {
+    /// Starts a task for each remote session that this node must take over, and returns their number.
+    pub(super) async fn inherit_sessions(self: &Arc<Self>, round: Round) -> usize {
         let pages = loop {
             match self.hub.remote_sessions().await {
                 Some(pages) => break pages,
                 None => sleep(AGAIN_AFTER).await,
             }
         };
-        let (me, mut addresses, mut all) =
-            (self.hub.peers.me.borrow().node, self.addresses.locked(), Inherited::by_address(pages));
-        all.retain(|jid, left| {
-            addresses.get(jid).is_none() && (is_first_round || left.bound.as_ref().is_some_and(|at| at.node != me))
-        });
+
+        let me = self.hub.peers.me.borrow().node;
+        let mut addresses = self.addresses.locked();
+        let mut all = Inherited::by_address(pages);
+        all.retain(|jid, left| addresses.get(jid).is_none() && left.needs_takeover(round, me));
+
         // A session replaces another only if its id is higher, and the former gateway's clock may have been ahead.
         all.values().filter_map(|left| left.bound.as_ref()).for_each(|at| self.hub.sessions.begin_after(at.session.id));
         let count = all.len();
@@ -105,7 +109,7 @@ impl Gateway {
         }
         // The former gateway retries a bind for this long.
         sleep(Duration::from_millis(PATIENCE_MS)).await;
-        while self.inherit_sessions(false).await > 0 {
+        while self.inherit_sessions(Round::Later).await > 0 {
             self.moves.open.wait().await;
         }
     }
@@ -139,7 +143,10 @@ impl Gateway {
             None => {
                 let at = locate(&self.hub, &session.jid.to_bare(), session.id).await?.ok_or(NotResumed::Lost)?;
                 // The holder may be this node's successor.
-                self.renew_lease().await.filter(|holds| *holds).map(|_| at).ok_or(NotResumed::NotNow)?
+                if self.renew_lease().await != Renewal::Confirmed {
+                    return Err(NotResumed::NotNow);
+                }
+                at
             }
         };
         match self.leftovers.take(&self.hub, &at) {

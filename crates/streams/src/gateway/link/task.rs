@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use conclave_cluster::edge::Undelivered;
 use conclave_cluster::gateway::confirmations::{AfterBreak, Confirmations};
+use conclave_cluster::gateway::lease::Renewal;
 use conclave_node::locks::Locked;
 use conclave_node::telemetry::dependencies::Dependency;
 use conclave_node::ticks;
@@ -159,7 +160,7 @@ async fn attempt(gateway: &Gateway, link: &Link, pause: Duration) -> Result<Remo
         let open = streams.wait_for(Option::is_some).await.ok().and_then(|open| open.clone());
         // A former gateway would make the host drop the stream of its successor.
         let may_connect =
-            if link.kind == RemoteKind::Host { gateway.renew_lease().await == Some(true) } else { gateway.has_lease() };
+            if link.kind == RemoteKind::Host { gateway.renew_lease().await == Renewal::Confirmed } else { gateway.has_lease() };
         match open.filter(|_| may_connect) {
             Some(open) => return open.connect(&link.route).await.map_err(|cause| cause.to_string()),
             None => sleep(gateway.renewal_interval()).await,
