@@ -1,5 +1,5 @@
-//! The gateway: the one node that has all streams to remotes. [`conclave_cluster::gateway`] has its rules, and [`crate::peers`] its
-//! connections.
+//! The gateway: the one node that has all streams to remotes. [`conclave_cluster::gateway`] has its rules, and [`crate::peers`]
+//! its connections.
 //!
 //! ```text
 //! remote ─► reader ─► inbox of an address ─► remote session ─► homes
@@ -34,9 +34,9 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 use tracing::{info, warn};
 
-use crate::peers::{Route, Streams, Transport};
+use crate::peers::{Streams, Transport};
 use addresses::Addresses;
-use link::Link;
+use link::{Link, LinkKey};
 use takeover::{Moves, SharedLeftovers};
 
 /// A stopping gateway waits this long for each of: its last stanzas, their confirmation, and the answers of the homes.
@@ -51,11 +51,14 @@ const MOVING_MAX: Duration = Duration::from_secs(2);
 /// Makes the node a candidate for the gateway, whenever its settings and the feature level allow one.
 pub fn start(node: &Arc<Node>, transport: Arc<Transport>) {
     let running = node.hub.gateway.task.token();
-    let (node, leftovers) = (node.clone(), Arc::<SharedLeftovers>::default());
+    let node = node.clone();
+    let leftovers = Arc::<SharedLeftovers>::default();
+
     vital::spawn("the gateway task", async move {
         while let Some(own) = election::win(&node, &transport, &leftovers).await {
             Gateway::new(&node, &transport, &leftovers, own.handle()).serve(own).await;
         }
+
         drop(running);
         // A dropped session leaves the journal, so the sessions stay until the node has migrated them.
         node.ended.cancelled().await;
@@ -73,8 +76,7 @@ struct Gateway {
     /// `None` until the remote sessions are listed, and while another node may have taken over.
     streams: watch::Sender<Option<Arc<Streams>>>,
     addresses: Mutex<Addresses>,
-    /// By route, and by whether the remote is a component.
-    links: Mutex<HashMap<(Route, bool), Arc<Link>>>,
+    links: Mutex<HashMap<LinkKey, Arc<Link>>>,
     moves: Moves,
     leftovers: Arc<SharedLeftovers>,
     /// Cancelled when the links must close their streams.
@@ -115,24 +117,29 @@ impl Gateway {
     async fn serve(self: Arc<Self>, own: OpenSession) {
         info!(name: "gateway_taken", "this node is now the gateway");
         self.report(true);
+
         let is_leaving = tokio::select! {
             () = self.keep_lease() => false,
             () = self.work() => false,
             _ = self.own.ended() => false,
             () = self.hub.gateway.leaving.cancelled() => true,
         };
+
         if is_leaving {
             self.close_streams().await;
         } else {
             self.lease.locked().revoke();
         }
-        self.streams.send_replace(None).inspect(|streams| streams.abort());
+
+        self.abort_streams();
         self.closing.cancel();
         self.lease.locked().resign();
         self.resigned.cancel();
         self.session_tasks.close();
+
         info!(name: "gateway_left", "this node is no longer the gateway");
         self.clear_report();
+
         if is_leaving {
             self.leftovers.put(&self.hub, own);
             self.hand_over().await;
@@ -146,6 +153,7 @@ impl Gateway {
     async fn work(self: &Arc<Self>) {
         // The streams open after the listing, so that status 333 cannot follow a client's new join.
         tokio::join!(self.renew_lease(), self.inherit_sessions(Round::First));
+
         tokio::select! {
             _ = async { tokio::join!(self.follow_lease(), self.finish_takeover(), self.relay()) } => {}
             () = self.upkeep() => {}
@@ -165,15 +173,22 @@ impl Gateway {
                 }
                 Some(StreamsChange::Abort) => {
                     warn!("the cluster has not confirmed that this node is still the gateway; closing the streams to peers");
-                    self.streams.send_replace(None).inspect(|streams| streams.abort());
+                    self.abort_streams();
                 }
                 None => {}
             }
+
             if !self.domains.has_accounts {
                 // The host cannot connect to us.
                 self.link(&self.domains.rooms, &self.domains.accounts);
             }
             sleep(self.renewal_interval()).await;
+        }
+    }
+
+    fn abort_streams(&self) {
+        if let Some(streams) = self.streams.send_replace(None) {
+            streams.abort();
         }
     }
 
@@ -183,9 +198,11 @@ impl Gateway {
             let is_empty = || self.addresses.locked().all().iter().all(|address| address.queued_bytes() == 0);
             let _ = timeout(LAST_WORDS_MAX, until(is_empty)).await;
         }
+
         self.closing.cancel();
         self.link_tasks.close();
         let _ = timeout(LAST_WORDS_MAX, self.link_tasks.wait()).await;
+
         let streams = self.streams.borrow().clone();
         if let Some(streams) = streams {
             streams.close().await;
@@ -195,6 +212,7 @@ impl Gateway {
     async fn hand_over(&self) {
         let _ = timeout(LAST_WORDS_MAX, self.session_tasks.wait()).await;
         self.lease.locked().revoke();
+
         // The successor may be stopping too. The standby then keeps the sessions for the next gateway.
         if self.hub.offer_gateway(&self.own).await && timeout(MOVING_MAX, self.own.ended()).await.is_ok() {
             until(|| self.session_tasks.is_empty() && self.leftovers.sweep()).await;
@@ -202,7 +220,7 @@ impl Gateway {
     }
 
     /// Waits until a session has stanzas to write. Cancel-safe.
-    async fn is_ready(&self, handle: &Arc<SessionHandle>) {
+    async fn wait_for_stanzas(&self, handle: &Arc<SessionHandle>) {
         while !Outflow::default().ready(handle.outbound()).await {
             // Another node has fetched the snapshot. If it does not take the session, this node goes on.
             sleep(MOVING_MAX).await;

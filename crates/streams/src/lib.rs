@@ -1,4 +1,4 @@
-//! Client connections: listeners, TLS and WebSocket. They parse bytes into stanzas, and route them.
+//! The connections of clients and remotes: listeners, TLS, WebSocket, the gateway, and uploads and downloads of files.
 //!
 //! The state machines of `conclave_xmpp` check what a client sends. [`connection`] executes their actions, and [`router`]
 //! forwards the stanzas.

@@ -1,5 +1,5 @@
-//! Confirms what the gateway writes to a remote. A stream can end with bytes unread, and remotes do not acknowledge stanzas. So the
-//! gateway pings the remote's domain: any answer shows that the remote has read all before that ping.
+//! Confirms what the gateway writes to a remote. A stream can end with bytes unread, and remotes do not acknowledge stanzas. So
+//! the gateway pings the remote's domain: any answer shows that the remote has read all before that ping.
 
 use std::collections::VecDeque;
 
@@ -15,7 +15,8 @@ const PING_AGAIN_MS: u64 = 1000;
 /// After this many breaks without a confirmation, one of the stanzas probably causes them.
 const BREAKS_MAX: u32 = 3;
 
-/// The unconfirmed batches to one remote, across its successive streams. `S` refers to a session. Times are monotonic milliseconds.
+/// The unconfirmed batches to one remote, across its successive streams. `S` refers to a session. Times are monotonic
+/// milliseconds.
 #[derive(Debug)]
 pub struct Confirmations<S> {
     /// The time from a batch to its ping.

@@ -1,9 +1,10 @@
-//! Removes from a stanza what is valid here, but would end a remote's stream or mean something else there. One user could otherwise
-//! cut off all users of that remote.
+//! Removes from a stanza what is valid here, but would end a remote's stream or mean something else there. One user could
+//! otherwise cut off all users of that remote.
 //!
 //! - Expat, which Prosody and ejabberd use, refuses many names that are not ASCII, and a line break in a namespace.
 //! - Prosody refuses a stanza of 25,000 elements.
-//! - A `<subject/>` in the namespace of a remote's stream passes a room's rules as a foreign element. The remote takes it for real.
+//! - A `<subject/>` in the namespace of a remote's stream passes a room's rules as a foreign element. The remote takes it for
+//!   real.
 
 use conclave_accounts::RemoteStanza;
 use conclave_xmpp::{Child, Element, Iq, Message, Presence, Stanza, ns};

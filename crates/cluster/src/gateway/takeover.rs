@@ -76,8 +76,8 @@ impl Inherited {
     }
 }
 
-/// The last presence from each room that tells a session of its leave, kick or ban. The remote may not have them, and the rooms no
-/// longer list those seats.
+/// The last presence from each room that tells a session of its leave, kick or ban. The remote may not have them, and the rooms
+/// no longer list those seats.
 pub fn unconfirmed_removals(queue: Excerpt) -> impl Iterator<Item = Encoded> {
     let by_room = queue.stanzas.into_iter().filter_map(|outgoing| {
         let Outgoing::Stanza(encoded) = outgoing else { return None };

@@ -17,8 +17,9 @@ use conclave_xmpp::backlog::{Amount, Outgoing};
 use conclave_xmpp::{BareJid, FullJid, Jid, PresenceKind, Stanza, StanzaError};
 use tokio::sync::{Notify, oneshot};
 
+use super::Gateway;
 use super::link::Link;
-use super::{Gateway, remote_session};
+use super::remote_session::{self, Takeover};
 use crate::peers::RemoteKind;
 
 /// The inbox of a user. A shared stream cannot make one sender wait, and after a join a client asks for all vCards at once.
@@ -59,7 +60,7 @@ pub(super) struct Address {
 
 #[derive(Default)]
 struct State {
-    inbox: VecDeque<(Box<RemoteStanza>, usize)>,
+    inbox: VecDeque<Inbound>,
     inbox_bytes: usize,
     /// Set while the relay waits for the session to be bound.
     binding: Option<oneshot::Sender<()>>,
@@ -68,6 +69,14 @@ struct State {
     is_waiting: bool,
     is_removed: bool,
     used_at: u64,
+}
+
+/// A stanza on its way through an inbox.
+#[derive(Clone)]
+pub(super) struct Inbound {
+    pub remote: Box<RemoteStanza>,
+    /// In bytes.
+    pub size: usize,
 }
 
 pub(super) enum Work {
@@ -98,30 +107,35 @@ impl Addresses {
             address.state.locked().used_at = ticks::now();
             return Ok(address.clone());
         }
+
         if self.check_space(gateway, &jid).is_err() && ticks::now() >= self.next_eviction {
             self.next_eviction = ticks::now() + EVICT_EVERY_MS;
             self.remove_idle(EVICT_EVERY_MS);
         }
-        self.check_space(gateway, &jid).map(|()| self.add(gateway, jid, None))
+
+        self.check_space(gateway, &jid)?;
+        Ok(self.add(gateway, jid, None))
     }
 
     fn check_space(&self, gateway: &Gateway, jid: &FullJid) -> Result<(), StanzaError> {
         let limits = &gateway.node.settings.limits;
+        let is_domain = gateway.is_domain_session(jid);
+
         let of_payer = gateway.payer(jid).and_then(|payer| self.by_payer.get(payer)).copied().unwrap_or(0);
-        let (all, max, own_max) = match gateway.is_domain_session(jid) {
-            true => (
-                self.domain_sessions,
-                2 * limits.s2s_streams_max,
-                limits.remote_sessions_per_domain_max + DOMAIN_SESSIONS_RESERVED,
-            ),
-            false => {
-                (self.by_jid.len() - self.domain_sessions, limits.remote_sessions_max, limits.remote_sessions_per_domain_max)
-            }
-        };
-        if of_payer >= own_max {
+        let reserved = if is_domain { DOMAIN_SESSIONS_RESERVED } else { 0 };
+        if of_payer >= limits.remote_sessions_per_domain_max + reserved {
             return Err(StanzaError::wait("your domain has too many sessions here; try again later"));
         }
-        if all >= max { Err(StanzaError::wait("this service has too many remote sessions; try again later")) } else { Ok(()) }
+
+        let is_full = if is_domain {
+            self.domain_sessions >= 2 * limits.s2s_streams_max
+        } else {
+            self.by_jid.len() - self.domain_sessions >= limits.remote_sessions_max
+        };
+        if is_full {
+            return Err(StanzaError::wait("this service has too many remote sessions; try again later"));
+        }
+        Ok(())
     }
 
     pub fn add(&mut self, gateway: &Arc<Gateway>, jid: FullJid, inherited: Option<Inherited>) -> Arc<Address> {
@@ -133,11 +147,15 @@ impl Addresses {
             changed: Notify::new(),
             jid: jid.clone(),
         });
+
         self.domain_sessions += usize::from(address.is_domain);
-        address.payer.iter().for_each(|payer| *self.by_payer.entry(payer.clone()).or_default() += 1);
+        if let Some(payer) = &address.payer {
+            *self.by_payer.entry(payer.clone()).or_default() += 1;
+        }
         self.by_jid.insert(jid, address.clone());
-        let inherited = inherited.map(|inherited| (inherited, gateway.moves.open.token()));
-        gateway.session_tasks.spawn(remote_session::run(gateway.clone(), address.clone(), inherited));
+
+        let takeover = inherited.map(|inherited| Takeover { inherited, open: gateway.moves.open.token() });
+        gateway.session_tasks.spawn(remote_session::run(gateway.clone(), address.clone(), takeover));
         address
     }
 
@@ -150,12 +168,17 @@ impl Addresses {
             if state.handle.take_if(|handle| is_idle && handle.is_idle()).is_none() {
                 return true;
             }
+
             state.is_removed = true;
             address.changed.notify_one();
+
             self.domain_sessions -= usize::from(address.is_domain);
-            address.payer.as_ref().and_then(|payer| self.by_payer.get_mut(payer)).into_iter().for_each(|count| *count -= 1);
+            if let Some(count) = address.payer.as_ref().and_then(|payer| self.by_payer.get_mut(payer)) {
+                *count -= 1;
+            }
             false
         });
+
         self.by_payer.retain(|_, count| *count > 0);
     }
 }
@@ -179,32 +202,39 @@ impl State {
 }
 
 impl Address {
-    /// Puts a stanza of `size` bytes into the inbox. Gives it back if the inbox is full.
-    pub fn post(&self, remote: Box<RemoteStanza>, size: usize) -> Result<(), Box<RemoteStanza>> {
-        let (mut state, max) = (self.state.locked(), if self.is_domain { DOMAIN_INBOX } else { INBOX });
-        let is_leave = matches!(&remote.stanza, Stanza::Presence(presence) if presence.kind == PresenceKind::Unavailable);
+    /// The payers against whose limits its queue counts.
+    pub fn payers(&self) -> impl Iterator<Item = Payer> {
+        self.payer.iter().cloned().map(Payer::Domain).chain([Payer::All])
+    }
+
+    /// Puts a stanza into the inbox. Gives it back if the inbox is full.
+    pub fn post(&self, inbound: Inbound) -> Result<(), Box<RemoteStanza>> {
+        let stanza = &inbound.remote.stanza;
+        let is_leave = matches!(stanza, Stanza::Presence(presence) if presence.kind == PresenceKind::Unavailable);
         // Nobody repeats a leave or an error, and without it a ghost would keep its seat.
-        let is_owed = is_leave || !remote.stanza.may_be_answered();
-        if !(Amount { stanzas: state.inbox.len() + 1, bytes: state.inbox_bytes }).is_within(if is_owed {
-            max.plus(max)
-        } else {
-            max
-        }) {
-            state
-                .handle
-                .as_ref()
-                .filter(|_| is_owed && !self.is_domain && !matches!(remote.stanza, Stanza::Iq(_)))
-                .inspect(|handle| handle.end(EndCause::MissedStanzas));
-            return Err(remote);
+        let is_owed = is_leave || !stanza.may_be_answered();
+        let usual_max = if self.is_domain { DOMAIN_INBOX } else { INBOX };
+        let max = if is_owed { usual_max.plus(usual_max) } else { usual_max };
+
+        let mut state = self.state.locked();
+        let waiting = Amount { stanzas: state.inbox.len() + 1, bytes: state.inbox_bytes };
+        if !waiting.is_within(max) {
+            let must_end = is_owed && !self.is_domain && !matches!(stanza, Stanza::Iq(_));
+            if must_end && let Some(handle) = &state.handle {
+                handle.end(EndCause::MissedStanzas);
+            }
+            return Err(inbound.remote);
         }
-        state.inbox.push_back((remote, size));
-        (state.inbox_bytes, state.used_at) = (state.inbox_bytes + size, ticks::now());
+
+        state.inbox_bytes += inbound.size;
+        state.inbox.push_back(inbound);
+        state.used_at = ticks::now();
         self.changed.notify_one();
         Ok(())
     }
 
     /// Waits until `take_work` has something. Only the address's task may call this. Cancel-safe.
-    pub async fn has_work(&self) {
+    pub async fn wait_for_work(&self) {
         while !self.state.locked().has_work() {
             self.changed.notified().await;
         }
@@ -213,13 +243,15 @@ impl Address {
     pub fn take_work(&self) -> Option<Work> {
         let mut state = self.state.locked();
         state.is_waiting = !state.has_work();
+
         if state.is_removed {
             return Some(Work::End);
         }
         if let Some(done) = state.binding.take() {
             return Some(Work::Bind(done));
         }
-        let (remote, size) = state.inbox.pop_front()?;
+
+        let Inbound { remote, size } = state.inbox.pop_front()?;
         state.inbox_bytes -= size;
         Some(Work::Route(remote))
     }
@@ -244,6 +276,7 @@ impl Address {
         if state.is_removed || state.handle.as_ref().is_some_and(|handle| handle.is_mirrored() && !handle.is_ended()) {
             return None;
         }
+
         let (done, tried) = oneshot::channel();
         state.binding = Some(done);
         self.changed.notify_one();
@@ -256,6 +289,9 @@ impl Address {
         let state = self.state.locked();
         let has_space = |queue: &Outbound| if can_bounce { !queue.is_crowded() } else { queue.has_reserve_for(stanza.len()) };
         let handle = state.handle.as_ref().filter(|handle| handle.is_mirrored() && has_space(handle.outbound()));
-        handle.inspect(|handle| handle.push(None, Outgoing::Whole(stanza.clone()))).is_some()
+        let Some(handle) = handle else { return false };
+
+        handle.push(None, Outgoing::Whole(stanza.clone()));
+        true
     }
 }

@@ -1,4 +1,5 @@
-//! A link is the way to one remote. It outlives its streams. Sessions and readers leave their work here, and the link's task writes.
+//! A link is the way to one remote. It outlives its streams. Sessions and readers leave their work here, and the link's task
+//! writes.
 
 mod task;
 mod writer;
@@ -28,6 +29,19 @@ const SECOND_STREAM_WARNING_MS: u64 = 60_000;
 
 /// After a takeover, stanzas wait this long for a component to reconnect, and do not go back.
 const RECONNECT_MS: u64 = 10_000;
+
+/// A domain gets another link if it becomes that of a component, or ceases to be.
+#[derive(PartialEq, Eq, Hash)]
+pub(super) struct LinkKey {
+    route: Route,
+    is_component: bool,
+}
+
+impl LinkKey {
+    fn new(route: &Route, kind: RemoteKind) -> LinkKey {
+        LinkKey { route: route.clone(), is_component: kind == RemoteKind::Component }
+    }
+}
 
 pub(super) struct Link {
     route: Route,
@@ -90,8 +104,9 @@ impl Gateway {
             RemoteKind::Component => Route { local: self.domains.accounts.clone(), remote: domain(remote) },
             RemoteKind::Server => Route { local: domain(local), remote: domain(remote) },
         };
+
         let mut links = self.links.locked();
-        let link = links.entry((route.clone(), kind == RemoteKind::Component)).or_insert_with(|| {
+        let link = links.entry(LinkKey::new(&route, kind)).or_insert_with(|| {
             let ping_prefix = seed::fresh()[..8].iter().map(|byte| format!("{byte:02x}")).collect();
             let link = Arc::new(Link { route, kind, ping_prefix, state: Mutex::default(), changed: Notify::new() });
             self.link_tasks.spawn(task::run(self.clone(), link.clone()));
@@ -120,7 +135,7 @@ impl Link {
     }
 
     /// Takes an IQ reply from a domain, which may answer a ping.
-    pub fn answered(&self, from: &Jid, id: &str) {
+    pub fn note_answer(&self, from: &Jid, id: &str) {
         let number = id
             .strip_prefix(&self.ping_prefix)
             .and_then(|number| number.parse::<u64>().ok())
@@ -134,7 +149,8 @@ impl Link {
 
     pub fn assume_reachable(&self) {
         let mut state = self.state.locked();
-        (state.was_reached, state.expected_until) = (true, ticks::now() + RECONNECT_MS);
+        state.was_reached = true;
+        state.expected_until = ticks::now() + RECONNECT_MS;
     }
 
     /// Whether the remote has no connection, and is not expected back from a former gateway.
@@ -158,10 +174,15 @@ impl Link {
 
     /// What `cluster status` says about the host.
     pub fn warning(&self) -> Option<String> {
-        let state = Some(self.state.locked()).filter(|_| self.kind == RemoteKind::Host)?;
+        if self.kind != RemoteKind::Host {
+            return None;
+        }
+
+        let state = self.state.locked();
         if let Some(failure) = &state.failure {
             return Some(format!("the gateway has no stream to the host: {failure}"));
         }
+
         state.answered_elsewhere_at.filter(|at| ticks::now() < at + SECOND_STREAM_WARNING_MS).map(|_| {
             format!(
                 "the host has a second stream for {}, and the stanzas that it sends there are lost; end that connection",

@@ -14,7 +14,7 @@ use conclave_node::ticks;
 use conclave_xmpp::{BareJid, Encoded, Jid, Stanza, StanzaError, ns};
 
 use super::Gateway;
-use super::addresses::Address;
+use super::addresses::{Address, Inbound};
 use crate::peers::{Receiver, RemoteStream};
 
 /// The highest value of `account_bytes_per_minute`. A domain gets no more, so that its arithmetic cannot overflow.
@@ -24,14 +24,15 @@ pub(super) struct Reader(pub Arc<Gateway>);
 
 impl Receiver for Reader {
     fn stanza(&self, stanza: Stanza) {
-        let Some(remote) =
-            RemoteStanza::of(stanza).filter(|remote| PushId::answered_by(remote).is_some() || !self.0.handles_ping(remote))
-        else {
+        let Some(remote) = RemoteStanza::of(stanza) else { return };
+        if PushId::answered_by(&remote).is_none() && self.0.intercept_ping(&remote) {
             return;
-        };
-        let (from, to) = (remote.from.clone(), remote.to.clone());
+        }
+
+        let from = remote.from.clone();
+        let to = remote.to.clone();
         self.0.hub.metrics.stanzas_in.inc();
-        if let Err(Some(reply)) = self.0.within_rates(remote).and_then(|(remote, size)| self.0.post(remote, size)) {
+        if let Err(Some(reply)) = self.0.charge_rates(remote).and_then(|inbound| self.0.post(inbound)) {
             self.refused(&from, &to, reply);
         }
     }
@@ -51,15 +52,17 @@ impl Receiver for Reader {
 
 impl Gateway {
     /// Handles the pings between domains. They pass no session, or two gateways would confirm each other's answers for ever.
-    fn handles_ping(self: &Arc<Self>, RemoteStanza { from, to, stanza }: &RemoteStanza) -> bool {
+    /// Returns false for any other stanza.
+    fn intercept_ping(self: &Arc<Self>, RemoteStanza { from, to, stanza }: &RemoteStanza) -> bool {
         let Stanza::Iq(iq) = stanza else { return false };
         if [from, to].iter().any(|jid| jid.as_str() != jid.domain()) {
             return false;
         }
+
         match iq.is_request() {
             true if !iq.payload().is_some_and(|payload| payload.is("ping", ns::PING)) => return false,
             true => self.link(to, from).reply(&iq.result(None).for_receiver(from.as_str())),
-            false => self.link(to, from).answered(from, iq.head.id.as_deref().unwrap_or_default()),
+            false => self.link(to, from).note_answer(from, iq.head.id.as_deref().unwrap_or_default()),
         }
         true
     }
@@ -70,8 +73,11 @@ impl Gateway {
 
     /// An address pays for what goes to rooms or into an archive, and its domain for everything.
     /// Returns the stanza with its size, or the error for its sender.
-    fn within_rates(&self, remote: RemoteStanza) -> Result<(Box<RemoteStanza>, usize), Option<Encoded>> {
-        let (service, account, size) = (self.hub.service(), remote.from.to_bare(), byte_rate::size(&remote.stanza));
+    fn charge_rates(&self, remote: RemoteStanza) -> Result<Inbound, Option<Encoded>> {
+        let service = self.hub.service();
+        let account = remote.from.to_bare();
+        let size = byte_rate::size(&remote.stanza);
+
         let mut payers = Vec::new();
         if self.is_for_rooms(&remote) || matches!(&remote.stanza, Stanza::Message(message) if !is_of_room(message)) {
             payers.push((Payer::Address(account.clone().into()), service.budgets_of(&account).bytes_per_minute));
@@ -81,48 +87,55 @@ impl Gateway {
                 service.budgets.bytes_per_minute.saturating_mul(service.remote_domain_factor).min(BYTES_PER_MINUTE_MAX);
             payers.extend([(Payer::Domain(payer.to_owned()), of_domain), (Payer::All, ALL_DOMAINS_FACTOR * of_domain)]);
         }
+
         let counted = self.addresses.locked().rates.count(payers, &remote.stanza, size, ticks::now());
-        let Err((per_minute, wait_ms)) = counted else { return Ok((Box::new(remote), size as usize)) };
+        let Err((per_minute, wait_ms)) = counted else { return Ok(Inbound { remote: Box::new(remote), size: size as usize }) };
+
         self.hub.metrics.refused.count(Refused::Budget);
         match Excess::of(remote.stanza, per_minute, wait_ms) {
             Excess::Refused(error) => Err(error),
             Excess::Shortened(stanza) => {
                 let size = byte_rate::size(&stanza) as usize;
-                Ok((Box::new(RemoteStanza { stanza: *stanza, from: remote.from, to: remote.to }), size))
+                let shortened = RemoteStanza { stanza: *stanza, from: remote.from, to: remote.to };
+                Ok(Inbound { remote: Box::new(shortened), size })
             }
         }
     }
 
     /// Puts a stanza into the inbox of its session.
-    fn post(self: &Arc<Self>, remote: Box<RemoteStanza>, size: usize) -> Result<(), Option<Encoded>> {
+    fn post(self: &Arc<Self>, inbound: Inbound) -> Result<(), Option<Encoded>> {
         let refuse = |stanza: &Stanza, why, error: StanzaError| {
             self.hub.metrics.refused.count(why);
             stanza.error_reply(&error)
         };
-        let jid = session_for(&remote, &self.domains).map_err(|error| remote.stanza.error_reply(&error))?;
+
+        let remote = &inbound.remote;
+        let jid = session_for(remote, &self.domains).map_err(|error| remote.stanza.error_reply(&error))?;
         let mut addresses = self.addresses.locked();
-        if self.is_for_rooms(&remote) && needs_seat(&remote.stanza) {
+        if self.is_for_rooms(remote) && needs_seat(&remote.stanza) {
             // A reply needs no new session. One from a bare JID answers a relayed vCard or PubSub query, and only the room knows
             // which session was asked.
             let is_for_all = remote.from.resource().is_none() && matches!(remote.stanza, Stanza::Iq(_));
             let is_asked = |address: &&Arc<Address>| {
                 address.jid == jid || (is_for_all && address.handle().is_some_and(|handle| handle.has_seats()))
             };
-            addresses.of_account(&jid.to_bare()).filter(is_asked).for_each(|address| drop(address.post(remote.clone(), size)));
+            for address in addresses.of_account(&jid.to_bare()).filter(is_asked) {
+                // A reply must not be answered, not even if the inbox is full.
+                let _ = address.post(inbound.clone());
+            }
             return Ok(());
         }
+
         let address = addresses.admit(self, jid).map_err(|error| refuse(&remote.stanza, Refused::Full, error))?;
         let has_long_reply =
             || remote.stanza.payloads().iter().any(|payload| payload.is("x", ns::MUC) || payload.is("query", ns::MAM));
-        let mut payers = address.payer.iter().cloned().map(Payer::Domain).chain([Payer::All]);
-        if self.is_for_rooms(&remote) && has_long_reply() && payers.any(|payer| addresses.crowded.contains(&payer)) {
-            return Err(refuse(
-                &remote.stanza,
-                Refused::Crowded,
-                StanzaError::wait("your server reads too slowly; try again later"),
-            ));
+        let is_crowded = || address.payers().any(|payer| addresses.crowded.contains(&payer));
+        if self.is_for_rooms(remote) && has_long_reply() && is_crowded() {
+            let error = StanzaError::wait("your server reads too slowly; try again later");
+            return Err(refuse(&remote.stanza, Refused::Crowded, error));
         }
+
         let full = || StanzaError::wait("too many of your stanzas are waiting; send more slowly");
-        address.post(remote, size).map_err(|remote| refuse(&remote.stanza, Refused::Pace, full()))
+        address.post(inbound).map_err(|remote| refuse(&remote.stanza, Refused::Pace, full()))
     }
 }

@@ -30,32 +30,47 @@ const OPENING_PER_ACCOUNT_MAX: usize = 200;
 /// The links that each sender has caused, while their first attempt lasts.
 type Opening = HashMap<BareJid, Vec<Weak<Link>>>;
 
-/// The domain session for a stanza, and whether the stanza could go back to its sender.
-type Way = Result<(Arc<Address>, bool), Undelivered>;
+/// Where a stanza goes.
+struct Target {
+    /// The domain session.
+    address: Arc<Address>,
+    /// Whether the stanza could go back to its sender.
+    can_bounce: bool,
+}
+
+struct Batch {
+    stanzas: Vec<Bytes>,
+    /// The number of the last stanza.
+    count: u64,
+}
 
 impl Gateway {
     /// Never returns.
     pub(super) async fn relay(self: &Arc<Self>) {
         let mut opening = Opening::new();
         loop {
-            self.is_ready(&self.own).await;
+            self.wait_for_stanzas(&self.own).await;
             opening.retain(|_, links| {
                 links.retain(|link| link.upgrade().is_some_and(|link| link.is_untried()));
                 !links.is_empty()
             });
-            let (stanzas, count) = self.own.outbound().with(take_batch);
+
+            let batch = self.own.outbound().with(take_batch);
             self.own.outbound().written();
-            let ways: Vec<_> = stanzas.iter().map(|stanza| self.way_of(stanza, &mut opening)).collect();
-            let distinct: BTreeMap<_, _> = ways.iter().flatten().map(|(address, _)| (&address.jid, address)).collect();
+
+            let targets: Vec<_> = batch.stanzas.iter().map(|stanza| self.admit_target(stanza, &mut opening)).collect();
+            let distinct: BTreeMap<_, _> =
+                targets.iter().flatten().map(|target| (&target.address.jid, &target.address)).collect();
             let bindings: Vec<_> = distinct.values().filter_map(|address| address.ask_to_bind()).collect();
             let _ = timeout(Duration::from_millis(PATIENCE_MS), join_all(bindings)).await;
-            for bounce in self.pass_on(stanzas.into_iter().zip(ways), count) {
+
+            for bounce in self.pass_on(batch, targets) {
                 self.hub.bounce(bounce).await;
             }
         }
     }
 
-    fn way_of(self: &Arc<Self>, stanza: &[u8], opening: &mut Opening) -> Way {
+    fn admit_target(self: &Arc<Self>, stanza: &[u8], opening: &mut Opening) -> Result<Target, Undelivered> {
         let RemoteStanza { from, to, stanza } = RemoteStanza::from_text(stanza).ok_or(Undelivered::NoServer)?;
         // After a change of the setting `accounts`, the host would end the stream for a sender of its own domain.
         let kind = self.transport.kind_of(to.domain()).filter(|_| !self.domains.is_remote(&from)).ok_or(Undelivered::NoServer)?;
@@ -63,38 +78,46 @@ impl Gateway {
         if kind == RemoteKind::Component && can_bounce && self.link(&from, &to).is_absent() {
             return Err(Undelivered::Crowded);
         }
-        let (jid, mut addresses) = (domain_session(&to, &from), self.addresses.locked());
-        let (links, is_new) = (opening.entry(from.to_bare()).or_default(), addresses.get(&jid).is_none());
+
+        let jid = domain_session(&to, &from);
+        let mut addresses = self.addresses.locked();
+        let links = opening.entry(from.to_bare()).or_default();
+        let is_new = addresses.get(&jid).is_none();
         if is_new && links.len() >= OPENING_PER_ACCOUNT_MAX {
             return Err(Undelivered::Crowded);
         }
+
         let address = addresses.admit(self, jid).map_err(|_| Undelivered::Crowded)?;
-        links.extend(is_new.then(|| Arc::downgrade(&address.link)));
+        if is_new {
+            links.push(Arc::downgrade(&address.link));
+        }
+
         // A push may use the reserve of the queue, so that one user cannot crowd out the pushes of all.
-        Ok((address, can_bounce && self.domains.accounts != from))
+        Ok(Target { address, can_bounce: can_bounce && self.domains.accounts != from })
     }
 
     /// Queues the stanzas and acknowledges them in one journal batch, so that the standby has each exactly once.
-    fn pass_on(&self, stanzas: impl Iterator<Item = (Bytes, Way)>, count: u64) -> Vec<Bounce> {
+    fn pass_on(&self, batch: Batch, targets: Vec<Result<Target, Undelivered>>) -> Vec<Bounce> {
         let _moment = self.hub.journal.moment();
-        let refused = stanzas.filter_map(|(stanza, way)| {
-            let why = match way {
-                Ok((address, can_bounce)) if address.send(&stanza, can_bounce) => return None,
+
+        let mut bounces = Vec::new();
+        for (stanza, target) in batch.stanzas.into_iter().zip(targets) {
+            let why = match target {
+                Ok(target) if target.address.send(&stanza, target.can_bounce) => continue,
                 Ok(_) => Undelivered::Crowded,
                 Err(why) => why,
             };
-            Some(Bounce { session: self.own.session.clone(), stanza: stanza.to_vec(), why })
-        });
-        let bounces = refused.collect();
+            bounces.push(Bounce { session: self.own.session.clone(), stanza: stanza.to_vec(), why });
+        }
+
         // This fails only if the session has ended.
-        let _ = self.own.outbound().with(|backlog| backlog.acknowledge(count as u32));
+        let _ = self.own.outbound().with(|backlog| backlog.acknowledge(batch.count as u32));
         self.own.touch();
         bounces
     }
 }
 
-/// The next stanzas, and the number of the last one.
-fn take_batch(backlog: &mut Backlog) -> (Vec<Bytes>, u64) {
+fn take_batch(backlog: &mut Backlog) -> Batch {
     let mut stanzas = Vec::new();
     while stanzas.len() < BATCH_STANZAS
         && let Some(outgoing) = backlog.write_next(KEEP_ALL)
@@ -103,5 +126,6 @@ fn take_batch(backlog: &mut Backlog) -> (Vec<Bytes>, u64) {
             stanzas.push(stanza.clone());
         }
     }
-    (stanzas, backlog.progress().0)
+
+    Batch { stanzas, count: backlog.progress().0 }
 }

@@ -23,26 +23,36 @@ use super::addresses::{Address, Work};
 use super::link::Outlet;
 use crate::router;
 
-/// How many sessions in a row try to tell an address that it has left a room. Each lasts `remote_patience_seconds` if the remote is
-/// away.
+/// How many sessions in a row try to tell an address that it has left a room. Each lasts `remote_patience_seconds` if the remote
+/// is away.
 const NOTICE_TRIES: u32 = 10;
 
 /// How long a stanza waits for the other sessions of a takeover. The wait also delays its sender's later stanzas.
 const TAKEOVER_WAIT: Duration = Duration::from_secs(1);
+
+/// What a task takes over from former gateways.
+pub(super) struct Takeover {
+    pub inherited: Inherited,
+    /// Dropped when the session has arrived or is lost.
+    pub open: TaskTrackerToken,
+}
 
 struct RemoteSession {
     gateway: Arc<Gateway>,
     address: Arc<Address>,
 }
 
-pub(super) async fn run(gateway: Arc<Gateway>, address: Arc<Address>, inherited: Option<(Inherited, TaskTrackerToken)>) {
-    let (mut meter, task) = (Meter::new(Pace::of(&gateway.node.settings.limits)), RemoteSession { gateway, address });
+pub(super) async fn run(gateway: Arc<Gateway>, address: Arc<Address>, takeover: Option<Takeover>) {
+    let mut meter = Meter::new(Pace::of(&gateway.node.settings.limits));
+    let task = RemoteSession { gateway, address };
     let RemoteSession { gateway, address } = &task;
+
     let mut seatless_ends = 0;
-    let mut next = match inherited {
-        Some((inherited, _open)) => Box::pin(task.inherit(inherited)).await,
+    let mut next = match takeover {
+        Some(Takeover { inherited, open: _open }) => Box::pin(task.inherit(inherited)).await,
         None => Some(task.begin()),
     };
+
     while let Some(mut session) = next {
         let outlet = Outlet::new(address_of(&address.jid, &gateway.domains), session.handle().clone());
         address.set_handle(Some(session.handle()));
@@ -54,10 +64,12 @@ pub(super) async fn run(gateway: Arc<Gateway>, address: Arc<Address>, inherited:
         if is_removed {
             return;
         }
+
         if session.handle().why_ended() != Some(EndCause::Moved) {
             // A join may be under way.
             session.requests.all_answered().await;
         }
+
         if session.handle().is_ended() {
             // The successor of this node may have ended the session. This node must then not take the address back.
             while !gateway.resigned.is_cancelled() && gateway.renew_lease().await != Renewal::Confirmed {
@@ -67,6 +79,7 @@ pub(super) async fn run(gateway: Arc<Gateway>, address: Arc<Address>, inherited:
         if gateway.resigned.is_cancelled() {
             return gateway.leftovers.put(&gateway.hub, session);
         }
+
         seatless_ends = if session.handle().has_seats() { 0 } else { seatless_ends + 1 };
         next = Box::pin(task.replace(session, outlet.why_ended(), seatless_ends < NOTICE_TRIES)).await;
     }
@@ -82,28 +95,36 @@ impl RemoteSession {
             Some(at) => self.gateway.fetch(&self.address, &at.session, Some(at.clone())).await,
             None => None,
         };
+
         let removals = inherited.removals(arrived.as_ref().map(|session| &session.handle().session));
         self.gateway.hub.metrics.remote_removals.inc_by(removals.len() as u64);
-        self.tell_removals(arrived, removals).await
+        self.queue_removals(arrived, removals).await
     }
 
     /// Follows an ended session with a new one. The old one leaves its rooms only when the new one has the notices.
     async fn replace(&self, old: OpenSession, why: Option<Undelivered>, keeps_notices: bool) -> Option<OpenSession> {
-        let (handle, metrics, mut removals) = (old.handle().clone(), &self.gateway.hub.metrics, old.handle().removals());
+        let handle = old.handle().clone();
+        let mut removals = handle.removals();
         if handle.why_ended() == Some(EndCause::Moved) {
             // A former gateway has finished a move late.
             drop(old);
             return match self.gateway.fetch(&self.address, &handle.session, None).await {
-                None => self.tell_removals(None, removals).await,
+                None => self.queue_removals(None, removals).await,
                 session => session,
             };
         }
-        handle.end_label().inspect(|why| metrics.sessions_ended.count(*why));
+
+        let metrics = &self.gateway.hub.metrics;
+        if let Some(label) = handle.end_label() {
+            metrics.sessions_ended.count(label);
+        }
         metrics.remote_removals.inc_by(removals.len() as u64);
+
         if keeps_notices && why.is_none() {
             removals.splice(..0, unconfirmed_removals(handle.outbound().with(|backlog| backlog.whole())));
         }
-        let new = self.tell_removals(None, removals).await;
+        let new = self.queue_removals(None, removals).await;
+
         if let Some(why) = why {
             old.give_back(why).await;
         }
@@ -112,10 +133,12 @@ impl RemoteSession {
 
     /// Queues the notices in the session that has arrived, or in a new one. A gateway that has resigned begins none: it would
     /// replace the session that the next gateway takes.
-    async fn tell_removals(&self, arrived: Option<OpenSession>, removals: Vec<Encoded>) -> Option<OpenSession> {
+    async fn queue_removals(&self, arrived: Option<OpenSession>, removals: Vec<Encoded>) -> Option<OpenSession> {
         let session = arrived.or_else(|| (!self.gateway.resigned.is_cancelled()).then(|| self.begin()))?;
         if !removals.is_empty() {
-            removals.into_iter().for_each(|removal| session.handle().push(None, Outgoing::Stanza(removal)));
+            for removal in removals {
+                session.handle().push(None, Outgoing::Stanza(removal));
+            }
             // An unbound session writes the notices too, but they do not survive a crash of this node.
             let _ = self.bind(&session).await;
         }
@@ -132,14 +155,16 @@ impl RemoteSession {
 
     async fn write(&self, outlet: &Arc<Outlet>) -> Infallible {
         loop {
-            self.gateway.is_ready(&outlet.handle).await;
+            self.gateway.wait_for_stanzas(&outlet.handle).await;
             self.address.link.write(outlet).await;
         }
     }
 
     /// Works off the inbox until the session ends or the gateway resigns. Returns true if the address was removed as idle.
     async fn read(&self, session: &mut OpenSession, meter: &mut Meter) -> bool {
-        let (handle, resigned) = (session.handle().clone(), &self.gateway.resigned);
+        let handle = session.handle().clone();
+        let resigned = &self.gateway.resigned;
+
         // A gateway that stops in order still has its lease, and empties the inbox.
         while !handle.is_ended() && (!resigned.is_cancelled() || self.gateway.has_lease()) {
             // What a frozen gateway finds in its sockets must not follow the newer stanzas that its successor has handled.
@@ -147,13 +172,14 @@ impl RemoteSession {
                 resigned.run_until_cancelled(sleep(self.gateway.renewal_interval())).await;
                 continue;
             }
+
             match self.address.take_work() {
                 Some(Work::End) => return true,
                 Some(Work::Bind(_tried)) => _ = self.bind(session).await,
                 Some(Work::Route(remote)) => Box::pin(self.route(session, meter, remote)).await,
                 None if resigned.is_cancelled() => break,
                 None => tokio::select! {
-                    () = self.address.has_work() => {}
+                    () = self.address.wait_for_work() => {}
                     _ = handle.ended() => {}
                     () = resigned.cancelled() => {}
                 },
@@ -163,9 +189,9 @@ impl RemoteSession {
     }
 
     fn refuse(&self, sender: &Jid, stanza: &Stanza, text: &str) {
-        stanza
-            .error_reply(&StanzaError::wait(text))
-            .inspect(|error| self.address.link.reply(&error.for_receiver(sender.as_str())));
+        if let Some(error) = stanza.error_reply(&StanzaError::wait(text)) {
+            self.address.link.reply(&error.for_receiver(sender.as_str()));
+        }
     }
 
     async fn route(&self, session: &mut OpenSession, meter: &mut Meter, remote: Box<RemoteStanza>) {
@@ -176,11 +202,13 @@ impl RemoteSession {
             }
             return router::route_remote(&session.requests, remote).await;
         }
+
         let RemoteStanza { from, stanza, .. } = *remote;
         if objects_to_presence(&stanza) || (needs_seat(&stanza) && !session.handle().has_seats()) {
             // The remote bounces every stanza to a client that has gone. Those errors must not delay the client's next join.
             return;
         }
+
         if rooms::may_enter(&stanza)
             && from.resource().is_some()
             && let Err(cause) = self.bind(session).await
@@ -191,10 +219,12 @@ impl RemoteSession {
             };
             return self.refuse(&from, &stanza, text);
         }
+
         if matches!(&stanza, Stanza::Message(message) if matches!(message.kind, MessageKind::Normal | MessageKind::Error)) {
             // Rooms do not log declines, requests for voice and errors, so a session that has not moved here yet would miss them.
             let _ = timeout(TAKEOVER_WAIT, self.gateway.moves.open.wait()).await;
         }
+
         let is_metered = match &stanza {
             // Other occupants decide how many IQs an address must answer, and a room drops the replies that nobody awaits.
             Stanza::Iq(iq) => iq.is_request(),
@@ -205,6 +235,7 @@ impl RemoteSession {
         if is_metered {
             meter.count(&stanza);
         }
+
         router::deliver(&mut session.requests, stanza, self.gateway.node.settings.limits.rooms_per_session_max, None).await;
         if let Some(until) = meter.pause() {
             self.gateway.resigned.run_until_cancelled(sleep_until(until)).await;

@@ -91,7 +91,10 @@ impl Gateway {
         all.retain(|jid, left| addresses.get(jid).is_none() && left.needs_takeover(round, me));
 
         // A session replaces another only if its id is higher, and the former gateway's clock may have been ahead.
-        all.values().filter_map(|left| left.bound.as_ref()).for_each(|at| self.hub.sessions.begin_after(at.session.id));
+        for at in all.values().filter_map(|left| left.bound.as_ref()) {
+            self.hub.sessions.begin_after(at.session.id);
+        }
+
         let count = all.len();
         for (jid, left) in all {
             addresses.add(self, jid, Some(left)).link.assume_reachable();
@@ -100,13 +103,16 @@ impl Gateway {
     }
 
     pub(super) async fn finish_takeover(self: &Arc<Self>) {
-        let (began, sessions) = (Instant::now(), self.moves.open.len());
+        let began = Instant::now();
+        let sessions = self.moves.open.len();
         self.moves.open.close();
         self.moves.open.wait().await;
+
         self.report(false);
         if sessions > 0 {
             info!("the takeover of {sessions} remote sessions took {} ms", began.elapsed().as_millis());
         }
+
         // The former gateway retries a bind for this long.
         sleep(Duration::from_millis(PATIENCE_MS)).await;
         while self.inherit_sessions(Round::Later).await > 0 {
@@ -117,13 +123,14 @@ impl Gateway {
     /// Moves a session here. `at` saves the first question for its holder. `None` if it is lost, or if this node resigns.
     pub(super) async fn fetch(&self, address: &Address, session: &Session, mut at: Option<BoundAt>) -> Option<OpenSession> {
         let urgent = async {
-            address.has_work().await;
+            address.wait_for_work().await;
             self.moves.urgent_permits.acquire().await
         };
         let _permit = tokio::select! {
             permit = self.moves.permits.acquire() => permit,
             permit = urgent => permit,
         };
+
         while !self.resigned.is_cancelled() {
             match self.try_fetch(session, at.take()).await {
                 Ok(session) if session.handle().is_of_gateway() => {
@@ -149,6 +156,7 @@ impl Gateway {
                 at
             }
         };
+
         match self.leftovers.take(&self.hub, &at) {
             Some(session) => Ok(session),
             None => Box::pin(arrive(&self.hub, at, None, &self.node.shutdown)).await.map(|arrived| arrived.session),

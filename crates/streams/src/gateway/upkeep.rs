@@ -24,10 +24,12 @@ const QUEUE_BYTES_MAX: usize = 512 * 1024 * 1024;
 impl Gateway {
     /// Returns when the setting `accounts` changes.
     pub(super) async fn upkeep(&self) {
-        let (mut ticks, mut excess) = (ticks::every(EVERY), HashMap::new());
+        let mut ticks = ticks::every(EVERY);
+        let mut excess = HashMap::new();
         while self.hub.service().domains == self.domains {
             ticks.tick().await;
             self.leftovers.sweep();
+
             let all = {
                 let mut addresses = self.addresses.locked();
                 addresses.remove_idle(IDLE_MS);
@@ -35,13 +37,17 @@ impl Gateway {
                 addresses.all()
             };
             self.hub.metrics.remote_sessions.set(all.len() as i64);
-            let denied = all.iter().filter(|address| self.transport.kind_of(address.jid.domain()).is_none());
-            denied
-                .filter_map(|address| address.handle())
-                .filter(|handle| handle.has_seats())
-                .for_each(|handle| handle.end(EndCause::ByAdministrator));
+
+            self.end_denied_sessions(&all);
             excess = self.limit_queues(&all, &excess);
             self.report(!self.moves.open.is_empty());
+        }
+    }
+
+    fn end_denied_sessions(&self, all: &[Arc<Address>]) {
+        let denied = all.iter().filter(|address| self.transport.kind_of(address.jid.domain()).is_none());
+        for handle in denied.filter_map(|address| address.handle()).filter(|handle| handle.has_seats()) {
+            handle.end(EndCause::ByAdministrator);
         }
     }
 
@@ -49,32 +55,45 @@ impl Gateway {
     fn limit_queues(&self, all: &[Arc<Address>], before: &HashMap<Payer, usize>) -> HashMap<Payer, usize> {
         let mut by_payer = HashMap::<_, Vec<_>>::new();
         for (bytes, address) in all.iter().map(|address| (address.queued_bytes(), address)).filter(|(bytes, _)| *bytes > 0) {
-            let payers = address.payer.iter().cloned().map(Payer::Domain).chain([Payer::All]);
-            payers.for_each(|payer| by_payer.entry(payer).or_default().push((bytes, address)));
+            for payer in address.payers() {
+                by_payer.entry(payer).or_default().push((bytes, address));
+            }
         }
-        let (mut crowded, mut excess) = (HashSet::new(), HashMap::new());
+
+        let mut crowded = HashSet::new();
+        let mut excess = HashMap::new();
         for (payer, mut queues) in by_payer {
             let max = if payer == Payer::All { QUEUE_BYTES_MAX } else { self.node.settings.limits.remote_queue_bytes_max };
             let sum: usize = queues.iter().map(|(bytes, _)| bytes).sum();
+
             // One long message to a large room can exceed the limit. That ends nobody while the remote catches up.
             if before.get(&payer).is_some_and(|before| sum >= *before) {
-                take_longest(&mut queues, max)
-                    .iter()
-                    .filter_map(|address| address.handle())
-                    .for_each(|handle| handle.end(EndCause::SlowReader));
+                for handle in take_longest(&mut queues, max).iter().filter_map(|address| address.handle()) {
+                    handle.end(EndCause::SlowReader);
+                }
             }
-            crowded.extend((sum > max / 2).then(|| payer.clone()));
-            excess.extend((sum > max).then_some((payer, sum)));
+
+            if sum > max / 2 {
+                crowded.insert(payer.clone());
+            }
+            if sum > max {
+                excess.insert(payer, sum);
+            }
         }
+
         self.addresses.locked().crowded = crowded;
         excess
     }
 
     pub(super) fn report(&self, is_taking_over: bool) {
-        let (links, metrics, role) = (self.links.locked(), &self.hub.metrics, &self.hub.gateway);
+        let links = self.links.locked();
+        let metrics = &self.hub.metrics;
         metrics.peer_streams.set(links.values().filter(|link| link.is_connected()).count() as i64);
+
         let oldest = links.values().filter_map(|link| link.oldest_unconfirmed()).min();
         metrics.unconfirmed_age_seconds.set(oldest.map_or(0, |oldest| ticks::now().saturating_sub(oldest) / 1000) as i64);
+
+        let role = &self.hub.gateway;
         let warnings = links.values().filter_map(|link| link.warning()).collect();
         *role.status.locked() = Some(GatewayStatus { is_taking_over, warnings });
         *role.components.locked() = self.transport.components();
@@ -82,9 +101,10 @@ impl Gateway {
 
     pub(super) fn clear_report(&self) {
         let metrics = &self.hub.metrics;
-        [&metrics.peer_streams, &metrics.remote_sessions, &metrics.unconfirmed_age_seconds]
-            .iter()
-            .for_each(|gauge| _ = gauge.set(0));
+        metrics.peer_streams.set(0);
+        metrics.remote_sessions.set(0);
+        metrics.unconfirmed_age_seconds.set(0);
+
         *self.hub.gateway.status.locked() = None;
     }
 }

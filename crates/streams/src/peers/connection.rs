@@ -106,7 +106,8 @@ impl<R: Role> RemoteConnection<R> {
         let _ = timeout(CLOSE_MAX, closing).await;
     }
 
-    /// Discards input until the remote closes. Unread bytes would reset the connection, and the remote could lose our stream error.
+    /// Discards input until the remote closes. Unread bytes would reset the connection, and the remote could lose our stream
+    /// error.
     pub async fn drain(&mut self, end: &End) {
         if end.error().is_some() {
             let _ = tokio::io::copy(&mut self.io, &mut tokio::io::sink()).await;

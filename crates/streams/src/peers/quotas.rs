@@ -27,8 +27,8 @@ const STANZA_INTERVAL: Duration = Duration::from_millis(1);
 /// How far a domain may be ahead of its pace. It is short, because a domain that reconnects starts afresh.
 const BURST: Duration = Duration::from_millis(100);
 
-/// The incoming streams of one IP address that have proven nothing yet, and the streams of one registered domain in each direction.
-/// Without these limits, a few strangers could take all slots.
+/// The incoming streams of one IP address that have proven nothing yet, and the streams of one registered domain in each
+/// direction. Without these limits, a few strangers could take all slots.
 const UNPROVEN_MAX: usize = 32;
 const PER_DOMAIN_MAX: usize = 128;
 

@@ -16,7 +16,7 @@ use tokio::time::sleep;
 use tracing::{info, warn};
 
 use super::writer::{StreamEnd, Writer};
-use super::{Link, Outlet};
+use super::{Link, LinkKey, Outlet};
 use crate::gateway::Gateway;
 use crate::peers::{RemoteKind, RemoteStream};
 
@@ -43,8 +43,13 @@ pub(super) struct LinkTask {
 
 pub(super) async fn run(gateway: Arc<Gateway>, link: Arc<Link>) {
     let confirmations = Confirmations::new(if link.kind == RemoteKind::Server { SERVER_PING_DELAY_MS } else { PING_DELAY_MS });
-    let (mut task, mut failures) = (LinkTask { gateway, link, confirmations, waits_since: None }, 0);
-    while let Some(connected) = task.connect(Duration::from_secs(RETRY_SECONDS[failures.min(RETRY_SECONDS.len() - 1)])).await {
+    let mut task = LinkTask { gateway, link, confirmations, waits_since: None };
+
+    let mut failures = 0;
+    loop {
+        let pause = Duration::from_secs(RETRY_SECONDS[failures.min(RETRY_SECONDS.len() - 1)]);
+        let Some(connected) = task.connect(pause).await else { return };
+
         let began = ticks::now();
         match connected {
             Ok(stream) => task.serve(stream).await,
@@ -57,8 +62,11 @@ pub(super) async fn run(gateway: Arc<Gateway>, link: Arc<Link>) {
 impl LinkTask {
     /// Makes one attempt, once a stream is needed. `None` if the link ends.
     async fn connect(&mut self, pause: Duration) -> Option<Result<RemoteStream, String>> {
-        let (gateway, link) = (self.gateway.clone(), self.link.clone());
-        let (mut attempt, mut checks) = (pin!(attempt(&gateway, &link, pause)), ticks::every(CHECK_EVERY));
+        let gateway = self.gateway.clone();
+        let link = self.link.clone();
+        let mut attempt = pin!(attempt(&gateway, &link, pause));
+        let mut checks = ticks::every(CHECK_EVERY);
+
         loop {
             tokio::select! {
                 biased;
@@ -66,34 +74,49 @@ impl LinkTask {
                 connected = &mut attempt => return Some(connected),
                 _ = checks.tick() => {}
             }
-            if self.is_overdue() {
+
+            if self.check_overdue() {
                 self.give_up();
             }
+
             let mut links = gateway.links.locked();
             // The table and this task have three references. Addresses have the others.
             if Arc::strong_count(&link) == 3 && !link.is_needed() && !link.is_connected() {
-                links.remove(&(link.route.clone(), link.kind == RemoteKind::Component));
+                links.remove(&LinkKey::new(&link.route, link.kind));
                 return None;
             }
         }
     }
 
     async fn serve(&mut self, stream: RemoteStream) {
-        let (kind, peer) = (self.link.kind, self.link.route.remote.clone());
-        info!(name: "stream_opened", ?kind, %peer, "a stream to a peer is open");
-        self.link.change(|state| (state.is_connected, state.was_reached, state.failure) = (true, true, None));
+        let kind = self.link.kind;
+        let remote = self.link.route.remote.clone();
+        info!(name: "stream_opened", ?kind, peer = %remote, "a stream to a peer is open");
+        self.link.change(|state| {
+            state.is_connected = true;
+            state.was_reached = true;
+            state.failure = None;
+        });
+
         let end = Writer::new(self, stream).run().await;
-        info!(name: "stream_closed", ?kind, %peer, "a stream to a peer has ended: {end}");
-        self.link.change(|state| (state.is_connected, state.oldest_unconfirmed) = (false, None));
+        info!(name: "stream_closed", ?kind, peer = %remote, "a stream to a peer has ended: {end}");
+        self.link.change(|state| {
+            state.is_connected = false;
+            state.oldest_unconfirmed = None;
+        });
+
         match self.confirmations.broke(!matches!(end, StreamEnd::Broken(_))) {
             AfterBreak::End(outlets) => outlets.iter().for_each(|outlet| outlet.end()),
-            AfterBreak::Rewind(outlets) => outlets.into_iter().rev().for_each(|outlet| {
-                if !outlet.is_ready.swap(true, Ordering::SeqCst) {
-                    self.link.state.locked().ready.push_front(outlet.clone());
+            AfterBreak::Rewind(outlets) => {
+                for outlet in outlets.into_iter().rev() {
+                    if !outlet.is_ready.swap(true, Ordering::SeqCst) {
+                        self.link.state.locked().ready.push_front(outlet.clone());
+                    }
+                    outlet.handle.outbound().with(Backlog::rewind);
                 }
-                outlet.handle.outbound().with(Backlog::rewind);
-            }),
+            }
         }
+
         if let StreamEnd::Overdue = end {
             self.give_up();
         }
@@ -108,6 +131,7 @@ impl LinkTask {
         if state.failure.replace(cause.clone()).as_ref() != Some(&cause) {
             warn!(name: "stream_failed", kind = ?self.link.kind, peer = %self.link.route.remote, %cause, "cannot open a stream to a peer");
         }
+
         state.replies = Vec::new();
         if self.link.kind == RemoteKind::Server && !state.was_reached {
             for outlet in state.ready.drain(..) {
@@ -119,11 +143,17 @@ impl LinkTask {
 
     /// Whether stanzas have waited for `remote_patience_seconds` without any confirmation. Without a lease, that is not the
     /// remote's fault.
-    pub fn is_overdue(&mut self) -> bool {
+    pub fn check_overdue(&mut self) -> bool {
         let waits = self.confirmations.oldest().is_some() || !self.link.state.locked().ready.is_empty();
-        let (now, patience) = (ticks::now(), u64::from(self.gateway.node.settings.limits.remote_patience_seconds) * 1000);
-        self.waits_since = self.waits_since.or(Some(now)).filter(|_| waits && self.gateway.has_lease());
-        self.waits_since.is_some_and(|since| now >= since + patience)
+        if !waits || !self.gateway.has_lease() {
+            self.waits_since = None;
+            return false;
+        }
+
+        let now = ticks::now();
+        let since = *self.waits_since.get_or_insert(now);
+        let patience = u64::from(self.gateway.node.settings.limits.remote_patience_seconds) * 1000;
+        now >= since + patience
     }
 
     fn give_up(&mut self) {
@@ -151,10 +181,12 @@ async fn attempt(gateway: &Gateway, link: &Link, pause: Duration) -> Result<Remo
             link.changed.notified().await;
         }
     }
+
     sleep(pause).await;
     while !link.is_needed() {
         link.changed.notified().await;
     }
+
     let mut streams = gateway.streams.subscribe();
     loop {
         let open = streams.wait_for(Option::is_some).await.ok().and_then(|open| open.clone());

@@ -67,8 +67,10 @@ impl Writer<'_> {
         if !self.answers_pings {
             self.ping();
         }
+
         let end = self.write().await;
         self.take_answers();
+
         let condition = match end {
             StreamEnd::Overdue => Some(StreamCondition::ConnectionTimeout),
             StreamEnd::Replaced => Some(StreamCondition::Conflict),
@@ -82,20 +84,26 @@ impl Writer<'_> {
     }
 
     async fn write(&mut self) -> StreamEnd {
-        let (gateway, link, mut ended) = (self.task.gateway.clone(), self.task.link.clone(), pin!(self.stream.ended()));
+        let gateway = self.task.gateway.clone();
+        let link = self.task.link.clone();
+        let mut ended = pin!(self.stream.ended());
+
         loop {
             self.take_answers();
-            if let Some(end) = self.must_end() {
+            if let Some(end) = self.check_end() {
                 return end;
             }
+
             if !gateway.has_lease() {
                 match timeout(gateway.renewal_interval(), &mut ended).await {
                     Ok(_) => return StreamEnd::NoLease,
                     Err(_) => continue,
                 }
             }
+
             self.fill().await;
             link.state.locked().oldest_unconfirmed = self.task.confirmations.oldest();
+
             let ping_at = self.task.confirmations.ping_at().filter(|_| self.answers_pings);
             let wake_at =
                 ping_at.unwrap_or_else(|| ticks::now() + if self.is_flushed { IDLE_MS } else { CHECK_EVERY.as_millis() as u64 });
@@ -103,10 +111,11 @@ impl Writer<'_> {
                 self.stream.write_all_buf(&mut self.buffer).await?;
                 self.stream.flush().await
             };
+
             tokio::select! {
                 why = &mut ended => return if gateway.has_lease() { StreamEnd::Broken(why) } else { StreamEnd::NoLease },
                 flushed = flush, if !self.is_flushed => match flushed {
-                    Ok(()) => self.flushed(),
+                    Ok(()) => self.note_flushed(),
                     Err(cause) => return StreamEnd::Broken(cause.to_string()),
                 },
                 () = gateway.closing.cancelled(), if !self.is_closing => {
@@ -121,13 +130,14 @@ impl Writer<'_> {
         }
     }
 
-    fn must_end(&mut self) -> Option<StreamEnd> {
+    fn check_end(&mut self) -> Option<StreamEnd> {
         let is_settled = self.is_flushed && self.task.confirmations.oldest().is_none();
         let is_replaced = self.task.link.state.locked().offered.is_some();
         let is_idle = self.task.link.kind == RemoteKind::Server && ticks::now() >= self.written_at + IDLE_MS;
+
         let ends = [
             (is_replaced, StreamEnd::Replaced),
-            (self.task.is_overdue(), StreamEnd::Overdue),
+            (self.task.check_overdue(), StreamEnd::Overdue),
             (is_settled && self.is_closing, StreamEnd::Resigned),
             (is_settled && is_idle, StreamEnd::Idle),
         ];
@@ -139,21 +149,27 @@ impl Writer<'_> {
             let replies = std::mem::take(&mut self.task.link.state.locked().replies);
             self.append(&replies);
         }
-        let (max, now, mut batch) =
-            (self.stream.stanza_bytes_max().unwrap_or(usize::MAX).min(STANZA_BYTES_MAX), ticks::now(), Vec::new());
+
+        let max = self.stream.stanza_bytes_max().unwrap_or(usize::MAX).min(STANZA_BYTES_MAX);
+        let now = ticks::now();
+        let mut batch = Vec::new();
         while self.buffer.len() < BUFFER_BYTES && self.task.confirmations.has_capacity() && !self.is_closing {
             let Some(outlet) = self.task.link.state.locked().ready.pop_front() else { break };
             // Status 333 follows an ended session, and nothing of that session may follow it.
             if outlet.handle.is_ended() {
                 continue;
             }
+
             batch.clear();
             let outbound = outlet.handle.outbound();
-            let (unwritten, count) =
-                outbound.with(|backlog| (write_batch(backlog, &outlet.address, max, &mut batch), backlog.progress().0));
+            let (unwritten, count) = outbound.with(|backlog| {
+                let unwritten = write_batch(backlog, &outlet.address, max, &mut batch);
+                (unwritten, backlog.progress().0)
+            });
             outbound.written();
             outlet.is_ready.store(false, Ordering::SeqCst);
             outlet.taken.notify_one();
+
             self.append(&batch);
             if unwritten.has_gap {
                 outlet.end();
@@ -164,9 +180,11 @@ impl Writer<'_> {
                     Bounce { session: outlet.handle.session.clone(), stanza: stanza.to_vec(), why: Undelivered::TooLong };
                 self.task.gateway.hub.bounce(bounce).await;
             }
+
             self.is_flushed = false;
             self.task.confirmations.wrote(outlet, count, batch.len(), now);
         }
+
         if self.answers_pings && self.task.confirmations.ping_at().is_some_and(|at| at <= now) {
             self.ping();
         }
@@ -175,12 +193,14 @@ impl Writer<'_> {
     fn append(&mut self, bytes: &[u8]) {
         if !bytes.is_empty() {
             self.buffer.extend_from_slice(bytes);
-            (self.is_flushed, self.written_at) = (false, ticks::now());
+            self.is_flushed = false;
+            self.written_at = ticks::now();
         }
     }
 
     fn ping(&mut self) {
-        let (link, number) = (&self.task.link, self.task.confirmations.ping(ticks::now()));
+        let link = &self.task.link;
+        let number = self.task.confirmations.ping(ticks::now());
         let ping = StanzaWriter::new(StanzaName::Iq)
             .attribute("from", link.route.local.as_str())
             .attribute("id", &format!("{}{number}", link.ping_prefix))
@@ -189,9 +209,11 @@ impl Writer<'_> {
         self.append(&ping.finish().for_receiver(link.route.remote.as_str()));
     }
 
-    fn flushed(&mut self) {
+    fn note_flushed(&mut self) {
         // Most of the streams to other servers are idle, and need no buffer.
-        (self.is_flushed, self.buffer) = (true, BytesMut::new());
+        self.buffer = BytesMut::new();
+        self.is_flushed = true;
+
         if !self.answers_pings {
             let number = self.task.confirmations.ping(ticks::now());
             self.confirm(number);
