@@ -2,7 +2,7 @@
 version: 2
 updates:
   - package-ecosystem: cargo
-    directories: [/, /crates/fuzz]
+    directory: /
     schedule:
       interval: weekly
     # CI takes most of an hour, so small updates share one pull request.

@@ -76,3 +76,18 @@ jobs:
           persist-credentials: false
       - run: cargo test --workspace --locked --no-fail-fast
       - run: cargo run --locked --package cluster-tests --bin chaos -- simulate --for 10m --seed "$PROPTEST_RNG_SEED"
+
+  fuzz:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - run: cargo install --locked cargo-fuzz
+      - run: crates/fuzz/run
+      - uses: actions/upload-artifact@v7
+        if: failure()
+        with:
+          name: fuzz
+          path: crates/fuzz/artifacts
