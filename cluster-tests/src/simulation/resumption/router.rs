@@ -6,7 +6,7 @@ use conclave_accounts::SessionRequest;
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::journal::counts::Begun;
-use conclave_cluster::routing::{self, Destination, RoutingContext, StanzaOrigin};
+use conclave_cluster::routing::{self, Destination, RoutingContext};
 use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{BareJid, Stanza, Timestamp};
 
@@ -31,11 +31,11 @@ impl Process {
             }
             Destination::Room(room, stanza) => self.ask_room(held, room, stanza, begun).await,
             Destination::Accounts(account, stanza) => {
-                self.ask(held, shard_of(&account), RequestKind::Accounts(stanza), Some(begun));
+                self.ask(held, shard_of(&account), RequestKind::AccountStanza(stanza), Some(begun));
             }
             Destination::Broadcast { presence, priority, leave_rooms: None } => {
                 held.change_header(|header| header.priority = priority);
-                let request = RequestKind::Accounts(Stanza::Presence(presence));
+                let request = RequestKind::AccountStanza(Stanza::Presence(presence));
                 filled(self.ask(held, shard_of_account(&held.session), request, Some(begun))).await;
             }
             other => panic!("the simulation does not carry out {other:?}"),
@@ -56,7 +56,7 @@ impl Process {
             now: Timestamp::default,
             random: Default::default,
         };
-        routing::route(StanzaOrigin::Client(&held.session.jid), stanza, &context)
+        routing::route(&held.session.jid, stanza, &context)
     }
 
     async fn ask_room(&self, held: &Rc<HeldSession>, room: BareJid, stanza: Stanza, begun: Begun) {

@@ -160,7 +160,7 @@ mod tests {
     #[test]
     fn there_are_one_to_nine_nodes() {
         for number in ["0", "10", "-1", "x"] {
-            assert!(ConclaveArgs::try_parse_from(["conclave", "dev", "--nodes", number]).is_err(), "{number}");
+            assert!(DevCommand::try_parse_from(["dev", "--nodes", number]).is_err(), "{number}");
         }
     }
 }
