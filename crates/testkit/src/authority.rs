@@ -22,7 +22,7 @@ impl Authority {
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.distinguished_name.push(DnType::CommonName, "Test authority");
-        Authority(CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap())
+        Authority(CertifiedIssuer::self_signed(params, KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap()).unwrap())
     }
 
     /// Writes `ca.pem`, and `cert.pem` and `key.pem` for `domain` and its rooms.
@@ -34,7 +34,7 @@ impl Authority {
         if kind == Issued::Expired {
             params.not_after = rcgen::date_time_ymd(2020, 1, 1);
         }
-        let key = KeyPair::generate().unwrap();
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         let certificate = if kind == Issued::SelfSigned { params.self_signed(&key) } else { params.signed_by(&key, &self.0) };
         for (name, pem) in [("ca.pem", self.0.pem()), ("cert.pem", certificate.unwrap().pem()), ("key.pem", key.serialize_pem())]
         {

@@ -25,7 +25,7 @@ pub(crate) struct Certified {
 
 impl Authority {
     pub fn new(cluster: &str) -> Result<Authority, rcgen::Error> {
-        let (params, key) = (authority_params(cluster), KeyPair::generate()?);
+        let (params, key) = (authority_params(cluster), KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?);
         let certificate = params.self_signed(&key)?.pem();
         Ok(Authority { certificate, key: key.serialize_pem(), issuer: Issuer::new(params, key) })
     }
@@ -45,7 +45,7 @@ impl Authority {
         params.use_authority_key_identifier_extension = true;
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
-        let key = KeyPair::generate()?;
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
         let certificate = params.signed_by(&key, &self.issuer)?.pem();
         Ok(Certified { certificate, key: key.serialize_pem() })
     }

@@ -60,7 +60,7 @@ fn are_valid(authority: &Path, files: &CertificateFiles) -> bool {
 
 fn create(authority: &Path, authority_key: &Path, files: &CertificateFiles) -> Result<(), DevError> {
     let (authority_pem, issuer) = new_authority().map_err(DevError::Certificates)?;
-    let key = KeyPair::generate().map_err(DevError::Certificates)?;
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).map_err(DevError::Certificates)?;
     let leaf = leaf_params(DOMAIN, &NAMES).and_then(|params| params.signed_by(&key, &issuer)).map_err(DevError::Certificates)?;
     write_file(authority, &authority_pem, 0o644)?;
     write_file(authority_key, &issuer.key().serialize_pem(), 0o600)?;
@@ -73,14 +73,14 @@ fn new_authority() -> Result<(String, Issuer<'static, KeyPair>), rcgen::Error> {
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.distinguished_name.push(DnType::CommonName, "Conclave trial authority");
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-    let key = KeyPair::generate()?;
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
     let certificate = params.self_signed(&key)?;
     Ok((certificate.pem(), Issuer::new(params, key)))
 }
 
 /// A self-signed certificate and its key, both as PEM.
 pub(crate) fn self_signed(subject: &str, names: &[&str]) -> Result<(String, String), rcgen::Error> {
-    let key = KeyPair::generate()?;
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
     Ok((leaf_params(subject, names)?.self_signed(&key)?.pem(), key.serialize_pem()))
 }
 
@@ -136,7 +136,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let files = prepare(directory.path()).unwrap();
         let (authority, issuer) = new_authority().unwrap();
-        let key = KeyPair::generate().unwrap();
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         let mut params = leaf_params(DOMAIN, &NAMES).unwrap();
         params.not_after = (SystemTime::now() + LEFT_MIN / 2).into();
         std::fs::write(directory.path().join("ca.pem"), authority).unwrap();

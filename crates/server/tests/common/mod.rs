@@ -309,7 +309,7 @@ pub struct SelfSigned {
 
 impl SelfSigned {
     pub fn of(name: &str) -> SelfSigned {
-        let key = KeyPair::generate().unwrap();
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         SelfSigned { certificate: CertificateParams::new([name.to_owned()]).unwrap().self_signed(&key).unwrap(), key }
     }
 
@@ -317,7 +317,7 @@ impl SelfSigned {
     pub fn ending((year, month, day): (i32, u8, u8)) -> SelfSigned {
         let mut params = CertificateParams::new(vec!["localhost".to_owned()]).unwrap();
         params.not_after = rcgen::date_time_ymd(year, month, day);
-        let key = KeyPair::generate().unwrap();
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         SelfSigned { certificate: params.self_signed(&key).unwrap(), key }
     }
 

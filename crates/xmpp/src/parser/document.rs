@@ -148,12 +148,14 @@ impl<R: BufRead> Document<R> {
 }
 
 fn describe(error: &Error, is_at_end: impl FnOnce() -> bool) -> String {
+    let with_cause = || std::error::Error::source(error).map_or_else(|| error.to_string(), |cause| format!("{error}: {cause}"));
+
     match error {
         Error::Io(cause) => cause.to_string(),
-        Error::IllFormed(quick_xml::errors::IllFormedError::MismatchedEndTag { .. }) => error.to_string(),
+        Error::IllFormed(quick_xml::errors::IllFormedError::MismatchedEndTag { .. }) => with_cause(),
         _ if is_at_end() => CUT_SHORT.to_owned(),
         Error::Encoding(_) => NOT_UTF_8.to_owned(),
-        _ => error.to_string(),
+        _ => with_cause(),
     }
 }
 

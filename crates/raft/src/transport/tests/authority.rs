@@ -22,7 +22,7 @@ impl TrialCa {
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
         let number = NUMBER.fetch_add(1, Ordering::Relaxed);
         params.distinguished_name.push(DnType::CommonName, format!("authority {number}"));
-        let key = KeyPair::generate().expect("a key");
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
         let pem = params.self_signed(&key).expect("a certificate").pem();
         Self { issuer: Issuer::new(params, key), pem }
     }
@@ -35,7 +35,7 @@ impl TrialCa {
     }
 
     pub fn issue(&self, cluster: &str, node: NodeId, params: CertificateParams) -> Identity {
-        let key = KeyPair::generate().expect("a key");
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key");
         let certificate = params.signed_by(&key, &self.issuer).expect("a certificate").pem().into();
         Identity { cluster: cluster.to_owned(), node, ca: self.pem.clone().into(), certificate, key: key.serialize_pem().into() }
     }
