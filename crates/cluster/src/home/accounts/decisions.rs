@@ -132,6 +132,13 @@ impl Accounts {
             && let Some(request) = AccountIq::of(&session.jid, iq).filter(AccountIq::is_query)
             && !home.shared.directory.domains.is_remote(&request.account)
         {
+            // The session has expired while its node was taken for dead, and has missed pushes. The edge retries this query
+            // before the rebind that ends the session.
+            if request.account == session.jid.to_bare() && self.ahead.sessions(shard).get(session).is_none() {
+                let error = StanzaError::wait("your session has ended; log in again");
+                return self.answer_user(stanza.error_reply(&error), asking, out);
+            }
+
             // The entry has no origin. Otherwise a retry of the query would count as done, and get no result.
             self.decide(home, |decision| decision.note_query(session, &request));
             if planted::is(Bug::ResultStale)
