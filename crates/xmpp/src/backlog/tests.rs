@@ -36,6 +36,22 @@ fn counts_fit_between_the_oldest_stanza_that_is_kept_and_the_newest_also_beyond_
 }
 
 #[test]
+fn the_excerpt_of_a_moved_session_refuses_a_count_that_only_the_former_node_can_have_written() {
+    let mut moved = Backlog::of(Excerpt::default(), 0);
+    let mut at_standby = moved.excerpt(true);
+
+    moved.push(message(1), UNKNOWN);
+    at_standby.apply(moved.excerpt(false));
+    assert!(at_standby.fits(0));
+    assert!(!at_standby.fits(1));
+    assert!(!moved.whole().fits(1));
+
+    moved.prove();
+    at_standby.apply(moved.excerpt(false));
+    assert!(at_standby.fits(1));
+}
+
+#[test]
 fn a_withheld_stanza_is_written_when_it_is_released() {
     let mut backlog = Backlog::new(0);
     backlog.push(message(0), UNKNOWN);
