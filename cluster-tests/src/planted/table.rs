@@ -213,6 +213,11 @@ pub const PLANTED: &[Planted] = &[
         proofs: &[simulated("of_two_that_want_a_nick_one_gets_it", 4, "I11"), judged(Nicks, 3, "I11")],
     },
     Planted {
+        name: "lease-from-answer",
+        what: "The gateway's lease counts from the home's answer, however late that comes.",
+        proofs: &[simulated("two_gateways_never_write_at_once", 2, "one gateway")],
+    },
+    Planted {
         name: "message-skipped",
         what: "One archived message in eight reaches no session, and the sessions go on.",
         proofs: &[Proof::Test { promise: "I26", command: "--test quick a_crowded_session_gets" }],

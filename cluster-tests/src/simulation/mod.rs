@@ -15,6 +15,7 @@ mod chaos;
 pub mod client;
 pub mod crowd;
 mod edge_task;
+mod gateway;
 mod log;
 mod net;
 pub mod oracle;

@@ -35,6 +35,8 @@ trials! {
     an_edge_dies_and_its_occupants_leave_once_or_come_back_unseen
     a_node_that_ends_on_purpose_says_so_first_and_its_clients_come_back_unseen
     a_node_that_is_taken_for_dead_by_mistake_goes_on_without_a_gap
+    two_gateways_never_write_at_once
+    a_gateway_that_is_wrongly_declared_dead_stops_within_its_lease
     an_edge_that_is_cut_off_from_the_home_alone_hears_by_way_of_another_replica
     what_a_new_home_lacks_comes_from_another_replica
     an_edge_that_missed_frames_for_good_is_told_so

@@ -58,6 +58,7 @@ bugs! {
     ghost_sweep_off: "ghost-sweep-off"
     incarnation_ignored: "incarnation-ignored"
     judged_by_committed: "judged-by-committed"
+    lease_from_answer: "lease-from-answer"
     ring_too_short: "ring-too-short"
     snapshot_without_occupancy: "snapshot-without-occupancy"
     barrier_off: "barrier-off"

@@ -3,6 +3,7 @@
 mod absence;
 mod accounts;
 mod answers;
+mod gateway;
 mod reach;
 mod resuming;
 mod rivals;
@@ -55,6 +56,8 @@ pub const TRIALS: &[Trial] = &[
     trial!(absence::an_edge_dies_and_its_occupants_leave_once_or_come_back_unseen, 100),
     trial!(absence::a_node_that_ends_on_purpose_says_so_first_and_its_clients_come_back_unseen, 100),
     trial!(absence::a_node_that_is_taken_for_dead_by_mistake_goes_on_without_a_gap, 100),
+    trial!(gateway::two_gateways_never_write_at_once, 40),
+    trial!(gateway::a_gateway_that_is_wrongly_declared_dead_stops_within_its_lease, 40),
     trial!(reach::an_edge_that_is_cut_off_from_the_home_alone_hears_by_way_of_another_replica, 100),
     trial!(reach::what_a_new_home_lacks_comes_from_another_replica, 100),
     trial!(reach::an_edge_that_missed_frames_for_good_is_told_so, 100),

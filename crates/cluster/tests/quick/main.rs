@@ -17,6 +17,7 @@ mod fast_tokens;
 mod files;
 mod full_disk;
 mod gateway;
+mod gateway_election;
 mod gone;
 mod growth;
 mod letters;

@@ -134,9 +134,9 @@ impl Accounts {
         {
             // The session has expired while its node was taken for dead, and has missed pushes. The edge retries this query
             // before the rebind that ends the session.
-            if request.account == session.jid.to_bare() && self.ahead.sessions(shard).get(session).is_none() {
+            if request.account == session.jid.to_bare() && home.shared.ahead.sessions(home.shard).get(session).is_none() {
                 let error = StanzaError::wait("your session has ended; log in again");
-                return self.answer_user(stanza.error_reply(&error), asking, out);
+                return home.answer_user(stanza.error_reply(&error), asking);
             }
 
             // The entry has no origin. Otherwise a retry of the query would count as done, and get no result.
