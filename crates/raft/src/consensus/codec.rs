@@ -181,8 +181,8 @@ pub(crate) fn read_append(request: wire::AppendRequest) -> Result<AppendEntriesR
     })
 }
 
-/// Encodes the reply to an append. `PartialSuccess(None)` is encoded as a conflict, because both say only that no entry matched.
-/// `last` is the entry with which the request ended.
+/// Encodes the reply to an append. A partial success without an entry is encoded as a conflict, because both say only that no
+/// entry matched. `last` is the entry with which the request ended.
 pub(crate) fn write_append_reply(response: &AppendResult<Types>, last: Option<LogId>) -> wire::append_reply::Outcome {
     use wire::append_reply::Outcome;
     match response {

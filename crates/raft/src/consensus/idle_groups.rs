@@ -8,20 +8,23 @@ use openraft::async_runtime::watch::WatchReceiver as _;
 use super::trial::{Trial, follow};
 use crate::{Group, GroupId, Leader, NodeId, Timing, planted};
 
-/// A group is idle once its metrics have not changed for this duration. A running openraft timer would update them about eight
-/// times. Liveness checks of openraft's core task cause updates too, so their interval must be longer than this.
+/// A group is idle once its metrics have not changed for this duration. Liveness checks of openraft's core task cause updates too,
+/// so their interval must be longer than this.
 const QUIET: Duration = Duration::from_millis(750);
 
-/// How many metrics updates a group may make before it must be idle. A normal start stays below this limit. If openraft's timer
-/// keeps running, it reaches the limit within twenty seconds, and the test fails.
+/// How many metrics updates a group may make before it must be idle. A normal start stays below this limit.
 const NEWS_MAX: usize = 200;
 
 async fn rests(group: &Group) {
     let (mut metrics, mut news) = (group.0.raft.metrics(), 0);
     while tokio::time::timeout(QUIET, metrics.changed()).await.is_ok() {
         news += 1;
-        assert!(news < NEWS_MAX, "its clock ticks");
+        assert!(news < NEWS_MAX, "the group does not become idle");
     }
+
+    let timers = group.0.raft.runtime_config();
+    assert!(!timers.is_elect_enabled(), "the election timer runs");
+    assert!(!timers.is_tick_enabled(), "the heartbeat timer runs");
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

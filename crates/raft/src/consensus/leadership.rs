@@ -8,13 +8,13 @@ use openraft::async_runtime::watch::WatchReceiver as _;
 use tokio::time::Instant;
 
 use super::replica::Replica;
-use super::types::{ServerMetrics, instant};
+use super::types::instant;
 use crate::{Leader, Leadership, NodeId};
 
 /// Reports the current leader of a group, and each change of it.
 pub struct LeaderWatch {
     replica: Arc<Replica>,
-    changes: ServerMetrics,
+    changes: tokio::sync::watch::Receiver<()>,
     last: Option<Leader>,
 }
 
@@ -27,7 +27,7 @@ enum View {
 
 impl LeaderWatch {
     pub(crate) fn new(replica: Arc<Replica>) -> Self {
-        let changes = replica.raft.server_metrics();
+        let changes = replica.role_changes.clone();
         Self { replica, changes, last: None }
     }
 

@@ -160,10 +160,10 @@ async fn caught_up(replica: &Arc<Replica>, node: NodeId) -> Result<(), NotCommit
 
 /// Completes membership changes that a leader began but did not finish. Otherwise the group would stay in joint consensus.
 pub(crate) async fn follow_changes(replica: Arc<Replica>) {
-    let mut changes = replica.raft.server_metrics();
+    let mut changes = replica.role_changes.clone();
     loop {
         let leads_joint = {
-            let metrics = changes.borrow_watched();
+            let metrics = replica.server.borrow_watched();
             metrics.state == ServerState::Leader && metrics.membership_config.get_joint_config().len() > 1
         };
         if leads_joint {
@@ -191,6 +191,8 @@ async fn finish(replica: &Arc<Replica>) -> Result<bool, NotCommitted> {
 }
 
 async fn change(replica: &Replica, change: Change, retain: bool) -> Result<(), NotCommitted> {
+    own_entry_committed(replica).await;
+
     let said_by = || *replica.raft.server_metrics().borrow_watched().membership_config.log_id();
     let before = said_by();
     // This node may have been elected while its removal from the group was in flight. It then leads briefly without being a
@@ -217,6 +219,14 @@ async fn change(replica: &Replica, change: Change, retain: bool) -> Result<(), N
             Err(NotCommitted::Unknown(format!("the membership change was not committed within {} s", CHANGE_MAX.as_secs())))
         }
     }
+}
+
+/// Gives a new leader the time to commit its first entry. Until then, openraft refuses membership changes.
+async fn own_entry_committed(replica: &Replica) {
+    let is_settled = |metrics: &openraft::RaftMetrics<super::types::Types>| {
+        metrics.state != ServerState::Leader || metrics.cluster_committed.is_some_and(|id| id.leader_id == metrics.vote.leader_id)
+    };
+    let _ = tokio::time::timeout(replica.timing.election_max, replica.raft.metrics().wait_until(is_settled)).await;
 }
 
 /// If this node sees the group in joint consensus, the voters of the new configuration; otherwise `None`.

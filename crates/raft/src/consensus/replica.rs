@@ -6,7 +6,7 @@ use std::sync::{Arc, MutexGuard};
 use std::time::{Duration, Instant};
 
 use openraft::async_runtime::watch::WatchReceiver as _;
-use tokio::sync::{Mutex, Notify, Semaphore};
+use tokio::sync::{Mutex, Notify, Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::barrier::Barrier;
@@ -29,8 +29,10 @@ pub(crate) struct Replica {
     pub group: GroupId,
     pub raft: Raft,
     pub metrics: Metrics,
-    /// The part of openraft's metrics that seldom changes, such as the vote, the leader and the membership.
+    /// The part of openraft's metrics that has the vote, the leader and the membership.
     pub server: ServerMetrics,
+    /// Tells when one of these changes, and closes with openraft's task. `server` itself changes with each append.
+    pub role_changes: watch::Receiver<()>,
     pub leases: Arc<std::sync::Mutex<Leases>>,
     pub timing: Timing,
     pub transport: Arc<Transport>,

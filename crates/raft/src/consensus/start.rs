@@ -7,8 +7,9 @@ use std::time::Instant;
 
 use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::errors::{InitializeError, RaftError};
+use openraft::metrics::RaftServerMetrics;
 use openraft::{Config, SnapshotPolicy};
-use tokio::sync::{Mutex, Notify, Semaphore};
+use tokio::sync::{Mutex, Notify, Semaphore, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::barrier::Barrier;
@@ -86,12 +87,14 @@ pub(crate) async fn start(
     let config = config(&node.settings).map_err(failed)?;
     let raft = Raft::build(node.id.0, config, network, log.clone(), machine).await.map_err(|fatal| failed(fatal.to_string()))?;
     started.store(true, Ordering::Release);
+    let (role_changed, role_changes) = watch::channel(());
     let replica = Arc::new(Replica {
         node: node.id,
         group,
         barrier: Barrier::start(raft.clone(), leases.clone(), node.settings.timing),
         metrics: raft.metrics(),
         server: raft.server_metrics(),
+        role_changes,
         leases,
         raft,
         timing: node.settings.timing,
@@ -118,7 +121,7 @@ pub(crate) async fn start(
     replica.raft.run();
     tokio::spawn(replica.clone().checkpoints(node.began, node.settings.sizes.checkpoint_interval));
     tokio::spawn(follow_changes(replica.clone()));
-    tokio::spawn(watch_core(node.failure.clone(), replica.clone()));
+    tokio::spawn(watch_core(node.failure.clone(), role_changed, replica.clone()));
     if replica.voters() == [node.id] {
         // This node is the only voter, so it starts the election without waiting for a timeout.
         let _ = replica.raft.trigger().elect(false).await;
@@ -206,13 +209,20 @@ fn config(settings: &RaftSettings) -> Result<Arc<Config>, String> {
     config.validate().map(Arc::new).map_err(|error| error.to_string())
 }
 
-/// Switches the election timer whenever the replica's role changes. Reports a failure if openraft's task ends unexpectedly.
-async fn watch_core(failure: tokio::sync::watch::Sender<Option<String>>, replica: Arc<Replica>) {
-    // openraft's server metrics change with the replica's role, and seldom otherwise. The channel closes when openraft's task
-    // ends, so this loop detects both events.
+/// Switches the election timer and wakes the watchers whenever the replica's role changes. Reports a failure if openraft's task
+/// ends unexpectedly.
+async fn watch_core(failure: watch::Sender<Option<String>>, role_changed: watch::Sender<()>, replica: Arc<Replica>) {
+    // The channel closes when openraft's task ends, so this loop detects both events.
     let mut changes = replica.raft.server_metrics();
+    let mut known = None;
     loop {
-        pulse::switch_election_timer(&replica);
+        let role = Some(RaftServerMetrics { last_leader_contact: None, ..changes.borrow_watched().clone() });
+        if role != known {
+            known = role;
+            pulse::switch_election_timer(&replica);
+            role_changed.send_replace(());
+        }
+
         if !matches!(replica.stop.run_until_cancelled(changes.changed()).await, Some(Ok(()))) {
             break;
         }

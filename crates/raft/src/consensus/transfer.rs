@@ -59,7 +59,7 @@ async fn resign(replica: &Replica, vote: Vote) {
     }
     let Some(other) = targets(replica, None).first().map(|node| node.0) else { return };
     // The fake vote request claims the highest possible log index, because openraft rejects a candidate whose log is shorter than
-    // its own. The real election that follows compares the real logs.
+    // its own. The real election that follows compares the real logs. openraft must be able to add one to the index.
     let last = LogId::new(LeaderId { term: vote.leader_id.term, node_id: replica.node.0 }, u64::MAX - 1);
     let mut request = VoteRequest::new(Vote::new(vote.leader_id.term + 1, other), Some(last));
     request.leadership_transfer_from = Some(vote);
