@@ -68,7 +68,7 @@ pub const TRIALS: &[Trial] = &[
     trial!(answers::a_private_message_reaches_its_occupant_alone, 100),
     trial!(answers::answers_come_in_the_order_of_what_was_asked, 100),
     trial!(answers::a_deposed_home_answers_nothing, 100),
-    trial!(accounts::contacts_talk_while_homes_change, 2),
+    trial!(accounts::contacts_talk_while_homes_change, 3),
     trial!(accounts::contacts_talk_while_everything_goes_wrong, 3),
     trial!(accounts::a_private_group_reaches_its_absent_members, 5),
     trial!(resuming::clients_resume_at_any_node_while_homes_change, 15),
