@@ -151,7 +151,7 @@ impl ReplicaTask {
         self.carry_out(net, log);
     }
 
-    /// Ends any one of the reads, because a node runs them in separate tasks. There is none if the node has restarted since.
+    /// Completes a random pending read, because a node runs reads in separate tasks. A restart drops all pending reads.
     pub fn end_account_read(&mut self, net: &mut SimulatedNet, log: &mut SimulatedLog) {
         if self.reads.is_empty() {
             return;
