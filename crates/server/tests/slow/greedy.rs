@@ -2,6 +2,7 @@
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::SocketAddr;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -174,6 +175,9 @@ fn prepare_rooms(node: SocketAddr, open_rooms: usize) {
     admin.say("history", "full");
 }
 
+/// The greedy account takes all of a small machine, on which counts of rooms would then time out.
+static MACHINE: Mutex<()> = Mutex::new(());
+
 /// Ends the greedy sessions, also if a check fails.
 struct Stop<'a>(&'a AtomicBool);
 
@@ -185,6 +189,7 @@ impl Drop for Stop<'_> {
 
 #[test]
 fn an_account_that_sends_all_that_its_limits_allow_fills_no_node_and_silences_nobody() {
+    let _turn = MACHINE.lock();
     let seconds = std::env::var("CONCLAVE_GREEDY_SECONDS").map_or(SHORT_SECONDS, |seconds| seconds.parse().unwrap());
     let mib_max = if seconds > SHORT_SECONDS { LONG_MIB_MAX } else { SHORT_MIB_MAX };
     let dev = CONCLAVE.dev(&["--nodes", "3", "--limits"]);
@@ -223,6 +228,7 @@ fn an_account_that_sends_all_that_its_limits_allow_fills_no_node_and_silences_no
 #[test]
 fn bursts_at_five_nodes_exceed_no_limit_on_rooms() {
     const ROOMS_MAX: usize = 30;
+    let _turn = MACHINE.lock();
     let dev = CONCLAVE.dev(&["--nodes", "5"]);
     // A new cluster moves most homes, and the creations of a home that is being replaced may exceed a limit.
     within(3 * LIMIT, "homes on their preferred nodes", || {
@@ -241,7 +247,12 @@ fn bursts_at_five_nodes_exceed_no_limit_on_rooms() {
         let created =
             |client: &mut RawClient| (0..ROOMS_MAX).filter(|_| client.until("</presence>").contains("code='201'")).count();
         let created: usize = clients.iter_mut().map(created).sum();
-        assert_eq!(created, if stayers.is_empty() { ROOMS_MAX } else { 10 }, "{setting}\n{}", dev.said());
+
+        // The limits are exact only while each node answers in time.
+        let allowed = if stayers.is_empty() { ROOMS_MAX } else { 10 };
+        let said = dev.said();
+        assert!(created <= allowed || !said.contains("a count of rooms timed out"), "the machine was too slow:\n{said}");
+        assert_eq!(created, allowed, "{setting}\n{said}");
         stayers.push(clients);
     }
 }

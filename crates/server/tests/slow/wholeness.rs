@@ -13,7 +13,7 @@ use crate::archive::{files, log_in, make_room, synced_segment, texts};
 use crate::common::CONCLAVE;
 use crate::rolling::{LIMIT, Machines};
 
-/// Nodes with one shard, whose archive has messages that no log has any more.
+/// Nodes with one shard, whose archive has messages from before the newest checkpoint.
 struct Site {
     machines: Machines,
     nodes: Vec<Serving>,
@@ -106,6 +106,14 @@ fn a_home_returns_to_its_node_only_with_the_archive() {
 #[test]
 fn a_voter_leaves_only_when_its_successor_has_the_archive() {
     let site = Site::new(4);
+
+    // A log that still had the messages would fill the successor's archive. Each node purges its log before its next checkpoint.
+    let mut owner = log_in(&site.nodes[0]);
+    owner.enter("annals", "Ada");
+    owner.say("annals", "again");
+    assert_eq!(texts(&mut owner), "night rain door again");
+    site.nodes[..3].iter().for_each(|node| drop(synced_segment(node)));
+
     let obstacle = site.block_fetches(3);
     site.run(1, "remove 3").success();
 
