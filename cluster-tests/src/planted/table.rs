@@ -9,7 +9,7 @@ pub const PLANTED: &[Planted] = &[
     Planted {
         name: "acknowledge-before-commit",
         what: "The home treats its proposals as committed.",
-        proofs: &[simulated("a_crowd_talks_while_the_home_changes_and_streams_break", 1, "I21"), judged(Chat, 8, "I3")],
+        proofs: &[simulated("a_crowd_talks_while_the_home_changes_and_streams_break", 3, "I21"), judged(Chat, 9, "I3")],
     },
     Planted {
         name: "acknowledged-unkept",
@@ -24,7 +24,7 @@ pub const PLANTED: &[Planted] = &[
         what: "Only the home applies bans, so the next home does not know them.",
         proofs: &[
             simulated("whoever_is_banned_says_nothing_and_hears_nothing_from_then_on", 0, "I21"),
-            judged(Moderation, 2, "I10"),
+            judged(Moderation, 3, "I10"),
         ],
     },
     Planted {
@@ -95,7 +95,7 @@ pub const PLANTED: &[Planted] = &[
     Planted {
         name: "epoch-check-off",
         what: "An entry that was decided in a former epoch counts.",
-        proofs: &[simulated("a_crowd_talks_while_the_home_changes_and_streams_break", 90, "I4"), judged(Whispers, 25, "I4")],
+        proofs: &[simulated("a_crowd_talks_while_the_home_changes_and_streams_break", 108, "I4"), judged(Whispers, 25, "I4")],
     },
     Planted {
         name: "expire-stale",
