@@ -33,5 +33,5 @@ pub mod telemetry;
 pub mod ticks;
 pub mod vital;
 
-pub use conclave_raft::crypto_provider;
+pub use conclave_raft::{crypto_provider, tasks};
 pub use node::Node;

@@ -8,10 +8,12 @@ use tokio::sync::Semaphore;
 use tokio::task::JoinError;
 use tracing::error;
 
+use crate::tasks;
+
 /// Runs a task. If it panics, the process aborts: other nodes take over its work, and the log has the reason.
 pub fn spawn(what: &'static str, task: impl Future<Output = ()> + Send + 'static) {
-    let running = tokio::spawn(task);
-    tokio::spawn(async move {
+    let running = tasks::spawn(task);
+    tasks::spawn(async move {
         if running.await.is_err_and(|ended| ended.is_panic()) {
             error!(name: "task_panicked", "{what} panicked; aborting the process");
             std::process::abort();

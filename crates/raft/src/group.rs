@@ -7,13 +7,18 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::consensus::{self, Proposed, Replica};
+use crate::opaque::Opaque;
 use crate::{GroupId, GroupRefusal, Later, LeaderWatch, Leadership, NodeId, NotCommitted, StateHash};
 
 /// A replica of a group. Cheap to clone. A follower refuses the operations that only a leader can perform.
 #[derive(Clone)]
-pub struct Group(pub(crate) Arc<Replica>);
+pub struct Group(pub(crate) Opaque<Arc<Replica>>);
 
 impl Group {
+    pub(crate) fn new(replica: Arc<Replica>) -> Self {
+        Self(Opaque::new(replica))
+    }
+
     /// The id of the group.
     pub fn id(&self) -> GroupId {
         self.0.group
@@ -51,7 +56,7 @@ impl Group {
 
     /// Returns a watch of the group's leader.
     pub fn leader(&self) -> LeaderWatch {
-        LeaderWatch::new(self.0.clone())
+        LeaderWatch::new(Arc::clone(&self.0))
     }
 
     /// Transfers the leadership to another voter, and returns the new leader. Tries `to` first, then the other voters, longest

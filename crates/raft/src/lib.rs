@@ -39,6 +39,7 @@ mod log;
 mod memory;
 mod node;
 mod offline_reader;
+mod opaque;
 mod open_error;
 mod outcome;
 pub mod planted;
@@ -50,6 +51,7 @@ mod settings;
 mod starts;
 mod state;
 mod steps;
+pub mod tasks;
 mod transport;
 
 pub use backup::GroupState;

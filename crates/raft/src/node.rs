@@ -13,12 +13,14 @@ use tonic::service::Routes;
 use crate::consensus::{self, GroupGuard, Replicas, Service, SnapshotQueues, SnapshotReceiver, SnapshotShortage, Streams, Turns};
 use crate::disk::{Disk, unreadable};
 use crate::memory::PeerMemory;
+use crate::opaque::Opaque;
+use crate::tasks;
 use crate::transport::{Channel, Death, Transport, TransportLimits, says_old_copy};
 use crate::{Applied, Group, GroupId, GroupStartError, Later, LogStats, NodeId, OpenError, PeerStatus, RaftSettings, refused};
 
 /// A node with all its groups. Cheap to clone.
 #[derive(Clone)]
-pub struct RaftNode(pub(crate) Arc<Inner>);
+pub struct RaftNode(pub(crate) Opaque<Inner>);
 
 pub(crate) struct Inner {
     pub id: NodeId,
@@ -88,11 +90,11 @@ impl RaftNode {
                 began,
                 stop,
             };
-            let node = Self(Arc::new(inner));
-            tokio::spawn(consensus::pulse(node.0.clone()));
-            tokio::spawn(consensus::purge(node.0.clone()));
-            tokio::spawn(node.clone().deaths());
-            tokio::spawn(node.clone().unfit());
+            let node = Self(Opaque::new(inner));
+            tasks::spawn(consensus::pulse(node.0.clone()));
+            tasks::spawn(consensus::purge(node.0.clone()));
+            tasks::spawn(node.clone().deaths());
+            tasks::spawn(node.clone().unfit());
             Ok(node)
         })
     }
@@ -188,13 +190,13 @@ impl RaftNode {
             }
             let guard = self.0.turns.lock_for_start(group).await;
             let (replica, applied) = consensus::start(&self.0, group, &guard).await?;
-            Ok((Group(replica), applied))
+            Ok((Group::new(replica), applied))
         })
     }
 
     /// A handle to the group; `None` if no replica of it runs on this node.
     pub fn group(&self, group: GroupId) -> Option<Group> {
-        self.0.replicas.get(group).map(Group)
+        self.0.replicas.get(group).map(Group::new)
     }
 
     /// Stops this node's replica of `group`, and keeps the replica's data on disk.
@@ -264,7 +266,7 @@ impl RaftNode {
         }
         tracing::warn!(%node, incarnation, "peer is down: connection lost and reconnect refused");
         for replica in self.0.replicas.all() {
-            tokio::spawn(consensus::on_death(replica, death.node));
+            tasks::spawn(consensus::on_death(replica, death.node));
         }
     }
 

@@ -22,6 +22,7 @@ use std::path::{Path, PathBuf};
 use std::pin::pin;
 
 use conclave_config::{Need, variable_of};
+use conclave_node::tasks;
 use futures_util::future::{OptionFuture, join_all, select_all, try_join_all};
 use rustix::fs::{FlockOperation, flock};
 use tokio::net::TcpListener;
@@ -84,7 +85,7 @@ pub async fn run(dev: DevArgs, log: Option<String>) -> Result<(), DevError> {
     };
     let (supervisor, control) = Supervisor::new(&nodes);
     if let Some(listener) = nodes.balancer.take() {
-        tokio::spawn(balancer::serve(listener, control.views.clone()));
+        tasks::spawn(balancer::serve(listener, control.views.clone()));
     }
     let (page, banner) = welcome(&nodes, dev.port, control).await?;
     let mut host = nodes.host.take();

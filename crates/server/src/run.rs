@@ -23,6 +23,7 @@ use conclave_logins::Sources;
 use conclave_node::membership::outside_logins::OutsideLogins;
 use conclave_node::membership::says_removed;
 use conclave_node::node::HAND_OVER_MAX;
+use conclave_node::tasks;
 use conclave_node::telemetry::about::About;
 use conclave_node::telemetry::metrics::Metrics;
 use conclave_node::{Node, listeners, vital};
@@ -76,7 +77,7 @@ pub async fn serve(settings: Settings, end_with_stdin: bool) -> Result<(), Start
     };
     tokio::pin!(wanted);
     let (health, dir) = (Arc::new(Health::default()), settings.dir.clone());
-    tokio::spawn(notify::follow(health.stage()));
+    tasks::spawn(notify::follow(health.stage()));
     let running = tokio::select! {
         started = Running::start_seen(settings, health) => match started {
             Err(StartError::Cluster(error)) if says_removed(&error.to_string()) => return over(&error, &dir),
@@ -166,7 +167,7 @@ impl Running {
         let answers = Arc::new(health.answers(metrics.clone(), settings.clone()));
         for (listener, address) in http.into_iter().zip(&addresses.http) {
             info!("metrics and health on http://{address}");
-            tokio::spawn(http::listener::serve(listener, answers.clone(), ended.clone()));
+            tasks::spawn(http::listener::serve(listener, answers.clone(), ended.clone()));
         }
         let early_health = health.clone();
         let early = Early {
@@ -214,21 +215,21 @@ impl Running {
             stop_wait: Default::default(),
         };
         let running = Running { node: Arc::new(node), _socket: socket };
-        tokio::spawn(admin::listener::serve(admin, running.node.clone()));
+        tasks::spawn(admin::listener::serve(admin, running.node.clone()));
         for listener in listen(&running.node.settings, "api", &running.node.settings.api).await? {
             api::start(listener, &running.node, tls.as_ref());
         }
         vital::spawn("the account deletion watcher", clients::end_deleted(running.node.clone()));
         vital::spawn("the drain watcher", drain::follow(running.node.clone()));
-        tokio::spawn(running.node.ended.clone().run_until_cancelled_owned(admin::backup::alarm::follow(running.node.clone())));
-        tokio::spawn(admin::events::record(running.node.clone()));
+        tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(admin::backup::alarm::follow(running.node.clone())));
+        tasks::spawn(admin::events::record(running.node.clone()));
         if let Some(renewal) = renewal {
             let hangups = signal(SignalKind::hangup()).map_err(StartError::Signals)?;
             let renewing = renewal.follow(hangups, running.node.metrics.clone());
-            tokio::spawn(running.node.ended.clone().run_until_cancelled_owned(renewing));
+            tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(renewing));
         }
         let caught_up = health.clone().follow_replicas(running.node.clone());
-        tokio::spawn(running.node.ended.clone().run_until_cancelled_owned(caught_up));
+        tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(caught_up));
         health.waits("for homes of its shards".to_owned());
         running.await_homes().await;
         let web = Entrance::Web(running.node.settings.websocket.clone());

@@ -12,6 +12,7 @@ use conclave_node::sessions::registration::Registrar;
 use conclave_node::sessions::resumption::parking::Parking;
 use conclave_node::sessions::session::handle::EndCause;
 use conclave_node::sessions::session::table::SessionTable;
+use conclave_node::tasks;
 use conclave_node::telemetry::metrics::Metrics;
 use conclave_node::vital;
 use conclave_xmpp::BareJid;
@@ -85,7 +86,7 @@ pub fn take(node: &Arc<Node>, tls: Option<&watch::Receiver<Tls>>, listeners: imp
     let logins = logins(node);
     let registrar = registrar(node);
     let parking = node.new_parking();
-    tokio::spawn(parking.clone().take_migrations(node.hub.peers.standby.migrations()));
+    tasks::spawn(parking.clone().take_migrations(node.hub.peers.standby.migrations()));
     vital::spawn("the task that asks for pushes", parking.clone().watch_phones());
     vital::spawn("the task that takes over sleeping sessions", parking.clone().adopt_orphans());
     let farewells = Farewells::new(node.metrics.clone());

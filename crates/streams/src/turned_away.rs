@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_node::listeners::descriptors::{self, Descriptor, Purpose};
+use conclave_node::tasks;
 use conclave_node::telemetry::alarms::{Alarm, Alarms};
 use conclave_node::telemetry::logging::Seldom;
 use conclave_node::telemetry::metrics::{Metrics, TurnedAway};
@@ -81,7 +82,7 @@ impl Farewells {
         let Some(descriptor) = Descriptor::take(Purpose::Farewell) else { return };
         let Ok(permit) = self.0.told.clone().try_acquire_owned() else { return };
         let (error, terms) = (StreamError::new(error.0).text(error.1), terms.clone());
-        tokio::spawn(async move {
+        tasks::spawn(async move {
             // The client may be gone already.
             let _ = tell(tcp, error, &terms).await;
             drop((permit, descriptor));
@@ -131,7 +132,7 @@ fn raise_open_files(alarms: &Alarms) {
     );
     alarms.set(Alarm::OpenFiles, Some(text));
     let alarms = alarms.clone();
-    tokio::spawn(async move {
+    tasks::spawn(async move {
         loop {
             sleep(ALARM_CHECK_EVERY).await;
             if descriptors::taken() <= descriptors::connections_max(Purpose::Client) / 10 * 9 {

@@ -1,5 +1,6 @@
 //! Both ends of `proto/gateway.proto`: a node copies the bytes of a component or of another server to and from the gateway.
 
+use crate::tasks;
 use std::net::SocketAddr;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -113,7 +114,7 @@ impl Gateway for Forwarding {
         if !take(Forwarded { listener, address, io, call: closing.clone().drop_guard() }) {
             return Err(Status::unavailable("the node is not serving as the gateway"));
         }
-        tokio::spawn(copy(ours, sender, received, closing));
+        tasks::spawn(copy(ours, sender, received, closing));
         Ok(Response::new(UnboundedReceiverStream::new(sent).map(Ok).boxed()))
     }
 }

@@ -41,6 +41,7 @@ pub(crate) mod tests;
 mod token;
 pub mod watches;
 
+use crate::tasks;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, OnceLock};
@@ -252,9 +253,7 @@ impl Inner {
     /// Runs a task until it ends or the node stops.
     fn spawn(self: &Arc<Self>, task: impl Future<Output = ()> + Send + 'static) {
         let stop = self.stop.clone();
-        self.tasks.spawn(async move {
-            stop.run_until_cancelled(task).await;
-        });
+        tasks::spawn(self.tasks.track_future(stop.run_until_cancelled_owned(task)));
     }
 }
 

@@ -13,6 +13,7 @@ use tracing::{debug, info, warn};
 
 use super::account_invitations::now;
 use super::accounts::{AccountError, AccountStore};
+use crate::tasks;
 use crate::telemetry::alarms::Alarm;
 use crate::telemetry::dependencies::Dependency;
 use crate::telemetry::logging::Seldom;
@@ -65,7 +66,7 @@ impl OutsideLogins {
         let (refused, unavailable) = Default::default();
         let logins = Arc::new(OutsideLogins { sources, accounts, metrics, turn: Semaphore::new(1), refused, unavailable });
         let probing = logins.clone();
-        tokio::spawn(async move {
+        tasks::spawn(async move {
             for finding in probing.sources.probe().await {
                 match finding {
                     Ok(text) => info!("{text}"),

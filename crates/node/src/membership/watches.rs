@@ -1,6 +1,7 @@
 //! Watch channels that fire only for some changes of meta. A node has a task for each shard, and most changes do not concern
 //! those tasks.
 
+use crate::tasks;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -28,7 +29,7 @@ fn narrowed(
     pause: Option<Duration>,
 ) -> watch::Receiver<Arc<Meta>> {
     let (narrowed, receiver) = watch::channel(meta.borrow_and_update().clone());
-    tokio::spawn(async move {
+    tasks::spawn(async move {
         while meta.changed().await.is_ok() {
             let now = meta.borrow_and_update().clone();
             let has_changed = narrowed.send_if_modified(|last| {

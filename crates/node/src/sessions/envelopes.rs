@@ -13,6 +13,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::sessions::hub::Hub;
 use crate::shards::shard_task::{Dispatch, Replicas, ToShard};
+use crate::tasks;
 
 /// How long a backup waits for the outboxes. It allows for several failovers.
 const FLUSH_MAX: Duration = Duration::from_secs(30);
@@ -27,7 +28,7 @@ pub async fn carry(hub: Weak<Hub>, replicas: Arc<Replicas>, mut batches: mpsc::U
         }
         let shard = if to == remote::LANE { hub.shard_of(&hub.service_domain) } else { to };
         let (answer, replicas) = (hub.ask_own(shard, *batch), replicas.clone());
-        tokio::spawn(async move {
+        tasks::spawn(async move {
             let heard = if let Ok(Some(Verdict::Heard(number))) = answer.await { Some(number) } else { None };
             // If the replica has stopped, the next home sends the batch again.
             replicas.get(from).inspect(|inbox| drop(inbox.send(ToShard::Heard { to, heard })));

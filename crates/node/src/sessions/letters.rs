@@ -16,6 +16,7 @@ use crate::sessions::session::ack_counter::Turn;
 use crate::sessions::session::proxy_requests::ask_once_as;
 use crate::sessions::session::table::SessionTable;
 use crate::shards::letters::Posted;
+use crate::tasks;
 
 /// Queues the letters of one request for [`deliver`]. `session` and `number` identify the request. If the queue is full, the
 /// sender gets an error.
@@ -38,7 +39,7 @@ pub async fn deliver(hub: Weak<Hub>, mut letters: mpsc::Receiver<Posted>) {
         // Acquiring cannot fail, because the semaphore is never closed.
         let permit = under_way.clone().acquire_owned().await.ok();
         let Some(hub) = hub.upgrade() else { return };
-        tokio::spawn(async move {
+        tasks::spawn(async move {
             carry(&hub, letter).await;
             drop(permit);
         });

@@ -19,6 +19,7 @@ use crate::membership::accounts::{AccountError, AccountStore};
 use crate::membership::outside_logins::OutsideLogins;
 use crate::sessions::hub::Hub;
 use crate::sessions::session::handle::SessionHandle;
+use crate::tasks;
 
 const MINUTE: Duration = Duration::from_secs(60);
 /// How long the node tries to end the other sessions after a password change. This outlasts a failover and the grace period.
@@ -50,7 +51,7 @@ impl Registrar {
     /// Carries out a request, and answers its IQ. The change goes on if the caller stops waiting.
     pub async fn carry_out(self: &Arc<Self>, asker: &Arc<SessionHandle>, request: Registration, iq: Iq) {
         let (registrar, asker) = (self.clone(), asker.clone());
-        let done = tokio::spawn(async move {
+        let done = tasks::spawn(async move {
             let _unanswered = asker.unanswered.acquire().await;
             let reply = match registrar.run(&asker, request).await {
                 Ok(payload) => Some(iq.result(payload.as_ref())),
@@ -79,7 +80,7 @@ impl Registrar {
                 self.count_change(&account)?;
                 self.accounts.set_password(account.as_str(), &password).await.map_err(refusal)?;
 
-                let ending = tokio::spawn(end_other_sessions(self.hub.clone(), asker.session.clone()));
+                let ending = tasks::spawn(end_other_sessions(self.hub.clone(), asker.session.clone()));
                 _ = timeout(REPLY_DELAY_MAX, ending).await;
                 // Until they have ended, the other sessions could enable push again.
                 self.hub.tell_push(&account, PushRequest::Revoke(account.clone(), Some(asker.session.id))).await;

@@ -8,6 +8,7 @@ use tokio::time::sleep;
 use tracing::warn;
 
 use crate::locks::Locked;
+use crate::tasks;
 use crate::telemetry::alarms::{Alarm, Alarms};
 use crate::telemetry::logging::Seldom;
 
@@ -36,7 +37,7 @@ impl StopWait {
         self.lines.note(text, |text, _| warn!(name: "stop_waits", "{text}"));
 
         let alarms = alarms.clone();
-        let task = tokio::spawn(async move {
+        let task = tasks::spawn(async move {
             sleep(SILENCE_MAX).await;
             alarms.set(Alarm::StopWaits, None);
         });

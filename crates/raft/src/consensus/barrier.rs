@@ -10,6 +10,7 @@ use tokio::sync::{mpsc, oneshot};
 use super::leases::Leases;
 use super::types::{Raft, Types};
 use crate::node::held;
+use crate::tasks;
 use crate::{GroupRefusal, NodeId, Timing};
 
 /// The maximum number of queued barriers; further callers wait for a free slot.
@@ -27,7 +28,7 @@ impl Barrier {
     /// Spawns the task that confirms barriers. The task ends when the returned `Barrier` is dropped.
     pub fn start(raft: Raft, leases: Arc<Mutex<Leases>>, timing: Timing) -> Self {
         let (asked, mut waiting) = mpsc::channel::<Asked>(WAITING_MAX);
-        tokio::spawn(async move {
+        tasks::spawn(async move {
             let mut batch = Vec::new();
             // A round of heartbeats confirms only the barriers that were requested before the round began.
             while waiting.recv_many(&mut batch, WAITING_MAX).await > 0 {

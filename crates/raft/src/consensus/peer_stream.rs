@@ -12,6 +12,7 @@ use tonic::{Code, Status};
 
 use crate::NodeId;
 use crate::node::held;
+use crate::tasks;
 use crate::transport::Transport;
 use crate::wire::{self, to_follower::Word, to_leader::Answer};
 
@@ -85,7 +86,7 @@ impl Streams {
             unanswered: Mutex::new(Some(Unanswered::default())),
         });
         let (streams, begun) = (self.clone(), stream.clone());
-        tokio::spawn(async move {
+        tasks::spawn(async move {
             let ended = begun.listen(&streams.transport, to, receiver).await;
             begun.is_accepted.store(false, Ordering::Relaxed);
             held(&begun.unanswered).take();

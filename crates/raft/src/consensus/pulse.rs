@@ -15,6 +15,8 @@ use super::replica::Replica;
 use super::types::{Types, Vote, instant};
 use super::{codec, failover, leadership};
 use crate::node::{Inner, held};
+use crate::opaque::Opaque;
+use crate::tasks;
 use crate::wire::{self, to_leader::Answer};
 use crate::{GroupId, NodeId};
 
@@ -28,7 +30,7 @@ const UNEXECUTED_MAX: u64 = 1024;
 type Named = Vec<(Arc<Replica>, wire::Led)>;
 
 /// Sends this node's pulses, and starts a failover in each group whose leader has stopped sending pulses.
-pub(crate) async fn run(node: Arc<Inner>) {
+pub(crate) async fn run(node: Opaque<Inner>) {
     let mut beats = interval(node.settings.timing.pulse());
     beats.set_missed_tick_behavior(MissedTickBehavior::Skip);
     let mut count = 0;
@@ -38,7 +40,7 @@ pub(crate) async fn run(node: Arc<Inner>) {
         for replica in node.replicas.all() {
             let missed = replica.leases().begins_to_miss(now);
             if let Some((vote, since)) = missed {
-                tokio::spawn(failover::on_silence(replica.clone(), vote, since));
+                tasks::spawn(failover::on_silence(replica.clone(), vote, since));
             }
             if lead(&replica, now, &mut pulses) && count % CORE_ASKED_EVERY == 0 {
                 ask_core(replica, now);
@@ -47,7 +49,7 @@ pub(crate) async fn run(node: Arc<Inner>) {
         for (peer, named) in pulses {
             let pulse = wire::Pulse { groups: named.iter().map(|(_, led)| *led).collect() };
             if let Some(answer) = node.streams.pulse(peer, pulse) {
-                tokio::spawn(hear(peer, named, now, answer));
+                tasks::spawn(hear(peer, named, now, answer));
             }
         }
     }
@@ -96,7 +98,7 @@ fn has_just_answered(replica: &Replica, peer: NodeId, now: Instant) -> bool {
 /// another leader.
 fn ask_core(replica: Arc<Replica>, now: Instant) {
     if *replica.leases().core_asked.get_or_insert(now) == now {
-        tokio::spawn(async move {
+        tasks::spawn(async move {
             if replica.raft.with_raft_state(|_| ()).await.is_ok() {
                 replica.leases().core_asked = None;
             }
@@ -152,7 +154,7 @@ pub(super) fn answer(replicas: &Replicas, from: NodeId, pulse: wire::Pulse) -> V
         let is_news = replica.leases().grant(vote, committed, Instant::now())?;
         if is_news {
             let append = AppendEntriesRequest { vote, prev_log_id: committed, entries: Vec::new(), leader_commit: committed };
-            tokio::spawn(async move { drop(replica.raft.append_entries(append).await) });
+            tasks::spawn(async move { drop(replica.raft.append_entries(append).await) });
         }
         Some(led.group)
     };

@@ -18,6 +18,7 @@ use super::snapshot::LastOutgoing;
 use super::state_export::ForBackups;
 use super::types::{LogId, Metrics, Raft, ServerMetrics, Vote, instant};
 use crate::node::held;
+use crate::opaque::Opaque;
 use crate::settings::Timing;
 use crate::state::StateStore;
 use crate::steps::Executed;
@@ -27,7 +28,7 @@ use crate::{GroupId, NodeId, ReplicaStatus};
 pub(crate) struct Replica {
     pub node: NodeId,
     pub group: GroupId,
-    pub raft: Raft,
+    pub raft: Opaque<Raft>,
     pub metrics: Metrics,
     /// The part of openraft's metrics that has the vote, the leader and the membership.
     pub server: ServerMetrics,

@@ -2,7 +2,6 @@
 //! Followers keep them too: only a leader knows who lags, and leaders change.
 
 use std::collections::VecDeque;
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use openraft::async_runtime::watch::WatchReceiver as _;
@@ -11,6 +10,7 @@ use super::replica::{Replica, status};
 use crate::Sizes;
 use crate::directory::Volume;
 use crate::node::{Inner, held};
+use crate::opaque::Opaque;
 
 /// How often a node looks for entries to purge, unless it writes checkpoints more often.
 const PURGE_INTERVAL: Duration = Duration::from_secs(1);
@@ -90,7 +90,7 @@ impl Retention {
 }
 
 /// Purges old entries and deletes unused snapshot files until the node stops.
-pub(crate) async fn run(node: Arc<Inner>) {
+pub(crate) async fn run(node: Opaque<Inner>) {
     let sizes = node.settings.sizes;
     let pause = PURGE_INTERVAL.min(sizes.checkpoint_interval);
     while node.stop.run_until_cancelled(tokio::time::sleep(pause)).await.is_some() {

@@ -56,7 +56,7 @@ async fn a_node_takes_one_shard_snapshot_at_a_time_and_only_above_its_reserve() 
         let vote = Some(codec::write_vote(&leader.vote()));
         let chunk = SnapshotChunk { group, vote, name, size: file.size, offset: 0, bytes };
         let replica = node.group(GroupId(group)).unwrap().0;
-        node.0.snapshot_receiver.clone().receive(replica, leader.vote(), chunk).await
+        node.0.snapshot_receiver.clone().receive((*replica).clone(), leader.vote(), chunk).await
     };
     let accepted = SnapshotReply::default();
 

@@ -13,6 +13,7 @@ use super::types::SnapshotMeta;
 use crate::node::held;
 use crate::state::SnapshotFile;
 use crate::steps::Pair;
+use crate::tasks;
 
 /// An outgoing snapshot is deleted when no peer has asked for it for this long. Until then, an interrupted transfer can resume.
 const UNUSED_MAX: Duration = Duration::from_secs(60);
@@ -58,7 +59,7 @@ impl Outgoing {
         let index = meta.last_log_id.as_ref().map_or(0, |id| id.index);
         let wanted = Arc::new(Notify::new());
         let outgoing = Self { meta, file, wanted: wanted.clone() };
-        tokio::spawn(async move {
+        tasks::spawn(async move {
             tokio::select! {
                 () = wanted.notified() => {}
                 () = done.closed() => return,

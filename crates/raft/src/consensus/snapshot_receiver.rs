@@ -16,6 +16,7 @@ use crate::directory::{FREE_MIN, Volume};
 use crate::log::Log;
 use crate::node::{blocking, held};
 use crate::state::Incoming;
+use crate::tasks;
 use crate::wire::{SnapshotChunk, SnapshotReply};
 
 /// A snapshot needs this many times its size: once for the file, and twice for its records in the state store.
@@ -90,7 +91,7 @@ impl SnapshotReceiver {
         };
 
         // The task keeps the turn until its work ends, even if the leader gives up the call.
-        let task = tokio::spawn(async move { self.store(&replica, vote, chunk, guard).await });
+        let task = tasks::spawn(async move { self.store(&replica, vote, chunk, guard).await });
         match tokio::time::timeout(REPLY_MAX, task).await {
             Ok(Ok(stored)) => stored.unwrap_or_else(failed),
             Ok(Err(panic)) => failed(panic.to_string()),

@@ -28,14 +28,16 @@ use super::state_export::ForBackups;
 use super::turn::GroupGuard;
 use super::types::{Raft, SnapshotMeta};
 use crate::node::{Inner, blocking};
+use crate::opaque::Opaque;
 use crate::open_error::advice;
 use crate::state::Stored;
 use crate::steps::Pair;
+use crate::tasks;
 use crate::{Applied, GroupId, GroupStartError, NodeId, RaftSettings, Step, recovery};
 
 /// Starts the replica of a group and registers it, so that requests from peers reach it.
 pub(crate) async fn start(
-    node: &Arc<Inner>,
+    node: &Opaque<Inner>,
     group: GroupId,
     guard: &GroupGuard,
 ) -> Result<(Arc<Replica>, Applied), GroupStartError> {
@@ -96,7 +98,7 @@ pub(crate) async fn start(
         server: raft.server_metrics(),
         role_changes,
         leases,
-        raft,
+        raft: Opaque::new(raft),
         timing: node.settings.timing,
         transport: node.transport.clone(),
         log,
@@ -119,9 +121,9 @@ pub(crate) async fn start(
     });
     node.replicas.insert(replica.clone());
     replica.raft.run();
-    tokio::spawn(replica.clone().checkpoints(node.began, node.settings.sizes.checkpoint_interval));
-    tokio::spawn(follow_changes(replica.clone()));
-    tokio::spawn(watch_core(node.failure.clone(), role_changed, replica.clone()));
+    tasks::spawn(replica.clone().checkpoints(node.began, node.settings.sizes.checkpoint_interval));
+    tasks::spawn(follow_changes(replica.clone()));
+    tasks::spawn(watch_core(node.failure.clone(), role_changed, replica.clone()));
     if replica.voters() == [node.id] {
         // This node is the only voter, so it starts the election without waiting for a timeout.
         let _ = replica.raft.trigger().elect(false).await;
@@ -152,7 +154,7 @@ pub(crate) async fn forget(node: &Inner, group: GroupId) {
 }
 
 /// Loads the replica's initial state: its last checkpoint, or a peer's state if the checkpoint is lost.
-async fn state(node: &Arc<Inner>, group: GroupId, log: &GroupLog) -> Result<(SnapshotMeta, Vec<Pair>), GroupStartError> {
+async fn state(node: &Opaque<Inner>, group: GroupId, log: &GroupLog) -> Result<(SnapshotMeta, Vec<Pair>), GroupStartError> {
     let failed = |reason: String| GroupStartError::Failed { group, reason };
     let purged = log.purged().map_err(|error| failed(error.to_string()))?;
     let mut stored = load(node, group).await?;
@@ -177,7 +179,7 @@ async fn state(node: &Arc<Inner>, group: GroupId, log: &GroupLog) -> Result<(Sna
     Ok((position, stored.pairs))
 }
 
-async fn load(node: &Arc<Inner>, group: GroupId) -> Result<Option<Stored>, GroupStartError> {
+async fn load(node: &Opaque<Inner>, group: GroupId) -> Result<Option<Stored>, GroupStartError> {
     let node = node.clone();
     blocking(move || node.disk.stored(group)).await.map_err(|reason| GroupStartError::Failed { group, reason })
 }

@@ -9,6 +9,7 @@ use super::replica::Replica;
 use super::snapshot::Snapshot;
 use crate::node::{blocking, held};
 use crate::state::SnapshotFile;
+use crate::tasks;
 use crate::wire;
 
 /// A backup that requests no chunk for this long counts as abandoned.
@@ -23,7 +24,7 @@ impl ForBackups {
         let name = file.name().to_owned();
         held(&self.0).insert(name.clone(), (file, Instant::now()));
         let files = self.clone();
-        tokio::spawn(async move {
+        tasks::spawn(async move {
             while files.is_used(&name) {
                 tokio::time::sleep(REST_MAX).await;
             }

@@ -10,6 +10,7 @@ use openraft::raft::VoteRequest;
 use super::replica::Replica;
 use super::types::{LeaderId, LogId, Vote};
 use crate::node::held;
+use crate::tasks;
 use crate::{GroupRefusal, NodeId};
 
 /// How long a leadership transfer waits for a voter to take over before it tries another. A healthy voter takes 8 to 64 ms.
@@ -17,7 +18,7 @@ const TARGET_MAX: Duration = Duration::from_millis(500);
 
 /// Runs [`Group::transfer`](crate::Group::transfer) in its own task, so that it completes even if the caller stops waiting.
 pub(crate) async fn transfer(replica: &Arc<Replica>, to: Option<NodeId>, barred: Vec<NodeId>) -> Result<NodeId, GroupRefusal> {
-    let task = tokio::spawn(hand_over(replica.clone(), to, barred));
+    let task = tasks::spawn(hand_over(replica.clone(), to, barred));
     task.await.unwrap_or_else(|_| Err(GroupRefusal::stopped()))
 }
 

@@ -35,7 +35,7 @@ impl RaftNode {
             if fits() {
                 return true;
             }
-            join_all(self.0.replicas.all().into_iter().map(|replica| compact(Group(replica)))).await;
+            join_all(self.0.replicas.all().into_iter().map(|replica| compact(Group::new(replica)))).await;
             fits()
         })
     }

@@ -26,6 +26,7 @@ use super::local::Local;
 use super::peer::Event;
 use super::peers::Peers;
 use super::socket::{End, Socket};
+use crate::tasks;
 
 /// The maximum number of accepted connections that are queued to be served.
 const LET_IN_MAX: usize = 16;
@@ -45,7 +46,7 @@ impl Listener {
     /// that this node is dead.
     pub async fn run(self, services: Routes, stop: CancellationToken) {
         let (serve, let_in) = mpsc::channel(LET_IN_MAX);
-        tokio::spawn(serve_calls(self.local.clone(), services, ReceiverStream::new(let_in)));
+        tasks::spawn(serve_calls(self.local.clone(), services, ReceiverStream::new(let_in)));
         let slots = Arc::new(Semaphore::new(self.local.limits.handshakes_max));
         while let Some(accepted) = stop.run_until_cancelled(self.tcp.accept()).await {
             let (tcp, from) = match accepted {
@@ -63,7 +64,7 @@ impl Listener {
             };
             let door = Door { local: self.local.clone(), peers: self.peers.clone(), serve: serve.clone() };
             let stop = stop.clone();
-            tokio::spawn(async move {
+            tasks::spawn(async move {
                 stop.run_until_cancelled(door.let_in(tcp, from)).await;
                 drop(slot);
             });

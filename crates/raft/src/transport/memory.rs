@@ -12,6 +12,7 @@ use super::hello::{Expected, check};
 use super::refusal::Refusal;
 use crate::NodeId;
 use crate::node::held;
+use crate::tasks;
 use crate::wire::{self, Hello};
 
 /// The durable record of one peer.
@@ -129,7 +130,7 @@ impl Acquaintances {
     pub fn observe(self: &Arc<Self>, node: NodeId, synced: u64) {
         let Some(written) = self.raise(node, synced) else { return };
         let all = self.clone();
-        tokio::spawn(async move {
+        tasks::spawn(async move {
             tokio::time::sleep_until(written + all.interval).await;
             let _writing = all.writing.lock().await;
             if let Some(now) = all.recall(node) {

@@ -46,6 +46,7 @@ pub(crate) use refusal::says_old_copy;
 
 use crate::NodeId;
 use crate::node::held;
+use crate::tasks;
 use crate::wire::raft_client::RaftClient;
 use crate::wire::raft_server::{Raft, RaftServer};
 use listener::Listener;
@@ -112,7 +113,7 @@ impl Transport {
         let raft = RaftServer::new(service).max_decoding_message_size(bytes_max).max_encoding_message_size(bytes_max);
         let listening = CancellationToken::new();
         let listener = Listener { local: local.clone(), peers: peers.clone(), tcp: listener };
-        let listener = tokio::spawn(listener.run(more.add_service(raft), listening.clone()));
+        let listener = tasks::spawn(listener.run(more.add_service(raft), listening.clone()));
         Ok(Self { local, peers, listening, listener: Mutex::new(Some(listener)) })
     }
 

@@ -14,6 +14,7 @@ use conclave_node::Node;
 use conclave_node::sessions::envelopes;
 use conclave_node::storage::backup::{self, Collected, Destination};
 use conclave_node::storage::space::reserve_bytes;
+use conclave_node::tasks;
 use conclave_raft::directory::Volume;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncWriteExt, BufReader};
@@ -81,7 +82,7 @@ pub(super) async fn send(mut stream: BufReader<UnixStream>, node: &Node, uploads
     let (parts, mut waiting) = mpsc::channel(PARTS_MAX);
     let (raft, archives) = (node.cluster.raft().clone(), node.archives.clone());
     let collected =
-        tokio::spawn(async move { backup::collect(&raft, &archives, files.as_ref(), destination, Parts(parts)).await });
+        tasks::spawn(async move { backup::collect(&raft, &archives, files.as_ref(), destination, Parts(parts)).await });
     let mut next = waiting.recv().await;
     if next.is_some() {
         say(&mut stream, &AdminResponse::BackupFollows).await?;

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_node::Node;
+use conclave_node::tasks;
 use tokio::io::{AsyncBufRead, AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{UnixListener, UnixSocket, UnixStream};
 use tokio::sync::Semaphore;
@@ -84,7 +85,7 @@ where
         match listener.accept().await {
             Ok((stream, _)) => {
                 let conversation = converse(stream);
-                tokio::spawn(async move {
+                tasks::spawn(async move {
                     if let Err(cause) = conversation.await {
                         debug!("admin connection failed: {cause}");
                     }

@@ -4,6 +4,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use conclave_node::tasks;
 use tokio::io::copy_bidirectional;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Semaphore, watch};
@@ -25,7 +26,7 @@ pub(super) async fn serve(listener: TcpListener, views: watch::Receiver<Vec<Node
         };
         let nodes =
             views.borrow().iter().filter_map(|view| Some(view.websocket.as_ref()?.split('/').nth(2)?.to_owned())).collect();
-        tokio::spawn(async move { drop((forward(client, nodes).await, permit)) });
+        tasks::spawn(async move { drop((forward(client, nodes).await, permit)) });
     }
 }
 

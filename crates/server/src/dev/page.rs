@@ -16,6 +16,7 @@ use std::net::Ipv4Addr;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use conclave_node::tasks;
 use http_body_util::Full;
 use hyper::header::{ALLOW, HeaderValue, WWW_AUTHENTICATE};
 use hyper::http::request::Parts;
@@ -58,7 +59,7 @@ impl Page {
         let guard = Guard::new(listener.local_addr()?.port());
         let (url, shutdown) = (guard.url(), CancellationToken::new());
         let home = Home::watch(control.views.clone(), shutdown.clone());
-        tokio::spawn(listener::serve(listener, Arc::new(Site { guard, control, home }), shutdown.clone()));
+        tasks::spawn(listener::serve(listener, Arc::new(Site { guard, control, home }), shutdown.clone()));
         Ok(Page { url, _shutdown: shutdown.drop_guard() })
     }
 }

@@ -24,6 +24,7 @@ use std::time::Duration;
 use axum::Router;
 use axum::body::Body;
 use conclave_node::Node;
+use conclave_node::tasks;
 use conclave_streams::slots::{ConnectionSlot, ConnectionSlots};
 use conclave_streams::tls::Tls;
 use hyper::Request;
@@ -77,7 +78,7 @@ pub fn start(listener: TcpListener, node: &Arc<Node>, tls: Option<&watch::Receiv
     let api = Api { node: node.clone(), work: Arc::new(Semaphore::new(service::WORK_MAX)) };
     let (router, shutdown) = (routes::router(api), node.ended.clone());
     let slots = ConnectionSlots::new(CONNECTIONS_MAX, CONNECTIONS_PER_ADDRESS_MAX);
-    tokio::spawn(accept(listener, slots, node.ended.clone(), "the HTTP API", move |stream, slot| {
+    tasks::spawn(accept(listener, slots, node.ended.clone(), "the HTTP API", move |stream, slot| {
         // New connections get the newest certificate.
         secure(stream, tls.as_ref().map(|tls| tls.borrow().clone()), router.clone(), Arc::new(slot), shutdown.clone())
     }));

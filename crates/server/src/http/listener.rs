@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use conclave_node::tasks;
 use conclave_streams::slots::{ConnectionSlot, ConnectionSlots};
 use http_body_util::Full;
 use hyper::body::Incoming;
@@ -65,7 +66,7 @@ pub(super) async fn accept<F: Future<Output = ()> + Send + 'static>(
     while let Some(accepted) = shutdown.run_until_cancelled(listener.accept()).await {
         match accepted {
             Ok((stream, from)) => match slots.take().and_then(|slot| slots.take_for(slot, from.ip())) {
-                Ok(slot) => drop(tokio::spawn(connection(stream, slot))),
+                Ok(slot) => drop(tasks::spawn(connection(stream, slot))),
                 Err(_) => debug!(%from, "too many connections for {purpose}; closing this one"),
             },
             Err(cause) => {

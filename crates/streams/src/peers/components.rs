@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use conclave_node::seed;
+use conclave_node::tasks;
 use conclave_xmpp::StreamCondition;
 use conclave_xmpp::component::FromComponent;
 use conclave_xmpp::peer::End;
@@ -33,6 +34,6 @@ pub(super) async fn admit(streams: Arc<Streams>, address: SocketAddr, io: Io, pe
     let (stream, reading) = RemoteStream::split(connection, streams.gate.clone(), revoked, permits);
     if let Some(receiver) = streams.gate.receiver() {
         receiver.component(domain, stream);
-        tokio::spawn(reading);
+        tasks::spawn(reading);
     }
 }

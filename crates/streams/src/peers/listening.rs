@@ -8,6 +8,7 @@ use conclave_config::Network;
 use conclave_node::Node;
 use conclave_node::listeners::forwarding::{Call, Forwarding};
 use conclave_node::membership::Cluster;
+use conclave_node::tasks;
 use conclave_node::telemetry::metrics::TurnedAway;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::{sleep, timeout};
@@ -55,7 +56,7 @@ pub(super) fn start(node: &Node, transport: &Arc<Transport>, forwarding: &Forwar
         let (transport, forwarding) = (transport.clone(), forwarding.clone());
         let (leaving, shutdown) = (node.hub.gateway.leaving.clone(), node.shutdown.clone());
         let port = Port { listener, transport, forwarding, cluster: node.cluster.clone(), leaving, shutdown };
-        tokio::spawn(listener::accept(socket, Arc::new(port), slots.clone(), farewells.clone(), TaskTracker::new()));
+        tasks::spawn(listener::accept(socket, Arc::new(port), slots.clone(), farewells.clone(), TaskTracker::new()));
     }
 }
 

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 
 use conclave_node::locks::Locked;
+use conclave_node::tasks;
 use conclave_xmpp::peer::{Event, Role};
 use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
@@ -85,7 +86,7 @@ impl Streams {
     /// Serves a connection that this node or another has accepted.
     pub(super) fn accept(self: Arc<Self>, listener: Listener, address: SocketAddr, io: Io, permits: Permits) {
         if listener == Listener::Component {
-            tokio::spawn(self.closing.clone().run_until_cancelled_owned(components::admit(self, address, io, permits)));
+            tasks::spawn(self.closing.clone().run_until_cancelled_owned(components::admit(self, address, io, permits)));
         } else {
             let serving = from_server::serve(self.clone(), listener, address, io, permits);
             self.from_servers.spawn(self.gate.aborted.clone().run_until_cancelled_owned(serving));
@@ -119,7 +120,7 @@ impl Streams {
         let remote = route.remote.clone();
         let revoked = self.transport.revoked(move |policy| policy.kind_of(remote.as_str()) == Some(kind));
         let (stream, reading) = RemoteStream::split(connection, self.gate.clone(), revoked, permits);
-        tokio::spawn(reading);
+        tasks::spawn(reading);
         stream
     }
 }

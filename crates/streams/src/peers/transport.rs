@@ -9,6 +9,7 @@ use conclave_config::Settings;
 use conclave_node::Node;
 use conclave_node::listeners::forwarding::{Forwarded, Forwarding};
 use conclave_node::locks::Locked;
+use conclave_node::tasks;
 use conclave_node::telemetry::dependencies::Occasion;
 use conclave_node::telemetry::logging::Seldom;
 use conclave_xmpp::peer::{End, PeerLimits};
@@ -55,8 +56,8 @@ impl Transport {
             taker.streams().map(|streams| streams.accept(listener, address, Box::new(io), Box::new(call))).is_some()
         });
         listening::start(node, &transport, forwarding, listeners);
-        tokio::spawn(node.ended.clone().run_until_cancelled_owned(transport.clone().follow_settings(meta, service)));
-        tokio::spawn(node.ended.clone().run_until_cancelled_owned(transport.clone().follow_files()));
+        tasks::spawn(node.ended.clone().run_until_cancelled_owned(transport.clone().follow_settings(meta, service)));
+        tasks::spawn(node.ended.clone().run_until_cancelled_owned(transport.clone().follow_files()));
         transport
     }
 

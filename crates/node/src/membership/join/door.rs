@@ -23,6 +23,7 @@ use crate::locks::Locked;
 use crate::membership::error::ClusterError;
 use crate::membership::registration::certify;
 use crate::membership::{Cluster, ClusterSettings, Inner, registration};
+use crate::tasks;
 
 /// The limits on concurrent connections to the join port: in total, and per IP address. They can be low, because few nodes join
 /// at a time, and each asks only once a second.
@@ -90,7 +91,7 @@ impl Door {
         });
         info!("listening for joining nodes on {listening}");
         let (answering, stop) = (door.clone(), stop.clone());
-        tokio::spawn(async move { stop.run_until_cancelled(answering.answer_all(listener)).await });
+        tasks::spawn(async move { stop.run_until_cancelled(answering.answer_all(listener)).await });
         Ok(Some(door))
     }
 
@@ -113,7 +114,7 @@ impl Door {
                 Ok((stream, from)) => {
                     // Drop the connection if the join port has too many already. The other node retries in a second.
                     let Some(place) = JoinSlot::take(&self, from.ip()) else { continue };
-                    tokio::spawn(async move {
+                    tasks::spawn(async move {
                         match timeout(CONNECTION_MAX, place.0.converse(stream, from)).await {
                             Ok(Ok(())) => {}
                             Ok(Err(cause)) => debug!(%from, "the connection from a joining node failed: {cause}"),

@@ -10,6 +10,7 @@ use conclave_xmpp::{BareJid, Feature};
 use tokio::time::{sleep, timeout};
 
 use super::Hub;
+use crate::tasks;
 
 /// How long a caller waits for the home. After that, the request goes on in the background.
 const WAITING_MAX: Duration = Duration::from_secs(1);
@@ -30,6 +31,6 @@ impl Hub {
                 sleep(RETRY_AFTER).await;
             }
         });
-        _ = timeout(WAITING_MAX, tokio::spawn(told)).await;
+        _ = timeout(WAITING_MAX, tasks::spawn(told)).await;
     }
 }

@@ -15,6 +15,7 @@ use crate::membership::accounts::AccountError;
 use crate::sessions::hub::Hub;
 use crate::sessions::session::handle::SessionHandle;
 use crate::sessions::session::proxy_requests::ask_as;
+use crate::tasks;
 
 impl Registrar {
     /// Checks an invitation, or uses it. The error is `item-not-found` exactly if the token is not valid.
@@ -26,7 +27,7 @@ impl Registrar {
 
         let Redeemed { account, contact, .. } = self.accounts.redeem(&token.0, name, &password.0).await.map_err(refusal)?;
         if let Some(inviter) = contact {
-            _ = timeout(REPLY_DELAY_MAX, tokio::spawn(introduce(self.hub.clone(), account, inviter))).await;
+            _ = timeout(REPLY_DELAY_MAX, tasks::spawn(introduce(self.hub.clone(), account, inviter))).await;
         }
         Ok(())
     }

@@ -17,6 +17,7 @@ use super::fetch::Peers;
 use super::{JournalWriter, Marks, wire};
 use crate::locks::Locked;
 use crate::sessions::session::table::SessionTable;
+use crate::tasks;
 use crate::ticks;
 
 /// How many times this node asks a former standby to drop its outdated copy of the journal. Each try gets [`PATIENCE_MAX`]. If
@@ -85,7 +86,7 @@ impl Replicator {
                 HolderOutput::Release(number) => self.journal.release(number, std::mem::take(&mut self.marks)),
                 HolderOutput::Close => self.link = None,
                 HolderOutput::Forget { node, number } => {
-                    tokio::spawn(forget(self.peers.clone(), node, wire::Former { process: self.process, number }));
+                    tasks::spawn(forget(self.peers.clone(), node, wire::Former { process: self.process, number }));
                 }
             }
         }

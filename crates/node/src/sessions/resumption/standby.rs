@@ -21,6 +21,7 @@ use crate::locks::Locked;
 use crate::sessions::bounce;
 use crate::sessions::hub::Hub;
 use crate::shards::delivery::caller;
+use crate::tasks;
 use crate::telemetry::alarms::{Alarm, Alarms};
 use crate::ticks;
 
@@ -53,7 +54,7 @@ impl Standby {
     pub(crate) fn open(&self, hub: &Arc<Hub>) {
         // `set` cannot fail, because `open` is called only once.
         let _ = self.0.hub.set(Arc::downgrade(hub));
-        tokio::spawn(watch_alarm(hub.journal.clone(), hub.metrics.alarms.clone()));
+        tasks::spawn(watch_alarm(hub.journal.clone(), hub.metrics.alarms.clone()));
     }
 
     /// Returns a channel that yields sessions as other nodes migrate them here. This node accepts migrations until the receiver

@@ -16,6 +16,7 @@ use super::ack_counter::Turn;
 use super::handle::{EndCause, SessionHandle};
 use super::{LEAVE_MAX, NotBound, OpenSession};
 use crate::sessions::hub::Hub;
+use crate::tasks;
 
 /// Counts how often this node has rebound its sessions, so that `bind` can detect a concurrent rebinding.
 #[derive(Debug, Default)]
@@ -115,7 +116,7 @@ fn rebind(hub: &Hub, handle: &Arc<SessionHandle>) {
     let answer = hub.ask(handle, shard, ask, Turn::default());
     drop(standing);
     let handle = handle.clone();
-    tokio::spawn(async move {
+    tasks::spawn(async move {
         match answer.await {
             Ok(Some(Verdict::Replaced)) => handle.end(EndCause::Replaced),
             Ok(Some(Verdict::Missed)) => handle.end(EndCause::MissedStanzas),

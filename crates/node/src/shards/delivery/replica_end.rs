@@ -20,6 +20,7 @@ use tracing::debug;
 use super::bytes_codec::BytesCodec;
 use super::{SUBSCRIBED_MAX, caller};
 use crate::shards::shard_task::{EdgeStream, Replicas, ToShard};
+use crate::tasks;
 use crate::telemetry::metrics::Metrics;
 
 pub const SUBSCRIBE: &str = "/conclave.delivery.v1.Delivery/Attend";
@@ -55,7 +56,7 @@ impl DeliveryService {
         let stream_id = stream.stream_id;
         let _ = shard.send(ToShard::Opened(stream));
         let _ = shard.send(ToShard::Word { stream_id, edge, word: ToHome::Subscribe(subscribe) });
-        tokio::spawn(hear(words, shard, edge, stream_id));
+        tasks::spawn(hear(words, shard, edge, stream_id));
         let said = ReceiverStream::new(said).map(move |said| {
             let bytes = said.encode_for(node);
             if matches!(said, ToEdge::Frame { .. }) {

@@ -10,6 +10,7 @@ use conclave_xmpp::{Fragment, StanzaError};
 use tokio::sync::Mutex;
 
 use super::{ShardTask, ToShard};
+use crate::tasks;
 use crate::ticks;
 
 const _: () = assert!(matches!(values::PREFIX, LARGE_PREFIX), "the shard and the store must agree on what stays on disk");
@@ -58,7 +59,7 @@ impl ShardTask {
     /// dropped. The edge then retries its request at the next home.
     fn when_done(&self, read: impl Future<Output = ToShard> + Send + 'static) {
         let (replicas, shard) = (self.shared.replicas.clone(), self.shard);
-        tokio::spawn(async move {
+        tasks::spawn(async move {
             let read = read.await;
             if let Some(inbox) = replicas.get(shard) {
                 let _ = inbox.send(read);

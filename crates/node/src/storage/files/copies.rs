@@ -15,6 +15,7 @@ use super::peers::NAMES_MAX;
 use super::{Download, Files};
 use crate::locks::Locked;
 use crate::planted::{self, Bug};
+use crate::tasks;
 
 /// How long the last voter may go on copying once a majority has the file. After that, its repair takes over.
 const STRAGGLER_MAX: Duration = Duration::from_secs(10);
@@ -66,7 +67,7 @@ impl Files {
                 None => return Err(failure),
             }
         }
-        tokio::spawn(async move {
+        tasks::spawn(async move {
             let _ = timeout(STRAGGLER_MAX, calls.count()).await;
             drop(held);
         });

@@ -6,6 +6,7 @@ use std::time::Duration;
 use tokio::time::sleep;
 
 use crate::locks::Locked;
+use crate::tasks;
 
 const MINUTE: Duration = Duration::from_secs(60);
 
@@ -31,7 +32,7 @@ impl<T: Send + 'static> Seldom<T> {
         collected.is_awaited = true;
         drop(collected);
         log(&event, 1);
-        tokio::spawn(log_each_minute(self.0.clone(), log));
+        tasks::spawn(log_each_minute(self.0.clone(), log));
     }
 }
 

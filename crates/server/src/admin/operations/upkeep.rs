@@ -5,6 +5,7 @@ use std::time::Duration;
 use clap::Args;
 use conclave_config::Settings;
 use conclave_node::Node;
+use conclave_node::tasks;
 use conclave_node::telemetry::logging;
 use serde::{Deserialize, Serialize};
 use tokio::sync::oneshot;
@@ -64,7 +65,7 @@ impl SetLogLevel {
         let text = match seconds {
             Some(seconds) => {
                 let (ended, settled) = (ended.clone(), usual.clone());
-                tokio::spawn(ended.run_until_cancelled_owned(async move {
+                tasks::spawn(ended.run_until_cancelled_owned(async move {
                     sleep(Duration::from_secs(seconds)).await;
                     if logging::change_back(change, &settled) {
                         info!(name: "log_changed", "log level reset to {settled}, as configured");

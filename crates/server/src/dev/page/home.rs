@@ -6,6 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use conclave_node::tasks;
 use tokio::sync::{Notify, watch};
 use tokio::time::{sleep, timeout};
 use tokio_util::sync::CancellationToken;
@@ -31,7 +32,7 @@ impl Home {
     /// Spawns the task that looks up the home of the room that the web page shows.
     pub(super) fn watch(views: watch::Receiver<Vec<NodeView>>, shutdown: CancellationToken) -> Home {
         let (wanted, (results, found)) = (Arc::new(Notify::new()), watch::channel(None));
-        tokio::spawn(shutdown.run_until_cancelled_owned(look_up(views, wanted.clone(), results)));
+        tasks::spawn(shutdown.run_until_cancelled_owned(look_up(views, wanted.clone(), results)));
         Home { wanted, found }
     }
 

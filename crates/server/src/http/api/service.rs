@@ -7,6 +7,7 @@ use axum::body::Body;
 use axum::extract::Request;
 use axum::response::Response;
 use conclave_node::Node;
+use conclave_node::tasks;
 use conclave_streams::slots::ConnectionSlot;
 use hyper::StatusCode;
 use hyper::header::EXPECT;
@@ -46,7 +47,7 @@ pub async fn serve(call: &'static Call, api: Arc<Api>, slot: Arc<ConnectionSlot>
         Err(problem) => {
             if [StatusCode::UNAUTHORIZED, StatusCode::FORBIDDEN].contains(&problem.status) {
                 debug!("{} {} refused: {}", head.method, head.uri.path(), problem.detail);
-                let pause = tokio::spawn(async move {
+                let pause = tasks::spawn(async move {
                     sleep(REFUSAL_PAUSE).await;
                     drop(slot);
                 });
@@ -76,7 +77,7 @@ async fn handle(call: &'static Call, head: &Parts, body: &mut Body, api: &Api) -
     let arguments = validate::arguments(call, in_path, percent::query(head.uri.query())?, in_body)?;
     let Ok(permit) = api.work.clone().acquire_owned().await else { return Err(Problem::strange()) };
     let node = api.node.clone();
-    let done = tokio::spawn(async move {
+    let done = tasks::spawn(async move {
         let done = carry_out(call, &arguments, &token, &node).await;
         drop(permit);
         done

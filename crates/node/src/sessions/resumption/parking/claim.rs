@@ -16,6 +16,7 @@ use crate::sessions::pace::Meter;
 use crate::sessions::resumption::standby::Migration;
 use crate::sessions::session::arrival::{Arrived, Claim, NotResumed, arrive, locate};
 use crate::sessions::session::handle::{EndCause, SessionHandle};
+use crate::tasks;
 
 /// How long a resuming client waits for its session. If the holder does not respond, meta declares it dead in half this time.
 const CLAIM_MAX: Duration = Duration::from_secs(10);
@@ -60,7 +61,7 @@ impl Parking {
         let (parking, account, claim) = (self.clone(), account.clone(), Claim { has, given_up: CancellationToken::new() });
         let _gives_up = claim.given_up.clone().drop_guard();
         let claimed =
-            tokio::spawn(async move { parking.get(&account, session, &claim).await.map(|parked| Claimed(Some(parked))) });
+            tasks::spawn(async move { parking.get(&account, session, &claim).await.map(|parked| Claimed(Some(parked))) });
         let Ok(Ok(claimed)) = timeout(CLAIM_MAX, claimed).await else { return Err(Unclaimed::NotNow) };
         match claimed {
             Ok(mut claimed) => claimed.0.take().ok_or(Unclaimed::NotNow),
@@ -73,7 +74,7 @@ impl Parking {
     pub async fn take_migrations(self: Arc<Self>, mut migrations: mpsc::Receiver<Migration>) {
         while let Some(Some(Migration { from, sessions, done })) = self.shutdown.run_until_cancelled(migrations.recv()).await {
             let parking = self.clone();
-            tokio::spawn(async move {
+            tasks::spawn(async move {
                 join_all(sessions.iter().map(|session| parking.adopt(from, session))).await;
                 // The caller may have stopped waiting.
                 let _ = done.send(());

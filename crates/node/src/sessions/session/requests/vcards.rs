@@ -16,6 +16,7 @@ use conclave_xmpp::{BareJid, Encoded, Feature, Iq, IqKind, Stanza, StanzaError};
 use super::Requests;
 use crate::sessions::hub::{HomeDecision, Hub};
 use crate::sessions::session::handle::SessionHandle;
+use crate::tasks;
 
 impl Requests {
     /// Sends an IQ to the account's home. For a `set`, this waits for the home's answer, so that the change takes effect before
@@ -26,7 +27,7 @@ impl Requests {
             return answer(&self.handle, request.iq, result);
         }
         let (turn, handle, decision) = (self.turn().await, self.handle.clone(), get(&self.hub, &request));
-        tokio::spawn(async move {
+        tasks::spawn(async move {
             answer_get(&handle, request, decision).await;
             drop(turn);
         });
@@ -38,7 +39,7 @@ impl Requests {
         let (turn, hub, handle) = (self.turn().await, self.hub.clone(), self.handle.clone());
         let judged =
             hub.ask(&handle, hub.shard_of(&room), RequestKind::Room(room, Stanza::Iq(iq.clone()).into()), Default::default());
-        tokio::spawn(async move {
+        tasks::spawn(async move {
             // Only `AskAccount` needs more work. In all other cases, the room or the edge has already answered the client.
             if let Ok(Some(Verdict::AskAccount(account))) = judged.await {
                 let request = AccountIq { account, sender: handle.session.jid.clone(), iq };
