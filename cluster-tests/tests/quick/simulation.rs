@@ -77,7 +77,9 @@ fn play(name: &str) {
 
 #[test]
 fn what_was_found_once_stays_mended() {
-    for regression in regressions::all().unwrap_or_else(|error| panic!("{error}")) {
-        regression.check().unwrap_or_else(|error| panic!("{error}"));
-    }
+    std::thread::scope(|scope| {
+        for regression in regressions::all().unwrap_or_else(|error| panic!("{error}")) {
+            scope.spawn(move || regression.check().unwrap_or_else(|error| panic!("{error}")));
+        }
+    });
 }

@@ -21,10 +21,14 @@ use crate::MACHINE;
 macro_rules! bugs {
     ($($test:ident: $name:literal)*) => {
         $(
-            #[test]
-            fn $test() {
-                let _turn = MACHINE.read();
-                in_own_process(|| found($name));
+            mod $test {
+                use super::*;
+
+                #[test]
+                fn in_simulation() {
+                    let _turn = MACHINE.read();
+                    in_own_process(|| found($name));
+                }
             }
         )*
 

@@ -3,8 +3,8 @@
 
 mod digest;
 
-use std::fs;
 use std::path::Path;
+use std::{fs, thread};
 
 use conclave_testkit::fixtures::{Fixture, unpack_all};
 use conclave_xmpp::Feature;
@@ -21,16 +21,23 @@ pub fn releases() -> impl Iterator<Item = Fixture> {
 
 #[test]
 fn entries_of_earlier_levels_make_the_records_that_they_made_then() {
-    let mut applied = 0;
-    for release in releases() {
-        let level: u32 = fs::read_to_string(release.path().join("level")).unwrap().trim().parse().unwrap();
-        for (name, _) in LOGS.into_iter().filter(|(_, since)| level >= *since) {
-            let log = release.path().join(name);
-            let then = fs::read_to_string(log.with_extension("digest")).unwrap();
-            let now = digest::digest(&fs::read(log.with_extension("entries")).unwrap());
-            assert_eq!(now, then.trim(), "the log `{name}` of {}", release.commit);
-            applied += 1;
-        }
-    }
+    let applied: usize = thread::scope(|scope| {
+        let checks: Vec<_> = releases().map(|release| scope.spawn(move || check(&release))).collect();
+        checks.into_iter().map(|check| check.join().unwrap()).sum()
+    });
     assert!(applied >= 10, "only {applied} logs");
+}
+
+/// Applies the logs of a release, and returns their number.
+fn check(release: &Fixture) -> usize {
+    let level: u32 = fs::read_to_string(release.path().join("level")).unwrap().trim().parse().unwrap();
+    let mut applied = 0;
+    for (name, _) in LOGS.into_iter().filter(|(_, since)| level >= *since) {
+        let log = release.path().join(name);
+        let then = fs::read_to_string(log.with_extension("digest")).unwrap();
+        let now = digest::digest(&fs::read(log.with_extension("entries")).unwrap());
+        assert_eq!(now, then.trim(), "the log `{name}` of {}", release.commit);
+        applied += 1;
+    }
+    applied
 }
