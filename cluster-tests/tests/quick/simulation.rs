@@ -76,7 +76,7 @@ fn play(name: &str) {
 }
 
 #[test]
-fn what_was_found_once_stays_mended() {
+fn regression_seeds_end_as_recorded() {
     std::thread::scope(|scope| {
         for regression in regressions::all().unwrap_or_else(|error| panic!("{error}")) {
             scope.spawn(move || regression.check().unwrap_or_else(|error| panic!("{error}")));

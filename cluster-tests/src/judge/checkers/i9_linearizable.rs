@@ -73,7 +73,7 @@ mod tests {
     const MADE_LOG: &str = "1 a/x creates alice\n";
 
     #[test]
-    fn what_was_changed_is_read() {
+    fn a_read_sees_the_last_change() {
         let history = "a/x asks s1 affiliation b member\na/x told s1 done\na/x asks s2 configure name=tea\na/x told s2 done
             a/x asks s3 affiliations member\na/x told s3 jids b\na/x asks s4 configuration\na/x told s4 fields name=tea public=0
             a/x asks s5 subject cake\na/x told s5 reflected 4\nb/y asks s6 enter bob\nb/y told s6 inside bob member

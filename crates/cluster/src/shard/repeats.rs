@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_answered_is_forgotten_and_what_is_not_is_known() {
+    fn only_unanswered_requests_are_remembered() {
         let mut repeats = Repeats::default();
         repeats.note(&origin(1, 5, 4), 100, Timestamp(0));
         repeats.note(&origin(1, 6, 5), 101, Timestamp(0));

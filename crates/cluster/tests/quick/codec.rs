@@ -70,7 +70,7 @@ fn entries_of_the_shard_itself_do_as_well() {
 }
 
 #[test]
-fn what_is_no_entry_is_refused_and_never_guessed() {
+fn a_malformed_entry_is_refused() {
     for bytes in [&b""[..], b"\xff", b"\x12\x03r@c", b"\x12\x03r@c\x52\x00"] {
         let error = decode(bytes).unwrap_err().to_string();
         assert!(error.starts_with("could not decode a stored record or peer message: "), "{error}");
@@ -106,7 +106,7 @@ fn public_rooms_are_read_as_the_home_told_them() {
 }
 
 #[test]
-fn what_is_asked_of_every_shard_is_read_as_it_was_said() {
+fn a_request_to_all_shards_survives_its_encoding() {
     let session = Session { jid: FullJid::parse("h/node").unwrap(), id: 7 };
     let of = |of: &str| Some(Jid::parse(of).unwrap());
     for kind in [

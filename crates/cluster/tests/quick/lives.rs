@@ -61,7 +61,7 @@ fn a_seat_in_flight_moves_with_its_edge_to_the_next_life() {
 }
 
 #[test]
-fn who_comes_back_from_an_edge_that_ends_takes_its_seat_and_no_other() {
+fn a_client_of_a_stopping_edge_rejoins_into_its_own_seat() {
     // The seat is detached even though it is in flight, and meta has not ended the incarnation yet.
     let mut bench = with_a_seat_in_flight();
     bench.put_by(FIRST, session("node"), RequestKind::EdgeEnds);
@@ -75,7 +75,7 @@ fn who_comes_back_from_an_edge_that_ends_takes_its_seat_and_no_other() {
 }
 
 #[test]
-fn who_does_not_come_back_from_an_edge_that_ends_has_one_grace() {
+fn an_absent_client_of_a_stopping_edge_has_one_grace_period() {
     let mut bench = with_a_seat_in_flight();
     bench.put_by(FIRST, session("node"), RequestKind::EdgeEnds);
     bench.commit_all();
@@ -89,7 +89,7 @@ fn who_does_not_come_back_from_an_edge_that_ends_has_one_grace() {
 }
 
 #[test]
-fn what_an_edge_that_ends_asks_all_the_same_is_detached_with_its_life() {
+fn a_late_join_at_a_stopping_edge_is_detached_with_its_incarnation() {
     let mut bench = with_a_seat_in_flight();
     bench.put_by(FIRST, session("node"), RequestKind::EdgeEnds);
     bench.ask_by(FIRST, "bob", "other@c", join("Bob"));
@@ -141,7 +141,7 @@ fn the_sessions_of_an_edge_that_ends_are_bound_no_more() {
 }
 
 #[test]
-fn who_enters_while_the_last_seat_expires_makes_the_room_anew() {
+fn a_join_while_the_last_seat_expires_creates_the_room_again() {
     let mut bench = Bench::new();
     bench.living(&[(1, 1), (2, 1), (3, 1)]);
     bench.ask_by(FIRST, "bob", "r@c", join("Bob"));
@@ -215,7 +215,7 @@ fn frame(index: u64, parts: Vec<RoomEvent>) -> EncodedFrame {
 }
 
 #[test]
-fn who_is_to_hear_that_it_is_out_hears_nothing_before() {
+fn a_removed_session_gets_nothing_before_the_notice_of_its_removal() {
     let (table, mut out) = (RecordedSessions::default(), Vec::new());
     let mut edge = Edge::new(2);
     edge.subscribed(Some(1), 0, false, 1, &mut out);
@@ -235,7 +235,7 @@ fn who_is_to_hear_that_it_is_out_hears_nothing_before() {
 }
 
 #[test]
-fn what_came_by_way_of_another_replica_does_not_come_again() {
+fn a_frame_from_another_replica_is_not_delivered_twice() {
     let (table, mut out) = (RecordedSessions::default(), Vec::new());
     let mut edge = Edge::new(2);
     edge.subscribed(Some(1), 0, false, 1, &mut out);

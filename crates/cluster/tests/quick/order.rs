@@ -92,7 +92,7 @@ fn the_time_of_a_shard_never_goes_back() {
 
 /// When a grace ends in a quiet shard, the entry has that time, and not the time of the last message.
 #[test]
-fn what_nobody_asks_for_has_the_time_at_which_it_happens() {
+fn an_entry_without_a_request_has_the_current_time() {
     let mut bench = Bench::new();
     bench.ask("ann", join("Ann"));
     bench.commit();

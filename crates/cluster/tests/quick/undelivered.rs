@@ -65,7 +65,7 @@ fn a_message_between_users_that_a_dead_node_did_not_acknowledge_goes_back() {
 }
 
 #[test]
-fn what_the_node_acknowledged_before_it_died_has_arrived() {
+fn a_message_that_a_node_acknowledged_before_its_crash_counts_as_delivered() {
     let mut bench = both();
     whisper(&mut bench);
     write(&mut bench);
@@ -94,7 +94,7 @@ fn a_message_of_this_very_moment_is() {
 }
 
 #[test]
-fn whoever_waits_for_its_connection_gets_no_private_message() {
+fn a_detached_occupant_gets_no_private_message() {
     let mut bench = both();
     his_node_dies(&mut bench);
     let refused = whisper(&mut bench);

@@ -172,7 +172,7 @@ fn a_login_is_bound_to_its_connection() {
 /// RFC 5802 §6: this client supports channel binding, and believes that the server does not. Somebody on the way has changed the
 /// server's offer.
 #[test]
-fn whoever_did_not_see_that_binding_is_offered_is_refused() {
+fn a_downgrade_of_channel_binding_is_refused() {
     let server = DevServer::start();
     let mut client = Secure::start(&server);
     client.header();
@@ -204,7 +204,7 @@ fn nobody_learns_which_accounts_there_are() {
 
 /// An attacker may have inserted plain bytes after `<starttls/>`, so that the server takes them for the client's.
 #[test]
-fn what_is_after_starttls_is_never_used() {
+fn plaintext_after_starttls_is_never_used() {
     let server = DevServer::start();
     let injected = plain("user", "password");
     let mut client = server.open();

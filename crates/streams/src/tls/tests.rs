@@ -39,7 +39,7 @@ fn load(directory: &tempfile::TempDir, certificate: &str, key: &str) -> Result<T
 }
 
 #[test]
-fn what_is_wrong_with_a_file_is_said_with_its_name() {
+fn the_error_about_a_file_names_it() {
     let directory = directory();
     let pairs = [
         ("absent.pem", "key.pem"),

@@ -74,7 +74,7 @@ fn an_attempt_to_resume_that_the_client_has_given_up_gives_no_number_a_second_me
 }
 
 #[test]
-fn what_has_waited_for_a_resumption_has_its_own_time_once_here_and_at_another_node() {
+fn a_stanza_that_waited_for_a_resumption_gets_one_delay_at_any_node() {
     let stamps = |backlog: &mut Backlog| -> Vec<String> {
         let stamps_of = |outgoing| {
             let (Outgoing::Stanza(Encoded { rest: bytes, .. }) | Outgoing::Whole(bytes) | Outgoing::Copy(bytes)) = outgoing;

@@ -127,7 +127,7 @@ async fn noise_is_closed() {
 }
 
 #[tokio::test]
-async fn who_says_nothing_is_cut_off() {
+async fn a_silent_connection_is_closed() {
     let authority = TrialCa::new();
     let limits = TransportLimits { handshake_max: Duration::from_secs(2), ..TransportLimits::default() };
     let (one, _first, hello) = door(&authority, limits).await;

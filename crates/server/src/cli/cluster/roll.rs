@@ -148,7 +148,7 @@ mod tests {
     use crate::admin::cluster::GroupLine;
 
     #[test]
-    fn what_an_earlier_attempt_left_comes_first_and_the_leader_of_meta_last() {
+    fn an_interrupted_node_is_rolled_first_and_the_leader_of_meta_last() {
         use NodeStands::{Down, Drained, Invited, Serving};
         let stands = [Serving, Serving, Drained, Down, Invited];
         let nodes = (1..).zip(stands).map(|(node, stands)| NodeLine::for_tests(node, stands)).collect();
