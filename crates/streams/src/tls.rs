@@ -55,9 +55,9 @@ pub enum TlsError {
     NoKey(PathBuf),
     #[error("the private key in {0} is encrypted, which is not supported; decrypt it with: openssl pkey -in {0} -out NEW-FILE")]
     EncryptedKey(PathBuf),
-    #[error("the private key in {0} cannot be used: {1}")]
+    #[error("the private key in {0} cannot be used: {1}; use RSA with 2048 to 4096 bits, P-256, P-384 or Ed25519")]
     UnusableKey(PathBuf, rustls::Error),
-    #[error("the certificate in {0} cannot be used: {1}")]
+    #[error("the certificate in {0} cannot be used: {1}; it must be a complete X.509 certificate of version 3")]
     UnusableCertificate(PathBuf, rustls::Error),
     #[error("the private key in {} does not match the certificate in {}", .0.key.display(), .0.certificate.display())]
     KeyOfAnother(CertificateFiles),

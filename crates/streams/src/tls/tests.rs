@@ -69,12 +69,12 @@ fn the_error_about_a_file_names_it() {
         absent.pem cannot be read: No such file or directory (os error 2)
         empty.pem holds no certificate; expected -----BEGIN CERTIFICATE-----
         torn.pem is not a PEM file: an END line is missing; check whether the file is truncated
-        the certificate in junk.pem cannot be used: invalid peer certificate: BadEncoding
+        the certificate in junk.pem cannot be used: invalid peer certificate: BadEncoding; it must be a complete X.509 certificate of version 3
         key.pem holds no certificate; expected -----BEGIN CERTIFICATE-----
         absent.pem cannot be read: No such file or directory (os error 2)
         empty.pem holds no private key; expected -----BEGIN PRIVATE KEY-----
         cert.pem holds no private key; expected -----BEGIN PRIVATE KEY-----
-        the private key in junk-key.pem cannot be used: unexpected error: failed to parse private key as RSA, ECDSA, or EdDSA
+        the private key in junk-key.pem cannot be used: unexpected error: failed to parse private key as RSA, ECDSA, or EdDSA; use RSA with 2048 to 4096 bits, P-256, P-384 or Ed25519
         the private key in other-key.pem does not match the certificate in cert.pem
         wide-torn.pem begins as UTF-16, but is truncated or mixes encodings; save it as UTF-8
         the chain in reversed.pem is in the wrong order: the private key belongs to certificate 2; put that one first, and each issuer after the certificate that it signed
