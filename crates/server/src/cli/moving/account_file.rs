@@ -25,7 +25,7 @@ pub enum Entry {
 pub struct User {
     /// The JID, as the file spells it.
     pub name: String,
-    /// The `<user/>` element with the children that an import reads. It is incomplete if it exceeds [`USER_BYTES_MAX`].
+    /// The `<user/>` element with the children that an import reads. It is incomplete if it exceeds `USER_BYTES_MAX`.
     pub xml: String,
     /// Describes the other children.
     pub losses: Vec<String>,
