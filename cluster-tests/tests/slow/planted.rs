@@ -151,10 +151,20 @@ fn found_by_runs(name: &str) {
                 let complains = complaint.is_some_and(|words| findings.contains(words));
                 complains || promises.iter().all(|promise| broken.contains(*promise))
             };
-            let seed =
-                (*first..first + RUNS).find(finds).unwrap_or_else(|| panic!("inconclusive: no run finds {promises:?} broken"));
-            let whole = run(seed, &[]);
-            assert!(whole.passes && whole.broken.is_empty(), "without the bug:\n{}", whole.printed);
+            let passes_without_the_bug = |seed: u64| {
+                let whole = run(seed, &[]);
+                assert!(whole.passes && whole.broken.is_empty(), "without the bug:\n{}", whole.printed);
+            };
+
+            // The first seed nearly always finds the bug, so its two runs play side by side.
+            let found = std::thread::scope(|scope| {
+                scope.spawn(|| passes_without_the_bug(*first));
+                (*first..first + RUNS).find(finds)
+            });
+            let seed = found.unwrap_or_else(|| panic!("inconclusive: no run finds {promises:?} broken"));
+            if seed != *first {
+                passes_without_the_bug(seed);
+            }
         }
     }
 }
