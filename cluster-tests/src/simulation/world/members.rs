@@ -67,6 +67,13 @@ impl World {
         self.publish(living);
     }
 
+    /// Whether each running node is registered as alive, and knows its incarnation.
+    pub(crate) fn are_all_registered(&self) -> bool {
+        let Some(register) = self.register.last() else { return false };
+        let mut running = self.nodes.iter().filter(|(_, node)| node.alive);
+        running.all(|(id, node)| register.get(id) == Some(&(node.edge.me().number, true)))
+    }
+
     pub(crate) fn enrol(&mut self, id: u32) {
         self.numbers += 1;
         let mut living = self.register.last().cloned().unwrap_or_default();

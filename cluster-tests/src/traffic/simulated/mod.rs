@@ -124,7 +124,8 @@ impl Stage {
         }
         self.begin(Phase::Heal);
         self.world.heal();
-        let quiet = self.world.run_until(20_000, World::is_quiet);
+        // A false failure detection lasts until its node has registered again, which can take longer than the grace.
+        let quiet = self.world.run_until(20_000, |world| world.are_all_registered() && world.is_quiet());
         assert!(quiet, "I13: something is not everywhere 20000 ms after the last fault: {}", self.world.unrest());
         self.hear();
     }
