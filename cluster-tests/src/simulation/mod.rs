@@ -24,6 +24,8 @@ mod replica_task;
 mod resumption;
 pub mod stanzas;
 mod store;
+#[cfg(test)]
+mod tests;
 mod trials;
 mod world;
 

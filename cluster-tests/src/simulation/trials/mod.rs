@@ -112,7 +112,7 @@ impl Trial {
 impl FailedSeed {
     /// The command that plays this seed again, and no other.
     pub fn command(&self) -> String {
-        format!("CONCLAVE_SEED={} cargo test --workspace --test quick simulation::{}", self.seed, self.trial)
+        format!("CONCLAVE_SEED={} cargo test --workspace --lib simulation::tests::{}", self.seed, self.trial)
     }
 }
 

@@ -1,7 +1,7 @@
 //! Invariants of a cluster under faults, each tested with many seeds. A failure names its seed, and `CONCLAVE_SEED` plays that
 //! seed alone.
 
-use cluster_tests::simulation::{Trial, regressions};
+use super::{TRIALS, Trial, regressions};
 
 /// Makes a test for each trial, with the same name.
 macro_rules! trials {
@@ -16,7 +16,7 @@ macro_rules! trials {
         #[test]
         fn every_trial_is_a_test() {
             let tests = [$(stringify!($name)),*];
-            for trial in cluster_tests::simulation::TRIALS {
+            for trial in TRIALS {
                 assert!(tests.contains(&trial.name), "the trial {} has no test", trial.name);
             }
         }

@@ -1,3 +1,0 @@
-//! The simulation. Clusters of real processes are in `../slow`.
-
-mod simulation;
