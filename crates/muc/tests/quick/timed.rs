@@ -152,6 +152,8 @@ fn a_voice_in_a_moderated_room_comes_back() {
 fn a_full_list_of_the_muted_takes_no_new_one_and_lets_the_others_change() {
     let mut stage = Stage::opened();
     stage.service.occupants_max = 1000;
+    // Otherwise the test would render half a million presences.
+    stage.play(&configure(&[("muc#roomconfig_presencebroadcast", "moderator")]));
     let people: Vec<String> = (0..501).map(|number| format!("a{number}")).collect();
     people.iter().for_each(|who| drop(stage.play(&join(who, who))));
     let mut mute = |people: &[String]| {

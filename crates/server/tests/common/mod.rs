@@ -24,6 +24,8 @@ use rcgen::{CertificateParams, KeyPair};
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::{ClientConfig, ClientConnection, RootCertStore};
 
+use crate::TIER_SETTINGS;
+
 pub const CONCLAVE: Program = Program(env!("CARGO_BIN_EXE_conclave"));
 
 /// The timeout for what a client waits for.
@@ -52,7 +54,7 @@ impl DevServer {
     /// Starts a server in a directory that may already have a cluster of this many nodes. The other functions speak to its first
     /// node.
     pub fn start_in(dir: tempfile::TempDir, nodes: u16, settings: &[(&str, &str)]) -> DevServer {
-        let dev = CONCLAVE.dev_in(dir, &["--nodes", &nodes.to_string()], settings);
+        let dev = CONCLAVE.dev_in(dir, &["--nodes", &nodes.to_string()], &[TIER_SETTINGS, settings].concat());
         let websocket = dev.nodes()[0]["websocket"].as_str().unwrap().to_owned();
         DevServer { c2s: dev.address(0, "c2s"), c2s_tls: dev.address(0, "c2s_tls"), websocket, pid: dev.node(), dev }
     }

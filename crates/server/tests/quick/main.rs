@@ -46,3 +46,7 @@ mod tls;
 mod two_devices;
 mod upkeep;
 mod web_socket;
+
+/// Settings of the tier's servers, unless a test overrides them. Starting 16 shards takes longer than most of these tests. With
+/// four, the three accounts of `conclave dev` still lie in three different shards.
+const TIER_SETTINGS: &[(&str, &str)] = &[("CONCLAVE_SHARDS", "4")];

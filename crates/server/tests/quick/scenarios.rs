@@ -3,11 +3,17 @@
 use std::path::{Path, PathBuf};
 
 use conclave_scansion::{Options, Targets, files, play_file};
+use futures_util::future::join_all;
 
 use crate::common::DevServer;
 
 fn spec() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../../spec").canonicalize().expect("spec/ is part of the project")
+}
+
+/// The scenarios play with the default number of shards.
+fn start() -> DevServer {
+    DevServer::start_with(&[("CONCLAVE_SHARDS", "16")])
 }
 
 fn options(server: &DevServer, exact: bool) -> Options {
@@ -27,12 +33,18 @@ async fn play(scripts: &[PathBuf], options: &Options) {
     assert!(failed.is_empty(), "{} of {} failed:\n{}", failed.len(), scripts.len(), failed.join("\n"));
 }
 
+/// Servers that share the scripts of `spec/`. One alone would still be playing long after all other tests have ended.
+const SERVERS: usize = 4;
+
 #[tokio::test]
 async fn the_specification_holds_exactly() {
-    let server = DevServer::start();
     let scripts = files::scripts(&spec()).unwrap();
     assert!(scripts.len() > 100, "only {} scripts were found", scripts.len());
-    play(&scripts, &options(&server, true)).await;
+
+    let servers = [(); SERVERS].map(|()| start());
+    let options = servers.each_ref().map(|server| options(server, true));
+    let shares = scripts.chunks(scripts.len().div_ceil(SERVERS));
+    join_all(shares.zip(&options).map(|(share, options)| play(share, options))).await;
 }
 
 /// Plays three times in a row without a restart, because anything that a play leaves behind could make the next one fail. Then
@@ -43,7 +55,7 @@ async fn scenarios_hold_three_times_in_a_row() {
     let more = std::env::var_os("CONCLAVE_SCENARIOS").unwrap_or_default();
     let more = std::env::split_paths(&more).filter(|directory| !directory.as_os_str().is_empty());
     let workspace = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
-    let server = DevServer::start();
+    let server = start();
     for directory in more.chain(["spec/xep-0425".into()]) {
         let directory = workspace.join(directory);
         let scripts = files::scripts(&directory).unwrap_or_else(|error| panic!("{}: {error}", directory.display()));

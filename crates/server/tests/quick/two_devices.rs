@@ -58,6 +58,10 @@ fn until_pong(client: &mut RawClient) -> String {
     client.ask(&format!("<iq type='get' id='pong' to='{ROOM}'><ping xmlns='urn:xmpp:ping'/></iq>"), "id='pong'")
 }
 
+fn three_nodes(settings: &[(&str, &str)]) -> Dev {
+    CONCLAVE.dev_in(tempfile::tempdir().unwrap(), &["--nodes", "3"], &[crate::TIER_SETTINGS, settings].concat())
+}
+
 /// A client at a node, counted from 0, after so many steps of its login.
 fn at(dev: &Dev, node: usize, steps: usize, resource: &str) -> RawClient {
     RawClient::after(dev.address(node, "c2s"), steps, "user", resource)
@@ -65,7 +69,7 @@ fn at(dev: &Dev, node: usize, steps: usize, resource: &str) -> RawClient {
 
 #[test]
 fn the_other_sessions_learn_of_each_end_of_an_available_session() {
-    let dev = CONCLAVE.dev_in(tempfile::tempdir().unwrap(), &["--nodes", "3"], &[("CONCLAVE_DETACH_GRACE_MS", "500")]);
+    let dev = three_nodes(&[("CONCLAVE_DETACH_GRACE_MS", "500")]);
     let mut desk = available(at(&dev, 0, 4, "desk"));
     let [mut closed, broken, _replaced, mut late, _dead] =
         ["closed", "broken", "replaced", "late", "dead"].map(|resource| available(at(&dev, 2, 4, resource)));
@@ -85,7 +89,7 @@ fn the_other_sessions_learn_of_each_end_of_an_available_session() {
 
 #[test]
 fn every_node_tells_a_client_that_comes_too_late_how_many_stanzas_were_handled() {
-    let dev = CONCLAVE.dev(&["--nodes", "3"]);
+    let dev = three_nodes(&[]);
     let (mut desk, mut phone) = (available(at(&dev, 0, 4, "desk")), at(&dev, 1, 4, "phone"));
     let token = enable(&mut phone, 1);
     lose(available(phone));

@@ -34,3 +34,6 @@ mod rolling;
 mod stopping;
 mod watching;
 mod wholeness;
+
+/// This tier's servers run with the program's defaults.
+const TIER_SETTINGS: &[(&str, &str)] = &[];
