@@ -53,6 +53,9 @@ pub use signals::Signals;
 /// home get a `wait` error.
 const HOMES_MAX: Duration = Duration::from_secs(10);
 
+/// How long a starting node then waits for the archives of its homes. A short delay spares the first status a `degraded`.
+const LOADING_MAX: Duration = Duration::from_secs(3);
+
 /// How often a starting node checks whether all shards have homes.
 const HOMES_LOOK_AGAIN: Duration = Duration::from_millis(5);
 
@@ -232,6 +235,8 @@ impl Running {
         tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(caught_up));
         health.waits("for homes of its shards".to_owned());
         running.await_homes().await;
+        // A large archive may take longer. The node then serves, and the status says what it still loads.
+        let _ = tokio::time::timeout(LOADING_MAX, running.await_own_homes_loaded()).await;
         let web = Entrance::Web(running.node.settings.websocket.clone());
         let entrances = [(c2s, Entrance::StartTls), (c2s_tls, Entrance::DirectTls), (websocket, web)];
         let entrances =
@@ -264,6 +269,22 @@ impl Running {
         };
         if tokio::time::timeout(HOMES_MAX, homes).await.is_err() {
             warn!(name: "homes_missing", "some shards have no home yet; clients are told to wait");
+        }
+    }
+
+    /// A home decides before its archive is open, but the status counts it as loading until then.
+    async fn await_own_homes_loaded(&self) {
+        let node = &self.node;
+        let me = node.cluster.me().borrow().node;
+        let shards = node.cluster.meta().borrow().shards();
+
+        loop {
+            let inventory = node.inventories.of(node.cluster.raft(), me, None).await.unwrap_or_default();
+            let mut own_homes = (0..shards).filter(|shard| node.hub.home_of(*shard) == Some(me));
+            if own_homes.all(|shard| inventory.replica(shard).is_some()) {
+                return;
+            }
+            tokio::time::sleep(HOMES_LOOK_AGAIN).await;
         }
     }
 
