@@ -6,7 +6,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use conclave_server::admin::cluster::ClusterStatus;
-use conclave_testkit::{Finished, Serving, poll};
+use conclave_testkit::{Finished, Serving, poll, within};
 use rustix::process::Signal;
 
 use crate::archive::{files, log_in, make_room, synced_segment, texts};
@@ -134,7 +134,8 @@ fn a_gap_that_no_node_can_fill_holds_nothing_up_and_the_rest_is_still_copied() {
     site.nodes = (0..3).map(|machine| site.start(machine)).collect();
     site.run(0, "wait --timeout 90").success();
     site.await_status("nodes 1, 2, 3: no replica has a part of the archive of shard 0");
-    site.run(0, "can-stop 3").success();
+    // It refuses for a moment while the home moves back.
+    within(LIMIT, "the consent of can-stop", || site.run(0, "can-stop 3").outcome().0.then_some(()));
 
     let mut owner = log_in(&site.nodes[0]);
     owner.enter("annals", "Ada");
