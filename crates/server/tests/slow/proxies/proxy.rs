@@ -1,11 +1,12 @@
 //! Runs a file of `deploy/proxy`, with its addresses on loopback and its paths in the directory of a `conclave dev`.
 
 use std::io::Write;
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::net::{Ipv4Addr, SocketAddr, TcpStream};
 use std::os::unix::net::UnixStream;
 use std::path::PathBuf;
 use std::process::{Child, Command};
 
+use conclave_node::loopback::free_port;
 use conclave_testkit::{Dev, STEP_LIMIT, within};
 use rustix::process::{Signal, geteuid};
 
@@ -51,7 +52,8 @@ impl Proxy {
         }
 
         let reserved = [5222, 5223, 5281].map(|port| {
-            let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+            // Another test could get an ephemeral port before the proxy binds it.
+            let listener = free_port(Ipv4Addr::LOCALHOST).unwrap();
             let free = listener.local_addr().unwrap().port();
             config = config.replace(&format!("0.0.0.0:{port}"), &format!("127.0.0.1:{free}"));
             // A container may lack IPv6.
