@@ -163,8 +163,10 @@ fn a_cluster_begins_again_with_a_backup_that_was_made_while_people_talked() {
     done(&["cluster", "join", token, "--dir"], &[&other.join("data")]);
     let other = CONCLAVE.serve(&other, WITHOUT_TLS);
     poll(LIMIT, Duration::from_millis(20), || {
-        let lacks_one = status(&other.dir).groups.iter().any(|group| group.voters.len() < 2);
-        if lacks_one { Err("the second node does not get replicas") } else { Ok(()) }
+        // The command also fails while homes move to the new node, one after the other.
+        let (is_available, said) = conclave(&["cluster", "status", "--json", "--dir"], &[&other.dir]);
+        let has_both = |status: ClusterStatus| status.groups.iter().all(|group| group.voters.len() == 2);
+        if is_available && has_both(serde_json::from_str(&said).unwrap()) { Ok(()) } else { Err(said) }
     });
     assert_eq!(check(&other).last(), kept.last());
     assert_eq!(archived(&mut log_in(&other, "user")), all);
