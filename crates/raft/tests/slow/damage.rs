@@ -159,7 +159,13 @@ fn a_node_whose_disk_lied_is_refused() {
     cluster.node(3).orders = Orders::lie("sync@/log/");
     cluster.start_node(3);
     let clients = MapClients::start(&cluster);
+
+    // The other two could commit everything before node 3 has confirmed a single entry.
+    cluster.kill(&[2]);
     clients.await_commits(BEFORE);
+    cluster.start_node(2);
+    clients.await_commits(BEFORE);
+
     cluster.lose_power(&[3], None);
     cluster.node(3).orders = Orders::default();
     assert_refused(&mut cluster, 3, &["new id"]);
