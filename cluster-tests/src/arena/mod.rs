@@ -8,7 +8,24 @@
 //! All methods block, and none panics: an error is a sentence that says what does not work. All methods take `&self`, so several
 //! threads can break different things at the same time.
 //!
-//! `tests/slow/faults/mod.rs` shows a whole run: it starts an arena, injects a schedule of faults, and heals the cluster.
+//! ```no_run
+//! # use std::time::Duration;
+//! # use cluster_tests::arena::{Arena, Ground};
+//! # use cluster_tests::arena::faults::{Class, Injector, Schedule};
+//! # fn run(recorder: &cluster_tests::Recorder) -> Result<(), String> {
+//! let ground = Ground::new("/path/of/conclave", 3).with("CONCLAVE_DETACH_GRACE_MS", "2000");
+//! let arena = Arena::start(ground)?;
+//! let doors = arena.doors(); // the addresses for clients
+//! let rooms = ["garden@conference.localhost".to_owned()];
+//! let schedule = Schedule::of(7, &[Class::KillHome, Class::Partition], arena.nodes().len(), Duration::from_secs(30))?;
+//! // Both calls block. In async code they need `tokio::task::spawn_blocking`.
+//! Injector { arena: &arena, recorder, rooms: &rooms, spared: &[] }.run(&schedule)?;
+//! arena.heal(Duration::from_secs(60))?; // the error says what did not come back
+//! assert!(arena.deaths().is_empty()); // no node has ended by itself
+//! arena.end(Duration::from_secs(30))?; // SIGTERM; the directories stay until the arena is dropped
+//! # Ok(())
+//! # }
+//! ```
 
 pub mod cluster;
 mod copies;
