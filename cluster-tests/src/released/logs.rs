@@ -1,4 +1,4 @@
-//! Records the logs of a released version, for `crates/cluster/tests/quick/released_log.rs`.
+//! Records the logs of a released version, for `crates/cluster/tests/quick/released_log/`.
 
 use std::collections::BTreeMap;
 use std::fs;

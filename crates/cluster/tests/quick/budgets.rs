@@ -154,7 +154,7 @@ fn what_a_replica_counts_entry_by_entry_is_what_its_rooms_hold() {
     let release = releases().last().unwrap();
     for name in ["scenarios", "killed"] {
         let entries = std::fs::read(release.path().join(name).with_extension("entries")).unwrap();
-        for (shard, index, entry) in crate::released_log::entries(&entries) {
+        for (shard, index, entry) in crate::released_log::digest::entries(&entries) {
             let (replica, ledger) = shards.entry((name, shard)).or_insert_with(|| {
                 let (mut replica, ledger) = (Replica::new(settings), Arc::<Ledger>::default());
                 replica.count_in(ledger.clone());

@@ -41,3 +41,6 @@ mod undelivered;
 mod vcards;
 mod wire;
 mod wrong_time;
+
+/// How many releases have their logs applied, beginning at the highest feature level. The slow tier applies all.
+const RELEASES_APPLIED: usize = 1;
