@@ -155,6 +155,17 @@ features! {
     Imports = 13,
     /// Suspended accounts.
     Suspensions = 13,
+
+    /// Scores, by which homes leave a node with a bad link or disk.
+    Scores = 14,
+    /// Five voters of meta.
+    FiveMetaVoters = 14,
+    /// The zone and the machine of a node.
+    Zones = 14,
+    /// The repair of an absent node's replicas.
+    Repair = 14,
+    /// `shard_replicas`.
+    ReplicaCount = 14,
 }
 
 impl Feature {
