@@ -74,6 +74,20 @@ pub(super) fn text_or_blank(allowed: &str) -> Parser<Option<String>> {
     Parser::new(Kind::Text, allowed, Value::text, parse, |text| text.clone().unwrap_or_default())
 }
 
+/// A parser for the name of a zone or a machine. A template that has no name for it leaves a blank string, which becomes `None`.
+pub(super) fn label_or_blank() -> Parser<Option<String>> {
+    /// The length of a DNS name, by which Kubernetes calls its machines.
+    const BYTES_MAX: usize = 253;
+
+    let parse = |text: String| {
+        let name = text.trim();
+        let is_valid = name.len() <= BYTES_MAX && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte));
+        is_valid.then(|| (!name.is_empty()).then(|| name.to_owned())).ok_or_else(String::new)
+    };
+    let allowed = format!("a name of up to {BYTES_MAX} ASCII letters, digits, dots, hyphens and underscores");
+    Parser::new(Kind::Text, &allowed, Value::text, parse, |text| text.clone().unwrap_or_default())
+}
+
 pub(super) fn choice<T: Copy + PartialEq + Sync>(choices: &'static [(&'static str, T)]) -> Parser<T> {
     let words: Vec<String> = choices.iter().map(|(word, _)| format!("\"{word}\"")).collect();
     let parse = move |text: String| choices.iter().find(|(word, _)| *word == text).map(|found| found.1).ok_or_else(String::new);
@@ -90,6 +104,11 @@ pub(super) fn number<T: TryFrom<u64> + Display + 'static>(range: RangeInclusive<
     let allowed = format!("a number from {} to {} ({unit})", range.start(), range.end());
     let parse = move |number: u64| T::try_from(number).ok().filter(|_| range.contains(&number)).ok_or_else(String::new);
     Parser::new(Kind::Number { unit }, &allowed, Value::number, parse, T::to_string)
+}
+
+pub(super) fn either_number(one: u64, other: u64, unit: &'static str) -> Parser<u64> {
+    let parse = move |number: u64| [one, other].contains(&number).then_some(number).ok_or_else(String::new);
+    Parser::new(Kind::Number { unit }, &format!("{one} or {other} ({unit})"), Value::number, parse, u64::to_string)
 }
 
 pub(super) fn switch() -> Parser<bool> {

@@ -74,6 +74,7 @@ pub fn check_in_cluster(name: &str, text: &str, service: &ServiceSettings, featu
     let needed = match (name, text) {
         ("room_defaults" | "files_url", "") => None,
         ("files_url", _) => Some(Feature::Files),
+        ("shard_replicas", "5") => Some(Feature::ReplicaCount),
         ("guests", "true") => Some(Feature::Guests),
         ("sasl_mechanisms", _) => Some(Feature::MechanismChoice),
         ("room_defaults", _) | ("room_lock_seconds_max", "0") => Some(Feature::RoomDefaults),

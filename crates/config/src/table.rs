@@ -24,7 +24,9 @@ use conclave_xmpp::{BareJid, Contacts};
 use crate::complaint::ValueSource;
 use crate::files::{bucket_word, files_url};
 use crate::key::{Key, Scope};
-use crate::parser::{accounts, choice, list, number, optional, path, switch, text, text_or_blank, whole_list};
+use crate::parser::{
+    accounts, choice, either_number, label_or_blank, list, number, optional, path, switch, text, text_or_blank, whole_list,
+};
 use crate::syntax::{
     address, domain, host_and_port, ldap_url, log_filter, mechanisms, network, one_address, origin, parent_domain, room_defaults,
     seed, web_chat, websocket_url, word,
@@ -188,8 +190,9 @@ settings! {
     // With 16, a dozen nodes share the work evenly, and a small machine can still keep all shards.
     pub shards: u16 = 16, number(1..=1_024, "shards"), Creation, Forming;
     /// How long the clients of a dead or stopped node keep their seats in rooms. If a client resumes or rejoins in time, through
-    /// any node, other occupants never see it leave
-    // The default gives a client time to notice that its node died, and to reconnect.
+    /// any node, other occupants never see it leave. Another node adopts the resumable sessions within this time, and keeps them
+    /// for `resume_seconds_max`
+    // The default gives a client time to reconnect, and a standby time to adopt thousands of sessions.
     pub detach_grace_ms: u64 = 30_000, number(0..=3_600_000, "milliseconds"), Service, Failover + 1;
     /// How long a node may send no heartbeat before it is declared dead; only 1000 ms if its process is known to have exited. A
     /// node sends five heartbeats in this time
@@ -200,6 +203,19 @@ settings! {
     /// refuse or reset connections to a running node
     // If nodes reach each other directly, a refused connection means that the other process has exited.
     pub elect_on_death: bool = true, switch(), Node, Failover;
+    /// The zone of this node: a rack, a room or a data centre whose nodes can fail together. Once all nodes have a zone and there
+    /// are three, the cluster places its replicas so that it survives the loss of any one zone [default: none]
+    pub zone: Option<String> = None, label_or_blank(), Node, Failover + 2;
+    /// The machine on which this node runs, if nodes can share one, as pods and virtual machines do. The status then warns of a
+    /// machine that has the majority of a shard [default: none]
+    pub machine: Option<String> = None, label_or_blank(), Node, Failover + 2;
+    /// How long a node may be down before other nodes replace its replicas; 0 for never. A node that returns gets its share back
+    /// after the same time. A drained node is not replaced
+    // For so long the log is kept, so a return is cheap. A large node is also silent for minutes while it starts.
+    pub repair_after_seconds: u64 = 1_800, number(0..=2_592_000, "seconds"), Service, Failover + 2;
+    /// The number of replicas of each shard: 3 or 5. Five survive the loss of any two nodes. They need five nodes, two thirds more
+    /// disk and memory, and twice the traffic between nodes
+    pub shard_replicas: u64 = 3, either_number(3, 5, "replicas"), Service, Failover + 2;
     /// The TLS certificate chain for clients, PEM. The node reloads it when it changes [default: none]
     pub(crate) certificate_file as "certificate": Option<PathBuf> = None,
         optional(path("a PEM file with the certificate of `domain` first, then the intermediate CA certificates")), Node, Tls;
@@ -363,17 +379,16 @@ settings! {
     /// space keeps fewer.
     log_entries_kept: u64 = 1_000, number(0..=10_000_000, "entries"), Node, Failover + 1;
     /// Memory for the recent deliveries of each shard with a replica on this node. The clients of a crashed node resume from them.
-    /// Allow 1 KiB for each short message that a shard gets until they are back.
+    /// Allow 1 KiB for each short message that a shard gets until their sessions are adopted, within about 20 s.
     resume_buffer_bytes: usize = 8_388_608, number(8_388_608..=1_073_741_824, "bytes"), Node, Failover + 1;
     /// How long a session can be resumed after its connection breaks (XEP-0198); 0 turns XEP-0198 off. Meanwhile the session
-    /// stays in its rooms, and its stanzas are queued up to the queue limits. If its node dies, `detach_grace_ms` applies
-    /// instead.
+    /// stays in its rooms, and its stanzas are queued up to the queue limits. If its node dies or stops, another node
+    /// adopts the session, and this time begins anew.
     resume_seconds_max: u32 = 300, number(0..=86_400, "seconds; 0 for no resumption"), Node, Timeouts;
-    /// Replaces `resume_seconds_max` for a session that has enabled push (XEP-0357), if it is longer. Such a session also outlives
-    /// its node.
+    /// Replaces `resume_seconds_max` for a session that has enabled push (XEP-0357), if it is longer.
     resume_push_seconds_max: u32 = 259_200, number(0..=2_592_000, "seconds; 0 for no extension"), Node, Phones;
-    /// Maximum memory for the queues of this node's parked sessions with push, including their copies at the standby. Above it,
-    /// the sessions with the longest queues end, and their apps get a push.
+    /// Maximum memory for the queues of this node's parked sessions, including their copies at the standby. A stanza counts for
+    /// each session that waits for it. Above the limit, the sessions with the longest queues end; apps with push get one.
     parked_bytes_max: u64 = 1_073_741_824, number(65_536..=1_610_612_736, "bytes"), Node, Phones;
     /// Timeout after which a new room that its creator has not configured is unlocked with its current configuration.
     room_lock_seconds_max: u32 = 300, number(0..=86_400, "seconds; 0 for no lock"), Service, Rooms;

@@ -6,7 +6,8 @@ use conclave_accounts::AccountChange;
 use conclave_xmpp::Feature;
 
 use super::{
-    EndReason, FEATURE_LEVEL, Meta, MetaChange, MetaDone, MetaRefusal, MetaRequest, NewNode, NodeEntry, NodeState, Placement,
+    Absence, EndReason, FEATURE_LEVEL, Meta, MetaChange, MetaDone, MetaRefusal, MetaRequest, NewNode, NodeEntry, NodeState,
+    Placement,
 };
 use crate::incarnation::Incarnation;
 
@@ -23,6 +24,9 @@ impl Meta {
             MetaRequest::Invite { peer } => return self.invite(peer),
             MetaRequest::Withdraw { node } => self.withdraw(*node),
             MetaRequest::Register { .. } => return self.register(request),
+            MetaRequest::Locate { node, location } => self.locate(*node, location)?,
+            MetaRequest::MarkAbsent { incarnation, is_absent } => self.mark_absent(*incarnation, *is_absent),
+            MetaRequest::Move(planned) => self.begin_move(planned),
             MetaRequest::End { incarnation, why } => self.end(*incarnation, *why),
             MetaRequest::Drain { node } => self.drain(*node)?,
             MetaRequest::DrainWhenSafe { node, is_safe, leaving } => self.drain_when_safe(*node, *is_safe, leaving)?,
@@ -70,7 +74,7 @@ impl Meta {
     }
 
     fn register(&self, request: &MetaRequest) -> Decided {
-        let MetaRequest::Register { node, peer, version, clients, http, feature_level, service } = request else {
+        let MetaRequest::Register { node, peer, version, clients, http, feature_level, service, location } = request else {
             return Ok((Vec::new(), MetaDone::Done));
         };
         let former = self.nodes.get(node).ok_or(MetaRefusal::NoSuchNode(*node))?;
@@ -89,6 +93,8 @@ impl Meta {
             runs_out: former.runs_out,
             feature_level: *feature_level,
             succeeds: former.succeeds,
+            location: self.recorded_location(location),
+            absence: former.absence.and(Some(Absence::Returned)),
         };
         let registered = MetaDone::Registered(Incarnation { node: *node, number: entry.incarnation });
         let mut changes = vec![MetaChange::Node(*node, entry)];
@@ -158,7 +164,7 @@ impl Meta {
     fn check_majorities(&self, node: u32, leaving: &[MetaChange]) -> Result<(), MetaRefusal> {
         let mut after = self.clone();
         leaving.iter().for_each(|change| after.apply(change));
-        let placed = after.place_all();
+        let placed = after.place_all(self);
         let moved = placed.iter().filter_map(|change| match change {
             MetaChange::Place(_, placement) => Some([&placement.voters, &placement.target]),
             _ => None,
@@ -169,7 +175,7 @@ impl Meta {
         if silent.is_empty() { Ok(()) } else { Err(MetaRefusal::TooFewRun { node, silent: silent.into_iter().collect() }) }
     }
 
-    fn runs(&self, node: u32) -> bool {
+    pub(super) fn runs(&self, node: u32) -> bool {
         self.nodes.get(&node).is_some_and(NodeEntry::runs)
     }
 
@@ -178,7 +184,7 @@ impl Meta {
     fn follow_up(&self, changes: &mut Vec<MetaChange>) {
         let mut after = self.clone();
         changes.iter().for_each(|change| after.apply(change));
-        let follows = after.place_all().into_iter().chain(after.choose_meta_voters());
+        let follows = after.place_all(self).into_iter().chain(after.choose_meta_voters());
         let follows: Vec<MetaChange> = follows.collect();
         follows.iter().for_each(|change| after.apply(change));
         changes.extend(follows);
@@ -188,7 +194,7 @@ impl Meta {
     /// The nodes in state `Leaving` that no shard uses.
     pub fn leaving_without_shards(&self) -> impl Iterator<Item = u32> {
         let leaving = self.nodes.iter().filter(|(_, entry)| entry.state == NodeState::Leaving).map(|(node, _)| *node);
-        leaving.filter(|node| !self.placements.values().any(|at| at.voters.contains(node) || at.target.contains(node)))
+        leaving.filter(|node| !self.placements.values().any(|at| at.has(*node)))
     }
 
     /// Whether `change` would forget a registered node too early. A forgotten node exits, so it must first leave the `voters` of

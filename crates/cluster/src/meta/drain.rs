@@ -29,10 +29,11 @@ impl Meta {
         Ok(vec![MetaChange::Node(node, NodeEntry { draining: true, ..entry.clone() })])
     }
 
-    /// The nodes other than `node` that are down or draining.
+    /// The nodes other than `node` that are down or draining, and that no repair has replaced.
     pub fn away(&self, node: u32) -> Vec<u32> {
         let others = self.nodes.iter().filter(|(other, entry)| **other != node && entry.state != NodeState::Invited);
-        others.filter(|(_, entry)| !entry.lives || entry.draining).map(|(other, _)| *other).collect()
+        let away = others.filter(|(_, entry)| !entry.lives || entry.draining).map(|(other, _)| *other);
+        away.filter(|other| !self.is_replaced(*other)).collect()
     }
 }
 

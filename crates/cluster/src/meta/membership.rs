@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use super::{REPLICAS, REPLICAS_MAX, Zones};
+
 /// A group and its nodes, as the group's leader sees them.
 #[derive(Debug, Clone, Default)]
 pub struct GroupView {
@@ -20,6 +22,8 @@ pub struct GroupView {
     pub reached: BTreeSet<u32>,
     /// The nodes that have nearly all of the log.
     pub caught_up: BTreeSet<u32>,
+    /// The zones of the nodes.
+    pub zones: Zones,
 }
 
 /// One change to the voters or learners of a Raft group.
@@ -29,7 +33,7 @@ pub enum MembershipStep {
     AddLearner(u32),
     /// A learner becomes a voter.
     Promote(u32),
-    /// A learner becomes a voter in place of another node, which leaves the group.
+    /// A learner becomes a voter in place of another node, which leaves the group. If that is the leader, it only hands over.
     Replace {
         /// The voter that leaves the group.
         old: u32,
@@ -70,8 +74,15 @@ impl GroupView {
         }
         let ready = |node: &&u32| self.learners.contains(node) && self.reached.contains(node) && self.caught_up.contains(node);
         let incoming = self.wanted_voters.difference(&self.voters).find(ready).copied();
-        match (incoming, self.outgoing()) {
-            (Some(new), Some(old)) if old != self.me => Some(MembershipStep::Replace { old, new }),
+        let are_all_ready = self.wanted_voters.difference(&self.voters).all(|node| ready(&node));
+        let grows_by_two = self.voters.len() == REPLICAS && self.wanted_voters.len() == REPLICAS_MAX;
+
+        // Four voters in three zones do not survive the zone that has two, so no group waits in that state.
+        match (incoming, self.outgoing(incoming)) {
+            (Some(new), Some(old)) if old != self.me || self.voters.len() >= REPLICAS => {
+                Some(MembershipStep::Replace { old, new })
+            }
+            (Some(_), _) if grows_by_two && !are_all_ready => None,
             (Some(new), _) => Some(MembershipStep::Promote(new)),
             (None, Some(old)) if self.wanted_voters.is_subset(&self.voters) && !self.wanted_voters.is_empty() => {
                 Some(MembershipStep::Remove(old))
@@ -82,10 +93,11 @@ impl GroupView {
         }
     }
 
-    /// The next voter to remove. Unreachable nodes come first, and the leader last.
-    fn outgoing(&self) -> Option<u32> {
+    /// The next voter to remove. Unreachable nodes come first, then those in the zone of `incoming`, and the leader last.
+    fn outgoing(&self, incoming: Option<u32>) -> Option<u32> {
+        let shares_zone = |node: u32| incoming.is_some_and(|new| self.zones.are_together(node, new));
         let out = self.voters.difference(&self.wanted_voters).copied();
-        out.min_by_key(|node| (*node == self.me, self.reached.contains(node)))
+        out.min_by_key(|node| (self.reached.contains(node), !shares_zone(*node), *node == self.me))
     }
 }
 
@@ -171,6 +183,17 @@ mod tests {
         assert_eq!(behind.next_step(), None);
         let there = GroupView { caught_up: set(&[1, 2, 3]), ..behind };
         assert_eq!(there.next_step(), Some(MembershipStep::Replace { old: 2, new: 3 }));
+    }
+
+    #[test]
+    fn a_group_of_three_does_not_wait_with_four_voters() {
+        use MembershipStep::{AddLearner, Replace};
+        assert_eq!(steps(view(&[1, 2, 3], &[2, 3, 4]), &[1, 2, 3, 4]), [AddLearner(4), Replace { old: 1, new: 4 }]);
+
+        let all = [1, 2, 3, 4, 5];
+        let growing = GroupView { learners: set(&[4, 5]), reached: set(&all), caught_up: set(&[4]), ..view(&[1, 2, 3], &all) };
+        assert_eq!(growing.next_step(), None);
+        assert_eq!(steps(growing, &all).len(), 2);
     }
 
     #[test]

@@ -1,9 +1,10 @@
 //! The cluster's metadata: its nodes and their incarnations, the placement of shards, the accounts, and the service settings.
 //!
 //! `decide` has the rules. It runs on the leader of the meta group, for one request at a time. `apply` applies the decisions
-//! identically on every node. [`Liveness`] and [`OpenInvitations`] are the leader's local state. They are not logged, so each new
-//! leader starts them afresh.
+//! identically on every node. [`Liveness`], [`AbsenceTimers`] and [`OpenInvitations`] are the leader's local state. They are not
+//! logged, so each new leader starts them afresh.
 
+mod absence;
 mod account_invitations;
 mod account_requests;
 mod api_tokens;
@@ -18,6 +19,7 @@ mod invitations;
 mod liveness;
 pub mod lives;
 pub mod membership;
+mod moves;
 mod placement;
 mod register;
 mod request;
@@ -25,8 +27,10 @@ mod restore;
 mod service_settings;
 mod stored;
 mod succession;
+mod targets;
 #[cfg(test)]
 mod tests;
+mod zones;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -38,6 +42,7 @@ use conclave_xmpp::BareJid;
 use crate::incarnation::Incarnation;
 use crate::meta::lives::Lives;
 
+pub use absence::{Absence, AbsenceTimers, DueAbsences};
 pub use account_invitations::{AccountInvitation, InvitationDigest, InvitationUse};
 pub use api_tokens::{ApiRight, ApiToken, TOKENS_MAX};
 pub use deleted_accounts::{DeletedAccount, Deletion};
@@ -47,12 +52,14 @@ pub use formation::{FormationStep, Forming, Newcomer, SeedReply};
 pub use introductions::Acquaintance;
 pub use invitations::OpenInvitations;
 pub use liveness::{DeathCause, Liveness, LivenessLimits};
-pub use placement::REPLICAS;
+pub use moves::{DiskBytes, Move, MovePlan, NodeCapacity, Obstacle};
+pub use placement::{REPLICAS, REPLICAS_MAX, SHARD_REPLICAS};
 pub use register::{NodeEntry, NodeState};
 pub use request::{EndReason, MetaDone, MetaRefusal, MetaRequest, NewNode};
 pub use restore::{NewCluster, archived_in, for_backup, generation_in, is_account, is_room, last_change, node_in, with_archive};
 pub use service_settings::ServiceSettings;
 pub use stored::StoredMeta;
+pub use zones::{Location, ZONES_MIN, Zones};
 
 /// The state of the meta group.
 #[derive(Clone, Debug, Default)]
@@ -102,6 +109,13 @@ pub struct Placement {
     pub voters: Vec<u32>,
     /// The node that must create the shard's Raft group; `None` once the group exists.
     pub maker: Option<u32>,
+}
+
+impl Placement {
+    /// Whether `node` has a replica of the shard, or is to get one.
+    pub fn has(&self, node: u32) -> bool {
+        self.voters.contains(&node) || self.target.contains(&node)
+    }
 }
 
 /// A change of meta's state, as recorded in meta's log.

@@ -1,5 +1,7 @@
 //! What meta records about each node.
 
+use super::{Absence, Location};
+
 /// Meta's record of one node.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct NodeEntry {
@@ -29,6 +31,10 @@ pub struct NodeEntry {
     /// The node that this node replaces, if any. At the time of the invitation, the old node was down and had this node's
     /// address.
     pub succeeds: Option<u32>,
+    /// The node's zone and machine.
+    pub location: Location,
+    /// `None` unless the node is in a long outage, or has just returned from one.
+    pub absence: Option<Absence>,
 }
 
 /// The membership state of a node.

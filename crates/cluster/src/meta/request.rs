@@ -5,7 +5,7 @@ use std::fmt;
 use conclave_accounts::{AccountRefusal, AccountRequest, Secret};
 use conclave_xmpp::BareJid;
 
-use super::{AccountInvitation, ApiToken, Authority, Deletion, InvitationDigest, InvitationUse, ServiceSettings};
+use super::{AccountInvitation, ApiToken, Authority, Deletion, InvitationDigest, InvitationUse, Location, Move, ServiceSettings};
 use crate::incarnation::Incarnation;
 
 /// The requests of nodes and administrators to meta. Each is safe to retry if its outcome is unknown. A repeated `Register` is
@@ -56,7 +56,25 @@ pub enum MetaRequest {
         /// The service settings from the node's own configuration. Meta adopts those for which it has no value yet. The domains
         /// must match the cluster's.
         service: ServiceSettings,
+        /// The node's zone and machine.
+        location: Location,
     },
+    /// Records the location of a node that has registered at a feature level without zones.
+    Locate {
+        /// The id of the node.
+        node: u32,
+        /// Its zone and machine.
+        location: Location,
+    },
+    /// Marks a node that is down as absent, or ends the wait of one that has returned.
+    MarkAbsent {
+        /// The node's newest incarnation.
+        incarnation: Incarnation,
+        /// Whether it has been down for long enough, rather than up.
+        is_absent: bool,
+    },
+    /// Begins a paced move.
+    Move(Move),
     /// Ends an incarnation.
     End {
         /// The incarnation to end.

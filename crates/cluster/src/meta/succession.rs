@@ -10,17 +10,17 @@ impl Meta {
     /// count.
     pub fn succeeded(&self) -> Option<u32> {
         let successors = self.nodes.values().filter(|entry| entry.lives && entry.state == NodeState::Member);
-        successors.filter_map(|entry| entry.succeeds.filter(|node| self.is_absent_at(*node, &entry.peer))).min()
+        successors.filter_map(|entry| entry.succeeds.filter(|node| self.is_down_at(*node, &entry.peer))).min()
     }
 
     /// Finds a node that is down and had the address `peer`; the newest one if there are several. Always `None` below feature
     /// level of [`Feature::Succession`].
-    pub(super) fn absent_at(&self, peer: &str) -> Option<u32> {
+    pub(super) fn down_at(&self, peer: &str) -> Option<u32> {
         let mut nodes = self.nodes.keys().rev().filter(|_| self.has(Feature::Succession));
-        nodes.find(|node| self.is_absent_at(**node, peer)).copied()
+        nodes.find(|node| self.is_down_at(**node, peer)).copied()
     }
 
-    fn is_absent_at(&self, node: u32, peer: &str) -> bool {
+    fn is_down_at(&self, node: u32, peer: &str) -> bool {
         let gone = |entry: &NodeEntry| entry.state == NodeState::Member && entry.incarnation != 0 && !entry.runs();
         self.nodes.get(&node).is_some_and(|entry| gone(entry) && entry.peer == peer)
     }

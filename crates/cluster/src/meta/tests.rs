@@ -3,6 +3,7 @@ mod deleted_accounts;
 mod feature_levels;
 mod histories;
 mod logins;
+mod moves;
 
 use conclave_accounts::{AccountRequest, Secret};
 use conclave_xmpp::{BareJid, Credentials};
@@ -39,7 +40,16 @@ pub(super) fn register(node: u32) -> MetaRequest {
 fn register_at(node: u32, feature_level: u32) -> MetaRequest {
     let (peer, version) = (format!("h{node}:1"), "1".to_owned());
     let service = settings(&[("domain", "example.org")]);
-    MetaRequest::Register { node, peer, version, clients: Vec::new(), http: None, feature_level, service }
+    MetaRequest::Register {
+        node,
+        peer,
+        version,
+        clients: Vec::new(),
+        http: None,
+        feature_level,
+        service,
+        location: Location::default(),
+    }
 }
 
 /// Decides a request and applies the changes. Also checks that requests, outcomes, entries and records survive encoding and

@@ -8,8 +8,8 @@ use prost::Message;
 
 use crate::incarnation::Incarnation;
 use crate::meta::{
-    ApiRight, ApiToken, Authority, Deletion, EndReason, FEATURE_LEVEL_FIRST, Meta, MetaChange, MetaDone, MetaRefusal,
-    MetaRequest, NewNode, NodeEntry, NodeState, Placement, ServiceSettings,
+    Absence, ApiRight, ApiToken, Authority, Deletion, EndReason, FEATURE_LEVEL_FIRST, Location, Meta, MetaChange, MetaDone,
+    MetaRefusal, MetaRequest, Move, NewNode, NodeEntry, NodeState, Placement, ServiceSettings,
 };
 use crate::wire::{Decoded, Undecodable, accounts};
 
@@ -125,6 +125,9 @@ fn encode_node(node: u32, entry: &NodeEntry) -> proto::Node {
         runs_out: entry.runs_out,
         feature_level: entry.feature_level,
         succeeds: entry.succeeds,
+        zone: entry.location.zone.clone(),
+        machine: entry.location.machine.clone(),
+        absent: entry.absence.map(|absence| absence == Absence::Absent),
     }
 }
 
@@ -156,6 +159,8 @@ fn decode_node(node: proto::Node) -> Decoded<NodeEntry> {
         runs_out: node.runs_out,
         feature_level: node.feature_level,
         succeeds: node.succeeds,
+        location: Location { zone: node.zone, machine: node.machine },
+        absence: node.absent.map(|is_absent| if is_absent { Absence::Absent } else { Absence::Returned }),
     })
 }
 
@@ -278,15 +283,28 @@ pub fn encode_request(request: &MetaRequest) -> Vec<u8> {
         }),
         MetaRequest::Invite { peer } => To::Invite(proto::Invite { peer: peer.clone() }),
         MetaRequest::Withdraw { node } => To::Withdraw(*node),
-        MetaRequest::Register { node, peer, version, clients, http, feature_level, service } => To::Register(proto::Register {
-            node: *node,
-            peer: peer.clone(),
-            version: version.clone(),
-            clients: clients.clone(),
-            http: http.clone(),
-            feature_level: *feature_level,
-            service: encode_service(service),
-        }),
+        MetaRequest::Register { node, peer, version, clients, http, feature_level, service, location } => {
+            To::Register(proto::Register {
+                node: *node,
+                peer: peer.clone(),
+                version: version.clone(),
+                clients: clients.clone(),
+                http: http.clone(),
+                feature_level: *feature_level,
+                service: encode_service(service),
+                zone: location.zone.clone(),
+                machine: location.machine.clone(),
+            })
+        }
+        MetaRequest::Locate { node, location } => {
+            To::Locate(proto::Locate { node: *node, zone: location.zone.clone(), machine: location.machine.clone() })
+        }
+        MetaRequest::MarkAbsent { incarnation, is_absent } => {
+            To::MarkAbsent(proto::MarkAbsent { node: incarnation.node, incarnation: incarnation.number, absent: *is_absent })
+        }
+        MetaRequest::Move(Move { shard, from, to }) => {
+            To::BeginMove(proto::Move { shard: (*shard).into(), from: from.clone(), to: to.clone() })
+        }
         MetaRequest::End { incarnation, why } => {
             let (silent, drained) = (*why == EndReason::Silent, *why == EndReason::Drained);
             To::End(proto::End { node: incarnation.node, incarnation: incarnation.number, silent, drained })
@@ -334,7 +352,13 @@ pub fn decode_request(bytes: &[u8]) -> Decoded<MetaRequest> {
             // A node that reports no feature level (0) supports only `FEATURE_LEVEL_FIRST`.
             feature_level: register.feature_level.max(FEATURE_LEVEL_FIRST),
             service: decode_service(register.service),
+            location: Location { zone: register.zone, machine: register.machine },
         },
+        From::Locate(proto::Locate { node, zone, machine }) => MetaRequest::Locate { node, location: Location { zone, machine } },
+        From::MarkAbsent(proto::MarkAbsent { node, incarnation, absent }) => {
+            MetaRequest::MarkAbsent { incarnation: Incarnation { node, number: incarnation }, is_absent: absent }
+        }
+        From::BeginMove(planned) => MetaRequest::Move(Move { shard: shard(planned.shard)?, from: planned.from, to: planned.to }),
         From::End(end) => MetaRequest::End {
             incarnation: Incarnation { node: end.node, number: end.incarnation },
             why: match (end.silent, end.drained) {

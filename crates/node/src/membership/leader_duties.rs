@@ -142,6 +142,7 @@ fn view(inner: &Inner, meta: &Meta, shard: Option<u16>, status: &ReplicaStatus) 
         wanted_learners,
         reached: reached(inner),
         caught_up: caught_up(inner, status),
+        zones: meta.zones(),
     })
 }
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 use conclave_cluster::Incarnation;
 use conclave_cluster::meta::{FEATURE_LEVEL, Meta, MetaDone, MetaRequest};
 use conclave_raft::PeerState;
+use conclave_xmpp::Feature;
 use tracing::{info, warn};
 
 use super::authority::Authority;
@@ -77,6 +78,22 @@ fn request(inner: &Inner) -> MetaRequest {
         http: settings.http.clone(),
         feature_level: FEATURE_LEVEL,
         service: settings.service.clone(),
+        location: settings.location.clone(),
+    }
+}
+
+/// Tells meta this node's zone and machine when the feature level rises. At that level, the registration has them already.
+pub(super) async fn report_location(inner: Arc<Inner>) {
+    let location = &inner.settings.location;
+    if inner.meta.clone().wait_for(|meta| meta.has(Feature::Zones)).await.is_err() {
+        return;
+    }
+
+    while inner.meta().nodes().get(&inner.node).is_some_and(|entry| entry.location != *location) {
+        if let Err(error) = ask(&inner, &MetaRequest::Locate { node: inner.node, location: location.clone() }, ASK_MAX).await {
+            info!(%error, "could not record this node's zone and machine in meta; retrying");
+        }
+        tokio::time::sleep(inner.settings.timing.look_again).await;
     }
 }
 

@@ -42,10 +42,7 @@ pub(super) async fn follow(inner: Arc<Inner>) {
 
 fn wanted(inner: &Inner) -> BTreeSet<u16> {
     let meta = inner.meta();
-    let here = |shard: &u16| {
-        meta.placement(*shard)
-            .is_some_and(|placement| placement.target.contains(&inner.node) || placement.voters.contains(&inner.node))
-    };
+    let here = |shard: &u16| meta.placement(*shard).is_some_and(|placement| placement.has(inner.node));
     (0..meta.shards()).filter(here).collect()
 }
 

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use conclave_cluster::meta::ServiceSettings;
+use conclave_cluster::meta::{Location, ServiceSettings};
 use conclave_config::{Addresses, Entering, Member, Settings, check_service_setting};
 
 use super::{ClusterError, identity};
@@ -34,6 +34,7 @@ pub struct ClusterSettings {
     pub clients: Vec<String>,
     /// The HTTP address for metrics and health checks, for display.
     pub http: Option<String>,
+    pub location: Location,
     /// How many entries before its last checkpoint each group keeps in the log; `None` to keep them by their age.
     pub log_entries_kept: Option<u64>,
     /// This node's own values for the cluster-wide settings. A new cluster adopts them. An existing cluster ignores them, except
@@ -104,6 +105,7 @@ impl ClusterSettings {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             clients,
             http: addresses.http.first().map(ToString::to_string),
+            location: Location { zone: settings.zone.clone(), machine: settings.machine.clone() },
             log_entries_kept: settings.given.contains("log_entries_kept").then_some(settings.limits.log_entries_kept),
             service: settings.of_the_service(),
             timing: ClusterTiming { silent_max: Duration::from_millis(settings.node_silent_ms), ..ClusterTiming::default() },

@@ -18,6 +18,7 @@ pub(crate) use loopback_cluster::{settings_of, take};
 /// The request by which a node of this number would register.
 pub(crate) fn registration(node: u32) -> MetaRequest {
     MetaRequest::Register {
+        location: Default::default(),
         node,
         peer: "127.0.0.1:1".to_owned(),
         version: "1".to_owned(),

@@ -19,7 +19,7 @@ pub fn lives(meta: watch::Receiver<Arc<Meta>>) -> watch::Receiver<Arc<Meta>> {
 }
 
 /// A watch of meta that fires only when a node or a placement changes.
-pub(super) fn places(meta: watch::Receiver<Arc<Meta>>) -> watch::Receiver<Arc<Meta>> {
+pub(crate) fn places(meta: watch::Receiver<Arc<Meta>>) -> watch::Receiver<Arc<Meta>> {
     narrowed(meta, Meta::has_places_of, Some(PLACES_PAUSE))
 }
 

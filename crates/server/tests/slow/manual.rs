@@ -1,6 +1,6 @@
 //! Follows the procedures of the manual on real nodes, with the commands that its pages have.
 //!
-//! A cluster has five nodes, or `MANUAL_NODES`. The upgrade begins with the program `CONCLAVE_OLD`, if that is set.
+//! A cluster has five or six nodes, or `MANUAL_NODES`. The upgrade begins with the program `CONCLAVE_OLD`, if that is set.
 
 mod accounts;
 mod backups;
@@ -8,6 +8,7 @@ mod clocks;
 mod content;
 mod damage;
 mod disk_space;
+mod hung_disk;
 mod machine;
 mod membership;
 mod outages;
@@ -52,6 +53,7 @@ const OUTAGES: &[Procedure] = &[
     Procedure("A wrong clock", clocks::repair),
     Procedure("A disk is full", disk_space::fill),
     Procedure("Disk space", disk_space::free),
+    Procedure("The status names a link or a stalled disk, or a node that gets no homes", hung_disk::hang),
 ];
 
 const REPLACEMENTS: &[Procedure] = &[
@@ -96,9 +98,10 @@ const EXCEPTIONS: &[(&str, &str)] = &[
     ("The network is partitioned", ""),
 ];
 
-/// Follows the procedures on one cluster. After each, the cluster must have all that it has ever acknowledged.
-fn follow(program: impl Into<PathBuf>, procedures: &[Procedure]) {
-    let mut site = Site::new(&program.into());
+/// Follows the procedures on one cluster. After each, the cluster must have all that it has ever acknowledged. Of six
+/// `nodes`, one does not vote in meta.
+fn follow(program: impl Into<PathBuf>, nodes: usize, procedures: &[Procedure]) {
+    let mut site = Site::new(&program.into(), nodes);
 
     for Procedure(title, run) in procedures {
         println!("## {title}");
@@ -127,27 +130,27 @@ fn skipped(section: &Section) -> Vec<String> {
 
 #[test]
 fn upgrades_and_restarts_lose_nothing() {
-    follow(std::env::var_os("CONCLAVE_OLD").unwrap_or_else(|| CONCLAVE.0.into()), UPGRADES);
+    follow(std::env::var_os("CONCLAVE_OLD").unwrap_or_else(|| CONCLAVE.0.into()), 6, UPGRADES);
 }
 
 #[test]
 fn changes_of_membership_lose_nothing() {
-    follow(CONCLAVE.0, MEMBERSHIP);
+    follow(CONCLAVE.0, 5, MEMBERSHIP);
 }
 
 #[test]
 fn outages_and_their_repairs_lose_nothing() {
-    follow(CONCLAVE.0, OUTAGES);
+    follow(CONCLAVE.0, 5, OUTAGES);
 }
 
 #[test]
 fn a_replacement_of_disks_loses_nothing() {
-    follow(CONCLAVE.0, REPLACEMENTS);
+    follow(CONCLAVE.0, 5, REPLACEMENTS);
 }
 
 #[test]
 fn backups_and_salvage_bring_everything_back() {
-    follow(CONCLAVE.0, BACKUPS);
+    follow(CONCLAVE.0, 6, BACKUPS);
 }
 
 #[test]

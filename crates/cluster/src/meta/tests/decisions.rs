@@ -138,11 +138,11 @@ fn who_votes_on_meta_changes_only_when_it_must() {
         (register(4), vec![1, 4]),
         (register(3), vec![1, 3, 4]),
         (register(2), vec![1, 3, 4]),
-        (register(5), vec![1, 3, 4]),
-        (end(3, 1), vec![1, 3, 4]),
-        (end(2, 1), vec![1, 3, 4]),
-        (register(3), vec![1, 3, 4]),
-        (MetaRequest::Drain { node: 1 }, vec![1, 3, 4]),
+        (register(5), vec![1, 2, 3, 4, 5]),
+        (end(3, 1), vec![1, 2, 3, 4, 5]),
+        (end(2, 1), vec![1, 2, 3, 4, 5]),
+        (register(3), vec![1, 2, 3, 4, 5]),
+        (MetaRequest::Drain { node: 1 }, vec![1, 2, 3, 4, 5]),
     ] {
         ask(&mut meta, request.clone()).unwrap();
         assert_eq!(meta.meta_voters(), voters, "{request:?}");
@@ -161,7 +161,7 @@ fn secrets_are_not_printed() {
 
 fn registering(node: u32, service: ServiceSettings) -> MetaRequest {
     let MetaRequest::Register { peer, version, clients, http, feature_level, .. } = register(node) else { unreachable!() };
-    MetaRequest::Register { node, peer, version, clients, http, feature_level, service }
+    MetaRequest::Register { node, peer, version, clients, http, feature_level, service, location: Location::default() }
 }
 
 fn set(key: &str, value: &str) -> MetaRequest {

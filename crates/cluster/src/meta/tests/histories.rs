@@ -144,8 +144,13 @@ proptest! {
                     prop_assert!(is.maker == was.maker || !is.voters.is_empty(), "{:?} {:?} {:?}", request, was, is);
                 }
                 let gone = before.meta_voters().into_iter().filter(|node| !meta.meta_voters().contains(node));
-                gone.for_each(|node| assert!(!members(&meta).contains(&node), "{node} lost its vote by {request:?}"));
-                prop_assert_eq!(meta.meta_voters().len(), REPLICAS.min(members(&meta).len()));
+                // A removal can take meta from five voters to three, and so cost one other node its vote.
+                let has_shrunk = matches!(asked, Asked::Remove(_)) && before.meta_voters().len() == meta.meta_voters().len() + 2;
+                prop_assert_eq!(gone.filter(|node| members(&meta).contains(node)).count(), usize::from(has_shrunk), "{:?}", request);
+
+                let usable = members(&meta).into_iter().filter(|node| meta.runs(*node) || before.meta_voters().contains(node));
+                let voters = if usable.count() >= REPLICAS_MAX { REPLICAS_MAX } else { REPLICAS.min(members(&meta).len()) };
+                prop_assert_eq!(meta.meta_voters().len(), voters);
                 holds_of_placement(&meta);
             }
             holds_of_homes(&meta);

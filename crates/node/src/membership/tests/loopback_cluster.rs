@@ -61,6 +61,7 @@ pub fn settings_of(dir: PathBuf) -> ClusterSettings {
         version: "1".to_owned(),
         clients: Vec::new(),
         http: None,
+        location: Default::default(),
         log_entries_kept: None,
         service: Default::default(),
         timing: ClusterTiming {

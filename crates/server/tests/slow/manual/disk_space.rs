@@ -1,7 +1,7 @@
 //! A full disk, and the ways to free it.
 
 use conclave_node::storage::space::bytes_below;
-use conclave_preload::{Disk, LimitedVolume, Orders};
+use conclave_preload::{LimitedVolume, Orders};
 
 use super::content::room;
 use super::page::Section;
@@ -14,12 +14,7 @@ const FULL: usize = 1;
 
 /// Lets another program take all but half of the reserve.
 fn fill_volume(site: &mut Site) {
-    let machine = &mut site.machines[FULL];
-    let disk = Disk::new(&machine.data(), &machine.home.join("journal")).unwrap();
-    if machine.disk.replace(disk.clone()).is_none() {
-        machine.stop();
-        site.start([FULL]);
-    }
+    let disk = site.faulty_disk(FULL);
 
     let size = 1024 * MIB;
     let taken = size - bytes_below(&site.machines[FULL].data()) - 50 * MIB;

@@ -43,18 +43,19 @@ pub fn crash_two(site: &mut Site) -> [usize; 2] {
     });
     let pair = pairs.min_by_key(|pair| pair.iter().filter(|machine| meta.contains(machine)).count()).unwrap();
 
-    crash(site, pair);
+    crash(site, &pair);
     pair
 }
 
-/// Crashes two nodes. Exactly the groups in which both vote must stop.
-fn crash(site: &mut Site, machines: [usize; 2]) {
-    let nodes = machines.map(|machine| site.line(machine).node);
-    let keeps_majority = |group: &GroupLine| !nodes.iter().all(|node| group.voters.contains(node));
+/// Crashes nodes. Exactly the groups in which they have the majority must stop.
+fn crash(site: &mut Site, machines: &[usize]) {
+    let nodes: Vec<u32> = machines.iter().map(|machine| site.line(*machine).node).collect();
+    let keeps_majority =
+        |group: &GroupLine| nodes.iter().filter(|node| group.voters.contains(node)).count() * 2 < group.voters.len();
     let expected: Vec<bool> = site.status().groups.iter().map(keeps_majority).collect();
 
     for machine in machines {
-        site.machines[machine].crash();
+        site.machines[*machine].crash();
     }
 
     let status = site.await_status(|status| status.groups.iter().map(GroupLine::is_led).eq(expected.iter().copied()));
@@ -71,15 +72,16 @@ pub fn two_nodes(site: &mut Site, _: &Section) {
     site.start(of_shard);
     site.await_healthy();
 
-    let voters = site.voters(META);
-    let of_meta = [voters[0], voters[1]];
-    crash(site, of_meta);
+    let mut of_meta = site.voters(META);
+    of_meta.truncate(of_meta.len() / 2 + 1);
+    crash(site, &of_meta);
     site.start(of_meta);
 }
 
-/// All nodes crash. Those that return first are a majority of five, but only one of them votes in meta.
+/// All nodes crash. Those that return first are one short of meta's majority.
 pub fn all_nodes(site: &mut Site, section: &Section) {
-    let late = site.voters(META).split_off(1);
+    let mut voters = site.voters(META);
+    let late = voters.split_off(voters.len() / 2);
     for machine in &mut site.machines {
         machine.crash();
     }

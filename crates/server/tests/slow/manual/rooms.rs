@@ -7,7 +7,7 @@ use crate::common::{Reach, join};
 const MACHINE: usize = 0;
 
 pub fn create(site: &mut Site, section: &Section) {
-    let script = section.script("room create").with("juliet", "user2").with("example.org", "localhost");
+    let script = section.script("room create").with("romeo", "user").with("juliet", "user2").with("example.org", "localhost");
     site.run(MACHINE, &script);
 }
 

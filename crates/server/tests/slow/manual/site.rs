@@ -4,6 +4,7 @@ use std::ops::Range;
 use std::path::Path;
 use std::time::Duration;
 
+use conclave_preload::Disk;
 use conclave_server::admin::cluster::{ClusterStatus, NodeLine, NodeStands};
 use conclave_testkit::poll;
 use rustix::process::Signal;
@@ -41,8 +42,8 @@ pub struct Site {
 }
 
 impl Site {
-    pub fn new(program: &Path) -> Site {
-        let nodes = std::env::var("MANUAL_NODES").map_or(5, |nodes| nodes.parse().unwrap_or(0));
+    pub fn new(program: &Path, nodes: usize) -> Site {
+        let nodes = std::env::var("MANUAL_NODES").map_or(nodes, |nodes| nodes.parse().unwrap_or(0));
         assert!(nodes >= 3, "MANUAL_NODES must be a number, at least 3");
 
         let mut site = Site {
@@ -103,6 +104,17 @@ impl Site {
         }
     }
 
+    /// The disk of a machine, for orders. The first call restarts the node on it.
+    pub fn faulty_disk(&mut self, index: usize) -> Disk {
+        let machine = &mut self.machines[index];
+        let disk = Disk::new(&machine.data(), &machine.home.join("journal")).unwrap();
+        if machine.disk.replace(disk.clone()).is_none() {
+            machine.stop();
+            self.start([index]);
+        }
+        disk
+    }
+
     pub fn stop_all(&mut self) {
         let nodes = Vec::from_iter(self.machines.iter_mut().filter_map(|machine| machine.process.take()));
         for node in &nodes {
@@ -130,7 +142,7 @@ impl Site {
     pub fn await_healthy(&self) {
         self.await_status(|status| {
             let all_serve = status.nodes.iter().all(|line| line.stands == NodeStands::Serving);
-            let none_moves = status.groups.iter().all(|group| group.shard == META || group.learners.is_empty());
+            let none_moves = status.groups.iter().all(|group| !group.is_moving());
             status.reasons.is_empty() && status.nodes.len() == self.running().len() && all_serve && none_moves
         });
     }
