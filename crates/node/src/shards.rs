@@ -4,5 +4,6 @@ pub mod delivery;
 pub mod home_terms;
 pub mod inventory;
 pub mod letters;
+pub mod moves;
 pub mod probes;
 pub mod shard_task;

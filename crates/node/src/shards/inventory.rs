@@ -1,5 +1,7 @@
 //! Tells other nodes what the replicas here have and lack, and asks them the same: see `proto/inventory.proto`.
 
+mod capacity;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -142,5 +144,9 @@ impl NodeInventory {
 impl wire::inventory_server::Inventory for Inventories {
     async fn report(&self, request: Request<wire::ReportRequest>) -> Result<Response<NodeInventory>, Status> {
         Ok(Response::new(self.local(request.into_inner()).await))
+    }
+
+    async fn capacity(&self, _: Request<wire::CapacityRequest>) -> Result<Response<wire::NodeCapacity>, Status> {
+        self.local_capacity().await.map(Response::new).ok_or_else(|| Status::unavailable("the node is starting"))
     }
 }

@@ -9,6 +9,7 @@ mod copy;
 mod fetch;
 mod files;
 mod gaps;
+mod leftovers;
 mod names;
 mod offer;
 mod records;
@@ -29,8 +30,8 @@ use conclave_archive::{ArchiveReader, Record};
 use conclave_cluster::Shard;
 use conclave_cluster::home::{ArchiveJob, ReadResult};
 use conclave_muc::archive::{Archived, Lookup, Query, Retention, Revision, answer, look_up};
-use conclave_raft::Pair;
 use conclave_raft::fatal::{Cause, explained};
+use conclave_raft::{Pair, SyncTimer};
 use conclave_xmpp::{Condition, Encoded, ErrorKind, StanzaError, Timestamp};
 use tokio::sync::{Mutex, Semaphore, oneshot};
 use tracing::{error, warn};
@@ -82,6 +83,7 @@ pub struct Archives {
     pub refill: Refill,
     disk_bytes: Arc<AtomicU64>,
     disk_reserve: Arc<AtomicU64>,
+    sync_timer: SyncTimer,
 }
 
 /// A job for the archive writer thread.
@@ -111,6 +113,7 @@ impl Archives {
         let (jobs, received) = channel();
         let mut files = Files::new(dir.clone());
         let disk_bytes = files.freeing.total.clone();
+        let sync_timer = files.sync_timer.clone();
         let writer =
             thread::Builder::new().name("archives".to_owned()).spawn(move || write(&mut files, &received))?.thread().clone();
         Ok(Archives {
@@ -125,6 +128,7 @@ impl Archives {
             refill: Refill::default(),
             disk_bytes,
             disk_reserve: Arc::default(),
+            sync_timer,
         })
     }
 
@@ -154,9 +158,19 @@ impl Archives {
         self.run(move |files| files.freeing.limit(bytes_max));
     }
 
+    /// How many more bytes the archives can take within that limit; `None` if the node is shutting down.
+    pub(crate) async fn room(&self) -> Option<u64> {
+        self.ask(|files| files.freeing.room()).await
+    }
+
     /// Deletes the files older than `days` from every archive.
     pub fn expire(&self, days: u32, gaps: conclave_muc::ClockGaps, now: Timestamp) {
         self.run(move |files| files.expire(days, gaps, now));
+    }
+
+    /// For how long the writer has been waiting for its present append or sync; zero if there is none.
+    pub fn sync_age(&self) -> Duration {
+        self.sync_timer.age()
     }
 
     pub fn disk_bytes(&self) -> u64 {
@@ -178,10 +192,9 @@ impl Archives {
         self.run(move |files| files.sync_then(shard, Box::new(then)));
     }
 
-    /// Deletes an archive, because its replica has moved to another node.
-    pub fn forget(&self, shard: u16) {
+    /// Call when a replica has moved to another node. [`Archives::delete_leftovers`] may then delete its archive.
+    pub fn release(&self, shard: u16) {
         self.gaps.forget(shard);
-        self.run(move |files| files.forget(shard));
     }
 
     /// Answers an archive query. Fails if the archive cannot be read.

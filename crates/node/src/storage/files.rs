@@ -56,7 +56,9 @@ pub struct Files {
     /// The slots with an upload under way at this node, each with its shard.
     pub(crate) uploading: Mutex<BTreeSet<(u16, LogPosition)>>,
     /// The node's data directory.
-    dir: PathBuf,
+    pub(crate) dir: PathBuf,
+    /// The setting `disk_reserve_bytes`.
+    reserve_setting: u64,
     cluster: Cluster,
     me: u32,
     replicas: Mutex<BTreeMap<u16, ReplicaFiles>>,
@@ -105,6 +107,7 @@ impl Files {
             bucket,
             uploading: Mutex::default(),
             dir: settings.dir.clone(),
+            reserve_setting: reserve,
             cluster: cluster.clone(),
             me: cluster.me().borrow().node,
             replicas: Mutex::default(),
@@ -126,6 +129,11 @@ impl Files {
     /// How many more bytes of files the disk can take.
     pub(crate) fn room(&self) -> u64 {
         self.room.load(Ordering::Relaxed)
+    }
+
+    /// How many more bytes of any kind the disk can take, and still leave room for talk.
+    pub(crate) fn spare_bytes(&self) -> u64 {
+        space(&self.dir, self.reserve_setting).spare
     }
 
     pub fn missing_bytes(&self) -> u64 {

@@ -17,6 +17,7 @@ use tokio::sync::watch;
 
 pub use ballast::make_room_to_start;
 use reserve::Reserve;
+pub(crate) use usage::state_bytes;
 pub use usage::{AccountUsage, DiskUsage, RoomUsage, bytes_below};
 
 use crate::membership::Cluster;

@@ -153,3 +153,24 @@ fn a_gap_that_no_node_can_fill_holds_nothing_up_and_the_rest_is_still_copied() {
     site.nodes[..2].iter().for_each(|node| drop(node.await_said("the archive is complete again")));
     assert_eq!(texts(&mut log_in(&site.nodes[0])), "another door");
 }
+
+#[test]
+fn a_replaced_voter_returns_with_the_last_copy_and_deletes_it_only_when_the_others_have_it() {
+    let mut site = Site::new(4);
+    CONCLAVE.run(&site.nodes[0].dir, &["settings", "set", "repair_after_seconds", "1"]).success();
+    site.nodes[2].end(Signal::KILL);
+    site.await_status("node 3 is down, and other nodes have replaced its replicas");
+    site.run(0, "wait --timeout 90").success();
+
+    CONCLAVE.run(&site.nodes[0].dir, &["settings", "set", "repair_after_seconds", "0"]).success();
+    synced_segment(&site.nodes[3]);
+    let voters = [0, 1, 3];
+    voters.iter().for_each(|machine| site.lose_archive(*machine));
+    site.nodes = (0..4).map(|machine| site.start(machine)).collect();
+
+    site.nodes[2].await_said("deleted the archive of a replica that has moved");
+    voters.iter().for_each(|machine| drop(site.nodes[*machine].await_said("the archive is complete again")));
+    site.run(0, "wait --timeout 90").success();
+    assert_eq!(texts(&mut log_in(&site.nodes[0])), "night rain door");
+    assert!(!site.nodes[2].dir.join("archive/0").exists());
+}

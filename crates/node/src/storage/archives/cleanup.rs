@@ -51,6 +51,10 @@ impl Freeing {
         (self.bytes_max, self.retry_above, self.has_evicted) = (bytes_max, 0, false);
     }
 
+    pub fn room(&self) -> u64 {
+        if self.bytes_max == 0 { u64::MAX } else { self.bytes_max.saturating_sub(self.total.load(Ordering::Relaxed)) }
+    }
+
     pub fn count_appended(&mut self, shard: u16, records: &[Record]) {
         self.count_added(shard, records.iter().map(|record| RECORD_BYTES + record.body.len() as u64).sum());
     }

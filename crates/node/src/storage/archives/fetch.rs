@@ -6,6 +6,7 @@ use std::collections::btree_map::Entry;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use conclave_cluster::meta::Meta;
 use conclave_raft::fatal::{Cause, explained};
 use futures_util::future::join_all;
 use tokio::task::spawn_blocking;
@@ -54,15 +55,18 @@ impl Archives {
                     vital::spawn("the repair of an archive", self.clone().repair(cluster.clone(), shard));
                 }
             }
-            alarms.set(Alarm::ArchiveDamaged, self.alarm());
+            let meta = cluster.meta().borrow().clone();
+            alarms.set(Alarm::ArchiveDamaged, self.alarm(&meta));
         }
     }
 
     /// The text of the alarm `archive_damaged`, if repeated attempts to repair an archive have failed.
-    fn alarm(&self) -> Option<String> {
-        let way_out = match self.fetch_failure() {
-            Some(why) => format!("({why}). Start all nodes, and check their free disk space"),
-            None => "(no replica has it). Restore a backup, or stop the oldest node with this alarm and run `conclave \
+    fn alarm(&self, meta: &Meta) -> Option<String> {
+        let replaced = meta.nodes().keys().find(|node| meta.is_replaced(**node));
+        let way_out = match (self.fetch_failure(), replaced) {
+            (Some(why), _) => format!("({why}). Start all nodes, and check their free disk space"),
+            (None, Some(node)) => format!("(no replica has it). Start node {node}, which may have it, before you accept a loss"),
+            (None, None) => "(no replica has it). Restore a backup, or stop the oldest node with this alarm and run `conclave \
                      cluster accept-loss --archives` there"
                 .to_owned(),
         };
@@ -223,6 +227,22 @@ async fn sources(cluster: &Cluster, shard: u16, lack: &Lack) -> Sources {
             Err(why) => sources.failure = Some(format!("asking node {node}: {why}")),
         }
     }
+    if !sources.peers.iter().any(|peer| peer.has.missing.is_none() && peer.has.damaged.is_empty()) {
+        sources.peers.extend(former_voters(cluster, shard, lack).await);
+    }
     sources.peers.sort_by_key(|peer| peer.has.missing);
     sources
+}
+
+/// The archives that replaced voters have kept.
+async fn former_voters(cluster: &Cluster, shard: u16, lack: &Lack) -> Vec<PeerArchive> {
+    let meta = cluster.meta().borrow().clone();
+    let Some(placement) = meta.placement(shard) else { return Vec::new() };
+    let others = meta.nodes().iter().filter(|(node, entry)| entry.runs() && !placement.has(**node));
+    let others: Vec<u32> = others.map(|(node, _)| *node).collect();
+
+    let lists = join_all(others.into_iter().map(|node| PeerArchive::list(cluster.raft(), raft_id(node), shard))).await;
+    let mut peers: Vec<PeerArchive> = lists.into_iter().flatten().collect();
+    peers.iter_mut().for_each(|peer| peer.has.mark_outdated(lack));
+    peers
 }

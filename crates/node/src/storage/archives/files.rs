@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use conclave_archive::{Archive, ArchiveReader, Record};
+use conclave_raft::SyncTimer;
 use conclave_raft::fatal::{explained, stop};
 use conclave_xmpp::Timestamp;
 use tracing::{error, info, warn};
@@ -19,6 +20,8 @@ pub(super) struct Files {
     pub dir: PathBuf,
     pub shards: BTreeMap<u16, Archive>,
     pub freeing: Freeing,
+    /// Times only appends and syncs. Opening or wiping a large archive takes long on a sound disk too.
+    pub sync_timer: SyncTimer,
     names: BTreeMap<u16, OwnerNames>,
     /// The pending erasures of each shard. They are collected and run together, so that the writer waits for the disk once per
     /// batch.
@@ -27,7 +30,14 @@ pub(super) struct Files {
 
 impl Files {
     pub fn new(dir: PathBuf) -> Files {
-        Files { dir, shards: BTreeMap::new(), freeing: Freeing::default(), names: BTreeMap::new(), wipes: BTreeMap::new() }
+        Files {
+            dir,
+            shards: BTreeMap::new(),
+            freeing: Freeing::default(),
+            sync_timer: SyncTimer::default(),
+            names: BTreeMap::new(),
+            wipes: BTreeMap::new(),
+        }
     }
 
     /// Records a gap if the archive ends before `archived`, the log index of the newest message that it should have. That happens
@@ -43,8 +53,9 @@ impl Files {
     }
 
     pub fn keep(&mut self, shard: u16, records: &[Record], names: Vec<Named>) {
+        let timer = self.sync_timer.clone();
         let (dir, archive) = self.of(shard);
-        archive.append_all(records).unwrap_or_else(|cause| stop(dir, "write an archive in", &cause));
+        timer.time(|| archive.append_all(records)).unwrap_or_else(|cause| stop(dir, "write an archive in", &cause));
         records.iter().filter_map(Wipe::of).for_each(|wipe| self.wipes.entry(shard).or_default().push(wipe));
         self.freeing.count_appended(shard, records);
         self.names.entry(shard).or_insert_with(|| OwnerNames::read(&self.dir.join(shard.to_string()))).note(names);
@@ -94,7 +105,7 @@ impl Files {
 
     pub fn sync(&mut self, shard: u16) {
         if let Some(archive) = self.shards.get_mut(&shard) {
-            archive.sync().unwrap_or_else(|cause| stop(&self.dir, "sync an archive in", &cause));
+            self.sync_timer.time(|| archive.sync()).unwrap_or_else(|cause| stop(&self.dir, "sync an archive in", &cause));
         }
         self.measure(shard);
     }
@@ -103,7 +114,14 @@ impl Files {
         self.of(shard).1.reader()
     }
 
-    /// The shard's archive; `None` unless the shard has a replica here.
+    /// Opens the archive that a former replica has left.
+    pub fn open(&mut self, shard: u16) {
+        if self.dir.join(shard.to_string()).is_dir() {
+            self.of(shard);
+        }
+    }
+
+    /// The shard's archive; `None` unless it is open.
     pub fn find(&self, shard: u16) -> Option<Found> {
         let archive = self.shards.get(&shard)?;
         Some(Found { reader: archive.reader(), last: archive.last().map_or(0, |(index, _)| index) })

@@ -68,6 +68,11 @@ impl Gaps {
         self.readers.locked().remove(&shard);
     }
 
+    /// Whether a replica on this node writes the shard's archive.
+    pub fn is_in_use(&self, shard: u16) -> bool {
+        self.readers.locked().contains_key(&shard)
+    }
+
     pub fn reader(&self, shard: u16) -> Option<ArchiveReader> {
         self.readers.locked().get(&shard)?.get().cloned()
     }

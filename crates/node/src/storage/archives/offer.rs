@@ -24,6 +24,19 @@ impl ListReply {
         lack.upto.is_some_and(|upto| self.last.max(self.missing.unwrap_or(0)) < upto)
     }
 
+    /// Adapts the list of a former voter, whose archive ends where it left the group.
+    pub(super) fn mark_outdated(&mut self, lack: &Lack) {
+        // Its last segment has grown elsewhere, so it must not replace the longer, damaged copy.
+        if let Some(cut_short) = self.segments.pop_if(|last| lack.damaged.contains(&last.name)) {
+            self.last = cut_short.first.saturating_sub(1);
+        }
+
+        // It can supply the beginning of the gap, but not close it.
+        if self.lags(lack) {
+            self.missing = lack.upto;
+        }
+    }
+
     /// The segments to fetch from this peer, the newest first. `here` are this node's intact segments, the oldest first.
     pub(super) fn wanted(&self, lack: &Lack, here: &[SegmentInfo]) -> Vec<&Segment> {
         let lengths: BTreeMap<&str, u64> = here.iter().map(|info| (info.name.as_str(), info.bytes)).collect();
@@ -84,6 +97,17 @@ mod tests {
         ] {
             let firsts: Vec<u64> = peer(missing).wanted(lack, &[]).iter().map(|segment| segment.first).collect();
             assert_eq!(firsts, expected, "{missing:?}, {lack:?}");
+        }
+    }
+
+    #[test]
+    fn a_former_voter_supplies_what_it_has_and_hides_no_hole() {
+        let damaged = |first| Lack { upto: None, damaged: vec![name(first)] };
+        for (lack, segments, rest) in [(gap(90), 2, None), (gap(91), 2, Some(91)), (damaged(1), 1, None), (damaged(50), 0, None)]
+        {
+            let mut former = peer(None);
+            former.mark_outdated(&lack);
+            assert_eq!((former.wanted(&lack, &[]).len(), former.missing), (segments, rest), "{lack:?}");
         }
     }
 

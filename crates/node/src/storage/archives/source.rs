@@ -8,6 +8,7 @@ use conclave_cluster::wire::archive::{decode, decode_of_account};
 use conclave_muc::archive::{ArchivedMessage, Extent, MessagePage, MessageSource, Retention, Wanted};
 use conclave_muc::effect::GroupchatMessage;
 use conclave_xmpp::archive::{AccountMessage, ArchiveRecord};
+use conclave_xmpp::stamp::TIES_MAX;
 use conclave_xmpp::{BareJid, Fragment, Timestamp};
 
 use super::records::{Wipe, stanza_id, tombstones_of};
@@ -124,6 +125,10 @@ where
     fn at(&self, index: u64) -> Result<Option<Self::Record>, Unreadable> {
         let wanted = Wanted { after: index.checked_sub(1), before: index.checked_add(1), max: 1, ..Wanted::default() };
         Ok(self.page(&wanted)?.messages.pop())
+    }
+
+    fn indexes_at(&self, time: Timestamp) -> Result<Vec<u64>, Unreadable> {
+        self.reader.indexes_at(self.archive, time.0, TIES_MAX).map_err(Unreadable::File)
     }
 
     fn imported(&self, ids: &[&str]) -> Result<BTreeMap<String, u64>, Unreadable> {

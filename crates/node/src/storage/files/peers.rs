@@ -72,7 +72,7 @@ impl FilesService {
         files.missing().await
     }
 
-    fn files(&self) -> Result<&Arc<Files>, Status> {
+    pub(crate) fn files(&self) -> Result<&Arc<Files>, Status> {
         self.0.get().ok_or_else(|| Status::unavailable("the node is starting"))
     }
 }
@@ -81,7 +81,7 @@ impl FilesService {
 impl files_server::Files for FilesService {
     async fn fetch(&self, request: Request<wire::FetchRequest>) -> Reply<wire::Done> {
         let (files, blob) = (self.files()?, parse(&request.get_ref().blob)?);
-        if !files.keeps(blob.shard) {
+        if !files.cluster.keeps(blob.shard) {
             return Err(Status::unavailable("the node has no replica of the shard"));
         }
         let sources = [request.get_ref().from].into_iter().chain(files.sources(blob.shard)).collect();

@@ -47,7 +47,7 @@ impl Files {
         loop {
             sleep_until(ticks::next(LOOK)).await;
             let shards = self.cluster.meta().borrow().shards();
-            for shard in (0..shards).filter(|shard| !self.keeps(*shard)) {
+            for shard in (0..shards).filter(|shard| !self.cluster.keeps(*shard)) {
                 self.hand_over_shard(shard)
                     .await
                     .unwrap_or_else(|cause| self.note_failure("hand a file to its replicas", &cause));
@@ -57,7 +57,7 @@ impl Files {
 
     /// A voter that was removed while it was down may have the only copy. So a blob goes only when a majority has it.
     async fn hand_over_shard(self: &Arc<Self>, shard: u16) -> io::Result<()> {
-        let is_idle = |blob: &Blob| !self.keeps(shard) && !self.uploading.locked().contains(&(shard, blob.slot));
+        let is_idle = |blob: &Blob| !self.cluster.keeps(shard) && !self.uploading.locked().contains(&(shard, blob.slot));
         for blob in self.store.blobs(shard) {
             if !is_idle(&blob) {
                 continue;

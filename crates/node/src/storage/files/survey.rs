@@ -12,7 +12,6 @@ use tokio::time::sleep_until;
 
 use super::{Files, ReplicaFiles, blob_on_disk};
 use crate::locks::Locked;
-use crate::membership::group_of;
 use crate::ticks;
 
 /// How often the node looks for changes of the records and of the disk.
@@ -128,12 +127,5 @@ impl Files {
         if let Ok(Err(cause)) = spawn_blocking(move || store.remove(blob)).await {
             self.note_failure(&format!("delete {blob}"), &cause);
         }
-    }
-
-    /// Whether this node has a replica of the shard, or is to get one. Meta alone may be stale after a restart.
-    pub(super) fn keeps(&self, shard: u16) -> bool {
-        let placement = self.cluster.meta().borrow().placement(shard).cloned();
-        placement.is_none_or(|at| at.voters.contains(&self.me) || at.target.contains(&self.me))
-            || self.cluster.raft().stored_groups().contains(&group_of(shard))
     }
 }

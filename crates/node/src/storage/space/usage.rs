@@ -97,7 +97,7 @@ fn by_owner(dir: &Path) -> io::Result<(Vec<RoomUsage>, Vec<AccountUsage>)> {
     Ok((rooms, accounts))
 }
 
-pub(super) fn state_bytes(dir: &Path) -> u64 {
+pub(crate) fn state_bytes(dir: &Path) -> u64 {
     ["state", "snapshots", "backups"].iter().map(|part| bytes_below(&raft_dir(dir).join(part))).sum()
 }
 
