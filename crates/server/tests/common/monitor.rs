@@ -23,8 +23,12 @@ impl Monitor {
 
     #[track_caller]
     pub fn await_alarm(&self, name: &str, is_raised: bool) {
-        let series = format!("conclave_alarm{{alarm=\"{name}\"}} ");
-        let wanted = u64::from(is_raised);
+        self.await_value(&format!("conclave_alarm{{alarm=\"{name}\"}}"), is_raised.into());
+    }
+
+    #[track_caller]
+    pub fn await_value(&self, series: &str, wanted: u64) {
+        let series = format!("{series} ");
         within(STEP_LIMIT, &format!("{series}{wanted}"), || (self.value(&series) == wanted).then_some(()));
     }
 

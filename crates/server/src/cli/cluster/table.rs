@@ -23,6 +23,13 @@ pub fn of(status: &ClusterStatus) -> String {
     line(&format!("cluster {}, {shards} shards, feature level {}", escaped(&status.cluster), status.feature_level));
     line(&format!("reported by node {} at {}; last backup: {}", status.told_by, utc(status.time * 1000), backup(status)));
     status.gateway.inspect(|node| line(&format!("gateway: node {node}")));
+    // An older node does not report it.
+    if !status.survives.summary.is_empty() {
+        line(wrapped(&format!("survives {}", status.survives.summary)).trim_start());
+    }
+    if status.moves_pending > 0 {
+        line(&format!("replicas of {} of the shards have yet to move", status.moves_pending));
+    }
     if status.nodes.len() > 1 {
         line(&stopping(status));
     }
@@ -39,6 +46,12 @@ pub fn of(status: &ClusterStatus) -> String {
     let addresses = |node: &NodeLine| [node.node.to_string(), figures::listening(&node.clients_at), node.peer.clone()];
     text += &aligned(["NODE", "CLIENTS AT", "OTHER NODES AT"], status.nodes.iter().map(addresses));
     text.push('\n');
+    if status.nodes.iter().any(|node| node.zone.is_some() || node.machine.is_some()) {
+        let cell = |name: &Option<String>| name.as_deref().unwrap_or("-").to_owned();
+        let locations = status.nodes.iter().map(|node| [node.node.to_string(), cell(&node.zone), cell(&node.machine)]);
+        text += &aligned(["NODE", "ZONE", "MACHINE"], locations);
+        text.push('\n');
+    }
     text += &aligned(["SHARDS", "LEADER", "REPLICAS", "BEHIND"], group_rows(status));
     if !status.failovers.is_empty() {
         text += "\nrecent failovers (`conclave cluster events` shows more):\n";
