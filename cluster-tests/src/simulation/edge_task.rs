@@ -7,7 +7,7 @@ use std::rc::Rc;
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::Request;
 use conclave_cluster::edge::Bounce;
-use conclave_cluster::edge::driver::{EdgeDriver, EdgeDriverOutput};
+use conclave_cluster::edge::driver::{EdgeDriver, EdgeDriverOutput, NewHome};
 use conclave_cluster::wire::delivery::{ToEdge, ToHome};
 use conclave_cluster::{Incarnation, Sessions};
 use conclave_xmpp::backlog::Outgoing;
@@ -180,6 +180,11 @@ impl EdgeTask {
     /// Tells the edge the leader, as the replica of its node knows it.
     pub fn note_leader(&mut self, leader: Option<u32>, net: &mut SimulatedNet) {
         self.driver.note_leader(leader, net.now);
+        self.carry_out(net);
+    }
+
+    pub fn note_home(&mut self, home: NewHome, net: &mut SimulatedNet) {
+        self.driver.note_home(home, net.now);
         self.carry_out(net);
     }
 

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use conclave_cluster::Incarnation;
+use conclave_cluster::edge::driver::NewHome;
 use conclave_cluster::home::Counting;
 use conclave_cluster::wire::delivery::{ToEdge, ToHome};
 
@@ -26,6 +27,8 @@ pub enum AgendaEvent {
     Apply(u32),
     /// A node learns the leader.
     Leader(u32),
+    /// A node gets the announcement of a home, unless the way is cut.
+    Announcement(u32, NewHome),
     /// A proposal of an activation was refused.
     Refused(u32, u64),
     /// The log tests a barrier: the node, the round and the term.

@@ -1,5 +1,6 @@
 //! Nodes, clients, the log and the network together.
 
+mod announcements;
 mod connections;
 mod members;
 mod replicas;
@@ -240,6 +241,7 @@ impl World {
             }
             AgendaEvent::Apply(node) => self.apply(node),
             AgendaEvent::Leader(node) => self.note_leader(node),
+            AgendaEvent::Announcement(node, home) => self.hear_announcement(node, home),
             AgendaEvent::Refused(node, term) => self.with_replica(node, |task, net, log| task.refused(term, net, log)),
             AgendaEvent::BarrierTest(node, round, term) => {
                 self.with_replica(node, |task, net, log| task.test_barrier(round, term, net, log));
@@ -337,7 +339,12 @@ impl World {
             return;
         }
         let many = 1 + self.net.up_to(6);
+        let before = self.home_at(id);
         self.with_replica(id, |task, net, log| task.apply(many, net, log));
+        if let Some(home) = self.home_at(id).filter(|home| Some(*home) != before) {
+            self.announce(home);
+        }
+
         let applied = self.nodes[&id].replica.as_ref().map(|task| task.replica().shard().applied());
         if applied.is_some_and(|applied| applied < self.log.last()) {
             let delay = self.net.up_to(4);

@@ -29,6 +29,26 @@ pub fn an_edge_that_is_cut_off_from_the_home_alone_hears_by_way_of_another_repli
     nobody_has_left(&world);
 }
 
+/// Tests the invariant I20.
+pub fn an_edge_without_a_replica_leaves_a_silent_home_for_the_announced_one(seed: u64) {
+    let edge = 4;
+    let (mut world, crowd) = World::with_crowd(seed, WorldSettings { nodes: edge, ..WorldSettings::default() }, edge);
+    let former = world.leader().and_then(|node| world.home_at(node)).expect("there is one");
+    let talking = member_on(&world, &crowd, edge);
+
+    world.cut(former.node, edge, true);
+    world.elect(former.node % 3 + 1);
+    world.send(talking, stanzas::say(ROOM, "m"));
+    let heard = |world: &World| world.clients[talking].count(|stanza| stanza.attribute("id") == Some("m")) == 1;
+    assert!(world.run_until(1000, heard), "I20: it waits for the former home: {}", world.unrest());
+
+    world.cut(former.node, edge, false);
+    world.hear_announcement(edge, former);
+    assert!(world.with_edge(edge, |edge, _| edge.is_subscribed()), "I20: it follows an outdated announcement");
+    world.settle_and_check();
+    nobody_has_left(&world);
+}
+
 /// Tests the invariants I2 and I15.
 pub fn what_a_new_home_lacks_comes_from_another_replica(seed: u64) {
     let (mut world, crowd) = World::with_crowd(seed, WorldSettings { grace_ms: 60_000, ..WorldSettings::default() }, 6);

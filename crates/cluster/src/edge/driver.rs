@@ -79,6 +79,15 @@ pub enum EdgeDriverOutput {
     Missed,
 }
 
+/// A home that has announced itself. Epochs order the homes of a shard; Raft's terms do not, because two leaders may share one.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct NewHome {
+    /// The home's node.
+    pub node: u32,
+    /// The home's epoch.
+    pub epoch: u64,
+}
+
 /// A stream that this edge has opened.
 #[derive(Clone, Copy, Debug)]
 struct Link {
@@ -108,6 +117,8 @@ pub struct EdgeDriver<S: Sessions> {
     hint: Option<u32>,
     /// The shard's Raft leader, if this node has a replica that knows it.
     leader: Option<u32>,
+    /// The highest epoch of a home that has accepted this edge, or has announced itself.
+    newest_epoch: u64,
     /// The number of consecutive failed attempts to find the home.
     failed: u32,
     retry_at: u64,
@@ -138,6 +149,7 @@ impl<S: Sessions> EdgeDriver<S> {
             links: 0,
             hint: None,
             leader: None,
+            newest_epoch: 0,
             failed: 0,
             retry_at: now,
             without_home_since: now,
@@ -247,16 +259,16 @@ impl<S: Sessions> EdgeDriver<S> {
     /// Records the leader that the local replica reports; `None` if it knows of no leader.
     pub fn note_leader(&mut self, leader: Option<u32>, now: u64) {
         self.leader = leader;
-        if leader.is_none() {
-            return;
+        if let Some(leader) = leader {
+            self.turn_to(leader, now);
         }
+    }
 
-        self.hint = leader;
-        if self.home.map(|home| home.node) != leader {
-            self.lose_home(leader, now);
-            self.failed = 0;
-            self.retry_at = now;
-            self.pass_on();
+    /// Handles a home's announcement. One that arrives late must not take the edge away from a newer home.
+    pub fn note_home(&mut self, home: NewHome, now: u64) {
+        if home.epoch > self.newest_epoch {
+            self.newest_epoch = home.epoch;
+            self.turn_to(home.node, now);
         }
     }
 
@@ -284,6 +296,17 @@ impl<S: Sessions> EdgeDriver<S> {
         self.pass_on();
     }
 
+    /// Leaves any other node at once, to subscribe at `node`.
+    fn turn_to(&mut self, node: u32, now: u64) {
+        self.hint = Some(node);
+        if self.home.is_none_or(|home| home.node != node) {
+            self.lose_home(Some(node), now);
+            self.failed = 0;
+            self.retry_at = now;
+            self.pass_on();
+        }
+    }
+
     fn hear_home(&mut self, said: ToEdge, now: u64) {
         match said {
             ToEdge::Frame { previous, frame } => {
@@ -294,6 +317,7 @@ impl<S: Sessions> EdgeDriver<S> {
                 }
             }
             ToEdge::Joined { epoch, from, reset } => {
+                self.newest_epoch = self.newest_epoch.max(epoch.unwrap_or(0));
                 self.edge.subscribed(epoch, from, reset, self.me.number, &mut self.decided);
                 if reset {
                     self.out.push_back(EdgeDriverOutput::Missed);

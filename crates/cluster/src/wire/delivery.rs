@@ -91,6 +91,34 @@ pub enum ToEdge {
     Missing,
 }
 
+/// A new home's message to all nodes.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Announcement {
+    /// The shard that the sender now serves.
+    pub shard: u16,
+    /// The home's epoch.
+    pub epoch: u64,
+}
+
+impl Announcement {
+    /// Encodes the message.
+    pub fn encode(&self) -> Vec<u8> {
+        proto::Announcement { shard: self.shard.into(), epoch: self.epoch }.encode_to_vec()
+    }
+
+    /// Decodes a message.
+    pub fn decode(bytes: &[u8]) -> Decoded<Announcement> {
+        let proto::Announcement { shard, epoch } = proto::Announcement::decode(bytes).map_err(Undecodable::garbled)?;
+        let shard = u16::try_from(shard).map_err(|_| Undecodable::lacks("a valid shard id"))?;
+        Ok(Announcement { shard, epoch })
+    }
+
+    /// Encodes the answer to an announcement.
+    pub fn answer() -> Vec<u8> {
+        proto::Announced {}.encode_to_vec()
+    }
+}
+
 impl ToHome {
     /// Encodes the message.
     pub fn encode(&self) -> Vec<u8> {

@@ -60,6 +60,8 @@ pub struct EdgeContext {
     pub raft: RaftNode,
     pub me: watch::Receiver<Incarnation>,
     pub meta: watch::Receiver<Arc<Meta>>,
+    /// The peers that are the last choice as a standby.
+    pub low_scored: watch::Receiver<BTreeSet<u32>>,
     pub homes: Arc<Homes>,
     /// The shards from which this node has permanently missed frames. A missed frame may have reported that a session was
     /// replaced. So the node must bind a session again if its account is in one of these shards.
@@ -102,6 +104,7 @@ struct EdgeTask {
 impl EdgeTask {
     async fn run(mut self, mut inbox: mpsc::UnboundedReceiver<EdgeCommand>) {
         let (mut me, journal) = (self.shared.me.clone(), self.shared.journal.clone());
+        let mut announced = self.shared.replicas.announced.watch(self.shard);
         let mut deadline = self.driver.deadline();
         let alarm = sleep_until(deadline.map_or_else(Instant::now, ticks::at));
         tokio::pin!(alarm);
@@ -117,6 +120,10 @@ impl EdgeTask {
                     None => return,
                 },
                 leader = changed(&mut self.leader) => self.at_one_moment(&journal, |task| task.note_leader(leader)),
+                Ok(()) = announced.changed() => {
+                    let home = *announced.borrow_and_update();
+                    self.at_one_moment(&journal, |task| task.driver.note_home(home, ticks::now()));
+                }
                 Ok(()) = me.changed() => {
                     let me = *me.borrow_and_update();
                     self.at_one_moment(&journal, |task| task.driver.note_me(me, ticks::now()));
@@ -170,6 +177,7 @@ impl EdgeTask {
         if let ToEdge::Frame { frame, .. } = &said
             && frame.encoded.index.is_some()
         {
+            self.shared.journal.note_contact(&self.shared.sessions);
             let now = std::mem::replace(&mut self.driver.sessions.time, frame.encoded.time);
             // The latency from the home's decision to this edge. The two times may come from the clocks of different machines.
             let age = now.0.saturating_sub(frame.encoded.time.0);

@@ -20,15 +20,16 @@ use conclave_cluster::home::{AccountRead, Counting, Directory, LookingUp, ReadRe
 use conclave_cluster::meta::{Meta, Placement, last_change};
 use conclave_cluster::replica::driver::{self, Moment, ReplicaDriver, ReplicaDriverOutput};
 use conclave_cluster::room_quota::ReplicaCount;
-use conclave_cluster::wire::delivery::ToHome;
+use conclave_cluster::wire::delivery::{Announcement, ToHome};
 use conclave_muc::archive::Revision;
-use conclave_raft::{Applied, Group, Leader, Leadership, Step};
+use conclave_raft::{Applied, Group, Leader, Leadership, RaftNode, Step};
 use conclave_xmpp::{BareJid, Encoded, StanzaError, Timestamp};
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{Mutex, mpsc, watch};
 use tokio::time::{Instant, sleep_until};
 use tracing::{info, warn};
 
+use crate::shards::delivery::announcements;
 use crate::shards::home_terms::HomeTerms;
 use crate::shards::letters;
 use crate::shards::probes::Probes;
@@ -95,6 +96,7 @@ pub struct Dispatch {
 #[derive(Clone)]
 pub struct ShardContext {
     pub replicas: Arc<Replicas>,
+    pub raft: RaftNode,
     pub me: watch::Receiver<Incarnation>,
     pub meta: watch::Receiver<Arc<Meta>>,
     /// A watch of meta that fires only when the live incarnations or the deleted accounts change.
@@ -135,6 +137,7 @@ pub fn start(shared: ShardContext, shard: u16, group: Group, applied: Applied) {
         proposals: Proposals::of(group.clone()),
         group,
         leadership: None,
+        announced: 0,
         streams: EdgeStreams::default(),
         barrier: None,
         proposed_at: VecDeque::new(),
@@ -170,6 +173,8 @@ struct ShardTask {
     proposals: Proposals,
     /// The last seen value of `driver.leadership()`. The task uses it to detect and log that this node is becoming the home.
     leadership: Option<Leadership>,
+    /// The last epoch in which this replica has announced itself as the home.
+    announced: u64,
     streams: EdgeStreams,
     barrier: Option<BarrierRound>,
     /// The time at which each uncommitted entry was proposed, oldest first.
@@ -240,7 +245,7 @@ impl ShardTask {
         let (me, meta) = (self.shared.me.borrow().node, self.shared.meta.borrow());
         let is_of_this_node = |placement: &Placement| placement.target.contains(&me) || placement.voters.contains(&me);
         if !meta.placement(self.shard).is_some_and(is_of_this_node) {
-            self.shared.archives.forget(self.shard);
+            self.shared.archives.release(self.shard);
         }
     }
 
@@ -422,7 +427,20 @@ impl ShardTask {
                 ReplicaDriverOutput::Count(asked) => self.count_rooms(asked),
             }
         }
+        self.announce();
         self.give_back();
+    }
+
+    /// Tells the edges of all nodes if this replica has begun to serve as the home.
+    fn announce(&mut self) {
+        let Some(epoch) = self.driver.replica().serves().filter(|epoch| *epoch != self.announced) else { return };
+        self.announced = epoch;
+
+        let announcement = Announcement { shard: self.shard, epoch };
+        let me = self.shared.me.borrow().node;
+        let meta = self.shared.meta.borrow().clone();
+        self.shared.replicas.announced.note(me, announcement);
+        announcements::announce(&self.shared.raft, meta.nodes().keys().copied().filter(|node| *node != me), announcement);
     }
 
     /// Passes undelivered stanzas to the task that bounces them, until that task's queue is full. The next tick retries the rest.

@@ -1,5 +1,6 @@
 //! The transport between edges and homes. They exchange the same messages within a node as over gRPC (`proto/delivery.proto`).
 
+pub(crate) mod announcements;
 pub mod bytes_codec;
 pub mod edge_end;
 pub mod replica_end;

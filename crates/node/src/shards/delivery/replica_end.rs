@@ -7,7 +7,7 @@ use std::task::{Context, Poll};
 
 use bytes::Bytes;
 use conclave_cluster::Incarnation;
-use conclave_cluster::wire::delivery::{ToEdge, ToHome};
+use conclave_cluster::wire::delivery::{Announcement, ToEdge, ToHome};
 use futures_util::{Stream, StreamExt};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -17,6 +17,7 @@ use tonic::server::{Grpc, NamedService};
 use tonic::{Request, Response, Status, Streaming};
 use tracing::debug;
 
+use super::announcements::ANNOUNCE;
 use super::bytes_codec::BytesCodec;
 use super::{SUBSCRIBED_MAX, caller};
 use crate::shards::shard_task::{EdgeStream, Replicas, ToShard};
@@ -38,6 +39,13 @@ pub struct DeliveryService {
 impl DeliveryService {
     pub fn new(replicas: Arc<Replicas>, metrics: Arc<Metrics>) -> DeliveryService {
         DeliveryService { replicas, metrics }
+    }
+
+    async fn note_home(self, request: Request<Bytes>) -> Result<Response<Bytes>, Status> {
+        let announcement =
+            Announcement::decode(request.get_ref()).map_err(|undecodable| Status::invalid_argument(undecodable.to_string()))?;
+        self.replicas.announced.note(caller(&request)?, announcement);
+        Ok(Response::new(Announcement::answer().into()))
     }
 
     async fn subscribe(self, request: Request<Streaming<Bytes>>) -> Result<Response<ToEdges>, Status> {
@@ -110,11 +118,12 @@ impl tower::Service<http::Request<Body>> for DeliveryService {
     fn call(&mut self, request: http::Request<Body>) -> Self::Future {
         let service = self.clone();
         Box::pin(async move {
-            if request.uri().path() != SUBSCRIBE {
-                return Ok(Status::unimplemented("unknown method").into_http());
-            }
             let mut grpc = Grpc::new(BytesCodec).max_decoding_message_size(MESSAGE_BYTES_MAX);
-            Ok(grpc.streaming(tower::service_fn(move |request| service.clone().subscribe(request)), request).await)
+            Ok(match request.uri().path() {
+                SUBSCRIBE => grpc.streaming(tower::service_fn(move |request| service.clone().subscribe(request)), request).await,
+                ANNOUNCE => grpc.unary(tower::service_fn(move |request| service.clone().note_home(request)), request).await,
+                _ => Status::unimplemented("unknown method").into_http(),
+            })
         })
     }
 }

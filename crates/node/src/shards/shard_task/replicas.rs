@@ -8,6 +8,7 @@ use tokio::sync::mpsc;
 
 use super::ToShard;
 use crate::locks::Locked;
+use crate::shards::delivery::announcements::AnnouncedHomes;
 use crate::ticks;
 
 /// The inboxes and latest statistics of the shard replicas on this node. Edges subscribe through the inboxes.
@@ -16,6 +17,7 @@ pub struct Replicas {
     inboxes: RwLock<BTreeMap<u16, mpsc::UnboundedSender<ToShard>>>,
     figures: Mutex<BTreeMap<u16, ReplicaFigures>>,
     applied: Mutex<BTreeMap<u16, AppliedHistory>>,
+    pub(crate) announced: AnnouncedHomes,
     pub(crate) quota: Arc<RoomQuota>,
     /// Counts the rooms, seats and affiliations of each account in these replicas, to enforce the limits per account.
     pub(crate) ledger: Arc<Ledger>,
