@@ -9,6 +9,7 @@
 //! A process runs the machines of `conclave_cluster::journal`, as a node does. Its tasks are futures, which the [`Play`] polls in a
 //! fixed order after each step of the clock. The handover between the connections of one node is only a model of the node's.
 
+mod adoption;
 mod checks;
 mod client_stream;
 mod cluster;

@@ -38,6 +38,7 @@ trials! {
     two_gateways_never_write_at_once
     a_gateway_that_is_wrongly_declared_dead_stops_within_its_lease
     an_edge_that_is_cut_off_from_the_home_alone_hears_by_way_of_another_replica
+    an_edge_without_a_replica_leaves_a_silent_home_for_the_announced_one
     what_a_new_home_lacks_comes_from_another_replica
     an_edge_that_missed_frames_for_good_is_told_so
     whoever_lost_the_seat_while_its_node_was_taken_for_dead_is_told_so
@@ -53,6 +54,8 @@ trials! {
     clients_resume_at_any_node_while_homes_change
     sessions_survive_the_crash_of_their_node
     sessions_survive_a_stop_and_the_crash_of_the_target
+    clients_resume_long_after_the_grace_period
+    clients_that_log_in_anew_after_an_adoption_are_not_seen_leaving
     a_resumed_stream_has_no_gap_whatever_goes_wrong
     people_chat
     people_churn

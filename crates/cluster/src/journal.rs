@@ -8,6 +8,7 @@
 //! In the modules below, `now` is the time since any fixed moment of one monotonic clock. Whole milliseconds would be too coarse
 //! for the interval between two batches.
 
+pub mod adoption;
 pub mod arrival;
 pub mod counts;
 pub mod fetch;
@@ -77,7 +78,7 @@ pub struct SnapshotHeader {
     pub generation: u64,
     /// Whether the session was bound with the account features of level 10.
     pub has_account_features: bool,
-    /// Whether the session has enabled push. If so, the standby takes it over when its node dies.
+    /// Whether the session has enabled push. If so, the standby adopts it first when its node dies.
     pub has_push: bool,
     /// The session's full JID.
     pub jid: FullJid,
@@ -107,6 +108,11 @@ pub struct Handled {
 }
 
 impl SnapshotHeader {
+    /// Whether a client can resume the session. The other sessions are the gateway's, which moves them itself.
+    pub fn has_client(&self) -> bool {
+        self.seconds > 0
+    }
+
     /// Counts a move of the session to another node. Returns how many milliseconds the rate limit delays the move. The delay is
     /// at most `MOVE_EVERY_MS`, even if a node's clock is wrong.
     pub fn count_move(&mut self, now: Timestamp) -> u64 {

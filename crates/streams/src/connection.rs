@@ -68,6 +68,7 @@ async fn served(tcp: TcpStream, client: RemoteEnd, terms: Arc<Terms>) -> io::Res
     silence::bound_it(&tcp)?;
     let mut early = Vec::new();
     // Boxed, so that the future of each connection stays small.
+    Box::pin(handshake::warn_of_proxy_header(&tcp, client, deadline, &terms)).await;
     let (io, stream) = match Box::pin(handshake::begin(tcp, deadline, &terms, &mut early)).await? {
         ControlFlow::Continue(begun) => begun,
         ControlFlow::Break(call) => return Box::pin(call.serve(&terms)).await,
@@ -170,14 +171,9 @@ impl Connection {
                     return if self.park() { Ok(Done::Closed) } else { self.end(ping_unanswered()).await };
                 }
                 Woken::Claimed => {
+                    let must_resume = self.must_resume_elsewhere();
                     self.park();
-                    // A stopping node just drops the connection, so that the client resumes on another node. A client that reads
-                    // the stream's closing tag would not resume.
-                    return if self.terms.shutdown.is_cancelled() {
-                        Ok(Done::Closed)
-                    } else {
-                        self.end(resumed_elsewhere()).await
-                    };
+                    return if must_resume { Ok(Done::Closed) } else { self.end(resumed_elsewhere()).await };
                 }
                 Woken::Acknowledgement => {
                     self.acknowledge();

@@ -4,6 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
+use std::time::Duration;
 
 use conclave_muc::Service;
 use conclave_xmpp::BareJid;
@@ -25,8 +26,10 @@ pub struct Cluster {
     pub processes: RefCell<BTreeMap<u32, Rc<Process>>>,
     pub meta: RefCell<Meta>,
     pub service: Arc<Service>,
-    /// The grace period, in milliseconds. A parked session expires after the same time.
+    /// The grace period, in milliseconds.
     pub grace_ms: u64,
+    /// After how many milliseconds a parked session expires. At first this is the grace period.
+    pub parked_ms: Cell<u64>,
     /// `STEP_MAX`, or more while a play only waits for timers.
     pub step_max: Cell<u64>,
     dice: RefCell<Dice>,
@@ -59,12 +62,17 @@ impl Cluster {
             meta: meta.into(),
             service,
             grace_ms,
+            parked_ms: grace_ms.into(),
             step_max: STEP_MAX.into(),
             dice: dice.into(),
             latency_max,
         });
         (1..=nodes).for_each(|node| Process::start(&cluster, node));
         cluster
+    }
+
+    pub fn grace(&self) -> Duration {
+        Duration::from_millis(self.grace_ms)
     }
 
     pub fn step(&self) {
@@ -154,7 +162,7 @@ impl Process {
     /// Like `call`, to the newest process of a node, and with a timeout.
     pub async fn call_within<T: 'static>(
         self: &Rc<Self>,
-        limit: std::time::Duration,
+        limit: Duration,
         node: u32,
         handler: impl AsyncFnOnce(Rc<Process>) -> Option<T> + 'static,
     ) -> Option<T> {

@@ -37,7 +37,7 @@ impl Process {
             has_push: false,
             jid: session.jid.clone(),
             moves: 0,
-            seconds: (self.cluster.grace_ms / 1000) as u32,
+            seconds: (self.cluster.parked_ms.get() / 1000) as u32,
             priority: None,
             shards: [(shard_of_account(&session), None)].into(),
             moves_level: Timestamp::default(),
@@ -79,7 +79,8 @@ impl Process {
         };
         let verdict = self.ask_account(&held, request);
         self.spawn(async move |_| match filled(verdict).await {
-            Some(Verdict::Replaced | Verdict::Missed) => held.end(End::Lost),
+            Some(Verdict::Replaced) => held.end(End::Replaced),
+            Some(Verdict::Missed) => held.end(End::Lost),
             Some(Verdict::Moved) => held.end(End::Moved),
             _ => {}
         });
@@ -110,7 +111,7 @@ impl Process {
             if self.claims.count(held.session.id) > 0 || self.is_stopping.get() {
                 connected_at = tasks.now();
             }
-            let parked_max = if held.is_resumable.get() { self.cluster.grace_ms } else { 0 };
+            let parked_max = if held.is_resumable.get() { self.cluster.parked_ms.get() } else { 0 };
             let has_expired = tasks.now() > connected_at + parked_max;
             held.is_ended() || has_expired || self.generation_of(&account) != Some(held.generation())
         })
@@ -131,9 +132,7 @@ impl Process {
             return self.hear_edges();
         }
 
-        for shard in SHARDS {
-            self.ask(held, shard, RequestKind::LeaveRooms(Vec::new()), None);
-        }
+        self.leave_rooms(held.clone());
         let unbound = self.ask_account(held, SessionRequest::Unbind { session: held.session.clone() });
         self.cluster.tasks.timeout(LEAVE_MAX, filled(unbound)).await;
         self.unlist(id);
@@ -142,6 +141,23 @@ impl Process {
         for bounce in unread.iter().filter_map(|stanza| Bounce::of_unread(&held.session, stanza)) {
             self.bounce(bounce);
         }
+    }
+
+    fn leave_rooms(self: &Rc<Self>, held: Rc<HeldSession>) {
+        let delay = held.leave_delay(self.cluster.grace(), self.cluster.tasks.elapsed());
+        let leave = move |process: &Process| {
+            for shard in SHARDS {
+                process.ask(&held, shard, RequestKind::LeaveRooms(Vec::new()), None);
+            }
+        };
+
+        if delay.is_zero() {
+            return leave(self);
+        }
+        self.spawn(async move |process| {
+            process.cluster.tasks.sleep(delay.as_millis() as u64).await;
+            leave(&process);
+        });
     }
 
     fn unlist(&self, id: u64) {

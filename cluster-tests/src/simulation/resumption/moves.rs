@@ -6,6 +6,7 @@ use std::rc::Rc;
 use conclave_cluster::delivery::answer::BoundAt;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_cluster::journal::SnapshotHeader;
+use conclave_cluster::journal::adoption::Adopted;
 use conclave_cluster::journal::arrival::{ARRIVING_MAX, MoveDriver, MoveOutput};
 use conclave_cluster::journal::counts::Counts;
 use conclave_cluster::journal::fetch::{ANSWER_MAX, FetchDriver, FetchOutput, Fetched, Given, NotResumed, SETTLING_MAX, Wanted};
@@ -31,6 +32,7 @@ impl Process {
         let (driver, pause) = MoveDriver::new(&snapshot, wanted.has, shard_of_account(&wanted.session), Timestamp(tasks.now()))?;
         tasks.sleep(pause.as_millis() as u64).await;
         let held = HeldSession::new(wanted.session.id, driver.header().clone(), self.journal.is_urgent.clone());
+        held.adopted.set(Adopted::of(&wanted, driver.header(), tasks.elapsed()));
         held.queue.borrow_mut().begin_arrival(snapshot.backlog);
         held.counts.replace(Counts::of(snapshot.handled));
         self.move_here(driver, &held, client.map(|(line, _)| line)).await.inspect_err(|_| held.end(End::Lost))?;
@@ -142,9 +144,19 @@ impl Process {
     /// Takes a session from the node `from`, unless its client has already resumed it.
     async fn adopt(self: &Rc<Self>, from: u32, session: &Session) {
         let at = self.locate(session).await.ok().flatten().filter(|at| at.node == from);
-        if let Some(at) = at.filter(|_| self.claims.count(session.id) == 0 && self.find(session.id).is_none()) {
-            let _turn = self.claims.take_turn(session.id).await;
-            drop(self.arrive(at, None).await);
+        if let Some(at) = at {
+            _ = self.arrive_unclaimed(at).await;
         }
+    }
+
+    /// Moves a session here without its client, unless this process has it or a connection wants it.
+    pub async fn arrive_unclaimed(self: &Rc<Self>, at: BoundAt) -> Result<(), NotResumed> {
+        let id = at.session.id;
+        if self.claims.count(id) > 0 || self.find(id).is_some() {
+            return Err(NotResumed::NotNow);
+        }
+
+        let _turn = self.claims.take_turn(id).await;
+        self.arrive(at, None).await.map(drop)
     }
 }

@@ -16,6 +16,9 @@ const PHONES: [&str; 4] = ["ann", "bob", "don", "cat"];
 /// The grace period, in milliseconds. It outlasts a play, so no client comes too late.
 const GRACE_MS: u64 = 120_000;
 
+/// A grace period that a play can outlast, in milliseconds. It allows a standby to hear late of a death.
+const SHORT_GRACE_MS: u64 = 6000;
+
 /// Whatever a play waits for happens within this time, in milliseconds. It allows several timeouts in a row.
 pub const WAIT_MAX: u64 = 30_000;
 
@@ -45,7 +48,18 @@ pub enum Talk {
 impl Play {
     /// Each client starts in the room of its account's shard, and enters the other room while it talks.
     pub fn start(seed: u64) -> Play {
-        let mut play = Play::without_phones(Cluster::start(seed, &PHONES, GRACE_MS));
+        Play::with_phones(Cluster::start(seed, &PHONES, GRACE_MS))
+    }
+
+    /// Like `start`, but only a parked session outlasts the play.
+    pub fn with_short_grace(seed: u64) -> Play {
+        let cluster = Cluster::start(seed, &PHONES, SHORT_GRACE_MS);
+        cluster.parked_ms.set(GRACE_MS);
+        Play::with_phones(cluster)
+    }
+
+    fn with_phones(cluster: Rc<Cluster>) -> Play {
+        let mut play = Play::without_phones(cluster);
         play.phones = PHONES.into_iter().zip(1..).map(|(name, id)| Phone::new(name, id)).collect();
         play.phones.iter_mut().for_each(|phone| phone.join(shard_of_account(&phone.session)));
         play.settle();
@@ -88,6 +102,24 @@ impl Play {
             });
             self.run_until("a standby", |_| flushed.take().is_some());
         }
+    }
+
+    /// Recovers, and waits until every grace period is over.
+    pub fn outlast_grace(&mut self) {
+        self.recover();
+        let end = self.cluster.tasks.now() + self.cluster.grace_ms + QUIET_MS;
+        self.run_until("the end of the grace period", |play| play.cluster.tasks.now() >= end);
+    }
+
+    /// Each client without a connection forgets its session, binds the same resource, and joins its first room again.
+    pub fn log_in_anew(&mut self) {
+        let away = self.phones.iter_mut().zip(PHONES).filter(|(phone, _)| phone.stream.state == State::Away);
+        for (phone, name) in away {
+            let id = phone.session.id + PHONES.len() as u64;
+            *phone = Phone { nick: phone.nick.clone(), ..Phone::new(name, id) };
+            phone.join(shard_of_account(&phone.session));
+        }
+        self.settle();
     }
 
     pub(super) fn has_recovered(&self) -> bool {

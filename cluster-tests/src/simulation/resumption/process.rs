@@ -77,6 +77,10 @@ impl Process {
             until(|| process.me().number != 0).await;
             process.replicate().await;
         });
+        process.spawn(async |process| {
+            until(|| process.is_serving()).await;
+            process.adopt_orphans().await;
+        });
         cluster.processes.borrow_mut().insert(node, process);
     }
 

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
+use conclave_cluster::journal::adoption::{Adopted, Ending};
 use conclave_cluster::journal::counts::{Begun, Counts};
 use conclave_cluster::journal::mirror::{Mirror, SessionParts};
 use conclave_cluster::journal::questions::Questions;
@@ -33,6 +34,7 @@ pub struct HeldSession {
     pub is_resumable: Cell<bool>,
     pub is_bound: Cell<bool>,
     pub is_touched: Cell<bool>,
+    pub adopted: Cell<Option<Adopted>>,
     /// Shared with the journal of the process.
     is_urgent: Rc<Cell<bool>>,
     end: OnceCell<End>,
@@ -42,6 +44,7 @@ pub struct HeldSession {
 pub enum End {
     /// The session continues on another node.
     Moved,
+    Replaced,
     Lost,
 }
 
@@ -65,6 +68,7 @@ impl HeldSession {
             is_resumable: false.into(),
             is_bound: false.into(),
             is_touched: false.into(),
+            adopted: Cell::default(),
             is_urgent,
             end: OnceCell::new(),
         })
@@ -115,6 +119,13 @@ impl HeldSession {
         self.end.get().is_some()
     }
 
+    /// How long the ended session keeps its seats.
+    pub fn leave_delay(&self, grace: Duration, now: Duration) -> Duration {
+        let ending = if self.end.get() == Some(&End::Replaced) { Ending::Replaced } else { Ending::Lost };
+        let adopted = self.adopted.get().filter(|_| !self.backlog(|backlog| backlog.is_proven()));
+        adopted.map_or(Duration::ZERO, |adopted| adopted.leave_delay(ending, grace, now))
+    }
+
     pub fn has_moved(&self) -> bool {
         self.end.get() == Some(&End::Moved)
     }
@@ -144,7 +155,7 @@ impl Receiver for FromShard {
     }
 
     fn replaced(&self) {
-        self.1.end(End::Lost);
+        self.1.end(End::Replaced);
     }
 
     fn moved(&self, moves: u32) {

@@ -34,6 +34,37 @@ pub fn sessions_survive_a_stop_and_the_crash_of_the_target(seed: u64) {
     play.check_nobody_is_lost();
 }
 
+/// With an odd seed, a second node crashes before the clients are back.
+pub fn clients_resume_long_after_the_grace_period(seed: u64) {
+    let mut play = Play::with_short_grace(seed);
+    play.stay_away = true;
+    for _ in 0..=seed % 2 {
+        play.talk = Talk::Messages;
+        play.run(500);
+        play.crash();
+        play.run(4000);
+        play.outlast_grace();
+    }
+    play.check_nobody_is_lost();
+}
+
+pub fn clients_that_log_in_anew_after_an_adoption_are_not_seen_leaving(seed: u64) {
+    let mut play = Play::with_short_grace(seed);
+    play.stay_away = true;
+    match seed % 2 {
+        0 => play.stop(),
+        _ => play.crash(),
+    }
+    play.outlast_grace();
+
+    play.log_in_anew();
+    play.outlast_grace();
+
+    play.talk = Talk::Messages;
+    play.run(500);
+    play.check_nobody_is_lost();
+}
+
 /// Faults overlap here, so the server may refuse to resume.
 pub fn a_resumed_stream_has_no_gap_whatever_goes_wrong(seed: u64) {
     let mut play = Play::start(seed);

@@ -111,7 +111,6 @@ impl World {
         let mine = living.get(&id).filter(|(number, _)| node.registered.contains(number)).copied();
         let me = mine.filter(|(_, lives)| *lives).map(|(number, _)| Incarnation { node: id, number });
         let former = node.edge.me();
-        let nodes_ever = living.keys().next_back().copied().unwrap_or(0);
         if former.number != 0 && mine == Some((former.number, false)) {
             let delay = 20 + net.up_to(800);
             net.after(delay, AgendaEvent::RegisterAnew(id, former));
@@ -122,8 +121,7 @@ impl World {
             if let Some(me) = me.filter(|_| me_first) {
                 task.note_me(me, net, log);
             }
-            let newest = living.into_iter().map(|(node, (number, lives))| (Incarnation { node, number }, lives));
-            task.note_meta(Lives::new(newest, nodes_ever), accounts, net, log);
+            task.note_meta(lives_of(&living), accounts, net, log);
             if let Some(me) = me {
                 task.note_me(me, net, log);
             }
@@ -132,4 +130,10 @@ impl World {
             self.rebind_all(id);
         }
     }
+}
+
+pub(super) fn lives_of(register: &Register) -> Lives {
+    let nodes_ever = register.keys().next_back().copied().unwrap_or(0);
+    let newest = register.iter().map(|(&node, &(number, lives))| (Incarnation { node, number }, lives));
+    Lives::new(newest, nodes_ever)
 }

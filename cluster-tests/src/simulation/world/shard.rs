@@ -1,13 +1,14 @@
 //! A world as one of the shards of a cluster. The cluster owns the sessions, and changes the registers of all shards alike.
 
 use conclave_accounts::outbox::Outbox;
-use conclave_cluster::Incarnation;
+use conclave_cluster::{Incarnation, Lives};
 use conclave_xmpp::BareJid;
 
 use super::super::edge_task::EdgeTask;
 use super::super::net::SimulatedNet;
 use super::super::replica_task::Dispatch;
 use super::super::stanzas;
+use super::members::lives_of;
 use super::{World, WorldSettings};
 
 impl World {
@@ -58,6 +59,11 @@ impl World {
     pub(crate) fn living_for(&self, node: u32) -> Vec<Incarnation> {
         let living = self.register[self.heard_by(node).saturating_sub(1)].iter().filter(|(_, (_, lives))| *lives);
         living.map(|(node, (number, _))| Incarnation { node: *node, number: *number }).collect()
+    }
+
+    /// Which incarnations have ended, as far as a node has heard.
+    pub(crate) fn lives_for(&self, node: u32) -> Lives {
+        lives_of(&self.register[self.heard_by(node).saturating_sub(1)])
     }
 
     /// Whether all running nodes have heard the newest register.

@@ -1,5 +1,7 @@
 //! I17: a session goes on at another node, whether its former node lives, is drained, is cut off or is killed.
 
+mod adoption;
+
 use std::time::{Duration, Instant};
 
 use cluster_tests::arena::passage::Passage;
@@ -252,8 +254,9 @@ stories! {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_target_waits_beyond_the_grace_and_the_homes_of_a_dead_node_do_not() {
-    let mut train = Train::start(&[("CONCLAVE_DETACH_GRACE_MS", "500")]).await;
+async fn a_target_waits_beyond_the_grace_and_homes_do_not_if_no_standby_adopts() {
+    let settings = [("CONCLAVE_DETACH_GRACE_MS", "500"), ("CONCLAVE_PLANTED", "phones-die-with-their-node")];
+    let mut train = Train::start(&settings).await;
     let mut plain = train.cluster.client(train.nodes[0], "user3", "r").await;
     plain.enter(ROOM, "Plain").await;
     train.cluster.tell_to_end(train.nodes[0]);

@@ -1,7 +1,7 @@
 //! A stopping node migrates its sessions to a target node, which resumes them as if their clients had reconnected. Each client
 //! then has its full resumption timeout to reconnect.
 //!
-//! If no node accepts a session, only the standby keeps it. Its client must then reconnect within the grace period.
+//! If no node accepts a session, the standby adopts it as after a crash.
 
 use std::time::Duration;
 

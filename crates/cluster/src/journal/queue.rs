@@ -40,6 +40,8 @@ pub struct Queue {
     moved: Duration,
     stage: Stage,
     given: Option<Duration>,
+    /// Whether writes wait, because another node may have adopted the session.
+    pub is_paused: bool,
     /// The bytes queued so far, modulo `STEP_BYTES`. Each wrap-around may trigger a check of the account's queue memory.
     step_bytes: usize,
 }
@@ -69,7 +71,7 @@ impl Queue {
     pub fn new(limits: Amount, to_len: usize, now: Duration) -> Queue {
         let backlog = Backlog::new(to_len);
         let under_way = Amount::default();
-        Queue { backlog, under_way, limits, to_len, moved: now, stage: Stage::Open, given: None, step_bytes: 0 }
+        Queue { backlog, under_way, limits, to_len, moved: now, stage: Stage::Open, given: None, is_paused: false, step_bytes: 0 }
     }
 
     /// Queues a stanza that was sent at `time`. `shard` is `None` for a stanza from this node. Returns true if it is time to
@@ -124,6 +126,12 @@ impl Queue {
         self.given
     }
 
+    /// Whether anything may be written to the client.
+    #[inline]
+    pub fn is_writable(&self) -> bool {
+        self.given.is_none() && !self.is_paused
+    }
+
     /// Resumes the stream for a client that has received `has` stanzas. `domain` is the server's domain.
     pub fn resume(&mut self, has: u32, domain: &str) -> Result<(), Miscount> {
         self.backlog.resume(has, domain).map(|()| self.given = None)
@@ -167,6 +175,15 @@ impl Queue {
     pub fn close(&mut self) -> VecDeque<Outgoing> {
         self.shut();
         self.backlog.take()
+    }
+
+    /// Like `close`, but the queue starts again, empty and without stream management. That is for an ended session that keeps its
+    /// seats, and so still gets stanzas that must bounce.
+    pub fn restart(&mut self, now: Duration) -> VecDeque<Outgoing> {
+        self.end_arrival(now);
+        let unread = self.close();
+        *self = Queue::new(self.limits, self.to_len, now);
+        unread
     }
 
     /// Returns the queue's memory in bytes, and whether the queue is still open. With stream management the bytes count twice,

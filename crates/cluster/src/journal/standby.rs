@@ -6,6 +6,7 @@ use std::time::Duration;
 use conclave_xmpp::Session;
 use conclave_xmpp::backlog::Outgoing;
 
+use super::adoption::Orphan;
 use super::fetch::{Given, Wanted};
 use super::{Batch, Journal};
 use crate::planted::{self, Bug};
@@ -30,6 +31,8 @@ pub struct Held {
     /// The sessions that another node has fetched from this journal for resumption. Their stanzas must not bounce when the
     /// journal expires.
     given: BTreeSet<u64>,
+    /// Like `given`, for fetches without a client. The standby knows if its own adoption fails, and then takes the session out.
+    adopted: BTreeSet<u64>,
 }
 
 /// The sender of a journal.
@@ -68,7 +71,8 @@ impl Journals {
 
         match last {
             None if held.is_none_or(|held| held < number) => {
-                self.0.insert(process, Held { journal: Journal::default(), of, by: me, given: BTreeSet::new() });
+                let empty = Held { journal: Journal::default(), of, by: me, given: BTreeSet::new(), adopted: BTreeSet::new() };
+                self.0.insert(process, empty);
             }
             Some(last) if held == Some(last.number) => {}
             _ => return Err(Refusal::Overtaken),
@@ -77,6 +81,7 @@ impl Journals {
         let held = self.0.get_mut(&process).filter(|held| held.by == me).ok_or(Refusal::DeclaredDead)?;
         for (session, _) in batch.pages.iter().filter(|(_, page)| page.is_none()) {
             held.given.remove(session);
+            held.adopted.remove(session);
         }
 
         held.of = of;
@@ -89,7 +94,9 @@ impl Journals {
         let mut held = self.0.values_mut().filter(|held| held.of.node == wanted.holder && held.by == me);
         let found = held.find_map(|held| {
             let snapshot = held.journal.snapshot(wanted.session.id).filter(|snapshot| snapshot.header.moves == wanted.moves)?;
-            if wanted.has.is_none_or(|has| snapshot.backlog.fits(has)) {
+            if wanted.has.is_none() {
+                held.adopted.insert(wanted.session.id);
+            } else if wanted.has.is_some_and(|has| snapshot.backlog.fits(has)) {
                 held.given.insert(wanted.session.id);
             }
             Some(Given::Snapshot(held.journal.number(), Box::new(snapshot)))
@@ -97,19 +104,21 @@ impl Journals {
         found.unwrap_or(Given::Nothing)
     }
 
-    /// The sessions with push whose holders are dead. Their phones sleep, and will not resume within the grace period.
-    pub fn orphans(&self, lives: &Lives, me: Incarnation) -> Vec<Wanted> {
+    /// The clients' sessions whose holders are dead.
+    pub fn orphans(&self, lives: &Lives, me: Incarnation) -> Vec<Orphan<'_>> {
         let dead =
             self.0.values().filter(|held| lives.has_ended(held.of) && held.by == me && !planted::is(Bug::PhonesDieWithTheirNode));
-        let all = dead.flat_map(|held| held.journal.snapshots.iter().map(|(id, snapshot)| (held.of.node, *id, &snapshot.header)));
-        all.filter(|(.., header)| header.has_push)
-            .map(|(holder, id, header)| Wanted {
-                session: Session { jid: header.jid.clone(), id },
-                holder,
-                moves: header.moves,
-                has: None,
-            })
-            .collect()
+        let all = dead.flat_map(|held| {
+            held.journal.snapshots.iter().map(|(id, snapshot)| Orphan { holder: held.of, id: *id, header: &snapshot.header })
+        });
+        all.filter(|orphan| orphan.header.has_client()).collect()
+    }
+
+    /// Notes that this node has dropped the snapshot of `orphan`, so that its stanzas still bounce when the journal expires.
+    pub fn adoption_failed(&mut self, orphan: &Wanted) {
+        for held in self.0.values_mut().filter(|held| held.of.node == orphan.holder) {
+            held.adopted.remove(&orphan.session.id);
+        }
     }
 
     /// Removes and returns the journal of a holder's process, unless it has a later batch than `last`.
@@ -125,7 +134,7 @@ impl Held {
         if !lives.has_ended(self.of) || self.by != me {
             return Vec::new();
         }
-        let left = self.journal.into_snapshots().filter(|(id, _)| !self.given.contains(id));
+        let left = self.journal.into_snapshots().filter(|(id, _)| !self.given.contains(id) && !self.adopted.contains(id));
         left.map(|(id, snapshot)| (Session { jid: snapshot.header.jid, id }, snapshot.backlog.stanzas.into())).collect()
     }
 }
@@ -163,12 +172,16 @@ mod tests {
     }
 
     #[test]
-    fn only_the_unfetched_sessions_of_a_dead_holder_bounce() {
+    fn only_the_sessions_of_a_dead_holder_that_no_node_has_taken_bounce() {
         for (does_holder_live, me, expected) in [(false, ME, &[6][..]), (true, ME, &[]), (false, MY_NEXT_LIFE, &[])] {
             let mut journals = Journals::default();
             let header = snapshot(0).header;
             let last = apply(&mut journals, None, 1, ME).unwrap();
-            journals.give(&Wanted { session: Session { jid: header.jid, id: 5 }, holder: 1, moves: header.moves, has: None }, ME);
+            let wanted =
+                |id| Wanted { session: Session { jid: header.jid.clone(), id }, holder: 1, moves: header.moves, has: None };
+            journals.give(&wanted(5), ME);
+            journals.give(&wanted(6), ME);
+            journals.adoption_failed(&wanted(6));
             let unread = journals.take(last).unwrap().into_unread(&Lives::new([(HOLDER, does_holder_live)], 2), me);
             assert_eq!(unread.iter().map(|(session, _)| session.id).collect::<Vec<_>>(), expected);
         }

@@ -28,7 +28,7 @@ use crate::sessions::homes::Homes;
 use crate::sessions::resumption::fetch::Peers;
 use crate::sessions::resumption::final_counts::EndedSessions;
 use crate::sessions::resumption::standby::Standby;
-use crate::sessions::resumption::{JournalWriter, replication};
+use crate::sessions::resumption::{JournalWriter, absence, replication};
 use crate::sessions::session::ack_counter::{Numbered, Turn};
 use crate::sessions::session::binding::Rebindings;
 use crate::sessions::session::handle::SessionHandle;
@@ -81,7 +81,13 @@ impl Hub {
     ) -> Arc<Hub> {
         let (sessions, homes, metrics) = (shared.sessions.clone(), shared.homes.clone(), shared.metrics.clone());
         let (back, journal) = (shared.bounces.clone(), shared.journal.clone());
-        let peers = Peers { raft: shared.raft.clone(), meta: shared.meta.clone(), me: shared.me.clone(), standby };
+        let peers = Peers {
+            raft: shared.raft.clone(),
+            meta: shared.meta.clone(),
+            me: shared.me.clone(),
+            low_scored: shared.low_scored.clone(),
+            standby,
+        };
         sessions.budgets.follow(terms.clone(), shared.replicas.ledger.clone());
         let own = Session { jid: own_jid(&domain), id: sessions.next_id() };
         let edges = (0..shards).map(|shard| edge_task::start(shared.clone(), shard)).collect();
@@ -110,6 +116,7 @@ impl Hub {
             "the task that replicates the session journal",
             replication::run(hub.journal.clone(), hub.sessions.clone(), hub.peers.clone(), hub.own.id),
         );
+        vital::spawn("the task that checks sessions after an absence", absence::watch(hub.journal.clone(), Arc::downgrade(&hub)));
         hub.peers.standby.open(&hub);
         hub
     }

@@ -74,6 +74,12 @@ impl Outbound {
         self.ready.notify_one();
     }
 
+    /// Holds back all writes to the client, or lets them go on.
+    pub(crate) fn set_paused(&self, is_paused: bool) {
+        self.queue().is_paused = is_paused;
+        self.ready.notify_one();
+    }
+
     /// Whether the session has enabled push (XEP-0357).
     pub fn has_push(&self) -> bool {
         self.has_push.load(Ordering::SeqCst)
@@ -108,6 +114,11 @@ impl Outbound {
     /// Refuses further stanzas. Returns those that the client may not have received.
     pub(crate) fn close(&self) -> impl Iterator<Item = Outgoing> + use<> {
         self.queue().close().into_iter()
+    }
+
+    /// Like `close`, but the queue accepts further stanzas.
+    pub(crate) fn restart(&self) -> Vec<Outgoing> {
+        self.queue().restart(ticks::elapsed()).into()
     }
 
     /// Returns the queue's memory in bytes, and whether the queue is still open.

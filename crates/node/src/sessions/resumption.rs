@@ -5,6 +5,7 @@
 //! edge ─► session ─► batch ─► standby ─► confirmation ─► connection ─► client
 //! ```
 
+pub(crate) mod absence;
 pub mod fetch;
 pub mod final_counts;
 pub mod migration;
@@ -60,6 +61,7 @@ pub struct JournalWriter {
     waits_since: Mutex<Option<Instant>>,
     /// Cancelled when replication to the standby must stop.
     closed: CancellationToken,
+    absence: absence::Absence,
 }
 
 impl JournalWriter {

@@ -10,6 +10,7 @@ pub mod binding;
 pub(crate) mod budget;
 mod departure;
 pub mod handle;
+mod late_leave;
 pub(crate) mod mirror;
 pub mod proxy_requests;
 mod remote;
@@ -22,6 +23,7 @@ use std::time::Duration;
 
 use conclave_accounts::BindOptions;
 use conclave_cluster::journal::SnapshotHeader;
+use conclave_cluster::journal::adoption::Adopted;
 use conclave_xmpp::{BareJid, Feature, JidError, Timestamp};
 use futures_util::future::join;
 use tokio::runtime::Handle;
@@ -50,6 +52,8 @@ pub struct OpenSession {
     pub outflow: Outflow,
     /// Cancelled when the node is drained or stops.
     shutdown: CancellationToken,
+    /// `Some` if the session has come to this node without its client.
+    adopted: Option<Adopted>,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -100,7 +104,7 @@ impl OpenSession {
 
     fn of(hub: &Arc<Hub>, handle: Arc<SessionHandle>, shutdown: &CancellationToken) -> OpenSession {
         let requests = Requests::new(hub.clone(), handle, BTreeSet::new());
-        OpenSession { requests, outflow: Outflow::default(), shutdown: shutdown.clone() }
+        OpenSession { requests, outflow: Outflow::default(), shutdown: shutdown.clone(), adopted: None }
     }
 
     /// Whether the cluster has the feature level at which sessions move between nodes.
@@ -172,7 +176,10 @@ impl Drop for OpenSession {
         }
         // If there is no tokio runtime, the process is exiting, so skip ending the session.
         let Ok(runtime) = Handle::try_current() else { return };
-        runtime.spawn(end(self.requests.take()));
+        match late_leave::delay(self) {
+            Some(delay) => runtime.spawn(late_leave::end(self.requests.take(), delay, self.shutdown.clone())),
+            None => runtime.spawn(end(self.requests.take())),
+        };
     }
 }
 

@@ -211,7 +211,6 @@ fn a_sleeping_phone_keeps_its_seat_when_its_node_is_killed() {
         ["phone", "laptop"].map(|resource| RawClient::after(dev.address(killed, "c2s"), 4, "user", resource));
     phone.ask(&crate::common::join("hall", "Phone"), "</message>");
     let token = service.register(&mut phone, "phone");
-    laptop.ask("<enable xmlns='urn:xmpp:sm:3' resume='true'/>", "<enabled");
     laptop.enter("hall", "Laptop");
     drop(phone);
 

@@ -60,14 +60,10 @@ impl Connection {
         };
         let mut bound = OpenSession::bind(hub, &account, self.generation, (resource, options), shutdown).await;
 
-        if let Err(NotBound::TooMany) = bound {
-            // The account is at its session limit. End its oldest parked session and retry, so that broken connections cannot
-            // lock the account out.
-            let sessions: Vec<u64> = hub.sessions.of(&account).iter().map(|handle| handle.session.id).collect();
-            if let Some(parked) = parking.take_oldest(&sessions).await {
-                parked.end().give_way().await;
-                bound = OpenSession::bind(hub, &account, self.generation, (resource, options), shutdown).await;
-            }
+        // Parked sessions give way, so that broken connections cannot lock the account out. One may not be enough, because an
+        // adoption can take an account beyond its limit.
+        while matches!(bound, Err(NotBound::TooMany)) && Box::pin(parking.evict(&account)).await {
+            bound = OpenSession::bind(hub, &account, self.generation, (resource, options), shutdown).await;
         }
         let result = match bound {
             Ok(session) => Ok(self.hold(&account, session)),

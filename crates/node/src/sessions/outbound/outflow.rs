@@ -55,7 +55,7 @@ impl Outflow {
 
     pub fn is_ready(&self, outbound: &Outbound) -> bool {
         let queue = outbound.queue();
-        queue.given().is_none() && (!self.framed.is_empty() || queue.is_ready())
+        queue.is_writable() && (!self.framed.is_empty() || queue.is_ready())
     }
 
     /// Waits until there is something to write, and returns true. Returns false if another node has fetched the session snapshot
@@ -76,7 +76,7 @@ impl Outflow {
         let mut batch = WriteBatch::new();
         // Whether the batch has a stanza that needs a prompt acknowledgement. Without one, it bounces or causes a push.
         let (mut is_urgent, has_push) = (false, outbound.has_push());
-        while !batch.is_full() && queue.given().is_none() {
+        while !batch.is_full() && queue.is_writable() {
             if self.framed.front().is_some_and(|(before, _)| *before <= queue.backlog.progress().0) {
                 self.framed.pop_front().into_iter().for_each(|(_, framed)| batch.push_framed(framed));
             } else if let Some(outgoing) = queue.backlog.write_next(outbound.limits) {

@@ -1,5 +1,6 @@
 //! Calls to the other nodes about their sessions. `fetch` executes the outputs of a [`FetchDriver`].
 
+use std::collections::BTreeSet;
 use std::future::ready;
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,7 +11,7 @@ use conclave_cluster::journal::holder;
 use conclave_cluster::meta::Meta;
 use conclave_cluster::wire::journal::decode_snapshot;
 use conclave_raft::{Channel, NodeId, Progress, RaftNode, TrackedChannel};
-use conclave_xmpp::Session;
+use conclave_xmpp::{BareJid, Session};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use tokio::sync::watch;
@@ -34,19 +35,37 @@ pub struct Peers {
     pub raft: RaftNode,
     pub meta: watch::Receiver<Arc<Meta>>,
     pub me: watch::Receiver<Incarnation>,
+    pub low_scored: watch::Receiver<BTreeSet<u32>>,
     pub standby: Standby,
 }
 
 impl Peers {
-    /// The other live nodes, in cyclic order of their numbers, starting after this node. Draining nodes are left out, unless all
-    /// are draining.
+    /// The other live nodes: the safest first, and otherwise in cyclic order of their numbers, starting after this node. Draining
+    /// nodes are left out, unless all are draining.
     pub fn successors(&self) -> Vec<Incarnation> {
-        let (meta, me) = (self.meta.borrow(), self.me.borrow().node);
+        let meta = self.meta.borrow().clone();
         let living = meta.nodes().iter().filter(|(_, entry)| entry.lives);
-        holder::successors(
-            me,
-            living.map(|(node, entry)| (Incarnation { node: *node, number: entry.incarnation }, entry.draining)),
-        )
+        let living = living.map(|(node, entry)| (Incarnation { node: *node, number: entry.incarnation }, entry.draining));
+
+        let mut successors = holder::successors(self.me.borrow().node, living);
+        successors.sort_by_cached_key(|successor| self.risk(successor.node));
+
+        // The nodes of a zone fail together, so each takes another standby.
+        let me = self.me.borrow().node;
+        let rank_in_zone = meta.nodes().range(..me).filter(|(node, _)| self.risk(**node).shares_zone).count();
+        if let Some(safest) = successors.chunk_by_mut(|one, next| self.risk(one.node) == self.risk(next.node)).next() {
+            safest.rotate_left(rank_in_zone % safest.len());
+        }
+        successors
+    }
+
+    pub(super) fn risk(&self, node: u32) -> holder::StandbyRisk {
+        let me = self.me.borrow().node;
+        let has_low_score = self.low_scored.borrow().contains(&node);
+
+        let meta = self.meta.borrow();
+        let entries = meta.nodes().get(&me).zip(meta.nodes().get(&node));
+        entries.map(|(own, other)| holder::StandbyRisk::of(&own.location, &other.location, has_low_score)).unwrap_or_default()
     }
 
     pub(super) fn client(&self, node: u32) -> Result<KeeperClient<Channel>, Status> {
@@ -86,6 +105,13 @@ impl Peers {
         let ask = |node| async move { self.client(node).ok()?.count(wire::Ended { session }).await.ok()?.into_inner().handled };
         let mut counts = others.into_iter().map(ask).collect::<FuturesUnordered<_>>().filter_map(ready);
         timeout(COUNT_MAX, counts.next()).await.ok()?
+    }
+
+    /// Asks `node` to end a parked session of `account`. Returns whether it has confirmed that.
+    pub(super) async fn evict(&self, node: u32, account: &BareJid) -> bool {
+        let Ok(mut client) = self.client(node) else { return false };
+        let eviction = wire::Eviction { account: account.to_string() };
+        matches!(timeout(ANSWER_MAX, client.evict(eviction)).await, Ok(Ok(_)))
     }
 
     /// Returns `None` if the node gives no readable answer.

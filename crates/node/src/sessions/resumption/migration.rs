@@ -19,7 +19,7 @@ pub(crate) async fn migrate(hub: &Hub) {
         return journal.closed.cancel();
     }
     if !timeout(MIGRATION_MAX, move_to_targets(hub)).await.unwrap_or(false) {
-        warn!("could not migrate all resumable sessions to another node; their clients must resume within `detach_grace_ms`");
+        warn!("could not migrate all resumable sessions to another node; the rest are left to the standby");
     }
     let is_mirrored = migration::can_wait_at_standby(timeout(LAST_BATCH_MAX, journal.flush()).await.is_ok(), journal.mode());
     journal.closed.cancel();

@@ -6,6 +6,7 @@
 //! stays with the newest connection. No connection waits for a later one, which rules out deadlocks.
 
 mod claim;
+mod eviction;
 mod orphans;
 mod phones;
 
@@ -53,9 +54,18 @@ pub struct Parking {
     holders: Mutex<HashMap<u64, Holder>>,
 }
 
-/// The connection or task that claimed a session last. The channel asks it to hand the session over. The `Instant` is when the
-/// session was parked; `None` if it is not parked.
-type Holder = (oneshot::Sender<Successor>, Option<Instant>);
+/// The connection or task that claimed a session last.
+struct Holder {
+    /// Asks it to hand the session over.
+    claims: oneshot::Sender<Successor>,
+    /// `None` if the session is not parked.
+    parked: Option<ParkedSince>,
+}
+
+struct ParkedSince {
+    since: Instant,
+    handle: Arc<SessionHandle>,
+}
 
 /// The channel that hands the session to the next connection that resumes it.
 type Successor = oneshot::Sender<Box<Parked>>;
@@ -87,7 +97,7 @@ struct ClaimTicket {
 
 impl Parking {
     pub(crate) fn new(settings: &Settings, secret: [u8; 32], hub: Arc<Hub>, shutdown: CancellationToken) -> Arc<Parking> {
-        Arc::new(Parking {
+        let parking = Arc::new(Parking {
             secret,
             seconds_max: settings.limits.resume_seconds_max,
             with_push_max: Duration::from_secs(settings.limits.resume_push_seconds_max.into()),
@@ -98,7 +108,9 @@ impl Parking {
             shutdown,
             moves: Semaphore::new(MOVES_MAX),
             holders: Mutex::default(),
-        })
+        });
+        parking.hub.peers.standby.evict_from(&parking);
+        parking
     }
 
     /// Makes a session resumable for `seconds`, capped by the settings, and returns its resumption token. `None` if `seconds` is
@@ -113,19 +125,12 @@ impl Parking {
         Some((token, Ticket { handle, seconds, acks, place }))
     }
 
-    /// Takes whichever of `sessions` has been parked the longest; `None` if no such session is parked.
-    pub async fn take_oldest(self: &Arc<Self>, sessions: &[u64]) -> Option<Box<Parked>> {
-        let parked = sessions.iter().filter_map(|session| Some((self.holders.locked().get(session)?.1?, *session)));
-        let (_, oldest) = parked.min()?;
-        self.take(oldest).await.1
-    }
-
     /// Registers the caller as the session's first owner on this node. `None` if the session is already owned or claimed here.
     fn first_place(self: &Arc<Self>, session: u64) -> Option<ClaimTicket> {
         let (holder, claims) = oneshot::channel();
         match self.holders.locked().entry(session) {
             Entry::Occupied(_) => return None,
-            Entry::Vacant(entry) => entry.insert((holder, None)),
+            Entry::Vacant(entry) => entry.insert(Holder { claims: holder, parked: None }),
         };
         Some(ClaimTicket { parking: self.clone(), session, claims, successor: None })
     }
@@ -134,9 +139,10 @@ impl Parking {
     /// session; the session is `None` if it was not handed over. Later claims reach the caller through the ticket.
     async fn take(self: &Arc<Self>, session: u64) -> (ClaimTicket, Option<Box<Parked>>) {
         let ((holder, claims), (successor, handed)) = (oneshot::channel(), oneshot::channel());
+        let holder = Holder { claims: holder, parked: None };
         // Insert our entry and notify the previous owner under one lock. Otherwise that owner could park the session in between,
         // and wrongly mark our entry as parked.
-        drop(self.holders.locked().insert(session, (holder, None)).map(move |(former, _)| former.send(successor)));
+        drop(self.holders.locked().insert(session, holder).map(move |former| former.claims.send(successor)));
         let place = ClaimTicket { parking: self.clone(), session, claims, successor: None };
         (place, handed.await.ok())
     }
@@ -145,7 +151,7 @@ impl Parking {
 impl Parked {
     /// Holds the session until a connection claims it, its resumption time expires, or the server ends it.
     pub fn park(self: Box<Self>) {
-        self.ticket.place.note_parked();
+        self.ticket.place.note_parked(self.session.handle());
         // The Tokio runtime is missing only while the process exits. The session is then simply dropped.
         if let Ok(runtime) = Handle::try_current() {
             runtime.spawn(self.wait());
@@ -225,10 +231,10 @@ impl ClaimTicket {
         !self.claims.is_terminated() && self.claims.is_empty()
     }
 
-    fn note_parked(&self) {
+    fn note_parked(&self, handle: &Arc<SessionHandle>) {
         let mut holders = self.parking.holders.locked();
-        if let Some((_, since)) = holders.get_mut(&self.session).filter(|_| self.is_last()) {
-            *since = Some(Instant::now());
+        if let Some(holder) = holders.get_mut(&self.session).filter(|_| self.is_last()) {
+            holder.parked = Some(ParkedSince { since: Instant::now(), handle: handle.clone() });
         }
     }
 }

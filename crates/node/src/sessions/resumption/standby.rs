@@ -6,15 +6,17 @@ use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::time::Duration;
 
 use conclave_cluster::Incarnation;
+use conclave_cluster::journal::adoption::Adoptions;
 use conclave_cluster::journal::fetch::{Given, Wanted};
 use conclave_cluster::journal::standby::{BatchId, Held, HolderId, Journals, KEPT_BEYOND_GRACE, Refusal};
 use conclave_cluster::wire::journal::{decode, encode_snapshot};
-use conclave_xmpp::{FullJid, Session};
+use conclave_xmpp::{BareJid, Feature, FullJid, Session};
 use futures_util::{Stream, StreamExt};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::sleep;
 use tonic::{Request, Response, Status, Streaming};
 
+use super::parking::Parking;
 use super::wire::keeper_server::{self, KeeperServer};
 use super::{JournalWriter, MESSAGE_BYTES_MAX, wire};
 use crate::locks::Locked;
@@ -42,6 +44,7 @@ struct StandbyState {
     /// Weak, because the hub owns this service.
     hub: OnceLock<Weak<Hub>>,
     target: OnceLock<mpsc::Sender<Migration>>,
+    parking: OnceLock<Weak<Parking>>,
     journals: Mutex<Journals>,
 }
 
@@ -66,6 +69,12 @@ impl Standby {
         migrations
     }
 
+    /// Lets other nodes end the sessions that are parked in `parking`.
+    pub(super) fn evict_from(&self, parking: &Arc<Parking>) {
+        // `set` cannot fail, because all listeners of a node share one table.
+        let _ = self.0.parking.set(Arc::downgrade(parking));
+    }
+
     pub(super) async fn give_to(&self, wanted: wire::Wanted) -> Result<wire::Given, Status> {
         let (hub, session) = (self.hub()?, read(wanted.session.unwrap_or_default())?);
         let (me, id) = (*hub.peers.me.borrow(), session.id);
@@ -86,10 +95,21 @@ impl Standby {
         Ok(wire::Given { parcel, is_refused, sent })
     }
 
-    /// The sessions with push that this node must take over from dead nodes.
-    pub(super) fn orphans(&self, hub: &Hub) -> Vec<Wanted> {
+    /// The sessions of dead nodes that this node must adopt now.
+    pub(super) fn due_orphans(&self, hub: &Hub, adoptions: &mut Adoptions, now: Duration) -> Vec<Wanted> {
         let (lives, me) = (hub.peers.meta.borrow().incarnations(), *hub.peers.me.borrow());
-        self.0.journals.locked().orphans(&lives, me)
+        let journals = self.0.journals.locked();
+        let mut orphans = journals.orphans(&lives, me);
+        if !hub.service().has(Feature::Adoption) {
+            // An older holder that has only stalled would end the streams with `conflict`, after which clients do not resume.
+            orphans.retain(|orphan| orphan.header.has_push);
+        }
+
+        adoptions.due(&orphans, |shard| hub.home_of(shard).is_some(), hub.grace(), now)
+    }
+
+    pub(super) fn adoption_failed(&self, orphan: &Wanted) {
+        self.0.journals.locked().adoption_failed(orphan);
     }
 
     fn apply(&self, node: u32, told: &wire::Told, stream: &mut JournalStream) -> Result<wire::Nothing, Status> {
@@ -165,6 +185,15 @@ impl keeper_server::Keeper for Standby {
 
     async fn count(&self, request: Request<wire::Ended>) -> Result<Response<wire::Counted>, Status> {
         Ok(Response::new(wire::Counted { handled: self.hub()?.ended.handled(request.into_inner().session) }))
+    }
+
+    async fn evict(&self, request: Request<wire::Eviction>) -> Result<Response<wire::Nothing>, Status> {
+        let account = BareJid::parse(&request.into_inner().account)
+            .map_err(|_| Status::invalid_argument("the account is not a valid bare JID"))?;
+        match self.0.parking.get().and_then(Weak::upgrade) {
+            Some(parking) if parking.evict_here(&account).await => Ok(Response::new(wire::Nothing {})),
+            _ => Err(Status::not_found("the account has no parked session at this node")),
+        }
     }
 
     async fn inherit(&self, request: Request<wire::Bequest>) -> Result<Response<wire::Nothing>, Status> {

@@ -5,6 +5,7 @@ use std::sync::atomic::Ordering;
 
 use conclave_cluster::delivery::answer::{BoundAt, Verdict};
 use conclave_cluster::delivery::request::{RequestKind, WhichSessions};
+use conclave_cluster::journal::adoption::Adopted;
 use conclave_cluster::journal::arrival::{ARRIVING_MAX, MoveDriver, MoveOutput};
 pub use conclave_cluster::journal::fetch::NotResumed;
 use conclave_cluster::journal::fetch::Wanted;
@@ -48,7 +49,7 @@ pub async fn locate(hub: &Hub, account: &BareJid, session: u64) -> Result<Option
 }
 
 /// Moves a session from `at.node` to this node. `client` is the client's request to resume. It is `None` if the session moves
-/// because its node is stopping.
+/// because its node is stopping or dead.
 pub async fn arrive(
     hub: &Arc<Hub>,
     at: BoundAt,
@@ -72,13 +73,14 @@ pub async fn arrive(
         sleep(pause).await;
     }
     let (SessionSnapshot { handled, backlog, questions, .. }, header) = (*snapshot, driver.header());
+    let adopted = Adopted::of(&wanted, header, ticks::elapsed());
     let handle = hub.sessions.make(wanted.session, header.generation);
     handle.outbound().begin_arrival(backlog);
     handle.set_account_features(header.has_account_features);
     *handle.questions() = questions;
     handle.next_number.store(numbers::of_node(header.moves), Ordering::Relaxed);
     let requests = Requests::new(hub.clone(), handle.clone(), header.shards.keys().copied().collect());
-    let session = OpenSession { requests, outflow: Default::default(), shutdown: shutdown.clone() };
+    let session = OpenSession { requests, outflow: Default::default(), shutdown: shutdown.clone(), adopted };
     let arrived = Arrived { session, acks: Arc::new(AckCounter::of(handled)), seconds: header.seconds };
     move_here(hub, driver, &handle, &arrived.acks, client).await?;
     Ok(arrived)

@@ -23,6 +23,8 @@ pub(super) struct Kept {
     acks: Arc<AckCounter>,
     /// Whether the journal already lists the session as changed, so that its next batch includes the session.
     is_touched: AtomicBool,
+    /// Whether the last node that fetched the session did so for a resuming client.
+    is_given_to_client: AtomicBool,
     state: Mutex<Mirror>,
 }
 
@@ -35,7 +37,8 @@ impl SessionHandle {
         let state = Mutex::new(Mirror::new(header));
         // `set` cannot fail, because a stream enables stream management only once.
         let _ = acks.kept.set(Arc::downgrade(self));
-        if self.kept.set(Box::new(Kept { journal: journal.clone(), acks, is_touched: AtomicBool::new(false), state })).is_ok() {
+        let kept = Kept { journal: journal.clone(), acks, is_touched: false.into(), is_given_to_client: false.into(), state };
+        if self.kept.set(Box::new(kept)).is_ok() {
             journal.count_session(true);
             self.set_mode(journal.mode());
             self.touch();
@@ -47,7 +50,7 @@ impl SessionHandle {
         Some(self.kept.get()?.state.locked().header().moves)
     }
 
-    pub(super) fn header(&self) -> Option<SnapshotHeader> {
+    pub(crate) fn header(&self) -> Option<SnapshotHeader> {
         Some(self.kept.get()?.state.locked().header().clone())
     }
 
@@ -118,6 +121,13 @@ impl SessionHandle {
         self.kept.get().inspect(|kept| mark.confirm(&Parts(self, kept)));
     }
 
+    /// Whether another node takes the session, and no client is known to have asked for that. The client may then still be
+    /// connected here.
+    pub fn is_adopted_elsewhere(&self) -> bool {
+        let is_taken = self.outbound().given().is_some() || self.why_ended() == Some(EndCause::Moved);
+        is_taken && self.kept.get().is_some_and(|kept| !kept.is_given_to_client.load(Ordering::SeqCst))
+    }
+
     /// Answers a node that wants this session for a client that has received `has` stanzas. First stops writing to the current
     /// connection, so that the snapshot covers all stanzas sent. Then waits briefly for the answers to pending requests.
     pub(crate) async fn give(&self, has: Option<u32>) -> Given {
@@ -129,6 +139,7 @@ impl SessionHandle {
             }
             return refusal;
         }
+        kept.is_given_to_client.store(has.is_some(), Ordering::SeqCst);
         self.outbound().give();
         let _ = timeout(SETTLING_MAX, kept.acks.settles()).await;
         let _still = kept.journal.standstill();

@@ -230,29 +230,33 @@ impl Requests {
     /// `has_closed` means that the client closed its stream cleanly. Nothing bounces then, because such a client reads all
     /// stanzas even if it does not acknowledge them.
     pub async fn end_in_rooms(&mut self, has_closed: bool) {
+        self.stop_resumption();
+        if has_closed {
+            self.handle.outbound().with(Backlog::end_counting);
+        } else if !self.shards.is_empty() {
+            self.bounce_whispers(self.handle.outbound().with(|backlog| backlog.whole()).stanzas.into());
+        }
+        self.leave_rooms(&[]).await;
+        if has_closed && self.handle.outbound().has_push() {
+            let session = &self.handle.session;
+            Box::pin(self.hub.tell_push(&session.jid.to_bare(), PushRequest::Closed(session.clone()))).await;
+        }
+    }
+
+    /// Makes the session non-resumable. Its further requests sort after all stanzas of its client.
+    pub(super) fn stop_resumption(&mut self) {
         self.routed = Weak::new();
         if self.handle.moves().is_some() {
             self.handle.stop_mirroring();
             self.handle.set_mode(Mode::Alone);
             self.handle.next_number.fetch_max(numbers::ENDING, Ordering::Relaxed);
         }
-        if has_closed {
-            self.handle.outbound().with(Backlog::end_counting);
-        } else if !self.shards.is_empty() {
-            let unread = self.handle.outbound().with(|backlog| backlog.whole()).stanzas;
-            for (room, error) in bounce::whispers(&self.handle.session, &self.hub.service_domain, unread.into()) {
-                drop(self.hub.ask(
-                    &self.handle,
-                    self.hub.shard_of(&room),
-                    RequestKind::Room(room, error.into()),
-                    Turn::default(),
-                ));
-            }
-        }
-        self.leave_rooms(&[]).await;
-        if has_closed && self.handle.outbound().has_push() {
-            let session = &self.handle.session;
-            Box::pin(self.hub.tell_push(&session.jid.to_bare(), PushRequest::Closed(session.clone()))).await;
+    }
+
+    /// Returns the private messages among `unread` to the occupants who sent them, as errors.
+    pub(super) fn bounce_whispers(&self, unread: Vec<Outgoing>) {
+        for (room, error) in bounce::whispers(&self.handle.session, &self.hub.service_domain, unread) {
+            drop(self.hub.ask(&self.handle, self.hub.shard_of(&room), RequestKind::Room(room, error.into()), Turn::default()));
         }
     }
 

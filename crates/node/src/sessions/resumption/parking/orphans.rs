@@ -1,18 +1,16 @@
-//! The standby takes over the sessions with push of a dead node. A sleeping phone does not notice the crash, and would lose its
-//! seats at the end of the grace period.
+//! The standby adopts the sessions of a dead node. [`conclave_cluster::journal::adoption`] has the rules.
 
-use std::collections::HashSet;
 use std::sync::Arc;
-use std::time::Duration;
 
+use conclave_cluster::journal::adoption::{self, Adoptions};
 use conclave_cluster::journal::fetch::Wanted;
 use futures_util::{StreamExt, stream};
+use tokio::time::sleep_until;
+use tracing::info;
 
 use super::{MOVES_MAX, Parking};
 use crate::sessions::session::arrival::{NotResumed, arrive, locate};
 use crate::ticks;
-
-const LOOK_EVERY: Duration = Duration::from_secs(1);
 
 /// The other moves are left to clients that resume.
 const ADOPTIONS_MAX: usize = MOVES_MAX / 2;
@@ -20,30 +18,50 @@ const ADOPTIONS_MAX: usize = MOVES_MAX / 2;
 impl Parking {
     /// Runs until this node stops.
     pub async fn adopt_orphans(self: Arc<Self>) {
-        let (mut ticks, mut settled) = (ticks::every(LOOK_EVERY), HashSet::new());
-        while self.shutdown.run_until_cancelled(ticks.tick()).await.is_some() {
-            let key = |orphan: &Wanted| (orphan.session.id, orphan.moves);
-            let orphans = self.hub.peers.standby.orphans(&self.hub);
-            let (done, open): (Vec<_>, Vec<_>) = orphans.into_iter().partition(|orphan| settled.contains(&key(orphan)));
-            let parking = &self;
-            let adopt =
-                |orphan| async move { (parking.adopt_orphan(&orphan).await != Err(NotResumed::NotNow)).then(|| key(&orphan)) };
-            let adopted: Vec<_> = stream::iter(open).map(adopt).buffer_unordered(ADOPTIONS_MAX).collect().await;
-            settled = done.iter().map(key).chain(adopted.into_iter().flatten()).collect();
+        let mut adoptions = Adoptions::default();
+        loop {
+            let look = ticks::next(adoption::look_every(self.hub.grace()));
+            if self.shutdown.run_until_cancelled(sleep_until(look)).await.is_none() {
+                return;
+            }
+
+            // The timer fires a little late. With the real time, a delay of whole intervals would often take one more.
+            let due = self.hub.peers.standby.due_orphans(&self.hub, &mut adoptions, look - ticks::at(0));
+            self.adopt_all(due, &mut adoptions).await;
         }
     }
 
-    async fn adopt_orphan(self: &Arc<Self>, Wanted { session, holder, moves, .. }: &Wanted) -> Result<(), NotResumed> {
-        let at = locate(&self.hub, &session.jid.to_bare(), session.id).await?;
-        let at = at.filter(|at| (at.node, at.moves) == (*holder, Some(*moves))).ok_or(NotResumed::Lost)?;
-        // The home has yet to hear of the crash, or the holder was wrongly declared dead and is back.
-        if !at.is_detached || self.shutdown.is_cancelled() {
+    async fn adopt_all(self: &Arc<Self>, orphans: Vec<Wanted>, adoptions: &mut Adoptions) {
+        let attempt = |orphan| async move { (self.adopt_orphan(&orphan).await, orphan) };
+        let mut attempts = stream::iter(orphans).map(attempt).buffer_unordered(ADOPTIONS_MAX);
+        let mut sessions = 0;
+
+        while let Some((outcome, orphan)) = attempts.next().await {
+            adoptions.tried(&orphan, outcome);
+            sessions += usize::from(outcome.is_ok());
+        }
+
+        if sessions > 0 {
+            info!(sessions, "adopted the resumable sessions of a dead node");
+        }
+    }
+
+    async fn adopt_orphan(self: &Arc<Self>, orphan: &Wanted) -> Result<(), NotResumed> {
+        let session = &orphan.session;
+        let at = adoption::confirm(orphan, locate(&self.hub, &session.jid.to_bare(), session.id).await?)?;
+        if self.shutdown.is_cancelled() {
             return Err(NotResumed::NotNow);
         }
+
         // The semaphore is never closed.
         let _permit = self.moves.acquire().await;
         let place = self.first_place(session.id).ok_or(NotResumed::NotNow)?;
-        self.hold(arrive(&self.hub, at, None, &self.shutdown).await?, place).park();
+        let arrived = arrive(&self.hub, at, None, &self.shutdown).await;
+        if matches!(arrived, Err(NotResumed::NotNow)) {
+            self.hub.peers.standby.adoption_failed(orphan);
+        }
+
+        self.hold(arrived?, place).park();
         Ok(())
     }
 }

@@ -1,4 +1,4 @@
-//! Watches the sessions that have enabled push (XEP-0357): asks for their pushes, and bounds the memory of the parked ones.
+//! Watches the sessions that have enabled push (XEP-0357), and asks for their pushes.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Weak};
@@ -15,7 +15,7 @@ use tokio::time::sleep_until;
 use super::Parking;
 use crate::locks::Locked;
 use crate::sessions::hub::{HomeDecision, Hub};
-use crate::sessions::session::handle::{EndCause, SessionHandle};
+use crate::sessions::session::handle::SessionHandle;
 use crate::ticks;
 
 /// A push is late by up to this time. Its way to the phone takes longer.
@@ -30,37 +30,24 @@ struct Phone {
 }
 
 impl Parking {
-    /// Runs until this node stops.
+    /// Runs until this node stops. The same timer bounds the memory of all parked sessions.
     pub async fn watch_phones(self: Arc<Self>) {
         let mut phones = HashMap::new();
         while self.shutdown.run_until_cancelled(sleep_until(ticks::next(LOOK_EVERY))).await.is_some() {
             phones.extend(
                 self.hub.sessions.new_phones.locked().drain().map(|(id, handle)| (id, Phone { handle, ..Phone::default() })),
             );
-            let (mut parked, now) = (Vec::new(), ticks::now());
+            let now = ticks::now();
             phones.retain(|id, phone| {
                 let Some(handle) = phone.handle.upgrade().filter(|handle| handle.outbound().has_push() && !handle.is_ended())
                 else {
                     return false;
                 };
-                let is_parked = self.holders.locked().get(id).is_some_and(|(_, since)| since.is_some());
+                let is_parked = self.holders.locked().get(id).is_some_and(|holder| holder.parked.is_some());
                 phone.ask_if_due(&self.hub, &handle, is_parked, now);
-                parked.extend(is_parked.then(|| (handle.outbound().memory().0, handle)));
                 true
             });
-            self.limit_memory(parked);
-        }
-    }
-
-    /// Ends the sessions with the most bytes in their queues. Ending the oldest would let a few accounts end all others.
-    fn limit_memory(&self, mut parked: Vec<(u64, Arc<SessionHandle>)>) {
-        let Some(mut excess) = parked.iter().map(|(bytes, _)| bytes).sum::<u64>().checked_sub(self.bytes_max) else { return };
-        parked.sort_unstable_by_key(|(bytes, _)| *bytes);
-        while excess > 0
-            && let Some((bytes, handle)) = parked.pop()
-        {
-            handle.end(EndCause::SlowReader);
-            excess = excess.saturating_sub(bytes);
+            self.limit_memory();
         }
     }
 }

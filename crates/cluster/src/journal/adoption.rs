@@ -1,0 +1,215 @@
+//! A node *adopts* a session if it resumes it without its client. The target of a migration does so, and the standby of a dead node.
+//!
+//! A client may need minutes to notice a power loss, and the rings cannot keep its stanzas for that long. An adopted session has its
+//! own queue and a new standby, and is parked for the time that its client was promised.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use conclave_xmpp::Session;
+
+use super::SnapshotHeader;
+use super::fetch::{NotResumed, Wanted};
+use crate::Incarnation;
+use crate::delivery::answer::BoundAt;
+
+/// How long a node that was declared dead has to come back, before it loses the sessions without push. An adoption disconnects the
+/// client, which a short stall must not do.
+const DELAY_MAX: Duration = Duration::from_secs(5);
+
+/// The delay takes at most one of this many parts of the grace period, because all moves must end within that period.
+const DELAY_PARTS: u32 = 6;
+
+/// The bounds of the interval between two looks for orphans. An idle node wakes once a second anyway.
+const LOOK_EVERY_MIN: Duration = Duration::from_millis(100);
+const LOOK_EVERY_MAX: Duration = Duration::from_secs(1);
+
+/// How often an idle holder calls [`Contact::renew`], while it has the home of any shard.
+pub const CONTACT_EVERY: Duration = Duration::from_secs(1);
+
+/// A session in the journal of a dead node.
+#[derive(Clone, Copy, Debug)]
+pub struct Orphan<'a> {
+    /// The incarnation that has ended.
+    pub holder: Incarnation,
+    /// The session's id.
+    pub id: u64,
+    /// The session's header, as of the last batch.
+    pub header: &'a SnapshotHeader,
+}
+
+/// Decides when a standby adopts which orphans.
+#[derive(Debug, Default)]
+pub struct Adoptions {
+    /// When the standby first saw the orphans of each dead holder.
+    dead_since: BTreeMap<Incarnation, Duration>,
+    /// The orphans that need no further attempt, by id and count of moves.
+    settled: BTreeSet<(u64, u32)>,
+}
+
+/// Tells a holder when it was frozen or cut off for so long that its standby may have adopted its sessions.
+#[derive(Debug, Default)]
+pub struct Contact {
+    /// The grace period.
+    pub grace: Duration,
+    last: Option<Duration>,
+}
+
+/// The adoption of one session.
+#[derive(Clone, Copy, Debug)]
+pub struct Adopted {
+    since: Duration,
+    /// The session's resumption time.
+    promised: Duration,
+}
+
+/// Why an adopted session ends before its client has resumed it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Ending {
+    /// The client has logged in anew.
+    Replaced,
+    /// An administrator has ended the session, or its account.
+    Removed,
+    /// The session has expired, or cannot be resumed.
+    Lost,
+}
+
+/// The interval at which a standby calls [`Adoptions::due`].
+pub fn look_every(grace: Duration) -> Duration {
+    delay(grace).clamp(LOOK_EVERY_MIN, LOOK_EVERY_MAX)
+}
+
+/// Checks that the account's shard agrees that `orphan` has no holder. `at` is where that shard has the session.
+pub fn confirm(orphan: &Wanted, at: Option<BoundAt>) -> Result<BoundAt, NotResumed> {
+    let at = at.filter(|at| at.node == orphan.holder && at.moves == Some(orphan.moves)).ok_or(NotResumed::Lost)?;
+
+    // Otherwise the home has yet to hear of the crash, or the holder was wrongly declared dead and is back.
+    if at.is_detached { Ok(at) } else { Err(NotResumed::NotNow) }
+}
+
+fn delay(grace: Duration) -> Duration {
+    DELAY_MAX.min(grace / DELAY_PARTS)
+}
+
+impl Adoptions {
+    /// The orphans to adopt now. Those with push come first and without a delay, because they get no pushes until then.
+    ///
+    /// An orphan waits while one of its shards has no home. Its move could not end, and would hold up the others.
+    pub fn due(&mut self, orphans: &[Orphan], has_home: impl Fn(u16) -> bool, grace: Duration, now: Duration) -> Vec<Wanted> {
+        let former = std::mem::take(self);
+        let mut due = Vec::new();
+
+        for orphan @ Orphan { holder, id, header } in orphans {
+            let dead_since = former.dead_since.get(holder).copied().unwrap_or(now);
+            debug_assert!(dead_since <= now, "the clock is monotonic");
+            self.dead_since.insert(*holder, dead_since);
+
+            let has_waited = header.has_push || now >= dead_since + delay(grace);
+            if former.settled.contains(&(*id, header.moves)) {
+                self.settled.insert((*id, header.moves));
+            } else if has_waited && header.shards.keys().all(|shard| has_home(*shard)) {
+                due.push(orphan);
+            }
+        }
+
+        due.sort_by_key(|orphan| !orphan.header.has_push);
+        due.into_iter().map(Orphan::wanted).collect()
+    }
+
+    /// Records the outcome of an attempt to adopt `orphan`.
+    pub fn tried(&mut self, orphan: &Wanted, outcome: Result<(), NotResumed>) {
+        if outcome != Err(NotResumed::NotNow) {
+            self.settled.insert((orphan.session.id, orphan.moves));
+        }
+    }
+}
+
+impl Contact {
+    /// Notes that the holder runs, and hears from a shard. Returns whether that ends such an absence.
+    pub fn renew(&mut self, now: Duration) -> bool {
+        let absence_min = delay(self.grace).max(2 * CONTACT_EVERY);
+        self.last.replace(now).is_some_and(|last| now > last + absence_min)
+    }
+}
+
+impl Orphan<'_> {
+    fn wanted(&self) -> Wanted {
+        let session = Session { jid: self.header.jid.clone(), id: self.id };
+        Wanted { session, holder: self.holder.node, moves: self.header.moves, has: None }
+    }
+}
+
+impl Adopted {
+    /// `None` if a client has asked for the move, or if the session is the gateway's.
+    pub fn of(wanted: &Wanted, header: &SnapshotHeader, now: Duration) -> Option<Adopted> {
+        let promised = Duration::from_secs(header.seconds.into());
+        (wanted.has.is_none() && header.has_client()).then_some(Adopted { since: now, promised })
+    }
+
+    /// How long the ended session keeps its seats. Without the adoption they would be detached, and the client could rejoin unseen
+    /// within the grace period. It must not fare worse now.
+    pub fn leave_delay(&self, ending: Ending, grace: Duration, now: Duration) -> Duration {
+        let waited = now.saturating_sub(self.since);
+        match ending {
+            Ending::Removed => Duration::ZERO,
+            Ending::Lost if waited >= self.promised => grace.saturating_sub(waited),
+            Ending::Lost | Ending::Replaced => grace,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::journal::tests::snapshot;
+
+    const GRACE: Duration = Duration::from_secs(30);
+    const HOLDER: Incarnation = Incarnation { node: 1, number: 1 };
+
+    fn due(adoptions: &mut Adoptions, orphans: &[Orphan], second: u64) -> Vec<u64> {
+        let due = adoptions.due(orphans, |shard| shard != 9, GRACE, Duration::from_secs(second));
+        due.iter().map(|wanted| wanted.session.id).collect()
+    }
+
+    #[test]
+    fn phones_are_adopted_at_once_and_the_others_after_the_delay_until_an_attempt_is_final() {
+        let phone = snapshot(0).header;
+        let desk = SnapshotHeader { has_push: false, ..phone.clone() };
+        let without_home = SnapshotHeader { shards: [(1, None), (9, None)].into(), ..phone.clone() };
+        let orphans = [(1, &desk), (2, &phone), (3, &without_home)].map(|(id, header)| Orphan { holder: HOLDER, id, header });
+        let mut adoptions = Adoptions::default();
+
+        assert_eq!([10, 14, 15].map(|second| due(&mut adoptions, &orphans, second)), [vec![2], vec![2], vec![2, 1]]);
+
+        adoptions.tried(&orphans[0].wanted(), Err(NotResumed::NotNow));
+        adoptions.tried(&orphans[1].wanted(), Ok(()));
+        assert_eq!([16, 17].map(|second| due(&mut adoptions, &orphans, second)), [[1], [1]]);
+
+        let next_death = [Orphan { holder: Incarnation { number: 2, ..HOLDER }, ..orphans[0] }];
+        assert_eq!([18, 23].map(|second| due(&mut adoptions, &next_death, second)), [vec![], vec![1]]);
+        assert!(adoptions.settled.is_empty() && adoptions.dead_since.len() == 1, "{adoptions:?}");
+    }
+
+    #[test]
+    fn a_holder_notices_each_absence_beyond_the_delay_once() {
+        let mut contact = Contact { grace: GRACE, ..Contact::default() };
+        let noticed = [100, 105, 111, 111].map(|second| contact.renew(Duration::from_secs(second)));
+        assert_eq!(noticed, [false, false, true, false]);
+    }
+
+    #[test]
+    fn seats_outlast_an_adopted_session_unless_its_client_had_its_time_or_was_removed() {
+        for (ending, promised, waited, expected) in [
+            (Ending::Replaced, 300, 290, 30),
+            (Ending::Replaced, 300, 90_000, 30),
+            (Ending::Lost, 300, 100, 30),
+            (Ending::Lost, 300, 300, 0),
+            (Ending::Lost, 10, 10, 20),
+            (Ending::Removed, 300, 1, 0),
+        ] {
+            let adopted = Adopted { since: Duration::from_secs(7), promised: Duration::from_secs(promised) };
+            let delay = adopted.leave_delay(ending, GRACE, Duration::from_secs(7 + waited));
+            assert_eq!(delay.as_secs(), expected, "{ending:?} after {waited} of {promised} s");
+        }
+    }
+}
