@@ -33,7 +33,9 @@ pub mod planted;
 pub mod replica;
 pub mod room_quota;
 pub mod routing;
+pub mod scores;
 pub mod shard;
+pub mod survival;
 pub mod wholeness;
 pub mod wire;
 
