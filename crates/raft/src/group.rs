@@ -65,6 +65,12 @@ impl Group {
         Box::pin(async move { consensus::transfer(&self.0, to, barred).await })
     }
 
+    /// Gives up the leadership of a node with a bad link or disk. If `to` does not take over, the other voters elect a leader.
+    /// Unlike after a failed [`Group::transfer`], this node does not take the leadership back. With a hung disk, the call hangs.
+    pub fn step_down(&self, to: NodeId) -> Later<'_, Result<NodeId, GroupRefusal>> {
+        Box::pin(consensus::step_down(&self.0, to))
+    }
+
     /// Adds `node` as a learner. The group must already be started on that node.
     pub fn add_learner(&self, node: NodeId) -> Later<'_, Result<(), NotCommitted>> {
         Box::pin(async move { consensus::add_learner(&self.0, node).await })

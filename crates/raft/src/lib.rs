@@ -51,6 +51,7 @@ mod settings;
 mod starts;
 mod state;
 mod steps;
+mod sync_timer;
 pub mod tasks;
 mod transport;
 
@@ -71,6 +72,7 @@ pub use restore::Restoring;
 pub use settings::{RaftSettings, Sizes, Timing};
 pub use state::StateHash;
 pub use steps::{AnswerSender, Applied, Frozen, KeyChange, LARGE_PREFIX, Pair, Step};
+pub use sync_timer::SyncTimer;
 pub use transport::{Caller, Channel, Identity, PeerState, PeerStatus, Progress, TrackedChannel};
 
 /// A boxed future. Public functions return it instead of being `async`, so that their code is compiled only in this crate. An

@@ -1,8 +1,8 @@
 //! One node: its directory, its log, its connections, and the groups that run on it.
 
-use std::collections::BTreeMap;
-use std::sync::{Arc, PoisonError};
-use std::time::Instant;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
 
 use tokio::net::TcpListener;
 use tokio::sync::broadcast::error::RecvError;
@@ -12,6 +12,7 @@ use tonic::service::Routes;
 
 use crate::consensus::{self, GroupGuard, Replicas, Service, SnapshotQueues, SnapshotReceiver, SnapshotShortage, Streams, Turns};
 use crate::disk::{Disk, unreadable};
+use crate::log::sync_signal;
 use crate::memory::PeerMemory;
 use crate::opaque::Opaque;
 use crate::tasks;
@@ -39,6 +40,8 @@ pub(crate) struct Inner {
     pub failure: tokio::sync::watch::Sender<Option<String>>,
     /// The instant from which all groups count their checkpoint intervals, so that they write checkpoints at the same time.
     pub began: Instant,
+    /// The leaders that were replaced for their silence, until [`RaftNode::take_silent_leaders`] returns them.
+    pub silent_leaders: Mutex<BTreeSet<NodeId>>,
     pub stop: CancellationToken,
 }
 
@@ -88,6 +91,7 @@ impl RaftNode {
                 backup,
                 failure,
                 began,
+                silent_leaders: Mutex::default(),
                 stop,
             };
             let node = Self(Opaque::new(inner));
@@ -153,6 +157,27 @@ impl RaftNode {
     /// Statistics of the Raft log that all groups share, for metrics.
     pub fn log_stats(&self) -> LogStats {
         self.0.disk.log.stats()
+    }
+
+    /// For how long the log has been waiting for its present write or sync; zero if there is none.
+    pub fn sync_age(&self) -> Duration {
+        self.0.disk.log.sync_timer().age()
+    }
+
+    /// Syncs the log even if nothing has changed, to test the disk.
+    pub fn trial_sync(&self) -> Later<'_, ()> {
+        Box::pin(async move {
+            let (done, synced) = sync_signal();
+            self.0.disk.log.room().await;
+            self.0.disk.log.trial_sync(done);
+            // A closed log has nothing left to test.
+            let _ = synced.await;
+        })
+    }
+
+    /// The peers that have lost the leadership of a group by their silence, since the last call. A proven death does not count.
+    pub fn take_silent_leaders(&self) -> BTreeSet<NodeId> {
+        std::mem::take(&mut *held(&self.0.silent_leaders))
     }
 
     /// `Some` while this node refuses snapshots for lack of disk space.
@@ -309,6 +334,6 @@ pub(crate) async fn blocking<T: Send + 'static, E: ToString + Send + 'static>(
 }
 
 /// Locks a mutex and ignores poisoning. Use it only where a panic cannot leave the data inconsistent.
-pub(crate) fn held<T>(lock: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
+pub(crate) fn held<T>(lock: &Mutex<T>) -> std::sync::MutexGuard<'_, T> {
     lock.lock().unwrap_or_else(PoisonError::into_inner)
 }

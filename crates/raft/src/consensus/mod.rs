@@ -58,5 +58,5 @@ pub(crate) use retention::{first_needed, run as purge};
 pub(crate) use snapshot_receiver::SnapshotReceiver;
 pub(crate) use start::{create, forget, start};
 pub(crate) use state_export::acknowledged;
-pub(crate) use transfer::transfer;
+pub(crate) use transfer::{step_down, transfer};
 pub(crate) use turn::{GroupGuard, Turns};

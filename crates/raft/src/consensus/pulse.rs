@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use openraft::ServerState;
@@ -13,7 +14,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 use super::calls::Replicas;
 use super::replica::Replica;
 use super::types::{Types, Vote, instant};
-use super::{codec, failover, leadership};
+use super::{codec, failover, leadership, transfer};
 use crate::node::{Inner, held};
 use crate::opaque::Opaque;
 use crate::tasks;
@@ -25,6 +26,9 @@ const CORE_ASKED_EVERY: u64 = 5;
 
 /// A follower with more committed entries than this to execute says so to its leader. A busy one can be a whole batch behind.
 const UNEXECUTED_MAX: u64 = 1024;
+
+/// A failover takes less than this. After a longer silence, this node was suspended itself.
+const FAILOVER_MAX: Duration = Duration::from_secs(3);
 
 /// The groups that one pulse covers. Each pair holds a group's local replica and that group's part of the message.
 type Named = Vec<(Arc<Replica>, wire::Led)>;
@@ -40,7 +44,7 @@ pub(crate) async fn run(node: Opaque<Inner>) {
         for replica in node.replicas.all() {
             let missed = replica.leases().begins_to_miss(now);
             if let Some((vote, since)) = missed {
-                tasks::spawn(failover::on_silence(replica.clone(), vote, since));
+                tasks::spawn(fail_over(node.clone(), replica.clone(), vote, since));
             }
             if lead(&replica, now, &mut pulses) && count % CORE_ASKED_EVERY == 0 {
                 ask_core(replica, now);
@@ -52,6 +56,17 @@ pub(crate) async fn run(node: Opaque<Inner>) {
                 tasks::spawn(hear(peer, named, now, answer));
             }
         }
+    }
+}
+
+/// Replaces a silent leader, and records it if another one takes over. Without that, this node may be the one that is cut off.
+async fn fail_over(node: Opaque<Inner>, replica: Arc<Replica>, vote: Vote, since: Instant) {
+    let silent = NodeId(vote.leader_id.node_id);
+    failover::on_silence(replica.clone(), vote, since).await;
+
+    let replaced = timeout(replica.timing.election_max, transfer::leader_other_than(&replica, silent)).await;
+    if replaced.is_ok() && since.elapsed() < FAILOVER_MAX && !replica.transport.is_dead(silent) {
+        held(&node.silent_leaders).insert(silent);
     }
 }
 

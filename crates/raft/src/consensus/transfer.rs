@@ -16,6 +16,34 @@ use crate::{GroupRefusal, NodeId};
 /// How long a leadership transfer waits for a voter to take over before it tries another. A healthy voter takes 8 to 64 ms.
 const TARGET_MAX: Duration = Duration::from_millis(500);
 
+/// How long a leader that steps down stays silent. If its request is lost, the followers elect a leader within this time.
+const STEP_DOWN_MAX: Duration = Duration::from_secs(2);
+
+/// Runs [`Group::step_down`](crate::Group::step_down) in its own task, like [`transfer`].
+pub(crate) async fn step_down(replica: &Arc<Replica>, to: NodeId) -> Result<NodeId, GroupRefusal> {
+    let task = tasks::spawn(fall_silent(replica.clone(), to));
+    task.await.unwrap_or_else(|_| Err(GroupRefusal::stopped()))
+}
+
+async fn fall_silent(replica: Arc<Replica>, to: NodeId) -> Result<NodeId, GroupRefusal> {
+    let own_vote = vote_as_leader(&replica)?;
+
+    // The guard stops the pulses, also while a hung disk blocks one of the next steps.
+    let _guard = Leaving::begin(&replica);
+    replica.raft.trigger().transfer_leader(to.0).await.map_err(|_| GroupRefusal::stopped())?;
+    if let Ok(leader) = tokio::time::timeout(STEP_DOWN_MAX, leader_other_than(&replica, replica.node)).await {
+        return Ok(leader);
+    }
+
+    resign(&replica, own_vote, Some(to)).await;
+    Err(GroupRefusal::NotLeader { leader: None })
+}
+
+fn vote_as_leader(replica: &Replica) -> Result<Vote, GroupRefusal> {
+    let leader = replica.heard_leader();
+    if leader == Some(replica.node) { Ok(replica.vote()) } else { Err(GroupRefusal::NotLeader { leader }) }
+}
+
 /// Runs [`Group::transfer`](crate::Group::transfer) in its own task, so that it completes even if the caller stops waiting.
 pub(crate) async fn transfer(replica: &Arc<Replica>, to: Option<NodeId>, barred: Vec<NodeId>) -> Result<NodeId, GroupRefusal> {
     let task = tasks::spawn(hand_over(replica.clone(), to, barred));
@@ -23,26 +51,22 @@ pub(crate) async fn transfer(replica: &Arc<Replica>, to: Option<NodeId>, barred:
 }
 
 async fn hand_over(replica: Arc<Replica>, to: Option<NodeId>, barred: Vec<NodeId>) -> Result<NodeId, GroupRefusal> {
-    let heard = replica.heard_leader();
-    if heard != Some(replica.node) {
-        return Err(GroupRefusal::NotLeader { leader: heard });
-    }
+    let own_vote = vote_as_leader(&replica)?;
     let allowed: Vec<NodeId> = targets(&replica, to).into_iter().filter(|target| !barred.contains(target)).collect();
     if allowed.is_empty() {
         return Err(GroupRefusal::Membership("no other node is eligible to become leader".to_owned()));
     }
-    let own_vote = replica.vote();
     let _guard = Leaving::begin(&replica);
     for target in allowed {
         if replica.raft.trigger().transfer_leader(target.0).await.is_err() {
             return Err(GroupRefusal::Stopped(replica.failure().unwrap_or_default()));
         }
-        if let Ok(leader) = tokio::time::timeout(TARGET_MAX, other_leads(&replica)).await {
+        if let Ok(leader) = tokio::time::timeout(TARGET_MAX, leader_other_than(&replica, replica.node)).await {
             return Ok(leader);
         }
         tracing::warn!(group = %replica.group, %target, "the leadership transfer timed out after {} ms", TARGET_MAX.as_millis());
     }
-    resign(&replica, own_vote).await;
+    resign(&replica, own_vote, None).await;
     Err(GroupRefusal::Membership("no other node took over as leader: they are unreachable or too far behind".to_owned()))
 }
 
@@ -54,18 +78,21 @@ async fn hand_over(replica: Arc<Replica>, to: Option<NodeId>, barred: Vec<NodeId
 ///
 /// This node grants the fake request, and that vote must not elect a node that never campaigned. So the request uses the term
 /// right after `vote`. In that term, the other voter can only have campaigned for itself.
-async fn resign(replica: &Replica, vote: Vote) {
+///
+/// A `successor` may lead already, unheard by this node. The request then names it, and the election begins with a pre-vote, so
+/// that neither deposes it.
+async fn resign(replica: &Replica, vote: Vote, successor: Option<NodeId>) {
     if replica.vote() != vote {
         return;
     }
-    let Some(other) = targets(replica, None).first().map(|node| node.0) else { return };
+    let Some(other) = targets(replica, successor).first().map(|node| node.0) else { return };
     // The fake vote request claims the highest possible log index, because openraft rejects a candidate whose log is shorter than
     // its own. The real election that follows compares the real logs. openraft must be able to add one to the index.
     let last = LogId::new(LeaderId { term: vote.leader_id.term, node_id: replica.node.0 }, u64::MAX - 1);
     let mut request = VoteRequest::new(Vote::new(vote.leader_id.term + 1, other), Some(last));
     request.leadership_transfer_from = Some(vote);
     let _ = replica.raft.vote(request).await;
-    let _ = replica.raft.trigger().elect(false).await;
+    let _ = replica.raft.trigger().elect(successor.is_some()).await;
     let _ = tokio::time::timeout(TARGET_MAX, async {
         let mut changes = replica.raft.server_metrics();
         while changes.borrow_watched().vote == vote && changes.changed().await.is_ok() {}
@@ -90,11 +117,11 @@ fn targets(replica: &Replica, wish: Option<NodeId>) -> Vec<NodeId> {
     voters
 }
 
-async fn other_leads(replica: &Replica) -> NodeId {
+pub(super) async fn leader_other_than(replica: &Replica, former: NodeId) -> NodeId {
     let mut changes = replica.raft.server_metrics();
     loop {
         let leader = changes.borrow_watched().current_leader.map(NodeId);
-        if let Some(leader) = leader.filter(|leader| *leader != replica.node) {
+        if let Some(leader) = leader.filter(|leader| *leader != former) {
             return leader;
         }
         if changes.changed().await.is_err() {

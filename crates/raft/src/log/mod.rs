@@ -228,6 +228,16 @@ impl Log {
         self.shared().synced_but_notes.load(Ordering::Acquire)
     }
 
+    pub fn sync_timer(&self) -> &crate::SyncTimer {
+        &self.shared().sync_timer
+    }
+
+    /// Makes the writer sync, even if it has nothing to write. Does nothing if the log is closed.
+    pub fn trial_sync(&self, done: Done) {
+        self.shared().wants_sync.store(true, Ordering::Release);
+        let _ = self.shared().pass(done);
+    }
+
     pub fn stats(&self) -> LogStats {
         self.shared().lock().stats()
     }

@@ -1,7 +1,7 @@
 //! The state and the job queue that the log's callers share with its writer thread.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
@@ -12,6 +12,7 @@ use super::index::Index;
 use super::op::{ENTRY_HEAD_BYTES, Op};
 use super::span::Gap;
 use super::{Done, FRAME_BYTES_MAX, LogError, LogSettings, LogStats};
+use crate::SyncTimer;
 
 pub(super) struct Shared {
     pub settings: LogSettings,
@@ -26,6 +27,9 @@ pub(super) struct Shared {
     pub segment_bytes: AtomicU64,
     /// The disk reserve in bytes. Writes are throttled when the disk has less free space than this.
     pub reserve: AtomicU64,
+    pub sync_timer: SyncTimer,
+    /// Makes the writer sync with its next jobs, even if they write nothing.
+    pub wants_sync: AtomicBool,
 }
 
 /// The mutable state of the log. Its lock is never held during I/O.
@@ -65,7 +69,18 @@ impl Shared {
         let (synced, synced_but_notes) = (AtomicU64::new(synced), AtomicU64::new(synced));
         let (segment_bytes, reserve) = (AtomicU64::new(settings.next_segment_bytes()), AtomicU64::new(0));
         let (state, work, room) = (Mutex::new(state), Condvar::new(), Notify::new());
-        Self { settings, state, work, room, synced, synced_but_notes, segment_bytes, reserve }
+        Self {
+            settings,
+            state,
+            work,
+            room,
+            synced,
+            synced_but_notes,
+            segment_bytes,
+            reserve,
+            sync_timer: SyncTimer::default(),
+            wants_sync: AtomicBool::new(false),
+        }
     }
 
     pub fn frame_bytes_max(&self) -> usize {

@@ -50,13 +50,20 @@ impl Writer {
             self.clean();
             self.throttle(bytes);
         }
-        or_stop(self.output.seal().and_then(|()| Ok(self.output.segment().sync()?)));
+        self.sync_end_marker();
+    }
+
+    fn sync_end_marker(&self) {
+        or_stop(self.shared.sync_timer.time(|| self.output.seal().and_then(|()| Ok(self.output.segment().sync()?))));
     }
 
     fn write_jobs(&mut self, jobs: Vec<Job>) {
         let ops: Vec<&Op> = jobs.iter().filter_map(|job| job.op.as_ref()).collect();
         self.crowded |= ops.iter().any(|op| matches!(op, Op::Purge { .. }));
         let written = (!ops.is_empty()).then(|| self.write(&ops));
+        if self.shared.wants_sync.swap(false, Ordering::AcqRel) && written.is_none() {
+            self.sync_end_marker();
+        }
         self.shared.settle(&jobs, |state| {
             if let Some(written) = written {
                 account(state, &ops, &written);
@@ -79,8 +86,8 @@ impl Writer {
         if !self.output.fits(self.buffer.len()) {
             self.roll();
         }
-        let offset = or_stop(self.output.put(FrameKind::Changes, &mut self.buffer));
-        or_stop(self.output.seal());
+        let offset = or_stop(self.shared.sync_timer.time(|| self.output.put(FrameKind::Changes, &mut self.buffer)));
+        or_stop(self.shared.sync_timer.time(|| self.output.seal()));
         self.shared.set_synced(self.output.synced(), ops);
         self.buffer.shrink_to(super::FRAME_BYTES_MAX);
         let offsets = starts.into_iter().map(|start| offset as u32 + start as u32).collect();
@@ -89,7 +96,7 @@ impl Writer {
 
     fn roll(&mut self) {
         let start = self.shared.lock().index.start();
-        or_stop(self.output.roll(start, self.buffer.len()));
+        or_stop(self.shared.sync_timer.time(|| self.output.roll(start, self.buffer.len())));
         self.shared.lock().index.add_segment(self.output.segment().clone());
         self.shared.segment_bytes.store(self.shared.settings.next_segment_bytes(), Ordering::Relaxed);
         self.crowded = true;
@@ -100,7 +107,7 @@ impl Writer {
         loop {
             let oldest = self.shared.lock().index.take_unused(self.output.segment().number);
             let Some(oldest) = oldest else { return };
-            or_stop(segment::remove(&self.shared.settings.dir, oldest));
+            or_stop(self.shared.sync_timer.time(|| segment::remove(&self.shared.settings.dir, oldest)));
         }
     }
 }
