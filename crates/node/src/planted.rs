@@ -19,6 +19,8 @@ switch::bugs! {
         FileUncopied = "file-uncopied",
         /// Planted bug: a client's archive queries do not wait for space in its outbound queue.
         PageTorn = "page-torn",
+        /// Planted bug: a node with a low score keeps its homes, and stays ready.
+        ScoresIgnored = "scores-ignored",
         /// Planted bug: a replica counts as whole although it lacks archived messages or files.
         WholeByLogAlone = "whole-by-log-alone",
     }

@@ -1,5 +1,5 @@
-//! Balances leadership. A shard's leader hands over to the node that meta prefers, if that node is alive and has caught up. A
-//! draining node hands over all its groups.
+//! Balances leadership. A shard's leader hands over to the node that meta prefers, if that node is alive, has caught up, and is
+//! not gray. A draining node hands over all its groups.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -60,7 +60,8 @@ impl Calm {
         }
         let places = inner.places.borrow().clone();
         let preferred = shard.and_then(|shard| inner.preferred_homes.of(&places, shard)).filter(|node| *node != inner.node);
-        let Some(preferred) = preferred.filter(|node| able(inner, &meta, group).contains(node)) else {
+        let is_steady = |node: &u32| inner.scoreboard.verdict.borrow().may_balance_to(*node);
+        let Some(preferred) = preferred.filter(is_steady).filter(|node| able(inner, &meta, group).contains(node)) else {
             self.0 = None;
             return preferred.is_none();
         };
@@ -82,9 +83,8 @@ impl Calm {
 /// Transfers the leadership of all groups that this node leads, concurrently.
 pub(super) async fn hand_over(inner: &Arc<Inner>) {
     let meta = inner.meta();
-    let groups = (0..meta.shards()).map(|shard| (group_of(shard), Some(shard))).chain([(META, None)]);
     let mut transfers = JoinSet::new();
-    for (group, shard) in groups.filter_map(|(group, shard)| Some((inner.raft.group(group)?, shard))) {
+    for (group, shard) in local_groups(inner) {
         let (Leader::Us(_), Some(to)) = (group.leader().now(), successor(inner, &meta, &group, shard)) else { continue };
         let barred = draining(&meta);
         transfers.spawn(async move { group.transfer(Some(raft_id(to)), barred).await });
@@ -99,8 +99,14 @@ pub(super) async fn hand_over(inner: &Arc<Inner>) {
     }
 }
 
+/// The groups that have a replica here, each with its shard; meta has none.
+pub(super) fn local_groups(inner: &Inner) -> impl Iterator<Item = (Group, Option<u16>)> {
+    let groups = (0..inner.meta().shards()).map(|shard| (group_of(shard), Some(shard))).chain([(META, None)]);
+    groups.filter_map(|(group, shard)| Some((inner.raft.group(group)?, shard)))
+}
+
 /// A node that still fetches the archive would refuse queries for hours.
-async fn has_archive(inner: &Inner, shard: Option<u16>, node: u32) -> bool {
+pub(super) async fn has_archive(inner: &Inner, shard: Option<u16>, node: u32) -> bool {
     let (Some(guard), Some(shard)) = (inner.replica_guard.get(), shard) else { return true };
     guard.has_archive(&inner.raft, shard, node).await
 }
@@ -120,6 +126,10 @@ async fn transfer(inner: &Inner, group: &Group, to: u32) {
 /// Picks the next leader among the voters that could lead now: the one that meta prefers, or else the one with the longest log.
 fn successor(inner: &Inner, meta: &Arc<Meta>, group: &Group, shard: Option<u16>) -> Option<u32> {
     let able = able(inner, meta, group);
+    // A gray node is the last choice, but better than a node that stops.
+    let sound = &able - &inner.scoreboard.verdict.borrow().last_choices();
+    let able = if sound.is_empty() { able } else { sound };
+
     let preferred = shard.and_then(|shard| inner.preferred_homes.of(meta, shard)).filter(|node| able.contains(node));
     let matched = group.status().matched;
     preferred.or_else(|| able.into_iter().max_by_key(|node| matched.get(&raft_id(*node)).copied().flatten()))
@@ -127,8 +137,12 @@ fn successor(inner: &Inner, meta: &Arc<Meta>, group: &Group, shard: Option<u16>)
 
 /// The other voters that could lead now: alive, connected, responsive, not draining, and with the log applied.
 pub(super) fn able(inner: &Inner, meta: &Meta, group: &Group) -> BTreeSet<u32> {
-    let status = group.status();
-    let (reached, caught_up, awake) = (reached(inner), caught_up(inner, &status), awake(&status));
+    able_by(inner, meta, &group.status())
+}
+
+/// Like [`able`], for a given `status` of the group.
+pub(super) fn able_by(inner: &Inner, meta: &Meta, status: &ReplicaStatus) -> BTreeSet<u32> {
+    let (reached, caught_up, awake) = (reached(inner), caught_up(inner, status), awake(status));
     let voters = status.voters.iter().filter_map(|node| super::number_of(*node)).filter(|node| *node != inner.node);
     voters
         .filter(|node| reached.contains(node) && caught_up.contains(node) && awake.contains(node) && may_lead(meta, *node))

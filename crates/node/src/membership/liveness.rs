@@ -1,18 +1,19 @@
 //! Failure detection: each node sends heartbeats to the leader of meta, and the leader ends the incarnation of a silent node.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_cluster::Incarnation;
 use conclave_cluster::meta::{DeathCause, EndReason, LivenessLimits, Meta, MetaRequest};
-use conclave_raft::{Leader, PeerState};
+use conclave_raft::{Leader, NodeId, PeerState};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 use tracing::{info, warn};
 
 use super::calls::{self, wire};
 use super::decisions::{Outcome, decide};
-use super::{Inner, number_of};
+use super::{Inner, number_of, raft_id};
 use crate::locks::Locked;
 use crate::ticks;
 
@@ -21,17 +22,29 @@ const LOOK: Duration = Duration::from_millis(250);
 
 const ANSWER_MAX: Duration = Duration::from_secs(1);
 
+/// How much longer the leader waits for a silent node that others reach. A leader behind a cut link hands over within this time.
+const CUT_OFF_MAX: Duration = Duration::from_secs(15);
+
 /// Sends heartbeats to the leader of meta.
 pub(super) async fn tell(inner: Arc<Inner>) {
     let mut timer = HeartbeatTimer::new(&inner);
     loop {
         timer.beat(&inner).await;
-        let Leader::Other(leader) = inner.meta_group.leader().now() else { continue };
-        let Some(mut client) = calls::client(&inner.raft, leader) else { continue };
         let incarnation = inner.me.borrow().number;
-        // Ignore a failure: Raft itself detects an unresponsive leader.
-        let _ = timeout(ANSWER_MAX, client.alive(wire::AliveRequest { incarnation })).await;
+        for mut client in possible_leaders(&inner).into_iter().filter_map(|node| calls::client(&inner.raft, node)) {
+            // Ignore a failure: Raft itself detects an unresponsive leader.
+            inner.spawn(async move { drop(timeout(ANSWER_MAX, client.alive(wire::AliveRequest { incarnation })).await) });
+        }
     }
+}
+
+/// A node that can call its peers, but takes no calls, serves its clients. It just does not hear of a new leader of meta.
+fn possible_leaders(inner: &Inner) -> BTreeSet<NodeId> {
+    let mut nodes: BTreeSet<NodeId> = inner.scoreboard.verdict.borrow().cut.iter().copied().map(raft_id).collect();
+    if let Leader::Other(leader) = inner.meta_group.leader().now() {
+        nodes.insert(leader);
+    }
+    nodes
 }
 
 struct HeartbeatTimer {
@@ -77,9 +90,17 @@ pub(super) async fn watch(inner: Arc<Inner>) {
         let limits = LivenessLimits { silent: timing.silent_max, dead: timing.dead_max };
         let ended = inner.liveness.locked().look(leadership.term(), inner.now(), &living, &dead, limits);
         for (incarnation, why) in ended {
-            end(&inner, incarnation, why).await;
+            if !is_only_cut_off(&inner, incarnation.node, why, limits) {
+                end(&inner, incarnation, why).await;
+            }
         }
     }
+}
+
+/// Whether other nodes still reach a silent node. The fault may then be the leader's, which is about to hand meta over.
+fn is_only_cut_off(inner: &Inner, node: u32, why: DeathCause, limits: LivenessLimits) -> bool {
+    let is_recent = matches!(why, DeathCause::Silent(silent) if silent < limits.silent + CUT_OFF_MAX);
+    is_recent && inner.scoreboard.scores.locked().is_reached_by_others(node, limits.silent, ticks::elapsed())
 }
 
 async fn end(inner: &Inner, incarnation: Incarnation, why: DeathCause) {

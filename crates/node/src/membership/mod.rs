@@ -9,6 +9,7 @@
 //! registration, liveness            this node's incarnation; failure detection
 //! invitations, introductions        when an invitation expires; how a node that was away learns of new nodes
 //! replicas, leader_duties, balance  which groups run here; what the leader of a group does
+//! scoreboard, step_down             how a node with a bad link or disk gives up its groups
 //! accounts, account_invitations     the accounts in meta, and the tokens that create them
 //! outside_logins                    logins that a directory or an issuer of tokens verifies
 //! ```
@@ -33,8 +34,10 @@ mod peers;
 mod registration;
 mod replicas;
 mod requests;
+pub(crate) mod scoreboard;
 mod settings;
 mod startup;
+mod step_down;
 mod succession;
 #[cfg(test)]
 pub(crate) mod tests;
@@ -44,7 +47,7 @@ pub mod watches;
 use crate::tasks;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::time::Duration;
 
 use conclave_cluster::Incarnation;
@@ -96,6 +99,19 @@ pub(crate) trait ReplicaGuard: Send + Sync {
 #[derive(Clone)]
 pub struct Cluster(Arc<Inner>);
 
+/// A handle for the gRPC services, which the cluster itself owns.
+pub(crate) struct WeakCluster(Weak<Inner>);
+
+impl WeakCluster {
+    pub fn of(cluster: &Cluster) -> WeakCluster {
+        WeakCluster(Arc::downgrade(&cluster.0))
+    }
+
+    pub fn upgrade(&self) -> Option<Cluster> {
+        self.0.upgrade().map(Cluster)
+    }
+}
+
 struct Inner {
     settings: ClusterSettings,
     identity: StoredIdentity,
@@ -123,6 +139,7 @@ struct Inner {
     /// The nodes that have asked for permission to stop. Used only while this node leads meta.
     stop_wishes: Mutex<StopWishes>,
     preferred_homes: balance::PreferredHomes,
+    scoreboard: scoreboard::Scoreboard,
     began: Instant,
     /// Allows one leadership transfer at a time, because each pauses its group briefly.
     transfers: Semaphore,
@@ -175,6 +192,12 @@ impl Cluster {
     /// The replica of a shard, if one runs here.
     pub fn group(&self, shard: u16) -> Option<Group> {
         self.0.raft.group(group_of(shard))
+    }
+
+    /// Whether this node has a replica of the shard, or is to get one. Meta alone may be stale after a restart.
+    pub(crate) fn keeps(&self, shard: u16) -> bool {
+        self.0.meta().placement(shard).is_none_or(|placement| placement.has(self.0.node))
+            || self.0.raft.stored_groups().contains(&group_of(shard))
     }
 
     /// This node's replica of meta. Every node has one.

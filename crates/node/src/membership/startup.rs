@@ -23,9 +23,10 @@ use super::identity::{self, Founding, StoredIdentity};
 use super::join::{self, Door};
 use super::meta_task::{self, Published};
 use super::requests::decided;
+use super::scoreboard::Scoreboard;
 use super::{
     ASK_MAX, Cluster, ClusterSettings, Inner, META, OnReplica, OnWait, introductions, invitations, leader_duties, liveness,
-    peers, raft_id, registration, replicas, succession, watches,
+    peers, raft_id, registration, replicas, step_down, succession, watches,
 };
 use crate::seed;
 use conclave_config::Entering;
@@ -111,6 +112,7 @@ async fn open(
         node: identity.record.node,
         told: watch::Sender::new(identity.record.peers.clone()),
         named: watch::Sender::new(None),
+        scoreboard: Scoreboard::new(identity.record.node),
         settings,
         identity,
         advertised,
@@ -254,7 +256,9 @@ async fn registered(inner: &Arc<Inner>, founding: Option<Founding>, waits: OnWai
     info!(name: "node_registered", "registered as incarnation {incarnation}");
     inner.me.send_replace(incarnation);
     inner.spawn(registration::stay_registered(inner.clone()));
+    inner.spawn(registration::report_location(inner.clone()));
     inner.spawn(replicas::follow(inner.clone()));
+    inner.spawn(step_down::follow(inner.clone()));
     Ok(())
 }
 

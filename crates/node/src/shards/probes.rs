@@ -1,28 +1,30 @@
-//! Each node asks all others once a second for their time and their disks: see `proto/probe.proto`.
+//! Each node asks all others once a second for their time, disks and scores: see `proto/probe.proto`.
 
 mod room_counts;
+mod scoring;
 mod time;
 mod time_repair;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use conclave_cluster::copy_pace::COMMIT_SLOW;
 use conclave_muc::ClockGaps;
-use conclave_raft::NodeId;
+use conclave_raft::{Caller, NodeId};
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use tokio::sync::watch;
-use tokio::time::timeout;
+use tokio::time::{sleep_until, timeout, timeout_at};
 use tonic::{Request, Response, Status};
+use tracing::trace;
 
 use crate::locks::Locked;
-use crate::membership::{Cluster, raft_id};
+use crate::membership::{Cluster, WeakCluster, number_of, raft_id};
 use crate::shards::shard_task::Replicas;
-use crate::storage::refill::Refill;
+use crate::storage::archives::Archives;
 use crate::telemetry::alarms::{Alarm, Alarms};
 use crate::telemetry::metrics::{Histogram, Totals};
 use crate::ticks;
@@ -39,11 +41,16 @@ pub use wire::probe_server::ProbeServer;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 
+/// Rounds are shifted by multiples of this time, in the order of `SHIFTS`. Evenly spaced probes could all miss a periodic stall. The
+/// node's other timers have this period, so the shifts add no wake-up.
+const SHIFT: Duration = Duration::from_millis(200);
+const SHIFTS: [u32; 4] = [0, 1, 2, 1];
+
 /// The timeout of a probe. It also bounds the measurement error of a peer's clock.
 const ANSWER_MAX: Duration = Duration::from_secs(2);
 
 /// How long a peer's reply to a probe stays valid. Within this time, the next probe is answered or times out.
-pub const REPORT_AGE_MAX: Duration = INTERVAL.saturating_add(ANSWER_MAX);
+pub const REPORT_AGE_MAX: Duration = INTERVAL.saturating_add(SHIFT).saturating_add(ANSWER_MAX);
 
 /// A round trip to a peer is slow if it takes longer than this, in milliseconds. Repeated slow round trips raise an alarm. With
 /// round trips above 400 ms, leases would expire before they are renewed.
@@ -56,6 +63,8 @@ const SLOW_PROBES: u32 = 10;
 pub struct Probes(Arc<Probing>);
 
 struct Probing {
+    /// Set once the node has registered.
+    cluster: OnceLock<WeakCluster>,
     alarms: Alarms,
     replicas: Arc<Replicas>,
     time: Time,
@@ -77,11 +86,31 @@ struct Report {
     slow: u32,
 }
 
+#[derive(Default)]
+struct Replies {
+    reports: BTreeMap<u32, Report>,
+    in_flight: BTreeSet<u32>,
+    /// The peers whose probes must end before the clocks are compared without a majority that agrees.
+    awaited: BTreeSet<u32>,
+}
+
+impl Replies {
+    /// Returns the peers to probe now.
+    fn begin_round(&mut self, peers: &[u32]) -> Vec<u32> {
+        self.reports.retain(|node, _| peers.contains(node));
+        if self.awaited.is_empty() {
+            self.awaited.extend(peers);
+        }
+        peers.iter().copied().filter(|node| self.in_flight.insert(*node)).collect()
+    }
+}
+
 impl Probes {
     /// Creates the state for probes. Also checks the system clock against the last time that the node saved in `dir`.
     pub fn new(dir: &Path, alarms: Alarms, replicas: Arc<Replicas>) -> Probes {
         let (full, compared) = (watch::Sender::default(), watch::Sender::default());
         Probes(Arc::new(Probing {
+            cluster: OnceLock::new(),
             alarms,
             replicas,
             time: Time::start(dir),
@@ -109,37 +138,66 @@ impl Probes {
         self.0.alarms.is_raised(Alarm::DiskFull) || self.0.full.borrow().iter().copied().any(has_replica)
     }
 
-    /// Probes the other nodes for as long as the process runs. Slows `refill` down while the `commits` here, or those of a peer,
-    /// take long.
-    pub async fn run(self, cluster: Cluster, commits: Histogram, refill: Refill) {
-        let mut commits_before = Totals::default();
-        let mut reports = BTreeMap::new();
-        loop {
-            let peers = peers(&cluster);
-            self.0.alarms.set(Alarm::PeerRefused, refused_peer(&cluster, &peers));
+    /// Probes the other nodes for as long as the process runs. Slows the refill of `archives` down while the `commits` here, or
+    /// those of a peer, take long.
+    pub async fn run(self, cluster: Cluster, commits: Histogram, archives: Archives) {
+        self.0.cluster.get_or_init(|| WeakCluster::of(&cluster));
+        tokio::join!(biased; self.save_time(&cluster), self.probe_peers(&cluster, commits, &archives));
+    }
 
-            reports.retain(|node, _| peers.contains(node));
-            let mut asked: FuturesUnordered<_> = peers.iter().map(|node| probe(&cluster, *node)).collect();
-            while let Some((node, report)) = asked.next().await {
-                if report.as_ref().is_some_and(|report| report.slow == 0) {
-                    self.0.silent.locked().remove(&node);
-                }
-                record(&mut reports, node, report);
-                // Do not wait for all replies if a majority already agrees with this node's clock. Startup waits for the first
-                // call of `judge`, so a frozen peer would otherwise delay it.
-                if self.0.time.is_confirmed(&offsets(&reports), peers.len() + 1) {
-                    self.judge(&reports, peers.len() + 1);
-                }
-            }
-            self.judge(&reports, peers.len() + 1);
+    /// Runs beside the probes, which must go on while the disk hangs.
+    async fn save_time(&self, cluster: &Cluster) {
+        let mut compared = self.0.compared.subscribe();
+        while compared.changed().await.is_ok() {
+            self.0.time.save_if_due(peers(cluster).is_empty()).await;
+        }
+    }
+
+    /// A probe may outlast its round, so that a silent peer does not delay the probes of the others.
+    async fn probe_peers(&self, cluster: &Cluster, commits: Histogram, archives: &Archives) {
+        let mut commits_before = Totals::default();
+        let mut replies = Replies::default();
+        let mut in_flight = FuturesUnordered::new();
+
+        for shift in SHIFTS.into_iter().cycle() {
+            let peers = peers(cluster);
+            self.0.alarms.set(Alarm::PeerRefused, refused_peer(cluster, &peers));
+            self.judge_scores(cluster, &peers, archives);
 
             let commits_slowly = commits.take_mean(&mut commits_before) > COMMIT_SLOW;
             self.0.commits_slowly.store(commits_slowly, Ordering::Relaxed);
-            refill.adjust_pace(commits_slowly || reports.values().any(|report| report.commits_slowly));
+            archives.refill.adjust_pace(commits_slowly || replies.reports.values().any(|report| report.commits_slowly));
 
-            self.0.time.save_if_due(peers.is_empty()).await;
-            tokio::time::sleep_until(ticks::next(INTERVAL)).await;
+            in_flight.extend(replies.begin_round(&peers).into_iter().map(|node| probe(cluster, node)));
+            if peers.is_empty() {
+                self.judge(&replies.reports, 1);
+            }
+
+            let next_round = ticks::next(INTERVAL) + SHIFT * shift;
+            while let Ok(Some((node, report))) = timeout_at(next_round, in_flight.next()).await {
+                self.hear(&mut replies, node, report.filter(|_| peers.contains(&node)), peers.len() + 1);
+            }
+            sleep_until(next_round).await;
         }
+    }
+
+    fn hear(&self, replies: &mut Replies, node: u32, report: Option<Report>, members: usize) {
+        if report.as_ref().is_some_and(|report| report.slow == 0) {
+            self.0.silent.locked().remove(&node);
+        }
+        record(&mut replies.reports, node, report);
+        replies.in_flight.remove(&node);
+        let is_last = replies.awaited.remove(&node) && replies.awaited.is_empty();
+
+        // Do not wait for all replies if a majority already agrees with this node's clock. Startup waits for the first call of
+        // `judge`, so a frozen peer would otherwise delay it.
+        if is_last || self.0.time.is_confirmed(&offsets(&replies.reports), members) {
+            self.judge(&replies.reports, members);
+        }
+    }
+
+    fn cluster(&self) -> Option<Cluster> {
+        self.0.cluster.get()?.upgrade()
     }
 
     fn judge(&self, reports: &BTreeMap<u32, Report>, members: usize) {
@@ -201,24 +259,35 @@ async fn probe(cluster: &Cluster, node: u32) -> (u32, Option<Report>) {
     let sent = ticks::monotonic_ms();
     let reply = timeout(ANSWER_MAX, async { client(cluster, node)?.report(wire::ReportRequest {}).await.ok() }).await;
     let round_trip = ticks::monotonic_ms() - sent;
+    trace!(peer = node, round_trip_ms = round_trip, "a probe has ended");
     // Discard a reply that took longer than `ANSWER_MAX`. `timeout` alone is not enough: after this process was suspended, it can
     // return a late reply.
     let reply = reply.ok().flatten().filter(|_| u128::from(round_trip.unsigned_abs()) <= ANSWER_MAX.as_millis());
-    let report = reply.map(Response::into_inner).map(|wire::ReportReply { time_ms, disk_full, commits_slowly }| Report {
-        offset: time_ms.saturating_sub(sent + round_trip / 2),
-        disk_full,
-        commits_slowly,
-        slow: u32::from(round_trip > ROUND_TRIP_MAX_MS),
-    });
-    (node, report)
+
+    let mut scores = cluster.scoreboard().scores.locked();
+    let Some(wire::ReportReply { time_ms, disk_full, commits_slowly, score }) = reply.map(Response::into_inner) else {
+        scores.unanswered(node, ticks::elapsed());
+        return (node, None);
+    };
+    scores.answered(node, Duration::from_millis(round_trip.unsigned_abs()), score.map(scoring::from_wire), ticks::elapsed());
+
+    let offset = time_ms.saturating_sub(sent + round_trip / 2);
+    (node, Some(Report { offset, disk_full, commits_slowly, slow: u32::from(round_trip > ROUND_TRIP_MAX_MS) }))
 }
 
 #[tonic::async_trait]
 impl wire::probe_server::Probe for Probes {
-    async fn report(&self, _: Request<wire::ReportRequest>) -> Result<Response<wire::ReportReply>, Status> {
+    async fn report(&self, request: Request<wire::ReportRequest>) -> Result<Response<wire::ReportReply>, Status> {
+        let score = request.extensions().get::<Caller>().and_then(|caller| self.score_for(number_of(caller.node)?));
         let disk_full = self.0.alarms.is_raised(Alarm::DiskFull);
         let commits_slowly = self.0.commits_slowly.load(Ordering::Relaxed);
-        Ok(Response::new(wire::ReportReply { time_ms: self.0.time.opinion_ms(), disk_full, commits_slowly }))
+        Ok(Response::new(wire::ReportReply { time_ms: self.0.time.opinion_ms(), disk_full, commits_slowly, score }))
+    }
+
+    async fn try_disk(&self, _: Request<wire::TryDiskRequest>) -> Result<Response<wire::TryDiskReply>, Status> {
+        let cluster = self.cluster().ok_or_else(|| Status::unavailable("the node is starting or shutting down"))?;
+        cluster.raft().trial_sync().await;
+        Ok(Response::new(wire::TryDiskReply {}))
     }
 
     async fn count_rooms(&self, request: Request<wire::CountRequest>) -> Result<Response<wire::CountReply>, Status> {

@@ -16,10 +16,14 @@ use crate::telemetry::dependencies::Dependency;
 pub enum Alarm {
     /// The free disk space is below the minimum that the node keeps in reserve (`disk_reserve_bytes`).
     DiskFull,
+    /// A sync of the log or of an archive does not return.
+    DiskStalled,
     /// A replica cannot catch up, because the disk has no room for its snapshot.
     SnapshotRefused,
     /// A part of an archive is missing on this node, and no other node has supplied a copy.
     ArchiveDamaged,
+    /// A repair or another move of replicas cannot go on. Only the leader of meta raises it.
+    MovesBlocked,
     /// A command waits until a node can be stopped safely.
     StopWaits,
     /// The cluster's last backup was made at this node, and had no space for the uploaded files.
@@ -34,16 +38,22 @@ pub enum Alarm {
     NoStandby,
     /// The round trip to another node is too long.
     PeerSlow,
+    /// Another node runs, but probes do not pass between it and this one.
+    LinkDown,
+    /// A link of this node loses or delays far more probes than the other links of the cluster.
+    LinkUnsteady,
     /// Another node came with an old or foreign data directory, and has neither returned with its own nor been removed.
     PeerRefused,
     /// Client connections use all the file descriptors that the node allows them.
     OpenFiles,
 }
 
-const NAMES: [(Alarm, &str); 19] = [
+const NAMES: [(Alarm, &str); 23] = [
     (Alarm::DiskFull, "disk_full"),
+    (Alarm::DiskStalled, "disk_stalled"),
     (Alarm::SnapshotRefused, "snapshot_refused"),
     (Alarm::ArchiveDamaged, "archive_damaged"),
+    (Alarm::MovesBlocked, "moves_blocked"),
     (Alarm::StopWaits, "stop_waits"),
     (Alarm::BackupIncomplete, "backup_incomplete"),
     (Alarm::Failing(Dependency::DataDirectory), "data_directory_failing"),
@@ -58,6 +68,8 @@ const NAMES: [(Alarm, &str); 19] = [
     (Alarm::TimeAhead, "time_ahead"),
     (Alarm::NoStandby, "no_standby"),
     (Alarm::PeerSlow, "peer_slow"),
+    (Alarm::LinkDown, "link_down"),
+    (Alarm::LinkUnsteady, "link_unsteady"),
     (Alarm::PeerRefused, "peer_refused"),
     (Alarm::OpenFiles, "open_files"),
 ];

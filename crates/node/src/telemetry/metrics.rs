@@ -18,6 +18,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use conclave_accounts::features::push::PushOutcome;
+use conclave_cluster::scores::ScoreVerdict;
 use conclave_raft::LogStats;
 use prometheus_client::encoding::{EncodeMetric, MetricEncoder, text};
 use prometheus_client::metrics::MetricType;
@@ -124,6 +125,16 @@ impl Metrics {
         self.register_bytes("disk_size", "Size of the disk of the data directory", size);
     }
 
+    /// Adds a gauge without a unit. `sample` is called at each scrape, and must not block.
+    pub fn register_count(
+        &self,
+        name: &'static str,
+        help: &'static str,
+        sample: impl Fn() -> Option<u64> + Send + Sync + 'static,
+    ) {
+        self.samples.add_gauge(name, help, None, Box::new(sample));
+    }
+
     /// Adds a gauge in bytes. `sample` is called at each scrape, and must not block.
     pub fn register_bytes(
         &self,
@@ -146,6 +157,16 @@ impl Metrics {
         let help =
             "Age of the oldest stanza between accounts that a home on this node has not yet passed to the receiver's shard";
         self.samples.add_gauge("outbox_age", help, Some(Unit::Seconds), Box::new(move || Some(age())));
+    }
+
+    /// Sets the function that gives this node's conclusions from the scores.
+    pub fn register_scores(&self, verdict: impl Fn() -> ScoreVerdict + Clone + Send + Sync + 'static) {
+        let of_score = verdict.clone();
+        let help = "Peers to which this node has a steady link; 0 while its disk stalls";
+        self.samples.add_gauge("score", help, None, Box::new(move || of_score().score.map(u64::from)));
+
+        let help = "Peers that get no homes from this node, because they have flapped or had a low score";
+        self.samples.add_gauge("peers_held_down", help, None, Box::new(move || Some(verdict().held_down.len() as u64)));
     }
 
     /// Sets the function that gives the time of the last backup, in seconds since 1970.

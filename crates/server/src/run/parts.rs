@@ -23,6 +23,7 @@ use conclave_node::shards::delivery::replica_end::DeliveryService;
 use conclave_node::shards::home_terms::HomeTerms;
 use conclave_node::shards::inventory::{Inventories, InventoryServer};
 use conclave_node::shards::letters::Posted;
+use conclave_node::shards::moves;
 use conclave_node::shards::probes::{ProbeServer, Probes};
 use conclave_node::shards::shard_task::{Cleared, Replicas};
 use conclave_node::shards::{home_terms, shard_task};
@@ -104,7 +105,7 @@ pub(super) async fn start(
     standing.open(cluster.raft());
     vital::spawn(
         "the probes of the other nodes",
-        probes.clone().run(cluster.clone(), metrics.commit_seconds.clone(), archives.refill.clone()),
+        probes.clone().run(cluster.clone(), metrics.commit_seconds.clone(), archives.clone()),
     );
     probes.compared().await;
     let sessions = Arc::new(clients::session_table(&settings.limits, cluster.me().borrow().node, metrics.clone()));
@@ -121,6 +122,7 @@ pub(super) async fn start(
         envelopes,
         cleared,
         replicas: replicas.clone(),
+        raft: cluster.raft().clone(),
         me: cluster.me(),
         meta: cluster.meta(),
         lives: conclave_node::membership::watches::lives(cluster.meta()),
@@ -133,6 +135,8 @@ pub(super) async fn start(
         probes: probes.clone(),
     };
     vital::spawn("the archive repair task", archives.clone().fetch_missing(cluster.clone(), metrics.alarms.clone()));
+    vital::spawn("the deletion of moved archives", archives.clone().delete_leftovers(cluster.clone()));
+    vital::spawn("the moves of replicas", moves::supervise(cluster.clone(), inventories.clone(), metrics.alarms.clone()));
     vital::spawn("the replica starter", async move {
         while let Some((shard, group, applied)) = replicas_started.recv().await {
             shard_task::start(shard_shared.clone(), shard, group, applied);
@@ -206,6 +210,7 @@ fn edges(
         raft: cluster.raft().clone(),
         me: cluster.me(),
         meta: cluster.meta(),
+        low_scored: cluster.low_scored(),
         homes: Arc::new(Homes::new(shards)),
         missed: missed.clone(),
         bounces,
