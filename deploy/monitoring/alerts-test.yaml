@@ -34,6 +34,30 @@ tests:
         exp_samples:
           - {labels: 'ALERTS{alertname="ConclaveNodeDown",alertstate="firing",severity="page",job="conclave",instance="b"}', value: 1}
 
+  - name: a machine with a majority, beside zones that were unsafe during a restart
+    interval: 1m
+    input_series:
+      - {series: 'conclave_survives_machine{job="conclave",instance="a"}', values: '0x70'}
+      - {series: 'conclave_survives_zone{job="conclave-2",instance="b"}', values: '1x50 0x20'}
+    promql_expr_test:
+      - eval_time: 65m
+        expr: ALERTS{alertstate="firing"}
+        exp_samples:
+          - {labels: 'ALERTS{alertname="ConclaveSingleFailureDomain",alertstate="firing",severity="ticket",job="conclave"}', value: 1}
+
+  - name: three of five replicas
+    interval: 1m
+    input_series:
+      - {series: 'conclave_replicas_wanted{job="conclave",instance="a"}', values: '5x20'}
+      - {series: 'conclave_shard_applied_index{job="conclave",shard="0",instance="a"}', values: '9x20'}
+      - {series: 'conclave_shard_applied_index{job="conclave",shard="0",instance="b"}', values: '9x20'}
+      - {series: 'conclave_shard_applied_index{job="conclave",shard="0",instance="c"}', values: '9x20'}
+    promql_expr_test:
+      - eval_time: 15m
+        expr: ALERTS{alertstate="firing"}
+        exp_samples:
+          - {labels: 'ALERTS{alertname="ConclaveFewReplicas",alertstate="firing",severity="ticket",job="conclave",shard="0"}', value: 1}
+
   - name: a replica that lags, and a shard that has two
     interval: 1m
     input_series:
@@ -223,6 +247,17 @@ tests:
         expr: count without (alertstate, job) (ALERTS{alertstate="firing"})
         exp_samples:
           - {labels: '{alertname="ConclaveDependencyErrors",severity="ticket",dependency="bucket"}', value: 1}
+
+  - name: a node that keeps flapping, beside one that has recovered
+    interval: 1m
+    input_series:
+      - {series: 'conclave_peers_held_down{job="conclave",namespace="flaps"}', values: '1x20'}
+      - {series: 'conclave_peers_held_down{job="conclave",namespace="calm"}', values: '0x9 1x10'}
+    promql_expr_test:
+      - eval_time: 20m
+        expr: count by (alertname, namespace) (ALERTS{alertstate="firing"})
+        exp_samples:
+          - {labels: '{alertname="ConclaveNodeUnsteady",namespace="flaps"}', value: 1}
 
   - name: a refill that stands still, beside a slow one and a whole node
     interval: 1m

@@ -30,7 +30,8 @@ groups:
         expr: >-
           count by (namespace, job) (up{job=~".*conclave.*"})
           < max_over_time(count by (namespace, job) (up{job=~".*conclave.*"})[1d:1m])
-          and on (namespace, job) count by (namespace, job, shard) (conclave_shard_applied_index) < 3
+          and on (namespace, job)
+          (count by (namespace, job, shard) (conclave_shard_applied_index) < 3 or conclave_survives_nodes == 0)
         for: 5m
         labels: {severity: page}
         annotations:
@@ -38,6 +39,16 @@ groups:
           description: >-
             `conclave cluster status` names the node. In Kubernetes, look for a pod that is pending or evicted. If `replicas` was
             lowered before the node was removed, raise it again.
+
+      - alert: ConclaveSingleFailureDomain
+        expr: min by (namespace, job) (conclave_survives_zone) == 0 or min by (namespace, job) (conclave_survives_machine) == 0
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: "the loss of one zone or one machine would stop rooms of {{ $labels.job }}"
+          description: >-
+            `conclave cluster status` names it. Spread the nodes over three zones, and give each a machine of its own; see
+            docs/zones.md.
 
       - alert: ConclaveClusterGone
         expr: >-
@@ -105,7 +116,10 @@ groups:
             volumes, and restore a backup if they are gone. The setting `cluster` keeps nodes from creating another one.
 
       - alert: ConclaveFewReplicas
-        expr: count by (namespace, job, shard) (conclave_shard_applied_index) < 3
+        expr: >-
+          count by (namespace, job, shard) (conclave_shard_applied_index) < 3
+          or count by (namespace, job, shard) (conclave_shard_applied_index)
+          < on (namespace, job) group_left max by (namespace, job) (conclave_replicas_wanted)
         for: 10m
         labels: {severity: ticket}
         annotations:
@@ -190,6 +204,16 @@ groups:
           summary: "{{ $value }} logins fail per minute"
           description: >-
             Somebody guesses passwords, or a client retries an old one. The event `login_failed` names addresses and accounts.
+
+      # The longest wait after a single fault is ten minutes.
+      - alert: ConclaveNodeUnsteady
+        expr: max by (namespace, job) (conclave_peers_held_down) > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "a node keeps losing its links or its disk, and gets no homes"
+          description: >-
+            `conclave cluster status` names the node. Check its network, its CPU and its volume.
 
       - alert: ConclaveAlarm
         expr: conclave_alarm{alarm!~"stop_waits|backup_incomplete|.*_failing"} == 1

@@ -1,7 +1,9 @@
 //! The status of the cluster, and the trait through which a node changes its membership.
 
+mod gray;
 mod health;
 mod replicas;
+mod survival;
 #[cfg(test)]
 mod tests;
 pub mod units;
@@ -14,7 +16,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::http::api::schema::Health;
+pub use gray::ScoreFigures;
 pub use replicas::NodeProgress;
+pub use survival::Survival;
 pub use warnings::{day, utc};
 
 /// The operations on the cluster's membership. Any node can run them. Their error texts tell the operator what to do.
@@ -55,6 +59,12 @@ pub struct ClusterStatus {
     pub health: ClusterHealth,
     /// Why the cluster is not healthy.
     pub reasons: Vec<String>,
+    /// What the cluster survives now.
+    #[serde(default)]
+    pub survives: Survival,
+    /// The number of shards whose replicas are moving, or wait for a move.
+    #[serde(default)]
+    pub moves_pending: u32,
     /// All nodes, by number.
     pub nodes: Vec<NodeLine>,
     /// Meta first, then the shards by number.
@@ -127,6 +137,15 @@ pub struct NodeLine {
     pub incarnation: u32,
     /// The address at which the others reach it, `host:port`.
     pub peer: String,
+    /// Its setting `zone`. Null: it has none, or the feature level is below 14.
+    #[serde(default)]
+    pub zone: Option<String>,
+    /// Its setting `machine`. Null: it has none, or the feature level is below 14.
+    #[serde(default)]
+    pub machine: Option<String>,
+    /// Whether it is down, and its outage has been long enough for a repair.
+    #[serde(default)]
+    pub absent: bool,
     /// Where it listens for clients.
     #[serde(default)]
     #[schemars(skip)]
@@ -146,7 +165,7 @@ pub struct NodeLine {
 }
 
 /// What a node reports about itself.
-#[derive(Clone, Serialize, Deserialize, PartialEq, Eq, Debug)]
+#[derive(Clone, Serialize, Deserialize, PartialEq, Eq, Debug, Default)]
 pub struct NodeFigures {
     /// When the node started, in Unix milliseconds.
     pub began_ms: u64,
@@ -178,6 +197,9 @@ pub struct NodeFigures {
     /// `None` unless the node is the gateway.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gateway: Option<GatewayStatus>,
+    /// `None` if the node has just started, is alone, or the cluster's feature level has no scores.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub score: Option<ScoreFigures>,
 }
 
 impl NodeLine {
@@ -201,6 +223,9 @@ impl NodeLine {
             peer: format!("10.0.0.{node}:7400"),
             clients_at: vec![format!("10.0.0.{node}:5222")],
             http: None,
+            zone: None,
+            machine: None,
+            absent: false,
             figures: None,
             inventory: None,
         }

@@ -18,7 +18,7 @@ use rustix::fs::statvfs;
 use tokio::time::timeout;
 use tonic::{Code, Request, Response, Status};
 
-use super::cluster::{Behind, GroupLine, NodeFigures};
+use super::cluster::{Behind, GroupLine, NodeFigures, ScoreFigures};
 use super::operations::undrain;
 
 pub use super::cluster_of_node::overview;
@@ -178,6 +178,7 @@ impl NodeFigures {
             installed: installed::instead_of_this_program().await,
             alarms: node.metrics.alarms.raised(),
             gateway: node.hub.gateway.status.locked().clone(),
+            score: ScoreFigures::of(&node.cluster.score_verdict()),
         }
     }
 }
@@ -197,6 +198,12 @@ impl From<NodeFigures> for wire::Figures {
             installed: figures.installed,
             alarms: figures.alarms.into_iter().collect(),
             gateway: figures.gateway.map(|GatewayStatus { is_taking_over, warnings }| wire::Gateway { is_taking_over, warnings }),
+            score: figures.score.map(|ScoreFigures { value, bad_links, held_down, are_all_links_late }| wire::Score {
+                value,
+                bad_links,
+                held_down,
+                are_all_links_late,
+            }),
         }
     }
 }
@@ -216,6 +223,12 @@ impl From<wire::Figures> for NodeFigures {
             installed: figures.installed,
             alarms: figures.alarms.into_iter().collect(),
             gateway: figures.gateway.map(|wire::Gateway { is_taking_over, warnings }| GatewayStatus { is_taking_over, warnings }),
+            score: figures.score.map(|wire::Score { value, bad_links, held_down, are_all_links_late }| ScoreFigures {
+                value,
+                bad_links,
+                held_down,
+                are_all_links_late,
+            }),
         }
     }
 }

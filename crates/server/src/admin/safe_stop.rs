@@ -1,6 +1,6 @@
 //! Decides whether a node can be stopped safely, and drains the node once that is safe.
 //!
-//! Each of its groups must keep a quorum of whole replicas. Meta lets only one node drain at a time.
+//! Each of its groups must keep a quorum of whole replicas with working disks and links. Meta lets only one node drain at a time.
 
 use std::sync::atomic::Ordering;
 
@@ -8,6 +8,7 @@ use conclave_cluster::meta::{MetaRefusal, MetaRequest};
 use conclave_cluster::wholeness::Wholeness;
 use conclave_node::Node;
 use conclave_node::membership::MetaError;
+use conclave_node::shards::probes::Probes;
 use conclave_xmpp::Feature;
 use serde::{Deserialize, Serialize};
 
@@ -23,8 +24,18 @@ pub struct CanStop {
 
 impl CanStop {
     pub(super) async fn run(self, node: &Node) -> AdminResponse {
-        AdminResponse::CanStop { reasons: cluster_status_now(node).await.against_stopping(self.node) }
+        let status = cluster_status_now(node).await;
+        AdminResponse::CanStop { reasons: status.against_stopping_after_trial(node, self.node).await }
     }
+}
+
+/// Tests the disks that the stop of the node `stopping` relies on, and returns a reason for each that hangs.
+async fn try_other_disks(node: &Node, status: &ClusterStatus, stopping: u32) -> Vec<String> {
+    let serving = status.nodes.iter().filter(|line| line.stands == NodeStands::Serving).map(|line| line.node);
+    let relied_on: Vec<u32> = serving.filter(|other| *other != stopping && !status.is_disk_stalled(*other)).collect();
+
+    let hung = Probes::try_disks(&node.cluster, &relied_on).await;
+    hung.iter().map(|other| format!("the disk of node {other} has not finished a trial sync")).collect()
 }
 
 /// Sets how long a draining node fails `/readyz` before it disconnects its clients.
@@ -76,7 +87,14 @@ impl DrainWhenSafe {
         if is_done {
             return AdminResponse::Drains { waits: Vec::new(), is_done };
         }
-        let reasons = status.worth_waiting_for(number);
+
+        let mut reasons = status.worth_waiting_for(number);
+        if reasons.is_empty() && line.is_some_and(|line| line.stands != NodeStands::Draining) {
+            reasons = try_other_disks(node, &status, number).await;
+        }
+        // A node with a hung disk takes its turn in meta, but never applies the decision to drain it.
+        let cannot_drain = reasons.is_empty() && status.is_disk_stalled(number);
+
         // The request changes no stored format, so the cluster's level need not be raised first.
         let knows = node.cluster.meta().borrow().all_speak(Feature::SafeDrains.level());
         let request = match (knows, reasons.is_empty()) {
@@ -85,7 +103,8 @@ impl DrainWhenSafe {
             (false, false) => return AdminResponse::Drains { waits: reasons, is_done },
         };
         match node.cluster.ask(request).await {
-            Ok(_) => AdminResponse::Drains { waits: Vec::new(), is_done },
+            Err(MetaError::Late { .. }) if is_us && cannot_drain => AdminResponse::Drains { waits: Vec::new(), is_done: true },
+            Ok(_) => AdminResponse::Drains { waits: Vec::new(), is_done: cannot_drain },
             Err(MetaError::Refused(refusal @ MetaRefusal::Away { .. })) => {
                 let waits = if reasons.is_empty() { vec![refusal.to_string()] } else { reasons };
                 AdminResponse::Drains { waits, is_done }
@@ -109,6 +128,12 @@ impl ClusterStatus {
         self.reasons_to_stay(node, |left, voters| left * 2 > voters)
     }
 
+    /// Like [`ClusterStatus::against_stopping`], but `local` also tests the disks of the nodes that stay.
+    pub(crate) async fn against_stopping_after_trial(&self, local: &Node, node: u32) -> Vec<String> {
+        let reasons = self.against_stopping(node);
+        if reasons.is_empty() { try_other_disks(local, self, node).await } else { reasons }
+    }
+
     /// Lists the reasons to wait before draining `node`. The list is empty if waiting would not help. A group of two voters
     /// always loses its quorum when one stops. For such a group, the drain waits only until the other voter has caught up.
     pub(super) fn worth_waiting_for(&self, node: u32) -> Vec<String> {
@@ -127,10 +152,12 @@ impl ClusterStatus {
         let away = self.nodes.iter().filter(|line| line.node != node).filter_map(|line| {
             let why = match line.stands {
                 NodeStands::Invited | NodeStands::Serving => return None,
+                NodeStands::Silent if self.is_behind_bad_link(line.node) => "cannot be reached from here, so ask at another node",
                 NodeStands::Silent => "is not responding",
                 NodeStands::Draining => "is being drained",
                 NodeStands::Drained => "is drained",
                 NodeStands::Leaving => "is being removed",
+                NodeStands::Down if self.is_replaced(line) => return None,
                 NodeStands::Down => "is down",
             };
             Some(format!("node {} {why}", line.node))
@@ -147,8 +174,16 @@ impl ClusterStatus {
         };
         find(&|group| !group.is_led(), "without a reachable leader");
         find(&GroupLine::is_moving, "with replicas still being added");
-        let lacks = |group: &GroupLine| group.is_led() && !is_enough(self.left_without(node, group), group.voters.len());
+        let lacks = |group: &GroupLine| group.is_led() && !is_enough(self.left_without(node, group).len(), group.voters.len());
         find(&lacks, "would have no quorum of up-to-date replicas");
+        let would_stall = |group: &GroupLine| {
+            let working = self.working_together(&self.left_without(node, group));
+            group.is_led() && !lacks(group) && !is_enough(working, group.voters.len())
+        };
+        find(&would_stall, "would have no quorum with working disks and links");
+        if !reasons.is_empty() {
+            reasons.extend(self.gray_alarms());
+        }
 
         let is_awaited = |other: &u32| {
             let mut shared = self.groups.iter().filter(|group| group.voters.contains(&node) && group.has(*other));
@@ -170,11 +205,11 @@ impl ClusterStatus {
         self.health != ClusterHealth::Unavailable && self.faults().len() <= usize::from(two_serve)
     }
 
-    /// Counts the voters of `group`, other than `node`, that are serving and whole.
-    fn left_without(&self, node: u32, group: &GroupLine) -> usize {
+    /// The voters of `group`, other than `node`, that are serving and whole.
+    fn left_without(&self, node: u32, group: &GroupLine) -> Vec<u32> {
         let is_whole = |voter: u32| self.wholeness(group, voter) == Wholeness::Whole;
         let serves = |voter: u32| self.nodes.iter().any(|line| line.node == voter && line.stands == NodeStands::Serving);
-        group.voters.iter().filter(|voter| **voter != node && serves(**voter) && is_whole(**voter)).count()
+        group.voters.iter().filter(|voter| **voter != node && serves(**voter) && is_whole(**voter)).copied().collect()
     }
 
     /// Whether meta has a leader.

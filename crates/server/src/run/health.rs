@@ -3,6 +3,7 @@
 mod catch_up;
 mod overview;
 mod readiness;
+mod survival;
 
 use std::sync::Arc;
 
@@ -33,6 +34,9 @@ pub fn count(metrics: &Metrics, cluster: &Cluster, replicas: &Arc<Replicas>) {
         move || Some(level.borrow().feature_level().into()),
         move || possible.borrow().nodes().values().map(NodeEntry::speaks).filter(|level| *level != 0).min().map(u64::from),
     );
+    let scored = cluster.clone();
+    metrics.register_scores(move || scored.score_verdict());
+    survival::register(metrics, cluster);
     let raft = cluster.raft().clone();
     metrics.register_log(Box::new(move || raft.log_stats()));
 }

@@ -90,7 +90,7 @@ fn no_command_releases_a_node_while_another_lacks_the_archive() {
 #[test]
 fn a_home_returns_to_its_node_only_with_the_archive() {
     let mut site = Site::new(3);
-    let preferred = site.await_status("healthy").groups[1].preferred.unwrap();
+    let preferred = within(LIMIT, "a preferred home", || site.await_status("healthy").groups[1].preferred);
     let machine = preferred as usize - 1;
     site.lose_archive(machine);
     let obstacle = site.block_fetches(machine);

@@ -1,22 +1,22 @@
 //! How healthy a cluster is, and why.
 
+use conclave_cluster::meta::REPLICAS;
 use conclave_cluster::wholeness::BEHIND_MAX;
 
 use super::{ClusterHealth, ClusterStatus, GroupLine, NodeLine, NodeStands, named};
-
-/// The number of voters in a Raft group. In a cluster with fewer nodes, every node votes.
-const VOTERS: usize = 3;
 
 impl ClusterStatus {
     /// Builds a status, and derives the health from the nodes and groups.
     pub fn new(cluster: String, told_by: u32, feature_level: u32, nodes: Vec<NodeLine>, groups: Vec<GroupLine>) -> ClusterStatus {
         let mut status = ClusterStatus { cluster, told_by, feature_level, nodes, groups, ..ClusterStatus::default() };
         status.gateway = status.nodes.iter().find(|line| line.gateway().is_some() && !line.is_away()).map(|line| line.node);
+        status.prefer_no_held_down_node();
         status.judge_leaders();
         status.judge_nodes();
         status.judge_replicas();
         status.judge_contents();
         status.judge_alarms();
+        status.survives = status.survival();
         status
     }
 
@@ -73,6 +73,10 @@ impl ClusterStatus {
     fn against(&self, line: &NodeLine) -> Option<String> {
         let node = line.node;
         Some(match line.stands {
+            NodeStands::Down | NodeStands::Silent if self.is_behind_bad_link(node) => {
+                format!("node {node} runs, but not all nodes reach it")
+            }
+            NodeStands::Down if self.is_replaced(line) => return None,
             NodeStands::Down if self.is_missed(line) => format!("node {node} is down: restart it"),
             NodeStands::Silent if self.is_missed(line) => {
                 format!("node {node} is not responding: restart it if it is not running")
@@ -92,17 +96,19 @@ impl ClusterStatus {
     /// Whether the node is an unreachable voter of a group without a leader. Such a node cannot be removed, because removal needs
     /// a quorum in each of the node's groups.
     fn is_missed(&self, line: &NodeLine) -> bool {
-        line.is_away() && self.groups.iter().any(|group| !group.is_led() && group.voters.contains(&line.node))
+        line.is_away()
+            && !self.is_behind_bad_link(line.node)
+            && self.groups.iter().any(|group| !group.is_led() && group.voters.contains(&line.node))
     }
 
     /// How many nodes belong to the cluster, and will stay in it.
-    fn members(&self) -> usize {
+    pub(super) fn members(&self) -> usize {
         let is_member = |node: &&NodeLine| !matches!(node.stands, NodeStands::Invited | NodeStands::Leaving);
         self.nodes.iter().filter(is_member).count()
     }
 
     fn judge_replicas(&mut self) {
-        let replicas = self.members().min(VOTERS);
+        let replicas = self.members().min(REPLICAS);
         let short = |group: &&GroupLine| group.voters.len() < replicas;
         let few: Vec<Option<u16>> = self.groups.iter().filter(short).map(|group| group.shard).collect();
         if !few.is_empty() {
@@ -145,6 +151,6 @@ impl ClusterStatus {
 }
 
 /// Names the groups and appends the matching verb: `shard 3 has`, or `meta and shard 3 have`.
-fn have(groups: &[Option<u16>]) -> String {
+pub(super) fn have(groups: &[Option<u16>]) -> String {
     format!("{} {}", named(groups), if groups.len() == 1 { "has" } else { "have" })
 }

@@ -22,6 +22,8 @@ impl ClusterStatus {
         self.may_stop = runs.map(|line| line.node).filter(|node| self.against_stopping(*node).is_empty()).collect();
         self.warnings = self.by_text(|line, figures| figures.warnings(&line.version, time));
         self.warnings.extend(self.by_text(|line, _| Vec::from_iter(line.gap_warning())));
+        self.warnings.extend(self.gray_warnings());
+        self.warnings.extend(self.placement_warnings());
         if let Some(age) = last_backup.map(|last| time.saturating_sub(last)).filter(|age| *age >= BACKUP_AGE_MAX) {
             let text = format!("the last backup is {} hours old; check that the backup job still runs", age / HOUR);
             self.warnings.push(text);

@@ -75,6 +75,7 @@ fn three() -> ClusterStatus {
             disk_reserve: 0,
             files_missing: 0,
             files_lost: 0,
+            score: None,
             gateway: None,
             certificate_end: Some(NOW + 80 * 24 * 3600),
             installed: None,

@@ -55,7 +55,7 @@ pub(super) async fn of(health: &Health, settings: &Settings) -> BoardSnapshot {
         }
         None => (None, Vec::new(), None),
     };
-    let can_stop = can_stop(status.as_ref(), waits.as_deref());
+    let can_stop = can_stop(health, status.as_ref(), waits.as_deref()).await;
     let (domain, service_domain) = (settings.domain.to_string(), settings.service_domain.to_string());
     let json = serde_json::to_vec(&Overview { domain, service_domain, waits, events, totals, status }).unwrap_or_default();
     BoardSnapshot { json: json.into(), can_stop }
@@ -63,12 +63,12 @@ pub(super) async fn of(health: &Health, settings: &Settings) -> BoardSnapshot {
 
 /// Checks whether this node can be stopped safely, like `conclave cluster can-stop`. `Ok` means yes. Both `Ok` and `Err` hold a
 /// message for the operator.
-fn can_stop(status: Option<&ClusterStatus>, waits: Option<&str>) -> Result<String, String> {
-    let Some(status) = status else {
+async fn can_stop(health: &Health, status: Option<&ClusterStatus>, waits: Option<&str>) -> Result<String, String> {
+    let (Some(status), Some(local)) = (status, health.standing.node()) else {
         return Err(format!("cannot tell whether this node can be stopped: it waits {}", waits.unwrap_or("for its shutdown")));
     };
     let node = status.told_by;
-    let reasons = status.against_stopping(node);
+    let reasons = status.against_stopping_after_trial(&local, node).await;
     if reasons.is_empty() {
         return Ok(format!("node {node} can be stopped"));
     }

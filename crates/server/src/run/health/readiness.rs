@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
+use conclave_cluster::scores::ScoreVerdict;
 use conclave_config::Settings;
 use conclave_node::Node;
 use conclave_node::telemetry::metrics::Metrics;
@@ -23,6 +24,9 @@ const LOOK_AGAIN: Duration = Duration::from_millis(200);
 
 /// The pause grows to a tenth of the time waited, up to this. Each poll costs the peers work, and they may be overloaded.
 const LOOK_AGAIN_MAX: Duration = Duration::from_secs(2);
+
+/// A node with a low score is not ready if it has missed a home for this long. A home behind a single cut link moves sooner.
+const HOMELESS_MAX: Duration = Duration::from_secs(10);
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub enum StartStage {
@@ -123,7 +127,12 @@ impl Health {
         if !self.has_caught_up.load(Ordering::Relaxed) {
             return Err("the replicas on this node are catching up".to_owned());
         }
-        let shards = node.cluster.meta().borrow().shards();
+
+        let meta = node.cluster.meta().borrow().clone();
+        let takes_clients = |peer: u32| meta.nodes().get(&peer).is_some_and(|entry| entry.lives && !entry.draining);
+        judge_score(&node.cluster.score_verdict(), &node.hub.homeless_for(HOMELESS_MAX), takes_clients)?;
+
+        let shards = meta.shards();
         let homeless: BTreeSet<u16> = node
             .hub
             .homeless_for(PAUSE_MAX)
@@ -141,6 +150,21 @@ fn is_home_in_vain(node: &Node, shard: u16) -> bool {
     node.hub.home_of(shard) == Some(node.cluster.me().borrow().node) && !leads()
 }
 
+/// Fails only if a node with a higher score takes clients, so scores never make all nodes unready.
+fn judge_score(verdict: &ScoreVerdict, homeless: &[u16], takes_clients: impl Fn(u32) -> bool) -> Result<(), String> {
+    if !verdict.successors.keys().copied().any(takes_clients) {
+        return Ok(());
+    }
+
+    let why = match homeless.first() {
+        _ if verdict.is_unfit && verdict.is_disk_stalled => "the disk of this node stalls".to_owned(),
+        _ if verdict.is_unfit => "this node lacks steady links to a majority of the nodes".to_owned(),
+        Some(shard) => format!("this node has a bad link, and does not reach the home of shard {shard}"),
+        None => return Ok(()),
+    };
+    Err(why)
+}
+
 /// Decides whether this node is ready. `homeless` holds the shards without a known home.
 ///
 /// If most shards lack a home, this node is cut off from the majority and is not ready. If only a few do, it stays ready: other
@@ -154,6 +178,16 @@ fn judge(homeless: &BTreeSet<u16>, shards: u16) -> Result<String, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_node_with_a_low_score_is_ready_only_while_it_serves_every_shard() {
+        let low = ScoreVerdict { successors: [(2, 2)].into(), ..ScoreVerdict::default() };
+        assert!(judge_score(&ScoreVerdict::default(), &[3], |_| true).is_ok());
+        assert!(judge_score(&low, &[], |_| true).is_ok());
+        assert!(judge_score(&low, &[3], |_| true).is_err());
+        assert!(judge_score(&low, &[3], |_| false).is_ok(), "the better node is drained");
+        assert!(judge_score(&ScoreVerdict { is_unfit: true, ..low }, &[], |_| true).is_err());
+    }
 
     #[test]
     fn only_a_node_that_misses_most_homes_is_not_ready() {

@@ -1,0 +1,147 @@
+//! What the status makes of bad links and disks. [`conclave_cluster::scores`] has the rules that find them.
+
+use conclave_cluster::scores::ScoreVerdict;
+use conclave_node::telemetry::alarms::Alarm;
+use serde::{Deserialize, Serialize};
+
+use super::{ClusterStatus, NodeFigures};
+
+const ALARMS: [Alarm; 3] = [Alarm::DiskStalled, Alarm::LinkDown, Alarm::LinkUnsteady];
+
+/// A node's score, and its view of its peers.
+#[derive(Clone, Serialize, Deserialize, PartialEq, Eq, Debug, Default)]
+#[serde(default)]
+pub struct ScoreFigures {
+    /// The number of peers to which the node has a steady link, or 0 while its disk stalls.
+    pub value: u32,
+    /// The running peers to which its link is down or unsteady.
+    pub bad_links: Vec<u32>,
+    /// The peers to which it gives no homes for now.
+    pub held_down: Vec<u32>,
+    /// Whether most links of the cluster lose or delay probes.
+    pub are_all_links_late: bool,
+}
+
+impl ScoreFigures {
+    pub fn of(verdict: &ScoreVerdict) -> Option<ScoreFigures> {
+        Some(ScoreFigures {
+            value: verdict.score?,
+            bad_links: verdict.cut.union(&verdict.unsteady).copied().collect(),
+            held_down: verdict.held_down.iter().copied().collect(),
+            are_all_links_late: verdict.are_all_links_late,
+        })
+    }
+}
+
+impl ClusterStatus {
+    pub(crate) fn is_disk_stalled(&self, node: u32) -> bool {
+        self.figures_of(node).is_some_and(|figures| figures.alarms.contains_key(Alarm::DiskStalled.name()))
+    }
+
+    /// Whether another node knows that `node` runs, but has a bad link to it.
+    pub(crate) fn is_behind_bad_link(&self, node: u32) -> bool {
+        self.scores().any(|score| score.bad_links.contains(&node))
+    }
+
+    /// Whether `node` is the worse end of a bad link between two of `voters`. Without all such nodes, the rest reach each other.
+    pub(super) fn is_worse_end(&self, node: u32, voters: &[u32]) -> bool {
+        let rank = |node: u32| (self.score_of(node).map(|score| score.value), node);
+        voters.iter().any(|other| self.is_link_bad(node, *other) && rank(node) < rank(*other))
+    }
+
+    fn is_link_bad(&self, one: u32, other: u32) -> bool {
+        let complains = |one: u32, other: u32| self.score_of(one).is_some_and(|score| score.bad_links.contains(&other));
+        complains(one, other) || complains(other, one)
+    }
+
+    /// How many of `voters` would store an entry, under the best leader among them.
+    pub(crate) fn working_together(&self, voters: &[u32]) -> usize {
+        let with_disk = || voters.iter().copied().filter(|voter| !self.is_disk_stalled(*voter));
+        let reached_by = |leader| with_disk().filter(|voter| !self.is_link_bad(leader, *voter)).count();
+        with_disk().map(reached_by).max().unwrap_or(0)
+    }
+
+    /// The alarms about links and disks, as they appear in `reasons`.
+    pub(crate) fn gray_alarms(&self) -> Vec<String> {
+        self.by_text(|_, figures| ALARMS.iter().filter_map(|alarm| figures.alarms.get(alarm.name())).cloned().collect())
+    }
+
+    /// A shard does not move to a node that its leader holds down, so nobody should wait for that.
+    pub(super) fn prefer_no_held_down_node(&mut self) {
+        let mut groups = std::mem::take(&mut self.groups);
+        for group in &mut groups {
+            if let Some(score) = group.leader.and_then(|leader| self.score_of(leader)) {
+                group.preferred.take_if(|node| score.held_down.contains(node));
+            }
+        }
+        self.groups = groups;
+    }
+
+    pub(super) fn gray_warnings(&self) -> Vec<String> {
+        let running = self.nodes.iter().filter(|line| !line.is_away()).map(|line| line.node);
+        let held_down = running.filter(|node| self.scores().any(|score| score.held_down.contains(node)));
+        let mut warnings: Vec<String> = held_down
+            .map(|node| format!("node {node} gets no homes until its links and its disk have been steady for a while"))
+            .collect();
+
+        if self.scores().any(|score| score.are_all_links_late) {
+            let text = "most links between the nodes lose or delay packets, so moving homes would not help; check the network, \
+                and the CPU of all nodes";
+            warnings.push(text.to_owned());
+        }
+        warnings
+    }
+
+    fn figures_of(&self, node: u32) -> Option<&NodeFigures> {
+        self.nodes.iter().find(|line| line.node == node)?.figures.as_ref()
+    }
+
+    fn score_of(&self, node: u32) -> Option<&ScoreFigures> {
+        self.figures_of(node)?.score.as_ref()
+    }
+
+    fn scores(&self) -> impl Iterator<Item = &ScoreFigures> {
+        self.nodes.iter().filter_map(|line| line.figures.as_ref()?.score.as_ref())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::NodeStands::{self, Serving, Silent};
+    use super::*;
+
+    /// A cluster in which node 1 reports an alarm and bad links.
+    fn status(stands: &[NodeStands], alarm: Alarm, bad_links: &[u32]) -> ClusterStatus {
+        let mut status = ClusterStatus::for_tests(stands);
+        status.nodes[0].figures = Some(NodeFigures {
+            alarms: [(alarm.name().to_owned(), "the cause".to_owned())].into(),
+            score: Some(ScoreFigures { bad_links: bad_links.to_vec(), ..ScoreFigures::default() }),
+            ..NodeFigures::default()
+        });
+        status
+    }
+
+    #[test]
+    fn a_stop_must_leave_a_majority_with_working_disks_and_links() {
+        for (size, alarm, bad_links, may_stop) in [
+            (3, Alarm::DiskStalled, &[][..], &[1][..]),
+            (3, Alarm::LinkDown, &[2], &[1, 2]),
+            (3, Alarm::LinkUnsteady, &[2, 3], &[1]),
+            (5, Alarm::DiskStalled, &[], &[1, 2, 3, 4, 5]),
+        ] {
+            let mut status = status(&vec![Serving; size], alarm, bad_links);
+            status.look_ahead(0, None);
+            assert_eq!(status.may_stop, may_stop, "{alarm:?}");
+            assert!(size == 5 || status.against_stopping(3).contains(&"node 1: the cause".to_owned()));
+        }
+    }
+
+    #[test]
+    fn a_node_behind_a_cut_link_is_no_case_for_a_salvage() {
+        let mut cut = status(&[Serving, Silent, Serving], Alarm::LinkDown, &[2]);
+        cut.groups[1].applied = None;
+
+        let reasons = ClusterStatus::new(cut.cluster, 1, 1, cut.nodes, cut.groups).reasons.join("; ");
+        assert!(reasons.contains("node 2 runs, but") && !reasons.contains("salvage"), "{reasons}");
+    }
+}
