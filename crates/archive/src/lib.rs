@@ -43,6 +43,7 @@ mod shared;
 mod sync_mark;
 #[cfg(test)]
 mod tests;
+mod ties;
 mod truncation;
 mod usage;
 mod verification;

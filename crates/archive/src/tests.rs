@@ -287,3 +287,17 @@ fn the_extent_has_the_newest_records_by_age_and_by_count() {
     archive.set_missing(Some(5)).unwrap();
     assert_eq!(archive.reader().extent(1, (0, u64::MAX), 9).unwrap().count, None);
 }
+
+#[test]
+fn the_records_of_one_time_are_found_across_segments() {
+    let dir = temp_dir();
+    let mut archive = open(dir.path());
+    let dated = |index| Record { index, time_ms: index / 20, owner: 1 + index % 2, body: vec![1; 60], ..Record::default() };
+    feed(&mut archive, &Vec::from_iter((1..50).map(dated)));
+    assert!(archive.segments().len() > 5);
+
+    let reader = archive.reader();
+    assert_eq!(reader.indexes_at(1, 1, 100).unwrap(), Vec::from_iter((20..40).step_by(2)));
+    assert_eq!(reader.indexes_at(2, 2, 4).unwrap(), [41, 43, 45, 47]);
+    assert!(reader.indexes_at(1, 3, 100).unwrap().is_empty());
+}

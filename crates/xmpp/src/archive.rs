@@ -5,10 +5,13 @@ mod account_message;
 mod page;
 mod request;
 mod source;
+mod ties;
 
 use std::collections::BTreeMap;
 
-use crate::{BareJid, Condition, Element, Encoded, Fragment, Iq, Stanza, StanzaError, StanzaName, StanzaWriter, Timestamp, ns};
+use crate::{
+    BareJid, Condition, Element, Encoded, Fragment, Iq, Stamp, Stanza, StanzaError, StanzaName, StanzaWriter, Timestamp, ns,
+};
 pub use account_message::AccountMessage;
 use page::Found;
 pub use request::{ArchiveRequest, InvalidQuery, PagePosition, Selection, form};
@@ -77,14 +80,13 @@ pub fn answer<Q: ArchiveQuery, S: MessageSource<Record = Q::Record>>(
 }
 
 fn metadata<S: MessageSource>(query: &impl ArchiveQuery, source: &Retained<S>) -> Result<Encoded, S::Damage> {
-    let end = |newest| source.page(&Wanted { newest, max: 1, ..Wanted::default() });
-    let element = |name, kept: &S::Record| {
-        let stamp = kept.time().to_string();
-        Element::new(name, ns::MAM).with("id", kept.stanza_id()).with("timestamp", &stamp)
-    };
-    let (first, last) = (end(false)?, end(true)?);
-    let ends = first.messages.first().map(|kept| element("start", kept)).into_iter();
-    let ends = ends.chain(last.messages.last().map(|kept| element("end", kept)));
+    let mut ends = Vec::new();
+    for (name, newest) in [("start", false), ("end", true)] {
+        if let Some(kept) = source.page(&Wanted { newest, max: 1, ..Wanted::default() })?.messages.first() {
+            let stamp = ties::stamp(kept, source.all)?.to_string();
+            ends.push(Element::new(name, ns::MAM).with("id", kept.stanza_id()).with("timestamp", &stamp));
+        }
+    }
     Ok(query.iq().result(Some(&Element::new("metadata", ns::MAM).with_children(ends))))
 }
 
@@ -128,7 +130,8 @@ fn wanted<S: MessageSource>(query: &impl ArchiveQuery, selection: &Selection, so
     }
     let [after_id, after, before_id, before] = places;
     let (after, before) = (after.max(after_id), [before, before_id].into_iter().flatten().min());
-    Ok(Ok(Wanted { after, before, since: selection.since, until: selection.until, newest, max: selection.max }))
+    let wanted = Wanted { after, before, newest, max: selection.max, ..Wanted::default() };
+    ties::within_times(wanted, selection, source.all).map(Ok)
 }
 
 /// The log index that the stanza id `id` refers to; `None` if the id is unknown.
@@ -191,7 +194,7 @@ fn by_ids<'a, Q: ArchiveQuery, S: MessageSource<Record = Q::Record>>(
         let Some(kept) = place.map(|place| source.at(*place)).transpose()?.flatten() else { return Ok(Err(unknown(id))) };
         if wanted.takes(&kept) && query.matches(selection, &kept) {
             count += 1;
-            has_all = has_all && found.add(&kept);
+            has_all = has_all && found.add(&kept, ties::stamp(&kept, source.all)?);
         }
     }
     (found.complete, found.count) = (has_all, (selection.max == 0).then_some(count));
@@ -199,12 +202,12 @@ fn by_ids<'a, Q: ArchiveQuery, S: MessageSource<Record = Q::Record>>(
 }
 
 /// Wraps an archived message in a `<result/>` message.
-fn result<Q: ArchiveQuery>(query: &Q, selection: &Selection, kept: &Q::Record) -> Encoded {
+fn result<Q: ArchiveQuery>(query: &Q, selection: &Selection, kept: &Q::Record, stamp: Stamp) -> Encoded {
     let mut out = String::new();
     let result = Element::new("result", ns::MAM).with_some("queryid", selection.queryid.as_deref());
     result.with("id", kept.stanza_id()).write_start(&mut out, ns::CLIENT);
     Element::new("forwarded", ns::FORWARD).write_start(&mut out, ns::MAM);
-    Element::new("delay", ns::DELAY).with("stamp", &kept.time().to_string()).write(&mut out, ns::FORWARD);
+    Element::new("delay", ns::DELAY).with("stamp", &stamp.to_string()).write(&mut out, ns::FORWARD);
     query.write(kept, &mut out);
     out.push_str("</forwarded></result>");
     StanzaWriter::new(StanzaName::Message)

@@ -21,6 +21,7 @@ use crate::client_state::{self, Held, HeldBack};
 use crate::delay::stamped;
 use crate::encoded::{Encoded, StanzaName};
 use crate::management::{Miscount, counted};
+use crate::stamp::{Stamp, TieBreaker};
 use crate::timestamp::Timestamp;
 
 /// A stanza to a session.
@@ -45,7 +46,8 @@ impl Outgoing {
 
     /// This stanza with a `<delay/>` (XEP-0203) that names `from`. `None` if the stanza needs no `<delay/>`, for example because
     /// it already has one.
-    pub fn delayed(&self, from: &str, sent: Timestamp) -> Option<Outgoing> {
+    pub fn delayed(&self, from: &str, sent: impl Into<Stamp>) -> Option<Outgoing> {
+        let sent = sent.into();
         let whole = |bytes: &Bytes| stamped(StanzaName::of(bytes)?, bytes, from, sent).map(Bytes::from);
         Some(match self {
             Outgoing::Stanza(Encoded { name, rest }) => {
@@ -158,7 +160,7 @@ pub struct Backlog {
     held_back: Option<Box<HeldBack>>,
     /// What the standby has been sent so far. `None` if no standby mirrors the backlog.
     told: Option<Box<Told>>,
-    /// `Some` if the session has been resumed at this node.
+    /// `Some` from a resumption at this node until the stanzas that waited for it are written.
     resumed: Option<Box<Resumed>>,
 }
 
@@ -169,6 +171,7 @@ struct Resumed {
     end: u64,
     /// The server's domain, which is the `from` of the `<delay/>`.
     domain: String,
+    ties: TieBreaker,
 }
 
 /// How much of the backlog the standby has been sent, and how the held-back presences have changed since then.
@@ -345,9 +348,10 @@ impl Backlog {
             self.forget(self.before + 1);
         }
         let (stanza, time) = self.stanzas.get((self.written - 1 - self.before) as usize)?;
-        let waited_for = self.resumed.as_ref().filter(|resumed| self.written <= resumed.end);
+        self.resumed.take_if(|resumed| self.written > resumed.end);
+        let delayed = self.resumed.as_deref_mut().and_then(|resumed| stanza.delayed(&resumed.domain, resumed.ties.stamp(*time)));
         // Borrow the stanza: a whole room shares it, so cloning would make the cores contend for its reference count.
-        Some(waited_for.and_then(|resumed| stanza.delayed(&resumed.domain, *time)).map_or(Cow::Borrowed(stanza), Cow::Owned))
+        Some(delayed.map_or(Cow::Borrowed(stanza), Cow::Owned))
     }
 
     /// Handles the client's acknowledgement of `h` stanzas, and discards them.
@@ -373,7 +377,7 @@ impl Backlog {
         self.acknowledge(h)?;
         self.rewind();
         self.set_active(true);
-        self.resumed = Some(Box::new(Resumed { end: self.end(), domain: domain.to_owned() }));
+        self.resumed = Some(Box::new(Resumed { end: self.end(), domain: domain.to_owned(), ties: TieBreaker::default() }));
         Ok(())
     }
 

@@ -2,18 +2,19 @@
 
 use crate::element::Element;
 use crate::encoded::StanzaName;
+use crate::stamp::Stamp;
 use crate::timestamp::Timestamp;
 use crate::{ns, start_tags};
 
 /// A `<delay/>` that says that a stanza was originally sent at `stamp`. `from` is the entity that delayed it.
-pub fn delay(from: &str, stamp: Timestamp) -> Element {
-    Element::new("delay", ns::DELAY).with("from", from).with("stamp", &stamp.to_string())
+pub fn delay(from: &str, stamp: impl Into<Stamp>) -> Element {
+    Element::new("delay", ns::DELAY).with("from", from).with("stamp", &stamp.into().to_string())
 }
 
 /// Appends a `<delay/>` as the last child of a serialized stanza. Only the end of `text` changes, so `text` may begin in the
 /// middle of the start tag. Returns `None` if the stanza is an IQ or already has a timestamp, or if `stamp` is zero (unknown).
-pub(crate) fn stamped(name: StanzaName, text: &[u8], from: &str, stamp: Timestamp) -> Option<Vec<u8>> {
-    let text = str::from_utf8(text).ok().filter(|_| name != StanzaName::Iq && stamp != Timestamp::default())?;
+pub(crate) fn stamped(name: StanzaName, text: &[u8], from: &str, stamp: Stamp) -> Option<Vec<u8>> {
+    let text = str::from_utf8(text).ok().filter(|_| name != StanzaName::Iq && stamp.time != Timestamp::default())?;
     let end = format!("</{}>", name.as_str());
     let mut out = match text.strip_suffix(&end) {
         Some(open) if has_time(open) => return None,
@@ -40,7 +41,7 @@ mod tests {
     const STAMP: &str = "<delay xmlns='urn:xmpp:delay' from='h' stamp='1970-01-01T00:00:07.000Z'/>";
 
     fn of(name: StanzaName, text: &str) -> Option<String> {
-        stamped(name, text.as_bytes(), "h", Timestamp(7000)).map(|text| String::from_utf8(text).unwrap())
+        stamped(name, text.as_bytes(), "h", Timestamp(7000).into()).map(|text| String::from_utf8(text).unwrap())
     }
 
     #[test]
@@ -60,6 +61,6 @@ mod tests {
             assert_eq!(of(StanzaName::Message, &format!("'>{content}</message>")), None, "{content}");
         }
         assert_eq!(of(StanzaName::Iq, "' type='result'/>"), None);
-        assert_eq!(stamped(StanzaName::Message, b"'/>", "h", Timestamp::default()), None);
+        assert_eq!(stamped(StanzaName::Message, b"'/>", "h", Timestamp::default().into()), None);
     }
 }

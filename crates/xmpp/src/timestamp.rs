@@ -39,7 +39,7 @@ impl Timestamp {
 
 /// Parses to nanoseconds since 1970. This avoids `jiff::Timestamp`, which cannot represent the last second of the year 9999.
 /// Clients send that time to mean "forever".
-fn nanoseconds(text: &str) -> Option<i128> {
+pub(crate) fn nanoseconds(text: &str) -> Option<i128> {
     let pieces = Pieces::parse(text).ok()?;
     let local = pieces.date().to_datetime(pieces.time()?).duration_since(jiff::civil::date(1970, 1, 1).into());
     Some(local.as_nanos() - i128::from(pieces.to_numeric_offset()?.seconds()) * 1000 * NANOSECONDS_PER_MS)

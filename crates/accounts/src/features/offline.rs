@@ -3,7 +3,7 @@
 
 use conclave_xmpp::archive::{AccountMessage, place_of};
 use conclave_xmpp::delay::delay;
-use conclave_xmpp::{BareJid, Session, Stanza, ns};
+use conclave_xmpp::{BareJid, Session, Stanza, TieBreaker, ns};
 
 use super::messages::with_stanza_id;
 use crate::planted::{self, Bug};
@@ -89,13 +89,13 @@ impl Decision {
     }
 
     /// Sends the offline message at `index` to the fetching sessions. `record` is `None` if the archive no longer has it.
-    pub fn deliver_offline(&mut self, account: &BareJid, index: u64, record: Option<&AccountMessage>) {
+    pub fn deliver_offline(&mut self, account: &BareJid, index: u64, record: Option<&AccountMessage>, ties: &mut TieBreaker) {
         let to = self.state.fetching(account);
         if to.is_empty() {
             return;
         }
         if let Some(record) = record {
-            let stanza = with_stanza_id(record).with_child(&delay(account.domain(), record.time));
+            let stanza = with_stanza_id(record).with_child(&delay(account.domain(), ties.stamp(record.time)));
             self.send(&to, Delivery::Archived { to: record.to.clone(), is_copy: to.len() > 1 }, &stanza);
         }
         // Nothing bounces from an orphaned session, so the message stays listed for the next login.

@@ -2,6 +2,7 @@
 //! requests before the entry commits.
 
 use conclave_muc::RoomTombstone;
+use conclave_xmpp::stamp::TIES_MAX;
 use conclave_xmpp::{Condition, Feature, StanzaError};
 
 use super::ahead::RequestId;
@@ -9,6 +10,11 @@ use super::context::HomeContext;
 use super::{ENTRY_BYTES_MAX, HomeOutput};
 use crate::shard::entry::{ShardChange, ShardEntry};
 use crate::wire::log;
+
+/// After this many log entries the time goes on by a millisecond, so that the messages of one millisecond can get different
+/// stamps. That matters after a failover to a slower clock, when the time stands still. The margin is for a failover that skips a
+/// step. No shard is fast enough for the steps to outrun the clock.
+const ENTRIES_PER_MS_MAX: u64 = TIES_MAX as u64 / 2;
 
 pub(super) fn too_large() -> StanzaError {
     StanzaError::new(Condition::PolicyViolation)
@@ -21,6 +27,10 @@ impl HomeContext<'_> {
         // Entries are numbered within their activation. `Activate` has number 0, and the next entry has number 1.
         let number = self.shared.ahead.proposed();
         let epoch = self.shared.epoch.unwrap_or(0);
+
+        if self.serves() && (epoch + number).is_multiple_of(ENTRIES_PER_MS_MAX) {
+            self.shared.time = self.shared.time.max(self.shard.time).plus(1);
+        }
 
         let entry = ShardEntry {
             time: self.shared.time,

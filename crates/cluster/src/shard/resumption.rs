@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use conclave_accounts::SessionChange;
 use conclave_muc::{Audience, Change, Effect, Entry, SeatChange, Seated, Seats, View};
 use conclave_xmpp::backlog::Outgoing;
-use conclave_xmpp::{Attachment, BareJid, Session};
+use conclave_xmpp::{Attachment, BareJid, Session, TieBreaker};
 
 use super::repeats::Holder;
 use super::{AppliedEntry, Shard};
@@ -90,6 +90,7 @@ impl Shard {
         }
         let (mut rooms, mut said) = (BTreeMap::<&BareJid, Seats<()>>::new(), Vec::new());
         let mut bytes_left = REPLAY_BYTES_MAX;
+        let mut ties = TieBreaker::default();
         for frame in frames {
             let earlier = said.len();
             for section in frame.sections.iter().filter(|section| own.contains(&section.room)) {
@@ -106,7 +107,7 @@ impl Shard {
                 _ => None,
             }));
             for stanza in &mut said[earlier..] {
-                if is_dated && let Some(delayed) = stanza.delayed(session.jid.domain(), frame.time) {
+                if is_dated && let Some(delayed) = stanza.delayed(session.jid.domain(), ties.stamp(frame.time)) {
                     *stanza = delayed;
                 }
                 bytes_left = bytes_left.checked_sub(stanza.len_with(0))?;

@@ -12,7 +12,7 @@ use conclave_cluster::home::HomeOutput;
 use conclave_cluster::replica::Subscription;
 use conclave_cluster::wire::delivery::Subscribe;
 use conclave_muc::Service;
-use conclave_xmpp::{Attachment, Element, Jid, Stanza, ns};
+use conclave_xmpp::{Attachment, Element, Jid, Stanza, TieBreaker, ns};
 use proptest::prelude::*;
 
 use crate::bench;
@@ -94,13 +94,15 @@ proptest! {
             }
             edge.deliver(edge.have().unwrap_or(0), frame, &table, &mut out).unwrap();
             let live = table.sent.take().into_iter();
-            sent.extend(live.map(|(to, stanza)| (to, stanza.delayed("h", frame.time).unwrap_or(stanza))));
+            sent.extend(live.map(|(to, stanza)| (to, stanza, frame.time)));
             sent_until.push((frame.index.unwrap(), sent.len()));
         }
         prop_assert!(!sent.is_empty());
         for (after, skipped) in sent_until {
             for session in PEOPLE.map(session) {
-                let later = sent[skipped..].iter().filter(|(to, _)| *to == session).map(|(_, stanza)| stanza.clone());
+                let mut ties = TieBreaker::default();
+                let later = sent[skipped..].iter().filter(|(to, ..)| *to == session);
+                let later = later.map(|(_, stanza, time)| stanza.delayed("h", ties.stamp(*time)).unwrap_or(stanza.clone()));
                 prop_assert_eq!(bench.replica.shard().said_to(&session, after), Some(later.collect()), "{} after {}", session.jid, after);
             }
         }

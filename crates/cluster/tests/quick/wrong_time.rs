@@ -7,6 +7,7 @@ use conclave_cluster::replica::driver::{KnownLeader, Moment, ReplicaDriver, Repl
 use conclave_cluster::wire::log;
 use conclave_muc::Service;
 use conclave_xmpp::Timestamp;
+use conclave_xmpp::stamp::TIES_MAX;
 
 use crate::bench::{Bench, HERE, join, open, say};
 
@@ -72,4 +73,18 @@ fn a_home_logs_the_clock_gaps_of_its_node() {
 fn a_cluster_with_older_nodes_does_not_rewind() {
     let (bench, right) = a_year_ahead(6);
     assert!(!bench.replica.may_rewind(right));
+}
+
+#[test]
+fn homes_whose_time_stands_still_never_run_out_of_stamps() {
+    let (mut bench, right) = a_year_ahead(7);
+    for _ in 0..6 {
+        bench.ask_each("ann", (0..TIES_MAX / 5).map(|_| say("again")));
+        bench.begin_again(0);
+    }
+
+    let times: Vec<Timestamp> = bench.kept().iter().map(|kept| kept.message.time).collect();
+    assert!(times.len() > TIES_MAX && times.is_sorted());
+    assert!(times.chunk_by(|one, next| one == next).all(|tied| tied.len() <= TIES_MAX));
+    assert_eq!(times.last(), Some(&right.plus(YEAR + 2)));
 }

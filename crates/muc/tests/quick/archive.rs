@@ -356,3 +356,41 @@ fn the_next_account_of_a_name_has_no_claim_on_the_messages_of_the_former_one() {
     let retract = say("ann", &format!("<retract xmlns='urn:xmpp:message-retract:1' id='{said}'/>"));
     assert!(stage.play(&retract).contains("only your own messages"));
 }
+
+/// The fractions of the seconds in the stamps of the results.
+fn fractions(stage: &mut Stage, query: &str) -> String {
+    let answer = stage.play(&ask("owner", query));
+    let stamps = answer.split(" stamp='2023-11-14T22:13:20.").skip(1);
+    stamps.map(|rest| rest.split_once('Z').unwrap().0).collect::<Vec<_>>().join(" ")
+}
+
+#[test]
+fn the_messages_of_a_burst_have_rising_stamps_in_every_query() {
+    let mut stage = Stage::opened();
+    stage.play(&join("ann", "Ann"));
+    for (who, millisecond) in [("owner", 1), ("owner", 2), ("ann", 2), ("owner", 2), ("ann", 3)] {
+        stage.now = Timestamp(1_700_000_000_000 + millisecond);
+        stage.play(&say(who, "<body>hi</body>"));
+    }
+    let middle = stage.kept[2].message.stanza_id.to_string();
+    let at = |var, fraction| form(var, &format!("2023-11-14T22:13:20.{fraction}Z"));
+
+    for (query, expected) in [
+        (String::new(), "001 002000 002001 002002 003"),
+        (page("<max>2</max>"), "001 002000"),
+        (page("<max>2</max><before/>"), "002002 003"),
+        (page(&format!("<max>1</max><after>{middle}</after>")), "002002"),
+        (form("ids", &middle), "002001"),
+        (form("with", "r@c/Ann"), "002001 003"),
+        (at("start", "002"), "002000 002001 002002 003"),
+        (at("start", "002001"), "002001 002002 003"),
+        (at("start", "0020011"), "002002 003"),
+        (at("start", "002003"), "003"),
+        (at("end", "002"), "001 002000 002001 002002"),
+        (at("end", "002000"), "001 002000"),
+        (at("end", "0020019"), "001 002000 002001"),
+        (at("end", "002001") + &page("<max>1</max><before/>"), "002001"),
+    ] {
+        assert_eq!(fractions(&mut stage, &query), expected, "{query}");
+    }
+}

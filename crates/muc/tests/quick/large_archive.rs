@@ -88,6 +88,10 @@ impl MessageSource for Counting<'_> {
         self.0.at(index)
     }
 
+    fn indexes_at(&self, time: conclave_xmpp::Timestamp) -> Result<Vec<u64>, Infallible> {
+        self.0.indexes_at(time)
+    }
+
     fn imported(&self, _: &[&str]) -> Result<std::collections::BTreeMap<String, u64>, Self::Damage> {
         Ok([].into())
     }

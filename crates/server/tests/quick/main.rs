@@ -41,6 +41,7 @@ mod proxy_protocol;
 mod resuming;
 mod scenarios;
 mod serve;
+mod stamps;
 mod terminal;
 mod tls;
 mod two_devices;

@@ -3,9 +3,9 @@
 use compact_str::CompactString;
 
 use super::source::{Retained, SCANNED_AT_ONCE};
-use super::{ArchiveQuery, ArchiveRecord, MessagePage, MessageSource, PagePosition, Selection, Wanted, result};
+use super::{ArchiveQuery, ArchiveRecord, MessagePage, MessageSource, PagePosition, Selection, Wanted, result, ties};
 use crate::element::escaped_len;
-use crate::{Element, Encoded, ns};
+use crate::{Element, Encoded, Stamp, ns};
 
 /// The maximum size of one page's stanzas, in bytes as the client receives them. A larger page ends early, so that one reply
 /// never fills the client's queue.
@@ -43,7 +43,7 @@ impl<'a, Q: ArchiveQuery> Found<'a, Q> {
     ) -> Result<Found<'a, Q>, S::Damage> {
         let (query, selection) = (self.query, self.selection);
         let max = if query.filters(selection) { Q::SCANNED_MAX } else { selection.max };
-        let (complete, reached) = search(wanted, max, source, |kept| !query.matches(selection, kept) || self.add(kept))?;
+        let (complete, reached) = search(wanted, max, source, |page| self.add_matches(page, wanted.newest, source.all))?;
         let count = source.extent.count.filter(|_| selection.takes_all());
         Ok(Found { complete, reached, count, ..self })
     }
@@ -55,20 +55,40 @@ impl<'a, Q: ArchiveQuery> Found<'a, Q> {
         source: &Retained<S>,
     ) -> Result<Found<'a, Q>, S::Damage> {
         let mut count = 0;
-        let (is_all, _) = search(wanted, Q::SCANNED_MAX, source, |kept| {
-            count += u64::from(self.query.matches(self.selection, kept));
-            true
+        let (is_all, _) = search(wanted, Q::SCANNED_MAX, source, |page| {
+            count += page.iter().filter(|kept| self.query.matches(self.selection, kept)).count() as u64;
+            Ok(true)
         })?;
         Ok(Found { complete: is_all && count == 0, count: is_all.then_some(count), ..self })
     }
 
+    /// Adds the matches among consecutive messages. Returns false if not all of them fit.
+    fn add_matches<S: MessageSource<Record = Q::Record>>(
+        &mut self,
+        messages: &[Q::Record],
+        is_backwards: bool,
+        source: &S,
+    ) -> Result<bool, S::Damage> {
+        let mut places: Vec<usize> =
+            (0..messages.len()).filter(|at| self.query.matches(self.selection, &messages[*at])).collect();
+        if places.is_empty() {
+            return Ok(true);
+        }
+        if is_backwards {
+            places.reverse();
+        }
+
+        let stamps = ties::stamps(messages, source)?;
+        Ok(places.into_iter().all(|at| self.add(&messages[at], stamps[at])))
+    }
+
     /// Adds a message, or returns false if the page is full. The first message may exceed the byte limit; otherwise no client
     /// could page past it.
-    pub fn add(&mut self, kept: &Q::Record) -> bool {
+    pub fn add(&mut self, kept: &Q::Record, stamp: Stamp) -> bool {
         if self.results.len() >= self.selection.max {
             return false;
         }
-        let stanza = result(self.query, self.selection, kept);
+        let stanza = result(self.query, self.selection, kept, stamp);
         self.bytes += stanza.len_with(self.query.iq().head.from.as_ref().map_or(0, |asker| escaped_len(asker.as_str())));
         let fits = self.bytes <= PAGE_BYTES_MAX || self.results.is_empty();
         self.results.extend(fits.then(|| (kept.stanza_id().into(), stanza)));
@@ -102,26 +122,25 @@ impl<'a, Q: ArchiveQuery> Found<'a, Q> {
 }
 
 /// Visits up to `max` messages in the direction of the query, until `visit` returns false. Returns `(complete, id of the last
-/// message read)`. `complete` means that `visit` accepted every message in the range `wanted`.
+/// message read)`. `complete` means that `visit` accepted every message in the range `wanted`. `visit` gets
+/// the messages in batches, each with its oldest message first.
 fn search<S: MessageSource>(
     mut wanted: Wanted,
     max: usize,
     source: &Retained<S>,
-    mut visit: impl FnMut(&S::Record) -> bool,
+    mut visit: impl FnMut(&[S::Record]) -> Result<bool, S::Damage>,
 ) -> Result<(bool, Option<CompactString>), S::Damage> {
     let (mut left, mut bytes) = (max, 0);
     loop {
         wanted.max = left.min(SCANNED_AT_ONCE);
         left -= wanted.max;
-        let MessagePage { mut messages, complete } = source.page(&wanted)?;
+        let MessagePage { messages, complete } = source.page(&wanted)?;
         wanted.pass(&messages);
-        if wanted.newest {
-            messages.reverse();
-        }
         bytes += messages.iter().map(ArchiveRecord::bytes).sum::<usize>();
-        let took_all = messages.iter().all(&mut visit);
+        let took_all = visit(&messages)?;
         if complete || !took_all || left == 0 || bytes >= LOOKED_AT_BYTES_MAX {
-            return Ok((complete && took_all, messages.last().map(|kept| kept.stanza_id().into())));
+            let reached = if wanted.newest { messages.first() } else { messages.last() };
+            return Ok((complete && took_all, reached.map(|kept| kept.stanza_id().into())));
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::stanza::ID_BYTES_MAX;
 use crate::{
-    Condition, DataForm, Element, Field, FieldKind, FormError, FormKind, IqKind, Jid, Limit, StanzaError, Timestamp, TooLong, ns,
+    Condition, DataForm, Element, Field, FieldKind, FormError, FormKind, IqKind, Jid, Limit, Stamp, StanzaError, TooLong, ns,
     result_set,
 };
 
@@ -32,9 +32,9 @@ pub struct Selection {
     /// The client's id for the query. Each result message repeats it.
     pub queryid: Option<String>,
     /// Excludes messages before this time.
-    pub since: Option<Timestamp>,
+    pub since: Option<Stamp>,
     /// Excludes messages after this time.
-    pub until: Option<Timestamp>,
+    pub until: Option<Stamp>,
     /// Selects only messages after the one with this stanza id.
     pub after_id: Option<String>,
     /// Selects only messages before the one with this stanza id.
@@ -170,7 +170,7 @@ fn selection(query: &Element, is_issued: impl Fn(&str) -> bool) -> Result<Select
         let value = field(var)?.map(Field::value).transpose()?;
         Ok(value.filter(|value| !value.is_empty()).map(str::to_owned))
     };
-    let time = |var: &str, parse: fn(&str) -> Option<Timestamp>| -> Result<Option<Timestamp>, FormError> {
+    let time = |var: &str, parse: fn(&str) -> Option<Stamp>| -> Result<Option<Stamp>, FormError> {
         let read =
             |text: String| parse(&text).ok_or_else(|| FormError::new(var, "must be a timestamp such as 2026-01-31T14:05:09Z"));
         text(var)?.map(read).transpose()
@@ -188,8 +188,8 @@ fn selection(query: &Element, is_issued: impl Fn(&str) -> bool) -> Result<Select
     let bounds = [after_id.as_ref(), before_id.as_ref(), paged_from].into_iter().flatten();
     Ok(Selection {
         queryid: query.attribute("queryid").map(str::to_owned),
-        since: time("start", Timestamp::parse_lower_bound)?,
-        until: time("end", Timestamp::parse)?,
+        since: time("start", Stamp::parse_start)?,
+        until: time("end", Stamp::parse_end)?,
         issued: bounds.filter(|id| is_issued(id)).cloned().collect(),
         after_id,
         before_id,

@@ -5,6 +5,7 @@ use std::convert::Infallible;
 
 use super::ArchiveRecord;
 use crate::Timestamp;
+use crate::stamp::TIES_MAX;
 
 /// The retention limits of an archive. Queries do not see messages beyond them.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -60,6 +61,8 @@ pub trait MessageSource {
     fn page(&self, wanted: &Wanted) -> Result<MessagePage<Self::Record>, Self::Damage>;
     /// The message with this log index.
     fn at(&self, index: u64) -> Result<Option<Self::Record>, Self::Damage>;
+    /// The log indexes of the first [`TIES_MAX`] messages that have exactly this time, ascending.
+    fn indexes_at(&self, time: Timestamp) -> Result<Vec<u64>, Self::Damage>;
     /// The log indexes of those messages with these stanza ids that came from another server.
     fn imported(&self, ids: &[&str]) -> Result<BTreeMap<String, u64>, Self::Damage>;
 
@@ -86,6 +89,10 @@ impl<R: ArchiveRecord> MessageSource for InMemory<'_, R> {
 
     fn at(&self, index: u64) -> Result<Option<R>, Infallible> {
         Ok(self.0.iter().find(|kept| kept.index() == index).cloned())
+    }
+
+    fn indexes_at(&self, time: Timestamp) -> Result<Vec<u64>, Infallible> {
+        Ok(self.0.iter().filter(|kept| kept.time() == time).take(TIES_MAX).map(|kept| kept.index()).collect())
     }
 
     fn imported(&self, ids: &[&str]) -> Result<BTreeMap<String, u64>, Infallible> {

@@ -138,3 +138,16 @@ fn the_presences_of_an_accounts_other_sessions_do_not_wake_a_phone() {
     };
     assert_eq!([push(""), push(" type='unavailable'"), push(" type='error'")], [0, 0, 2]);
 }
+
+#[test]
+fn a_burst_that_waited_for_a_resumption_gets_rising_stamps() {
+    let stanza = Outgoing::Whole("<message to='a@h'/>".into());
+    let time = Timestamp(1000);
+    let mut backlog = Backlog::new(3);
+    backlog.begin_counting();
+    (0..3).for_each(|_| backlog.push(stanza.clone(), time));
+    backlog.resume(0, "h").unwrap();
+
+    let stamps = [time.into(), Stamp::tied(time, 1), Stamp::tied(time, 2)];
+    assert_eq!(written(&mut backlog, ROOMY), stamps.map(|stamp| stanza.delayed("h", stamp).unwrap()));
+}

@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use conclave_accounts::features::offline::Untaken;
-use conclave_xmpp::BareJid;
 use conclave_xmpp::archive::AccountMessage;
+use conclave_xmpp::{BareJid, TieBreaker};
 
 use super::Accounts;
 use super::decisions::BATCH_BYTES;
@@ -89,13 +89,14 @@ impl Accounts {
         // During the read, the account may have been deleted, or a Bind2 login may have taken the messages over.
         let listed = home.shard.sessions.data(&account).offline;
         let mut messages = messages.iter().filter(|(index, _)| listed.get(index).is_some()).peekable();
+        let mut ties = TieBreaker::default();
 
         while messages.peek().is_some() {
             self.decide(home, |decision| {
                 while decision.weight() < BATCH_BYTES
                     && let Some((index, message)) = messages.next()
                 {
-                    decision.deliver_offline(&account, *index, message.as_ref());
+                    decision.deliver_offline(&account, *index, message.as_ref(), &mut ties);
                 }
             });
         }
