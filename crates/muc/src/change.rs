@@ -356,6 +356,8 @@ pub struct WholeRoom {
 /// A groupchat message from the room itself.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Announcement {
+    /// The nick under which the message appears. No occupant has it.
+    pub nick: Option<Nick>,
     /// The message id that the author assigned. The room remembers recent ids, and does not broadcast a retry with the same id.
     pub id: Option<CompactString>,
     /// The child elements of the message.

@@ -13,6 +13,7 @@ use crate::change::Destruction;
 use crate::config::short_name;
 pub use crate::features::admin::REASON;
 pub use crate::features::announcement::ID as SAY_ID;
+pub use crate::features::mediated_invitation::invitation_from;
 use crate::moving::BATCH_MESSAGES_MAX;
 use crate::{Context, Outcome, Refusal, RequestBody, Room, RoomRequest};
 
@@ -103,6 +104,8 @@ pub enum ServiceRequest {
         body: String,
         /// An idempotency key: the room does not broadcast a second message with the same id.
         id: Option<String>,
+        /// The nick under which the message appears.
+        nick: Option<String>,
     },
     /// Build an invitation to the room. If the room is members-only and the invitee is not a member, this takes two requests: the
     /// first grants membership and gets an empty result, and the second gets the invitation.
@@ -184,7 +187,11 @@ impl ServiceRequest {
                 let item = Element::new("item", ns::MUC_ADMIN).with("nick", nick).with("role", "none");
                 (IqKind::Set, admin(item.with_children(admin_reason(reason))))
             }
-            ServiceRequest::Say { body, id } => (IqKind::Set, own("say").with_some("id", id.as_deref()).with_text(body)),
+            ServiceRequest::Say { body, id, nick } => {
+                // The home of an older version refuses an unknown name, but would ignore an unknown attribute.
+                let say = nick.as_ref().map_or_else(|| own("say"), |nick| own("say-as").with("nick", nick));
+                (IqKind::Set, say.with_some("id", id.as_deref()).with_text(body))
+            }
             ServiceRequest::Invite { jid, reason } => {
                 (IqKind::Set, own("invite").with("jid", jid.as_str()).with_some("reason", reason.as_deref()))
             }

@@ -327,10 +327,15 @@ impl Existing {
     /// The occupant id (XEP-0421): a keyed hash that is stable for an account as long as the room exists. A later account with
     /// the same name gets a different id.
     pub fn occupant_id(&self, jid: &BareJid) -> Arc<str> {
-        let hash = match self.generations.get(jid) {
-            Some(generation) => keyed_hash(&self.occupant_key, &format!("{jid} {generation}")),
-            None => keyed_hash(&self.occupant_key, jid.as_str()),
-        };
+        match self.generations.get(jid) {
+            Some(generation) => self.occupant_id_of(&format!("{jid} {generation}")),
+            None => self.occupant_id_of(jid.as_str()),
+        }
+    }
+
+    /// The occupant id for a text that names one sender.
+    pub(crate) fn occupant_id_of(&self, sender: &str) -> Arc<str> {
+        let hash = keyed_hash(&self.occupant_key, sender);
         format!("{:032x}", u128::from_be_bytes(std::array::from_fn(|at| hash[at]))).into()
     }
 }

@@ -166,6 +166,10 @@ features! {
     Repair = 14,
     /// `shard_replicas`.
     ReplicaCount = 14,
+    /// Posted messages with a nick.
+    AnnouncementNicks = 14,
+    /// The adoption of a dead node's sessions without push.
+    Adoption = 14,
 }
 
 impl Feature {

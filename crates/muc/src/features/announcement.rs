@@ -1,12 +1,13 @@
-//! Announcements: groupchat messages that the service sends on behalf of operators. They come from the room's bare JID.
+//! Announcements: groupchat messages that the service sends on behalf of operators. They come from the room's bare JID, or
+//! from a nick, without which some clients do not show them.
 
 use std::sync::Arc;
 
-use conclave_xmpp::{Element, Fragment, Limit, ns};
+use conclave_xmpp::{Condition, Element, Feature, Fragment, Limit, Nick, ns};
 
 use crate::change::{Announcement, Change, Entry};
 use crate::effect::{Audience, Effect, GroupchatMessage, What};
-use crate::features::{by_service, history, message};
+use crate::features::{by_service, history, message, nickname};
 use crate::refusal::Refusal;
 use crate::request::RoomIq;
 use crate::room::{Outcome, Room};
@@ -33,16 +34,36 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     }
     let content = Fragment::of([&Element::new("body", ns::CLIENT).with_text(&text)]);
     message::check_size(&content, iq.context)?;
-    Ok(Outcome::Log(Change::Announce(Announcement { id: id.map(Into::into), content })))
+    let nick = iq.payload.attribute("nick").map(|asked| free_nick(iq, asked)).transpose()?;
+    Ok(Outcome::Log(Change::Announce(Announcement { nick, id: id.map(Into::into), content })))
+}
+
+/// Checks the nick like that of a newcomer, so that an announcement cannot pass for a user's message.
+fn free_nick(iq: &RoomIq, asked: &str) -> Result<Nick, Refusal> {
+    iq.context.check_level(Feature::AnnouncementNicks)?;
+    let nick = Nick::parse(asked).map_err(nickname::refusal)?.as_read();
+    let service = iq.request.session.jid.to_bare();
+    nickname::check_new(None, &service, &nick)?;
+
+    let is_used = nickname::other_bearer(iq.existing, &service, &nick).is_some();
+    if is_used || nickname::is_reserved_for_others(iq.existing, &service, &nick) {
+        return Err(Refusal::new(
+            Condition::Conflict,
+            format!("a user has or has reserved the nick \"{nick}\"; choose another one"),
+        ));
+    }
+    Ok(nick)
 }
 
 pub(crate) fn apply(room: &mut Room, announcement: &Announcement, entry: &Entry) -> Vec<Effect> {
     let address = room.jid().clone();
     let Some(existing) = room.existing.as_deref_mut() else { return Vec::new() };
+    // No account has this id, so a user who takes the nick later cannot correct or retract the message.
+    let occupant_id = announcement.nick.as_ref().map(|nick| existing.occupant_id_of(address.with_nick(nick).as_str()));
     let message = Arc::new(GroupchatMessage {
         room: address,
-        nick: None,
-        occupant_id: None,
+        nick: announcement.nick.clone(),
+        occupant_id,
         id: announcement.id.clone(),
         stanza_id: existing.stanza_id(entry, true, None),
         lang: None,

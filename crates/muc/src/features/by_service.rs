@@ -33,7 +33,7 @@ pub(crate) fn decide(
         "head" => Ok(import::head(iq)),
         "import" => import::decide_messages(iq),
         "import-subject" => import::decide_subject(iq),
-        "say" => announcement::decide(iq),
+        "say" | "say-as" => announcement::decide(iq),
         "invite" => invitation::decide(iq),
         "destroy" => idle::destroy(room, asked, context),
         _ => Err(Refusal::service_unavailable("the room does not support this request")),

@@ -127,8 +127,7 @@ fn memberships(
     Ok(Some(Moderation { is_noted: is_admin, ..moderation }))
 }
 
-/// Builds the invitation message for the invitee. It includes a body and a XEP-0249 element as fallbacks for clients that do not
-/// support §7.8.2.
+/// Builds the invitation message for the invitee.
 fn message(
     room: &Room,
     existing: &Existing,
@@ -142,22 +141,30 @@ fn message(
         true => request.session.jid.to_string(),
         false => room.jid().with_nick(&inviter.nick).to_string(),
     };
-    let user = |name| Element::new(name, ns::MUC_USER);
-    let continued = invitation.continued.map(|chat| user("continue").with_some("thread", chat.attribute("thread")));
-    let invite = user("invite").with("from", &from).with_child(user("reason").with_text(reason)).with_children(continued);
-    let password = existing.config.secret.as_deref().map(|secret| user("password").with_text(secret));
-    let because = if reason.is_empty() { String::new() } else { format!(" ({reason})") };
-    let body = format!("{from} invited you to the room {jid}{because}");
-    // The same invitation in the form of a direct invitation (XEP-0249 §2).
     let direct = Element::new("x", ns::CONFERENCE)
         .with("jid", jid)
         .with_some("password", existing.config.secret.as_deref())
         .with_some("reason", Some(reason.as_str()).filter(|reason| !reason.is_empty()))
         .with_some("continue", invitation.continued.map(|_| "true"))
         .with_some("thread", invitation.continued.and_then(|chat| chat.attribute("thread")));
-    let payloads =
-        vec![user("x").with_child(invite).with_children(password), Element::new("body", ns::CLIENT).with_text(&body), direct];
+    let payloads = invitation_from(&from, direct);
     MessageStanza { head: head(invitation.to.clone(), stanza.head.id.clone()), kind: MessageKind::Normal, payloads }
+}
+
+/// The payloads of a mediated invitation that says the same as `direct` (XEP-0249 §2), and names the inviter. They include a body
+/// and `direct` as fallbacks for clients that do not support §7.8.2.
+pub fn invitation_from(from: &str, direct: Element) -> Vec<Element> {
+    let room = direct.attribute("jid").unwrap_or_default();
+    let reason = direct.attribute("reason").unwrap_or_default();
+
+    let user = |name| Element::new(name, ns::MUC_USER);
+    let continued = direct.attribute("continue").map(|_| user("continue").with_some("thread", direct.attribute("thread")));
+    let invite = user("invite").with("from", from).with_child(user("reason").with_text(reason)).with_children(continued);
+    let password = direct.attribute("password").map(|secret| user("password").with_text(secret));
+
+    let because = if reason.is_empty() { String::new() } else { format!(" ({reason})") };
+    let body = format!("{from} invited you to the room {room}{because}");
+    vec![user("x").with_child(invite).with_children(password), Element::new("body", ns::CLIENT).with_text(&body), direct]
 }
 
 /// The error for the inviter if the invitation is not delivered. It does not reveal whether the invitee blocks the inviter.

@@ -2,10 +2,10 @@
 
 use conclave_muc::change::Destruction;
 use conclave_muc::service_request::{Listed, NS, RoomOptions, ServiceRequest, ShownOption};
-use conclave_xmpp::{BareJid, Stanza, Timestamp};
+use conclave_xmpp::{BareJid, Feature, Stanza, Timestamp};
 use expect_test::expect;
 
-use crate::stage::{Stage, join, list};
+use crate::stage::{Stage, admin, join, list};
 
 const HOUR_MS: u64 = 3_600_000;
 const DAY_MS: u64 = 24 * HOUR_MS;
@@ -25,7 +25,11 @@ fn create(given: &[(&str, &[&str])], affiliations: &[(&str, &str)]) -> ServiceRe
 }
 
 fn say(body: &str, id: Option<&str>) -> ServiceRequest {
-    ServiceRequest::Say { body: body.to_owned(), id: id.map(str::to_owned) }
+    ServiceRequest::Say { body: body.to_owned(), id: id.map(str::to_owned), nick: None }
+}
+
+fn say_as(nick: &str) -> ServiceRequest {
+    ServiceRequest::Say { body: "news".to_owned(), id: None, nick: Some(nick.to_owned()) }
 }
 
 fn kick(nick: &str) -> ServiceRequest {
@@ -289,4 +293,39 @@ fn a_cluster_of_a_lower_level_says_what_it_lacks() {
     let said = serve(&mut stage, &[say("hi", None), destroy_if_idle(1), create(&[], &[])]);
     assert_eq!(said.matches("`conclave cluster upgrade`").count(), 3, "{said}");
     assert!(stage.serve(&kick("Owner")).contains("<status code='307'/>"), "the log of every level has this");
+}
+
+#[test]
+fn a_posted_message_may_have_any_nick_but_a_user_s() {
+    let mut stage = Stage::opened();
+    stage.play(&admin("owner", "<item jid='ann@h' affiliation='member' nick='Ann'/>"));
+    for (nick, expected) in [
+        (" Herald", "owner < <message from='r@c/Herald'"),
+        ("Owner", "<conflict/>"),
+        ("Owner ", "<conflict/>"),
+        ("Ann", "<conflict/>"),
+        ("", "<jid-malformed/>"),
+        (" ", "visible character"),
+        ("..", "dots"),
+    ] {
+        let said = stage.serve(&say_as(nick));
+        assert!(said.contains(expected), "{nick:?}: {said}");
+    }
+
+    stage.service.feature_level = Feature::AnnouncementNicks.level() - 1;
+    assert!(stage.serve(&say_as("Herald")).contains("`conclave cluster upgrade`"));
+    assert_eq!(stage.kept.len(), 1);
+}
+
+#[test]
+fn who_takes_the_nick_of_a_posted_message_has_no_claim_on_it() {
+    let mut stage = Stage::opened();
+    stage.serve(&say_as("Herald"));
+    let posted = stage.kept[0].clone();
+    assert!(posted.message.occupant_id.is_some() && posted.sender.is_none());
+
+    stage.play(&join("bob", "Herald"));
+    let retract = format!("<retract xmlns='urn:xmpp:message-retract:1' id='{}'/>", posted.message.stanza_id);
+    let said = stage.play(&format!("bob: <message to='r@c' type='groupchat'>{retract}</message>"));
+    assert!(said.contains("only your own messages"), "{said}");
 }

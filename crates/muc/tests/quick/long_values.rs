@@ -40,7 +40,10 @@ const LIMITS: &[Row] = &[
     ("a message id may have at most N bytes", 1024, |stage, n| say(stage, &naming("replace", ns::CORRECT, n))),
     ("a message id may have at most N bytes", 1024, |stage, n| say(stage, &naming("retract", ns::RETRACT, n))),
     ("a message id may have at most N characters", 255, |stage, n| {
-        stage.serve(&ServiceRequest::Say { body: "hi".into(), id: Some(text(n)) })
+        stage.serve(&ServiceRequest::Say { body: "hi".into(), id: Some(text(n)), nick: None })
+    }),
+    ("a nickname may have at most N characters", 128, |stage, n| {
+        stage.serve(&ServiceRequest::Say { body: "hi".into(), id: None, nick: Some(text(n)) })
     }),
     ("a reason may have at most N characters", 1000, |stage, n| {
         stage.play(&admin("owner", &format!("<item nick='Ann' role='none'>{}</item>", reason(n))))

@@ -7,10 +7,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_cluster::delivery::request::RequestKind;
-use conclave_muc::service_request::ServiceRequest;
+use conclave_muc::service_request::{ServiceRequest, invitation_from};
 use conclave_node::sessions::hub::Hub;
 use conclave_node::sessions::session::proxy_requests::ask_as;
-use conclave_xmpp::{BareJid, Condition, Element, Head, Jid, Message, MessageKind, Stanza, StanzaError, ns, stanza_text};
+use conclave_xmpp::{
+    BareJid, Condition, Element, Feature, Head, Jid, Message, MessageKind, Stanza, StanzaError, ns, stanza_text,
+};
 use tokio::time::{Instant, sleep};
 
 use super::{AdminError, Reason};
@@ -96,10 +98,25 @@ fn payloads(answer: &[u8], room: &BareJid) -> Result<Vec<Element>, NotDone> {
 }
 
 /// Sends an invitation to an account, in the name of the room. Returns whether any session of the account received it.
-pub async fn invite(hub: &Arc<Hub>, room: &BareJid, to: &BareJid, invitation: Element) -> Result<bool, NotDone> {
+pub async fn invite(
+    hub: &Arc<Hub>,
+    room: &BareJid,
+    to: &BareJid,
+    inviter: Option<&BareJid>,
+    invitation: Element,
+) -> Result<bool, NotDone> {
+    let mut payloads = match inviter {
+        Some(inviter) => invitation_from(inviter.as_str(), invitation),
+        None => vec![invitation],
+    };
+    // The invitee's home checks its blocklist for the inviter, and removes the element.
+    if hub.service().has(Feature::AccountData) && !hub.service().domains.is_remote(to) {
+        payloads.extend(inviter.map(|inviter| Element::new("inviter", ns::INVITER).with("jid", inviter.as_str())));
+    }
+
     let to = Jid::from(to.clone());
     let head = Head { to: Some(to.clone()), ..Head::default() };
-    let stanza = Stanza::Message(Message { head, kind: MessageKind::Normal, payloads: vec![invitation] });
+    let stanza = Stanza::Message(Message { head, kind: MessageKind::Normal, payloads });
     let account = to.to_bare();
     // An empty response means that the invitation did not bounce, so a session received it.
     Ok(exchange(hub, room, &account, stanza, |stanza| hub.request_to_user(room, to, stanza)).await?.is_empty())

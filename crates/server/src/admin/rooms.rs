@@ -17,6 +17,8 @@ use crate::http::api::schema::Affiliation;
 #[tonic::async_trait]
 pub trait Rooms: Send + Sync {
     fn domains(&self) -> Domains;
+    /// Whether the account exists here, or belongs to another server.
+    fn may_exist(&self, account: &BareJid) -> bool;
     async fn list(&self) -> Result<Vec<RoomRow>, String>;
     /// Describes a room and its home. The result names the shard's home even if the room does not exist.
     async fn show(&self, room: BareJid) -> Result<RoomShown, String>;
@@ -24,7 +26,7 @@ pub trait Rooms: Send + Sync {
     async fn act(&self, room: BareJid, request: ServiceRequest) -> Result<Result<Option<Element>, NotDone>, String>;
     async fn search(&self, search: Search) -> Result<Vec<FoundRoom>, String>;
     /// Sends an invitation from the room. Returns whether the account took it.
-    async fn invite(&self, room: BareJid, to: BareJid, invitation: Element) -> Result<bool, String>;
+    async fn invite(&self, room: BareJid, to: BareJid, inviter: Option<BareJid>, invitation: Element) -> Result<bool, String>;
 }
 
 impl dyn Rooms + '_ {

@@ -22,6 +22,10 @@ impl Rooms for Node {
         }
     }
 
+    fn may_exist(&self, account: &BareJid) -> bool {
+        self.accounts.exists(account) || self.hub.service().domains.is_remote(account)
+    }
+
     async fn list(&self) -> Result<Vec<RoomRow>, String> {
         let rooms = self.hub.rooms().await.map_err(|shards| {
             format!("cannot list all rooms: no response from the homes of shards {}; retry", ranges(&shards))
@@ -45,8 +49,7 @@ impl Rooms for Node {
 
     async fn act(&self, room: BareJid, request: ServiceRequest) -> Result<Result<Option<Element>, NotDone>, String> {
         if let ServiceRequest::Invite { jid, .. } = &request
-            && !self.accounts.exists(jid)
-            && !self.hub.service().domains.is_remote(jid)
+            && !self.may_exist(jid)
         {
             let text = format!("there is no account {jid}");
             return Ok(Err(NotDone::Refused { condition: Condition::ItemNotFound, text }));
@@ -70,8 +73,8 @@ impl Rooms for Node {
         })
     }
 
-    async fn invite(&self, room: BareJid, to: BareJid, invitation: Element) -> Result<bool, String> {
-        room_actions::invite(&self.hub, &room, &to, invitation).await.map_err(|why| match why {
+    async fn invite(&self, room: BareJid, to: BareJid, inviter: Option<BareJid>, invitation: Element) -> Result<bool, String> {
+        room_actions::invite(&self.hub, &room, &to, inviter.as_ref(), invitation).await.map_err(|why| match why {
             NotDone::Refused { text, .. } | NotDone::Unknown(text) => text,
             NotDone::NoRoom => format!("there is no room {room}"),
         })

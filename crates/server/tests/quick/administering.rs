@@ -224,3 +224,29 @@ fn a_client_that_sends_no_form_gets_the_room_that_the_operator_chose() {
         typed(&server, 1, "room show shed").1.contains("0 occupants; persistent\n").then_some(())
     });
 }
+
+#[test]
+fn a_post_can_have_a_nick_and_an_invitation_an_inviter() {
+    let server = DevServer::start();
+    let (mut owner, mut guest) = (server.bind("user", "spade"), server.bind("user2", "rake"));
+    owner.create_room("shed", "Ada");
+    guest.ask("<presence/>", "<presence");
+    guest.ask("<iq type='set' id='b'><block xmlns='urn:xmpp:blocking'><item jid='user3@localhost'/></block></iq>", "id='b'");
+
+    for (words, refusal) in [
+        ("room say shed hi --nick Ada", "a user has or has reserved the nick \"Ada\""),
+        ("room invite shed user2 --from nobody", "there is no account nobody@localhost"),
+        ("room invite shed user2 --from user3", "was not delivered"),
+    ] {
+        let (done, _, error) = typed(&server, 1, words);
+        assert!(!done && error.contains(refusal), "{words}: {error}");
+    }
+
+    assert!(typed(&server, 1, "room say shed hi --nick Gardener").0);
+    assert!(owner.until("<body>hi</body>").contains("from='shed@conference.localhost/Gardener'"));
+
+    assert!(typed(&server, 1, "room invite shed user2 --from user --reason tea").0);
+    let invitation = guest.until("</message>");
+    assert!(invitation.contains("<invite from='user@localhost'><reason>tea</reason>"), "{invitation}");
+    assert!(invitation.contains("jabber:x:conference") && !invitation.contains("<inviter"), "{invitation}");
+}

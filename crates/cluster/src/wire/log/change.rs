@@ -43,6 +43,7 @@ pub(super) fn encode_change(change: &Change, level: u32) -> proto::entry::Change
         Change::Message(said) => To::Message(encode_said(said, level)),
         // No check of `level` is needed: homes propose `Announce` and `Create` only from feature level 3 on.
         Change::Announce(announcement) => To::Announcement(proto::Announcement {
+            nick: announcement.nick.as_ref().map(Nick::to_string).filter(|_| Feature::AnnouncementNicks.exists_at(level)),
             id: announcement.id.as_ref().map(ToString::to_string),
             content: announcement.content.as_str().to_owned(),
         }),
@@ -146,6 +147,7 @@ pub(super) fn decode_change(change: proto::entry::Change, jid: &BareJid) -> Deco
         }),
         From::Message(said) => Change::Message(decode_said(said)),
         From::Announcement(announcement) => Change::Announce(change::Announcement {
+            nick: announcement.nick.as_deref().map(Nick::from_stored),
             id: announcement.id.map(Into::into),
             content: Fragment::from_stored(&announcement.content),
         }),

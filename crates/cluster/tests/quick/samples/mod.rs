@@ -205,8 +205,8 @@ pub fn changes_of_level_3() -> Vec<Change> {
         until: None,
     };
     vec![
-        Change::Announce(Announcement { id: Some("7".into()), content: fragment("news") }),
-        Change::Announce(Announcement { id: None, content: fragment("news") }),
+        Change::Announce(Announcement { nick: Some(nick("Herald")), id: Some("7".into()), content: fragment("news") }),
+        Change::Announce(Announcement { nick: None, id: None, content: fragment("news") }),
         Change::Create(Box::new(WholeRoom {
             is_imported: true,
             config: config(),

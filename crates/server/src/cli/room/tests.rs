@@ -43,6 +43,10 @@ impl Rooms for House {
         }
     }
 
+    fn may_exist(&self, _: &BareJid) -> bool {
+        true
+    }
+
     async fn list(&self) -> Result<Vec<RoomRow>, String> {
         Ok((0..self.0).rev().map(room).collect())
     }
@@ -67,7 +71,7 @@ impl Rooms for House {
         Ok(Vec::new())
     }
 
-    async fn invite(&self, _: BareJid, _: BareJid, _: Element) -> Result<bool, String> {
+    async fn invite(&self, _: BareJid, _: BareJid, _: Option<BareJid>, _: Element) -> Result<bool, String> {
         Ok(false)
     }
 }
@@ -175,7 +179,7 @@ fn rooms_are_listed_and_shown() {
         - kick nowhere Ann --dir DIR
         not done: there is no room nowhere@conference.localhost
         - say r0001 hello --id 7 --dir DIR
-        not done: r0001@conference.localhost is asked to Say { body: "hello", id: Some("7") }
+        not done: r0001@conference.localhost is asked to Say { body: "hello", id: Some("7"), nick: None }
         - invite r0001 ann@elsewhere --dir DIR
         not done: ann@elsewhere is not an account of this server, whose domain is localhost
         - idle 30 --dir DIR
