@@ -1,7 +1,7 @@
 //! The end of a node, of a session that another one replaces, of an account, and of a connection that is cut. No occupant stays
 //! behind in a room.
 
-use std::io::Read;
+use std::io::{ErrorKind, Read, Write};
 use std::net::TcpStream;
 use std::path::Path;
 
@@ -41,6 +41,40 @@ fn a_node_that_ends_says_so_and_keeps_what_was_stored() {
     node.bound("romeo");
     node.bound("juliet");
     node.end();
+}
+
+#[test]
+fn a_killed_node_resets_its_connections() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut node = Alone::start(dir.path());
+    let mut client = node.connect();
+    talk(&mut client, &HEADER, "</stream:features>");
+
+    node.0.end(Signal::KILL);
+    assert_eq!(client.read(&mut [0]).map_err(|error| error.kind()), Err(ErrorKind::ConnectionReset));
+}
+
+#[test]
+fn a_client_that_reads_only_after_an_orderly_stop_misses_nothing() {
+    // Together they exceed the client's receive buffer, so some are unsent when the node closes the socket.
+    const MESSAGES: usize = 6;
+    let dir = tempfile::tempdir().unwrap();
+    let node = Alone::start(dir.path());
+    node.user("add", "romeo");
+    node.user("add", "juliet");
+    let (mut sender, mut reader) = (node.bound("romeo"), node.bound("juliet"));
+    talk(&mut reader, &join("hall", "Juliet"), "<subject");
+    CONCLAVE.run(&node.0.dir, &["room", "set", "hall", "persistentroom=1"]).success();
+    talk(&mut sender, &join("hall", "Romeo"), "<subject");
+
+    let say = |body: &str| format!("<message type='groupchat' to='hall@conference.localhost'><body>{body}</body></message>");
+    sender.write_all(say(&"a".repeat(40_000)).repeat(MESSAGES).as_bytes()).unwrap();
+    talk(&mut sender, &say("the last"), "the last");
+    node.end();
+
+    let heard = rest(reader);
+    assert_eq!(heard.matches("a</body>").count(), MESSAGES);
+    assert!(heard.ends_with(SHUTDOWN));
 }
 
 /// RFC 6120 §7.7.2.2: the newer session stays.

@@ -7,10 +7,11 @@ use conclave_node::sessions::session::OpenSession;
 use conclave_node::sessions::session::handle::EndCause;
 use conclave_node::telemetry::metrics::SessionEnd;
 use conclave_xmpp::stream_error::StreamError;
+use socket2::SockRef;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy, sink};
 use tokio::time::timeout;
 
-use super::{Connection, Done};
+use super::{Connection, Done, Io};
 
 /// How long a closing connection waits for the client to accept the last bytes, and then again for TLS and TCP to close.
 pub(super) const FAREWELL_MAX: Duration = Duration::from_millis(500);
@@ -25,7 +26,10 @@ pub(super) const SLOW_FAREWELL_MAX: Duration = Duration::from_secs(5);
 
 impl Connection {
     pub(super) async fn run(&mut self) -> io::Result<Done> {
+        self.reset_on_close(true);
         let served = self.serve_stream().await;
+        self.reset_on_close(false);
+
         if served.is_err() || self.farewell == SessionEnd::Lost {
             self.park();
         }
@@ -42,6 +46,17 @@ impl Connection {
             let _ = timeout(FAREWELL_MAX, self.close()).await;
         }
         served
+    }
+
+    /// Makes the kernel reset the connection if the process dies. Some clients notice a reset at once, but ignore the bare end of a
+    /// TLS connection for minutes. A reset discards unsent bytes, so it must be off whenever the server itself closes.
+    fn reset_on_close(&self, resets: bool) {
+        let tcp = match &self.io {
+            Io::Left(tcp) => tcp,
+            Io::Right(tls) => tls.get_ref().0,
+        };
+        // This can fail only for a connection that is already broken.
+        let _ = SockRef::from(tcp).set_linger(resets.then_some(Duration::ZERO));
     }
 
     /// Closes the server's side of the connection, and discards input until the client closes its side. Closing a socket with
@@ -66,6 +81,12 @@ impl Connection {
         self.write_what_waits().await
     }
 
+    /// Whether the session leaves this node without its client, because the node stops or was declared dead. The node then just
+    /// drops the connection. A client that reads a stream error or the closing tag would not resume.
+    pub(super) fn must_resume_elsewhere(&self) -> bool {
+        self.terms.shutdown.is_cancelled() || self.session.as_ref().is_some_and(|session| session.handle().is_adopted_elsewhere())
+    }
+
     /// Ends the stream with `error`. Normally the session first leaves its rooms. It keeps its seats if it has moved to another
     /// node. If this node is stopping, the session keeps its seats for the grace period.
     pub(super) async fn end(&mut self, error: StreamError) -> io::Result<Done> {
@@ -78,13 +99,13 @@ impl Connection {
             self.write_what_waits().await?;
         }
         let has_moved = self.session.as_ref().is_some_and(|session| session.handle().why_ended() == Some(EndCause::Moved));
+        if has_moved && self.must_resume_elsewhere() {
+            return Ok(Done::Closed);
+        }
         match (has_moved, self.session.as_ref().is_some_and(OpenSession::is_stopped), &mut self.session) {
-            // This stopping node has migrated the session to another node. Send no `</stream:stream>`, because the client would
-            // then not try to resume.
-            (true, true, _) => return Ok(Done::Closed),
             // The session has moved to another node. Send no final XEP-0198 acknowledgement, because that node tells the client
             // how many stanzas were handled.
-            (true, false, _) => self.managed = None,
+            (true, ..) => self.managed = None,
             (false, false, Some(session)) => session.requests.end_in_rooms(false).await,
             (false, ..) => {}
         }
