@@ -88,7 +88,7 @@ pub fn take(node: &Arc<Node>, tls: Option<&watch::Receiver<Tls>>, listeners: imp
     let parking = node.new_parking();
     tasks::spawn(parking.clone().take_migrations(node.hub.peers.standby.migrations()));
     vital::spawn("the task that asks for pushes", parking.clone().watch_phones());
-    vital::spawn("the task that takes over sleeping sessions", parking.clone().adopt_orphans());
+    vital::spawn("the task that adopts the sessions of dead nodes", parking.clone().adopt_orphans());
     let farewells = Farewells::new(node.metrics.clone());
     if let Some(tls) = tls.cloned() {
         node.metrics.register_certificate(move || tls.borrow().end());
@@ -96,6 +96,7 @@ pub fn take(node: &Arc<Node>, tls: Option<&watch::Receiver<Tls>>, listeners: imp
     for (listener, entrance) in listeners {
         let loopback = listener.local_addr().is_ok_and(|address| address.ip().is_loopback());
         let terms = Arc::new(Terms {
+            farewells: farewells.clone(),
             logins: logins.clone(),
             registrar: registrar.clone(),
             ..terms(node, tls, entrance, loopback, parking.clone())
@@ -131,6 +132,7 @@ pub fn terms(
         tls: tls.cloned(),
         entrance,
         balancers,
+        farewells: Farewells::new(node.metrics.clone()),
         unauthenticated_max: seconds(limits.unauthenticated_seconds_max),
         blank_after: if is_web { WEB_BLANK_AFTER } else { BLANK_AFTER },
         pings: (limits.ping_after_seconds > 0).then(|| if is_web { pings.over_web() } else { pings }),

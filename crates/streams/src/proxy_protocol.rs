@@ -9,9 +9,13 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::str::FromStr;
 
 use tokio::io::{AsyncRead, AsyncReadExt};
+use tokio::net::TcpStream;
 
 /// The first bytes of a version 2 header. Neither a text protocol nor TLS begins with them.
 const SIGNATURE: &[u8] = b"\r\n\r\n\0\r\nQUIT\n";
+
+/// The first bytes of a version 1 header.
+const LINE_START: &[u8] = b"PROXY ";
 
 /// The maximum length of a version 1 header, including its CRLF.
 const LINE_BYTES_MAX: usize = 107;
@@ -51,11 +55,18 @@ pub async fn client(connection: &mut (impl AsyncRead + Unpin)) -> IoResult<Optio
     }
 }
 
+/// Waits for the next bytes of a connection, and says whether they begin a header. They stay unread. One look is enough, because a
+/// load balancer must send its header in one piece.
+pub(crate) async fn is_next(tcp: &TcpStream) -> bool {
+    let mut first = [0; SIGNATURE.len()];
+    tcp.peek(&mut first).await.is_ok() && (first.starts_with(SIGNATURE) || first.starts_with(LINE_START))
+}
+
 pub fn progress(header: &[u8]) -> Result<HeaderProgress, NoHeader> {
     match header.get(..SIGNATURE.len()) {
         None => Ok(HeaderProgress::Lacks(SIGNATURE.len() - header.len())),
         Some(SIGNATURE) => binary(header),
-        Some(beginning) if beginning.starts_with(b"PROXY ") => text(header),
+        Some(beginning) if beginning.starts_with(LINE_START) => text(header),
         Some(_) => Err(NoHeader("the signature is missing")),
     }
 }

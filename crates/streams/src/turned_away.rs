@@ -50,13 +50,14 @@ struct Inner {
     full: Seldom<(IpAddr, usize)>,
     address_full: Seldom<(IpAddr, usize)>,
     no_header: Seldom<(IpAddr, String)>,
+    unexpected_header: Seldom<IpAddr>,
 }
 
 impl Farewells {
     pub fn new(metrics: Arc<Metrics>) -> Farewells {
         let told = Arc::new(Semaphore::new(TOLD_AT_ONCE_MAX));
         let (full, address_full, no_header) = (Seldom::default(), Seldom::default(), Seldom::default());
-        Farewells(Arc::new(Inner { metrics, told, full, address_full, no_header }))
+        Farewells(Arc::new(Inner { metrics, told, full, address_full, no_header, unexpected_header: Seldom::default() }))
     }
 
     /// Rejects a connection because a limit is reached. `why` names the limit: total connections, connections per address, or
@@ -93,6 +94,11 @@ impl Farewells {
     pub(crate) fn without_header(&self, balancer: SocketAddr, error: &io::Error) {
         self.0.metrics.turned_away.count(TurnedAway::ProxyProtocol);
         self.0.no_header.note((balancer.ip().to_canonical(), error.to_string()), log_no_header);
+    }
+
+    /// Logs a PROXY header from an address that is not a known load balancer.
+    pub(crate) fn unexpected_header(&self, sender: IpAddr) {
+        self.0.unexpected_header.note(sender, log_unexpected_header);
     }
 }
 
@@ -170,5 +176,16 @@ fn log_no_header((address, cause): &(IpAddr, String), number: u64) {
         setting = "proxy_protocol_from",
         number,
         "connection rejected: this load balancer is in `proxy_protocol_from`, but did not send a PROXY protocol header: {cause}"
+    );
+}
+
+fn log_unexpected_header(address: &IpAddr, number: u64) {
+    warn!(
+        name: "clients_turned_away",
+        %address,
+        setting = "proxy_protocol_from",
+        number,
+        "connection rejected: this address sent a PROXY protocol header. If it is your load balancer, add it to \
+         `proxy_protocol_from`. A chain of proxies must pass on only one header"
     );
 }

@@ -122,3 +122,23 @@ fn for_anybody_else_the_header_is_no_xml() {
     let refused = passed_on(&server, "192.0.2.1").rest();
     assert!(refused.contains("<stream:error>") && !refused.contains("<stream:features>"), "{refused}");
 }
+
+#[test]
+fn a_header_from_an_unlisted_address_is_explained() {
+    for header in [b"PROXY UNKNOWN\r\n".to_vec(), binary_header()] {
+        let server = DevServer::start_with(&[("CONCLAVE_LOG", "info")]);
+        let answer_of = |address| {
+            let mut client = RawClient::connect(address);
+            client.send_bytes(&header);
+            client.rest()
+        };
+
+        answer_of(server.c2s_tls);
+        let said = server.dev.said();
+        assert!(said.contains("sent a PROXY protocol header") && said.contains("`proxy_protocol_from`"), "{said}");
+
+        let port = server.websocket.rsplit(':').next().unwrap().split('/').next().unwrap();
+        let answer = answer_of(SocketAddr::new(server.c2s.ip(), port.parse().unwrap()));
+        assert!(answer.contains("check `proxy_protocol_from`"), "{answer}");
+    }
+}

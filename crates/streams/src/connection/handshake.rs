@@ -14,15 +14,24 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
 use super::{Entrance, Io, Terms};
+use crate::client::RemoteEnd;
 use crate::files::{FileCall, FileRequest};
 use crate::tls::Acceptor;
-use crate::web;
+use crate::{proxy_protocol, web};
 
 /// The first byte of a TLS handshake. No HTTP request begins with it.
 const TLS_HANDSHAKE: u8 = 22;
 
 /// A connection goes on with an XML stream, unless it asks for a file.
 type Begun = ControlFlow<FileCall, (Io, Stream)>;
+
+/// Warns if the connection begins with a PROXY header. The handshake or the stream then fails, without knowing why.
+pub(super) async fn warn_of_proxy_header(tcp: &TcpStream, client: RemoteEnd, deadline: Instant, terms: &Terms) {
+    let has_header = timeout_at(deadline, proxy_protocol::is_next(tcp));
+    if let Some(Ok(true)) = terms.shutdown.run_until_cancelled(has_header).await {
+        terms.farewells.unexpected_header(client.peer());
+    }
+}
 
 /// Performs the handshakes that precede the XML stream: direct TLS or the WebSocket upgrade. If XML arrives together with a
 /// handshake, the stream parses it and adds the resulting actions to `out`.
@@ -51,6 +60,7 @@ fn configured(stream: Stream, terms: &Terms) -> Stream {
 async fn upgrade(tcp: TcpStream, web: &WebSocket, deadline: Instant, terms: &Terms, out: &mut Vec<Action>) -> io::Result<Begun> {
     let mut first = [0];
     tcp.peek(&mut first).await?;
+    let has_proxy_header = proxy_protocol::is_next(&tcp).await;
     let acceptor = terms.tls.as_ref().filter(|_| first == [TLS_HANDSHAKE]).map(|tls| tls.borrow().starttls.clone());
     let (mut io, binding) = match acceptor {
         Some(acceptor) => accept_tls(tcp, &acceptor, deadline, terms).await.map(|(io, binding)| (io, Some(binding)))?,
@@ -64,6 +74,9 @@ async fn upgrade(tcp: TcpStream, web: &WebSocket, deadline: Instant, terms: &Ter
     let response = loop {
         if io.read_buf(&mut request).await? == 0 {
             return Err(io::ErrorKind::UnexpectedEof.into());
+        }
+        if has_proxy_header {
+            break web::refusal("400 Bad Request", "", "unexpected PROXY header; check `proxy_protocol_from`");
         }
         match web::respond(&request, web, is_secure) {
             Some(response) if is_secure || terms.stream.plain_without_tls => match FileRequest::parse(&request) {

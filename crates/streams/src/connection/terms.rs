@@ -20,6 +20,7 @@ use tokio_util::sync::CancellationToken;
 use super::silence::Pings;
 use crate::logins::Logins;
 use crate::tls::Tls;
+use crate::turned_away::Farewells;
 
 pub type LookUp = Arc<dyn Fn(&BareJid) -> Option<Account> + Send + Sync>;
 
@@ -40,6 +41,7 @@ pub struct Terms {
     pub entrance: Entrance,
     /// The networks of the load balancers. Their connections begin with a PROXY header, which names the client.
     pub balancers: Vec<Network>,
+    pub farewells: Farewells,
     /// How long a client may take to log in and bind a resource. Sending data does not extend the time.
     pub unauthenticated_max: Duration,
     /// How long a session may be silent until the server sends it a whitespace keepalive.
