@@ -41,6 +41,9 @@ const DETACH_MAX: Duration = HAND_OVER_MAX;
 /// A channel to request an immediate reload of the TLS certificate. Each request carries a sender for the outcome.
 pub type LookAgain = mpsc::Sender<oneshot::Sender<Result<String, String>>>;
 
+/// Whether the TLS certificate in use is valid for a host.
+pub type CertificateCovers = Box<dyn Fn(&str) -> bool + Send + Sync>;
+
 pub struct Node {
     pub settings: Arc<Settings>,
     pub cluster: Cluster,
@@ -57,6 +60,7 @@ pub struct Node {
     pub about: About,
     /// Requests a reload of the TLS certificate; `None` if the node has no certificate.
     pub look_again: Option<LookAgain>,
+    pub certificate_covers: Option<CertificateCovers>,
     pub addresses: Addresses,
     /// Cancelled when the node is drained or stops. The listeners then close, the node ignores further client stanzas, and it
     /// soon ends the streams with `system-shutdown`.

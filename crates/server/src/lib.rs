@@ -9,6 +9,7 @@ pub mod http;
 mod restart;
 pub mod run;
 mod terminal;
+mod upload_host;
 
 /// A busy node spends an eighth of its CPU time in glibc's allocator. This one is set in the library, so that tests use it too.
 #[global_allocator]

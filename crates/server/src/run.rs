@@ -208,6 +208,7 @@ impl Running {
             metrics,
             about: About::new(certificate_end),
             look_again: renewal.as_ref().map(Renewal::look_again),
+            certificate_covers: renewal.as_ref().map(Renewal::covers),
             addresses,
             shutdown,
             ended,
@@ -228,6 +229,8 @@ impl Running {
         tasks::spawn(admin::events::record(running.node.clone()));
         if let Some(renewal) = renewal {
             let hangups = signal(SignalKind::hangup()).map_err(StartError::Signals)?;
+            let warning = crate::upload_host::follow(running.node.clone(), renewal.current());
+            tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(warning));
             let renewing = renewal.follow(hangups, running.node.metrics.clone());
             tasks::spawn(running.node.ended.clone().run_until_cancelled_owned(renewing));
         }

@@ -133,8 +133,15 @@ const NODE_LAYERS: &[&[&str]] = &[
 ];
 
 /// The same for `server`. `admin` and `http` share a layer, because an operation has its route beside its handler.
-const SERVER_LAYERS: &[&[&str]] =
-    &[&["args", "terminal"], &["complaint", "restart"], &["admin", "http"], &["run"], &["dev"], &["cli"], &["lib", "main"]];
+const SERVER_LAYERS: &[&[&str]] = &[
+    &["args", "terminal", "upload_host"],
+    &["complaint", "restart"],
+    &["admin", "http"],
+    &["run"],
+    &["dev"],
+    &["cli"],
+    &["lib", "main"],
+];
 
 #[test]
 fn a_folder_of_node_imports_only_lower_layers() {

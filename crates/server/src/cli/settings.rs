@@ -9,6 +9,7 @@ use crate::admin::operations::settings::SetSetting;
 use crate::admin::{AdminRequest, AdminResponse};
 use crate::args::{AsJson, WhichNode};
 use crate::cli::listing;
+use crate::complaint::complain;
 use crate::terminal;
 
 #[derive(Args, Debug)]
@@ -48,7 +49,10 @@ pub fn run(SettingsArgs { command, node }: &SettingsArgs, out: &mut impl Write) 
         }
         SettingsCommand::Set { key, values } => {
             let ask = AdminRequest::Set(SetSetting { key: key.clone(), value: values.join(" ") });
-            let AdminResponse::Set { from, to } = obtain(node, &ask)? else { return Err(CliError::strange()) };
+            let AdminResponse::Set { from, to, warning } = obtain(node, &ask)? else { return Err(CliError::strange()) };
+            if let Some(warning) = warning {
+                complain(&format_args!("warning: {}", terminal::escaped(&warning)));
+            }
             if from == to {
                 format!("`{key}` is {to:?}, as before\n")
             } else {

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use conclave_testkit::{Execute, WITHOUT_TLS};
 
-use crate::common::{CONCLAVE, Reach};
+use crate::common::{CONCLAVE, Reach, SelfSigned};
 
 /// Checks the settings file that `Program::serve` uses. Returns the exit code, and the output with single spaces and DIR for the
 /// directory.
@@ -85,4 +85,28 @@ fn a_check_beside_the_running_node_knows_its_ports_and_its_cluster() {
     let other = TcpListener::bind("127.0.0.1:0").unwrap();
     let flags = ["--api", &other.local_addr().unwrap().to_string(), "--domain", "example.org"];
     assert_says(check(dir.path(), &flags), 1, &["error api: cannot listen", "error cluster: `domain` is \"example.org\""]);
+}
+
+#[test]
+fn a_certificate_without_the_upload_host_is_named_wherever_the_operator_looks() {
+    const WARNING: &str = "the certificate is not valid for upload.example.org, the host of `files_url`";
+    let dir = tempfile::tempdir().unwrap();
+    SelfSigned::of("localhost").store(dir.path());
+    let settings = "certificate = 'cert.pem'\nkey = 'key.pem'\nc2s_tls = []\nwebsocket = ['127.0.0.1:0']\nshards = 1\n";
+    let node = CONCLAVE.serve(dir.path(), &format!("{WITHOUT_TLS}{settings}"));
+    let set = |url| CONCLAVE.run(&node.dir, &["settings", "set", "files_url", url]).stderr;
+    let is_in_status = || CONCLAVE.run(&node.dir, &["cluster", "status", "--json"]).stdout.contains(WARNING);
+
+    for harmless in ["https://LOCALHOST:5281/files", "http://upload.example.org/files", ""] {
+        assert_eq!(set(harmless), "", "{harmless}");
+    }
+    assert!(!is_in_status());
+
+    assert!(set("https://upload.example.org:5281/files").contains(WARNING));
+    node.await_said(WARNING);
+    assert!(is_in_status());
+    assert_says(check(dir.path(), &[]), 0, &[&format!("warning certificate: {WARNING}")]);
+
+    let (code, said) = check(dir.path(), &["--websocket-behind-proxy=true"]);
+    assert!(code == Some(0) && !said.contains(WARNING), "{said}");
 }

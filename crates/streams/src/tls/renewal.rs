@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use conclave_config::CertificateFiles;
-use conclave_node::node::LookAgain;
+use conclave_node::node::{CertificateCovers, LookAgain};
 use conclave_node::telemetry::alarms::Alarm;
 use conclave_node::telemetry::dependencies::Dependency;
 use conclave_node::telemetry::metrics::Metrics;
@@ -52,6 +52,11 @@ impl Renewal {
 
     pub fn current(&self) -> watch::Receiver<Tls> {
         self.current.subscribe()
+    }
+
+    pub fn covers(&self) -> CertificateCovers {
+        let current = self.current();
+        Box::new(move |host| current.borrow().is_for(host))
     }
 
     /// The channel by which administrators request a reload of the certificate.

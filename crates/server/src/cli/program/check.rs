@@ -9,7 +9,7 @@ use std::fmt::Display;
 use std::io::Write;
 use std::time::SystemTime;
 
-use conclave_config::{AccountsAt, InForce, Settings};
+use conclave_config::{AccountsAt, InForce, ServiceTerms, Settings};
 use conclave_logins::Sources;
 use conclave_node::listeners::descriptors::{self, Purpose};
 use conclave_node::telemetry::logging::escaped;
@@ -17,6 +17,7 @@ use conclave_streams::peers::Setup;
 use conclave_streams::tls::Tls;
 
 use crate::run::root_certificates;
+use crate::upload_host;
 use running_node::RunningNode;
 
 /// The width of the column of setting values, in characters. A longer value pushes the next column to the right.
@@ -64,7 +65,8 @@ pub(super) fn run(settings: &Settings, out: &mut impl Write) -> Result<(), Box<d
     let cluster = running.as_ref().map(|running| running.cluster.clone()).unwrap_or_default();
     let mut findings = Findings::default();
     let member = directory::check(settings, &mut findings);
-    certificate(settings, &mut findings);
+    let (terms, _) = ServiceTerms::read(&cluster, &settings.of_the_service());
+    certificate(settings, &terms.files_url, &mut findings);
     logins(settings, &mut findings)?;
     match settings.entering.as_ref().map(conclave_node::membership::check_secret) {
         Some(Ok(())) => findings.ok("secret", "`cluster_secret_file` holds a usable secret"),
@@ -98,7 +100,7 @@ fn table(settings: &[InForce]) -> Vec<String> {
     std::iter::once(row("SETTING", "VALUE", "SOURCE")).chain(rows).collect()
 }
 
-fn certificate(settings: &Settings, findings: &mut Findings) {
+fn certificate(settings: &Settings, files_url: &str, findings: &mut Findings) {
     const TOPIC: &str = "certificate";
     let Some(files) = &settings.certificate else {
         let is_hosted = settings.accounts == AccountsAt::Host;
@@ -119,6 +121,10 @@ fn certificate(settings: &Settings, findings: &mut Findings) {
         findings.warn(TOPIC, format!("{file} {warning}; renew it"));
     } else {
         findings.ok(TOPIC, format!("{file} matches its key and is valid for {domain}{}", tls.until()));
+    }
+
+    if let Some(warning) = upload_host::warning(settings, files_url, |host| tls.is_for(host)) {
+        findings.warn(TOPIC, warning);
     }
 }
 
