@@ -137,6 +137,22 @@ resources:
   limits: {memory: 2Gi}
 # Two nodes on one machine would crash together, and with them the majority. Turn this off for a trial on fewer than three machines.
 spreadOverMachines: true
+# Also keeps a fourth and further pods apart, so each needs a machine. `auto` is true for a new release with `spreadOverMachines`,
+# and leaves an existing one as it is. Argo CD and `helm template` cannot tell them apart: there, set true for a new release.
+onePodPerMachine: auto
+
+# Tells each node its machine and its zone.
+topology:
+  # Turn this off for an image before 0.14.0 whose tag is not its version.
+  enabled: true
+  # pod: from the pod's label. Kubernetes 1.35 and newer copy topology.kubernetes.io/zone there from the machine.
+  # api: an init container reads the machine's label. The chart creates a ClusterRole that may get nodes.
+  # machine: each machine is a zone. This is for pods that share machines, and whose volumes keep them there.
+  zoneFrom: pod
+  zoneLabel: topology.kubernetes.io/zone
+  # For that init container: any image with sh, tee and kubectl.
+  image: alpine/kubectl:1.34.1
+
 nodeSelector: {}
 tolerations: []
 affinity: {}

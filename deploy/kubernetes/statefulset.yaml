@@ -26,6 +26,11 @@ spec:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
+      # Before you add a fourth pod, give each its own machine with this rule. It would strand pods that share one already.
+      # affinity:
+      #   podAntiAffinity:
+      #     requiredDuringSchedulingIgnoredDuringExecution:
+      #       - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app.kubernetes.io/name: conclave}}}
       topologySpreadConstraints:
         # Two nodes on one machine would die together, and with them the majority. For a trial on fewer machines, remove this item.
         - maxSkew: 1
@@ -54,6 +59,9 @@ spec:
             - {name: CONCLAVE_KEY, value: /run/secrets/conclave/tls/tls.key}
             - {name: CONCLAVE_HTTP, value: "0.0.0.0:9222"}
             - {name: CONCLAVE_LOG_FORMAT, value: json}
+            # An image before 0.14.0 does not start with these two. A pod has the zone of its machine from Kubernetes 1.35 on.
+            - {name: CONCLAVE_MACHINE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            - {name: CONCLAVE_ZONE, valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}}
           ports:
             - {name: c2s, containerPort: 5222}
             - {name: c2s-tls, containerPort: 5223}

@@ -321,7 +321,9 @@ impl Site {
             let value = match (&variable.value, &variable.value_from) {
                 (Some(value), _) => expand(value, &environment),
                 (None, Some(from)) if from.field_ref.field_path == "metadata.name" => pod.to_owned(),
-                (None, _) => continue,
+                (None, Some(from)) if from.field_ref.field_path == "spec.nodeName" => format!("machine-of-{pod}"),
+                // A kubelet gives an empty value for a label that the pod lacks.
+                (None, _) => String::new(),
             };
             environment.insert(variable.name.clone(), value);
         }

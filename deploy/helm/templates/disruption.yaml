@@ -1,4 +1,4 @@
-# One is right for five nodes, too, because each shard has three replicas.
+# One is right for five nodes, too, because the nodes stop only one at a time.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 {{ include "conclave.metadata" (list . "") }}

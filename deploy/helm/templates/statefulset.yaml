@@ -2,13 +2,21 @@
 {{- $name := include "conclave.name" . }}
 {{- $selector := include "conclave.selector" . }}
 {{- $ports := include "conclave.ports" . | fromJson }}
+{{- $topology := include "conclave.topology" . | fromJson }}
+{{- $asksForZone := eq $topology.zoneFrom "api" }}
+{{- $labels := dict }}
+{{- $optional := pick .Values "imagePullSecrets" "nodeSelector" "tolerations" "affinity" "priorityClassName" }}
+{{- if include "conclave.onePodPerMachine" . }}
+  {{- $_ := set $labels "conclave/one-pod-per-machine" "true" }}
+  {{- $_ := include "conclave.affinityApart" . | fromJson | set $optional "affinity" }}
+{{- end }}
 {{- $seeds := list }}
 {{- range min 3 .Values.replicas | int | until }}
   {{- $seeds = printf "%s-%d.%s-peers:7401" $name . $name | append $seeds }}
 {{- end }}
 apiVersion: apps/v1
 kind: StatefulSet
-{{ include "conclave.metadata" (list . "") }}
+{{ include "conclave.metadata" (list . "" $labels) }}
 spec:
   serviceName: {{ $name }}-peers
   replicas: {{ .Values.replicas }}
@@ -27,8 +35,7 @@ spec:
       {{- /* `helm upgrade --reuse-values` does not see the defaults of values that the old chart lacked. */}}
       terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds | default 21600 | int }}
       securityContext: {{ toJson .Values.podSecurityContext }}
-      {{- pick .Values "imagePullSecrets" "nodeSelector" "tolerations" "affinity" "priorityClassName"
-        | include "conclave.optional" | indent 6 }}
+      {{- include "conclave.optional" $optional | indent 6 }}
       topologySpreadConstraints:
         {{- if .Values.spreadOverMachines }}
         - maxSkew: 1
@@ -38,9 +45,14 @@ spec:
           labelSelector: {matchLabels: {{ $selector }}}
         {{- end }}
         - maxSkew: 1
-          topologyKey: topology.kubernetes.io/zone
+          topologyKey: {{ $topology.zoneLabel | default "topology.kubernetes.io/zone" | quote }}
           whenUnsatisfiable: ScheduleAnyway
           labelSelector: {matchLabels: {{ $selector }}}
+      {{- if $asksForZone }}
+      serviceAccountName: {{ $name }}-zone
+      initContainers:
+        - {{- include "conclave.zoneContainer" . | nindent 10 }}
+      {{- end }}
       containers:
         - name: conclave
           {{- include "conclave.image" . | nindent 10 }}
@@ -56,6 +68,16 @@ spec:
             - {name: CONCLAVE_KEY, value: /run/secrets/conclave/tls/tls.key}
             - {name: CONCLAVE_HTTP, value: "0.0.0.0:9222"}
             - {name: CONCLAVE_LOG_FORMAT, value: {{ (.Values.settings).log_format | default "json" | quote }}}
+            {{- if $topology.enabled }}
+            - {name: CONCLAVE_MACHINE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            {{- end }}
+            {{- if eq $topology.zoneFrom "pod" }}
+            - {name: CONCLAVE_ZONE, valueFrom: {fieldRef: {fieldPath: "metadata.labels['{{ $topology.zoneLabel }}']"}}}
+            {{- else if eq $topology.zoneFrom "machine" }}
+            - {name: CONCLAVE_ZONE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            {{- else if $asksForZone }}
+            - {name: CONCLAVE_CONFIG, value: /run/conclave/zone/zone.toml}
+            {{- end }}
             {{- range .Values.extraEnv }}
             - {{ toJson . }}
             {{- end }}
@@ -90,6 +112,9 @@ spec:
             {{- if .Values.secretFiles }}
             - {name: files, mountPath: /run/secrets/conclave/files, readOnly: true}
             {{- end }}
+            {{- if $asksForZone }}
+            - {name: zone, mountPath: /run/conclave/zone, readOnly: true}
+            {{- end }}
             {{- range .Values.extraVolumeMounts }}
             - {{ toJson . }}
             {{- end }}
@@ -107,6 +132,9 @@ spec:
               {{- range $setting, $secret := . }}
               - secret: {name: {{ quote $secret.name }}, items: [{key: {{ quote $secret.key }}, path: {{ $setting }}}]}
               {{- end }}
+        {{- end }}
+        {{- if $asksForZone }}
+        {{- include "conclave.zoneVolumes" . | nindent 8 }}
         {{- end }}
         {{- range .Values.extraVolumes }}
         - {{ toJson . }}

@@ -36,8 +36,21 @@
 {{- if and (eq (toString $given.accounts) "host") (not $given.host_secret_file) }}
   {{- fail "settings.accounts=host needs secretFiles.host_secret_file" }}
 {{- end }}
+{{- if and (eq (toString $given.shard_replicas) "5") (lt (int .Values.replicas) 5) }}
+  {{- fail "settings.shard_replicas=5 needs five nodes; raise replicas" }}
+{{- end }}
+{{- $topology := include "conclave.topology" . | fromJson }}
+{{- if and (eq $topology.zoneFrom "pod") (not (regexMatch "^topology.kubernetes.io/(zone|region)$" $topology.zoneLabel)) }}
+  {{- fail "Kubernetes does not copy this topology.zoneLabel to pods; set topology.zoneFrom=api" }}
+{{- end }}
+{{- range .Values.extraEnv }}
+  {{- if and (eq .name "CONCLAVE_CONFIG") (eq $topology.zoneFrom "api") }}
+    {{- fail "topology.zoneFrom=api needs CONCLAVE_CONFIG for itself; move the content of your file to settings" }}
+  {{- end }}
+{{- end }}
 {{- $values := dict "domain" "domain" "service_domain" "serviceDomain" "certificate" "tls" "key" "tls" "dir" "persistence"
-  "cluster_secret_file" "clusterSecret" "http" "monitoring" "seeds" "" "peer_listen" "" "peer_advertise" "" "enter_listen" "" }}
+  "cluster_secret_file" "clusterSecret" "http" "monitoring" "seeds" "" "peer_listen" "" "peer_advertise" "" "enter_listen" ""
+  "zone" "topology" "machine" "topology" }}
 {{- range include "conclave.listeners" . | fromYamlArray }}
   {{- $_ := set $values .setting (print "ports." .name) }}
 {{- end }}
