@@ -18,6 +18,10 @@ jobs:
         include:
           - name: judge-proofs
             command: .ci/judge-proofs target/debug/chaos
+          - name: outages
+            command: >-
+              cargo build --locked --release --bin conclave &&
+              target/debug/chaos soak --outage --runs 33 --for 1h --abreast 3 --program target/release/conclave
           - name: upgrade
             command: target/debug/chaos upgrade
     runs-on: ubuntu-24.04

@@ -9,7 +9,7 @@ use clap::{Args, Parser, Subcommand};
 
 use crate::arena::faults::Class;
 use crate::arena::runner::upgrade::scenarios::hold_through_upgrade;
-use crate::arena::runner::{self, Order, Programs, Row, nodes_for, upgrade_and_judge};
+use crate::arena::runner::{self, Order, Programs, Row, Series, nodes_for, upgrade_and_judge};
 use crate::traffic::Profile;
 use crate::{released, simulation};
 
@@ -58,6 +58,16 @@ struct Common {
 }
 
 #[derive(Args, Debug)]
+struct SeriesArguments {
+    /// Begins with archives, files, accounts and purged logs, and checks each replica's disk at the end.
+    #[arg(long)]
+    aged: bool,
+    /// Injects one lasting fault on three, five or six nodes, and demands service while it lasts.
+    #[arg(long, conflicts_with = "aged")]
+    outage: bool,
+}
+
+#[derive(Args, Debug)]
 struct RunArguments {
     /// The random seed. It also selects the traffic profile and the faults unless they are given.
     #[arg(long, default_value_t = 1)]
@@ -71,9 +81,8 @@ struct RunArguments {
     /// How long to inject faults, in seconds. The default is 15; in an aged run, each class comes once.
     #[arg(long)]
     seconds: Option<u64>,
-    /// Begins with archives, files, accounts and purged logs, and checks each replica's disk at the end.
-    #[arg(long)]
-    aged: bool,
+    #[command(flatten)]
+    series: SeriesArguments,
     /// The number of nodes. By default the seed and the faults select it.
     #[arg(long, value_parser = clap::value_parser!(u32).range(NODES))]
     nodes: Option<u32>,
@@ -98,9 +107,8 @@ struct SoakArguments {
     /// The traffic profile of all runs. By default the seed selects it.
     #[arg(long, value_parser = Profile::parse)]
     traffic: Option<Profile>,
-    /// Makes all runs aged ones; see `chaos run --help`.
-    #[arg(long)]
-    aged: bool,
+    #[command(flatten)]
+    series: SeriesArguments,
     /// The number of parallel runs, each with its own cluster.
     #[arg(long, default_value_t = 1)]
     abreast: usize,
@@ -149,9 +157,9 @@ struct SimulateArguments {
 pub fn chaos() -> ExitCode {
     let all_passed = match Chaos::parse().command {
         Command::Run(arguments) => run(&arguments),
-        Command::Soak(SoakArguments { long, seed, runs, traffic, aged, abreast, common }) => {
+        Command::Soak(SoakArguments { long, seed, runs, traffic, series, abreast, common }) => {
             let seeds = seed..seed.saturating_add(runs.unwrap_or(u64::MAX));
-            runner::soak(long, seeds, traffic, aged, abreast, &common.programs(), &common.dir)
+            runner::soak(long, seeds, traffic, series.series(&[]), abreast, &common.programs(), &common.dir)
         }
         Command::Upgrade(arguments) => said(upgrade(&arguments)),
         Command::Record { commit } => said(released::record(&commit).map(|()| true)),
@@ -165,7 +173,7 @@ pub fn chaos() -> ExitCode {
 }
 
 fn run(arguments: &RunArguments) -> bool {
-    let chosen = if arguments.aged { Order::aged(arguments.seed) } else { Order::of(arguments.seed) };
+    let chosen = arguments.series.series(&arguments.faults).order(arguments.seed, false);
     let order = Order {
         traffic: arguments.traffic.unwrap_or(chosen.traffic),
         faults: if arguments.faults.is_empty() { chosen.faults.clone() } else { arguments.faults.clone() },
@@ -220,6 +228,18 @@ fn list() {
     Profile::ALL.iter().for_each(|profile| println!("  {}", profile.name()));
     println!("faults:");
     Class::ALL.iter().for_each(|class| println!("  {}", class.name()));
+}
+
+impl SeriesArguments {
+    fn series(&self, faults: &[Class]) -> Series {
+        if self.aged {
+            Series::Aged
+        } else if self.outage || faults.iter().any(|class| class.is_outage()) {
+            Series::Outages
+        } else {
+            Series::Ordinary
+        }
+    }
 }
 
 impl Common {

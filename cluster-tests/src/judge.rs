@@ -97,6 +97,7 @@ pub(crate) const PROMISES: &[Promise] = &[
     promise("I30", "files", i30_files::check).without_journal(),
     promise("I31", "sleeping phones", i31_sleeping_phones::check).without_journal(),
     promise("I32", "spent tokens", i32_spent_tokens::check).without_journal(),
+    promise("I33", "ready nodes serve", i33_ready_serves::check).without_journal(),
 ];
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -128,7 +128,7 @@ impl Flow {
         let passage = *self.passage.borrow();
         if passage.held || self.told().strands != told.strands {
             lock(&self.counts).held += bytes as u64;
-        } else if passage.delay + passage.jitter > Duration::ZERO || passage.bytes_per_second > 0 {
+        } else if passage.delay + passage.jitter > Duration::ZERO || passage.bytes_per_second > 0 || passage.loss_percent > 0 {
             lock(&self.counts).delayed += bytes as u64;
         }
     }
@@ -146,7 +146,8 @@ impl Flow {
         let passage = *self.passage.borrow();
         let jitter = usize::try_from(passage.jitter.as_micros()).unwrap_or(usize::MAX);
         let more = if jitter == 0 { 0 } else { lock(&self.dice).below(jitter) };
-        let there = came + passage.delay + Duration::from_micros(more as u64);
+        let retransmissions = passage.retransmission_delay(&mut lock(&self.dice));
+        let there = came + passage.delay + retransmissions + Duration::from_micros(more as u64);
         if there > Instant::now() {
             sleep_until(there).await;
         }

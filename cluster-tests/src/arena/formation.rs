@@ -31,7 +31,9 @@ impl Arena {
             SidePorts::prepare(dir.path())?;
         }
         let net = Net::new(dir.path())?;
-        let arena = Arena { nodes, net, program, other, doors, has_side_ports, deaths, log_copies: None, said, dir };
+        let node_settings = ground.node_settings;
+        let arena =
+            Arena { nodes, net, program, other, node_settings, doors, has_side_ports, deaths, log_copies: None, said, dir };
         // The library of the tests founds clusters of several nodes as the newest program does. A released program must do that
         // itself, so its first node begins alone and invites the others.
         let founders = if arena.other.is_some() { 1 } else { ground.nodes };

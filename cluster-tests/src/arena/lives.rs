@@ -94,6 +94,7 @@ impl Arena {
             }
             let program = self.program_of(life)?;
             let mut command = program.serve(&settings_file(&life.place.dir), &self.said_by(node))?;
+            command.envs(self.node_settings.get(&node).into_iter().flatten().cloned());
             life.base.disk.preload(&mut command, &life.orders).map_err(|error| format!("its disk: {error}"))?;
             life.base.clock.preload(&mut command);
             (life.started, life.exit_code) = (true, None);
@@ -189,7 +190,8 @@ impl Arena {
     }
 
     /// Waits until every node that runs says that nothing is missing: all nodes serve, all shards have their replicas, no replica
-    /// lags, and every shard is led by the node that should lead it. Then one more node may fail, and no home moves by itself.
+    /// lags, and every shard is led by the node that should lead it. Then one more node may fail, and no home moves by itself,
+    /// except to a node that is held down. The status prefers no such node, so this does not wait for it.
     pub fn await_whole(&self, limit: Duration) -> Result<(), String> {
         self.await_health(limit, |node| Ok(Err(format!("node {node} ended by itself: {}", self.last_words(node)))))
     }

@@ -83,7 +83,11 @@ pub struct Ground {
     settings: Vec<(String, String)>,
     said: Option<PathBuf>,
     has_side_ports: bool,
+    node_settings: NodeSettings,
 }
+
+/// Variables in the environment of single nodes.
+type NodeSettings = BTreeMap<u32, Vec<(String, String)>>;
 
 /// The processes of a cluster, behind their fronts. All of them end when this is dropped.
 pub struct Arena {
@@ -92,6 +96,7 @@ pub struct Arena {
     net: Net,
     program: Program,
     other: Option<Program>,
+    node_settings: NodeSettings,
     doors: Doors,
     has_side_ports: bool,
     deaths: Mutex<Vec<Death>>,
@@ -129,7 +134,15 @@ pub struct Death {
 impl Ground {
     /// A cluster with this number of nodes, from 1 to 9, which run this program.
     pub fn new(program: &str, nodes: u32) -> Ground {
-        Ground { program: program.to_owned(), other: None, nodes, settings: Vec::new(), said: None, has_side_ports: false }
+        Ground {
+            program: program.to_owned(),
+            other: None,
+            nodes,
+            settings: Vec::new(),
+            said: None,
+            has_side_ports: false,
+            node_settings: NodeSettings::new(),
+        }
     }
 
     /// Also has this program. The first program founds the cluster, and nodes can change their program later; see
@@ -142,6 +155,12 @@ impl Ground {
     /// Sets a variable in the environment of all nodes: a setting, or a planted bug.
     pub fn with(mut self, name: &str, value: &str) -> Ground {
         self.settings.push((name.to_owned(), value.to_owned()));
+        self
+    }
+
+    /// Sets a variable in the environment of one node.
+    pub fn with_at(mut self, node: u32, name: &str, value: &str) -> Ground {
+        self.node_settings.entry(node).or_default().push((name.to_owned(), value.to_owned()));
         self
     }
 

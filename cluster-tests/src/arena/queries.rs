@@ -68,6 +68,11 @@ pub(super) fn gauge(http: SocketAddr, name: &str) -> Result<Option<u64>, String>
     Ok(page.lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok()))
 }
 
+/// Whether every replica is where it belongs.
+pub(super) fn is_placed(status: &ClusterStatus) -> bool {
+    status.moves_pending == 0 && !status.groups.iter().any(|group| group.is_moving())
+}
+
 /// What the cluster lacks, as the node with this directory sees it.
 pub(super) fn complaint(dir: &Path) -> Option<String> {
     let status = match cluster(dir) {
@@ -79,6 +84,7 @@ pub(super) fn complaint(dir: &Path) -> Option<String> {
     let two = status.nodes.len() == 2;
     match status.health {
         _ if late => Some("a replica lags".to_owned()),
+        _ if !is_placed(&status) => Some("a replica has yet to move".to_owned()),
         _ if moving => Some("a shard has not come to the node that should lead it".to_owned()),
         ClusterHealth::Healthy => None,
         // Two nodes are less safe than three, so a cluster of two always gives this one reason.

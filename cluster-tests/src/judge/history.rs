@@ -119,6 +119,19 @@ pub enum Event {
     /// A fault begins, is felt or ends. The session of the line is `injector`, and the node is the one that has the fault, if it
     /// is a single one.
     Fault(FaultLine),
+    /// A fault has lasted until now, and the cluster had to serve meanwhile. The node is the one that it concerns most.
+    Outage {
+        /// When it began, in microseconds since the run began.
+        since: u64,
+        /// From this time on, service had to be normal.
+        recovered_by: u64,
+        /// The nodes that need not be ready.
+        faulty: Vec<u32>,
+        /// The shards that had no majority, as the status had warned.
+        lost_shards: Vec<u16>,
+    },
+    /// The answer of the node's `/readyz` has changed. Before its first such line, a node is not ready.
+    Readiness { ready: bool },
     /// An event of the traffic `contacts`. The line names no room.
     Account(AccountEvent),
     /// An event of the traffic `phones`. The line names no room.

@@ -8,6 +8,8 @@
 //! @ SECONDS                 the time of the next lines, since the run began
 //! - phase PHASE             a line of the runner
 //! - fault N CLASS STAGE NODE  a line of the injector
+//! - outage NODE SINCE RECOVERED_BY [LOST_SHARDS]  the end of an outage, with times in seconds
+//! - ready NODE              and `unready`: the answer of `/readyz`
 //! ```
 
 mod accounts;
@@ -173,6 +175,13 @@ fn seen(kind: &str, words: &[&str]) -> Event {
 fn world(at: u64, words: &[&str]) -> HistoryLine {
     let (node, event) = match words[0] {
         "phase" => (0, Event::Phase { phase: json(words[1]) }),
+        "ready" | "unready" => (words[1].parse().expect("a node"), Event::Readiness { ready: words[0] == "ready" }),
+        "outage" => {
+            let lost_shards = words[4..].iter().map(|shard| shard.parse().expect("a shard")).collect();
+            let time = |at: usize| words[at].parse::<u64>().expect("seconds") * 1_000_000;
+            let node = words[1].parse().expect("a node");
+            (node, Event::Outage { faulty: vec![node], since: time(2), recovered_by: time(3), lost_shards })
+        }
         "fault" => {
             let fault = FaultLine {
                 fault: words[1].parse().expect("a number"),

@@ -4,6 +4,7 @@
 
 mod table;
 
+use crate::arena::faults::Class;
 use crate::traffic::Profile;
 
 pub use table::PLANTED;
@@ -52,6 +53,8 @@ pub enum Proof {
     },
     /// An aged run with this seed, at whose end replicas lack data. The slow tier plays it only without the bug.
     Aged { seed: u64 },
+    /// An outage run of this class, which breaks I33. `.ci/judge-proofs` plays it.
+    Outage { class: Class },
     /// A test that plants the bug by itself.
     Test {
         promise: &'static str,
@@ -81,6 +84,11 @@ pub fn markdown() -> String {
                 Proof::Aged { seed } => {
                     let command = format!("chaos run --aged --seed {seed} --planted {name}");
                     text += &format!("| `{name}` | {what} | processes: an aged run | {seed} | I8 | `{command}` |\n");
+                    continue;
+                }
+                Proof::Outage { class } => {
+                    let command = format!("chaos run --faults {class} --nodes 3 --planted {name}");
+                    text += &format!("| `{name}` | {what} | processes: an outage run | 1 | I33 | `{command}` |\n");
                     continue;
                 }
                 Proof::Simulated { trial, seed, promise } => (format!("simulation: `{trial}`"), seed, (*promise).to_owned()),
@@ -118,7 +126,7 @@ mod tests {
         assert!(PLANTED.is_sorted_by_key(|planted| planted.name));
         for proof in PLANTED.iter().flat_map(|planted| planted.proofs) {
             match proof {
-                Proof::Test { .. } | Proof::Aged { .. } => {}
+                Proof::Test { .. } | Proof::Aged { .. } | Proof::Outage { .. } => {}
                 Proof::Simulated { trial, .. } => {
                     assert!(crate::simulation::Trial::named(trial).is_some(), "{trial}");
                     assert!(!trial.starts_with("people_"), "the judge is asked for {trial}");
@@ -128,7 +136,7 @@ mod tests {
                 }
                 Proof::Run { traffic, faults, .. } => {
                     crate::traffic::Profile::parse(traffic).expect("a profile has this name");
-                    faults.iter().for_each(|class| assert!(crate::arena::faults::Class::named(class).is_some(), "{class}"));
+                    faults.iter().for_each(|class| assert!(Class::named(class).is_some(), "{class}"));
                 }
             }
         }

@@ -1,6 +1,7 @@
 //! Each bug with its proofs.
 
 use super::{Planted, Proof};
+use crate::arena::faults::Class;
 use crate::traffic::Profile;
 use crate::traffic::Profile::{Chat, Moderation, Nicks, Rooms, Whispers};
 
@@ -302,6 +303,11 @@ pub const PLANTED: &[Planted] = &[
         name: "ring-too-short",
         what: "Replicas keep four frames, and do not say that the others are gone.",
         proofs: &[simulated("an_edge_that_missed_frames_for_good_is_told_so", 0, "I2"), judged(Chat, 0, "I2")],
+    },
+    Planted {
+        name: "scores-ignored",
+        what: "A node with a low score keeps its homes, and stays ready.",
+        proofs: &[Proof::Outage { class: Class::CutLink }],
     },
     Planted {
         name: "sleepers-forgotten",

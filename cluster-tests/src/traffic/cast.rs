@@ -114,7 +114,7 @@ pub(super) fn bare(account: &str) -> String {
     format!("{account}@localhost")
 }
 
-fn room(local: &str, kind: TrafficKind, owner: usize) -> TrafficRoom {
+pub(super) fn room(local: &str, kind: TrafficKind, owner: usize) -> TrafficRoom {
     TrafficRoom { local: local.to_owned(), kind, owner: (kind != TrafficKind::Race).then_some(owner), ranks: BTreeMap::new() }
 }
 

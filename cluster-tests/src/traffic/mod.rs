@@ -29,6 +29,7 @@ mod look;
 pub(crate) mod payload;
 mod person;
 pub mod phones;
+pub mod pinned;
 pub mod profile;
 pub mod recorder;
 mod requests;

@@ -32,10 +32,12 @@ pub enum Profile {
     Contacts,
     /// A little talk in rooms, to which a run adds the apps of [`phones`](super::phones).
     Phones,
+    /// A little talk, so that many runs fit side by side.
+    Light,
 }
 
 impl Profile {
-    pub const ALL: [Profile; 13] = [
+    pub const ALL: [Profile; 14] = [
         Profile::Chat,
         Profile::Churn,
         Profile::Moderation,
@@ -49,6 +51,7 @@ impl Profile {
         Profile::BusyReaders,
         Profile::Contacts,
         Profile::Phones,
+        Profile::Light,
     ];
 
     /// The profiles from which a seed chooses. A longer list would give every known seed another traffic.
@@ -70,6 +73,7 @@ impl Profile {
             Profile::BusyReaders => "busy_readers",
             Profile::Contacts => "contacts",
             Profile::Phones => "phones",
+            Profile::Light => "light",
         }
     }
 
@@ -93,6 +97,7 @@ impl Profile {
             Profile::BusyReaders => &["I1", "I2", "I3", "I4", "I5", "I7", "I8", "I13", "I21", "I24"],
             Profile::Contacts => &["I1", "I3", "I21", "I25", "I26", "I27", "I28", "I29"],
             Profile::Phones => &["I1", "I3", "I21", "I30", "I31", "I32"],
+            Profile::Light => &["I1", "I2", "I3", "I4", "I5", "I8", "I13", "I15", "I21"],
             Profile::ReconnectStorm => &["I1", "I2", "I3", "I4", "I5", "I7", "I8", "I13", "I14", "I15", "I21"],
             Profile::Whispers => &["I1", "I3", "I4", "I5", "I13", "I16", "I19", "I21"],
             Profile::Mixed => {
@@ -132,7 +137,7 @@ impl Profile {
             Profile::SlowReaders => Cast::new(12, Sleepy, &[("slow1", Talk), ("slow2", Talk), ("slow3", Presence)]),
             Profile::BusyReaders => Cast::new(8, Greedy, &[("busy1", Talk), ("busy2", Talk)]),
             Profile::Phones => Cast::new(3, Steady, &[("aside1", Talk), ("aside2", Talk)]),
-            Profile::Contacts => Cast::new(8, Steady, &[("aside1", Talk), ("aside2", Talk)]),
+            Profile::Contacts | Profile::Light => Cast::new(8, Steady, &[("aside1", Talk), ("aside2", Talk)]),
             Profile::ReconnectStorm => Cast::new(18, Stormy, &[("storm1", Talk), ("storm2", Talk), ("storm3", Talk)]),
             Profile::Whispers => Cast::new(10, Steady, &[("masks1", Whispers), ("masks2", Whispers)]),
             Profile::Mixed => {

@@ -86,13 +86,21 @@ impl<'a> Session<'a> {
         let jid = Jid::parse(login.jid).and_then(|jid| jid.to_bare().with_resource(jid.resource().unwrap_or("talk")));
         let jid = jid.map_err(|error| format!("{}: {error}", login.jid))?;
         let opened = Connection::open(address, jid, "password", Instant::now() + OPEN_LIMIT).await;
-        let mut connection = opened.map_err(|error| error.to_string())?;
-        if login.resumes {
-            connection.enable(RESUMABLE_FOR.as_secs(), Instant::now() + OPEN_LIMIT).await.map_err(|error| error.to_string())?;
-        }
+        let connection = opened.map_err(|error| error.to_string())?;
+
         let name = format!("{}#{}", login.jid, login.life);
-        let (sends, alive, sent) = (Sends::default(), Alive::Heard(Instant::now()), login.resumes.then_some(0));
-        Ok(Session { connection, name, node, rooms, recorder, sends, seats, alive, broken: None, sent })
+        let (sends, alive) = (Sends::default(), Alive::Heard(Instant::now()));
+        let mut session = Session { connection, name, node, rooms, recorder, sends, seats, alive, broken: None, sent: None };
+        if login.resumes {
+            session.enable(RESUMABLE_FOR).await?;
+        }
+        Ok(session)
+    }
+
+    /// Asks the server to keep the session for this time after a break.
+    pub async fn enable(&mut self, time: Duration) -> Result<(), String> {
+        self.sent = Some(0);
+        self.connection.enable(time.as_secs(), Instant::now() + OPEN_LIMIT).await.map_err(|error| error.to_string())
     }
 
     /// Asks for something. No other send of the run has the name `send`.

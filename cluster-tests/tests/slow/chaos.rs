@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
+use cluster_tests::arena::faults::Class;
 use cluster_tests::arena::runner::{Order, Programs, Regression, regressions, run_and_judge, upgrade_and_judge};
 use cluster_tests::released::build_tested;
 
@@ -53,6 +54,16 @@ fn an_obedient_operator_loses_nothing_of_an_aged_cluster() {
     let programs = Programs::only(Path::new(PROGRAM));
     let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("chaos");
     assert!(run_and_judge(&Order::aged(26), &programs, &dir), "all that is known of it is in {}", dir.display());
+}
+
+/// One of the shortest outages. `chaos soak --outage` plays them all.
+#[test]
+fn ready_nodes_serve_while_a_drained_nodes_clients_log_in_anew() {
+    let _turn = MACHINE.write();
+    let order = Order { faults: vec![Class::DrainAndLogin], nodes: 3, ..Order::with_outage(1) };
+    let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).join("chaos");
+    let passed = run_and_judge(&order, &Programs::only(Path::new(PROGRAM)), &dir);
+    assert!(passed, "all that is known of it is in {}", dir.display());
 }
 
 /// Plays a run. Returns a description of the old fault if the run fails again.

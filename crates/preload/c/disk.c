@@ -10,7 +10,7 @@
 //     fail                     call[@part]:nth:ERROR[:once]  from the nth such call on, all of them fail, or this one alone; part: only files
 //                              with this in their path
 //     lie                      call[@part]              such syncs answer 0 and keep nothing
-//     slow_sync_ms             each sync waits so long first
+//     slow_sync_ms             each sync waits so long first; with INT64_MAX it hangs until the order changes
 //     slow_fail_ms             each call that fails says so only after this time, as the disks do that try again first
 //     volume_size              the directory is on a volume of so many bytes, of which others have volume_taken; 0: on the real one
 //
@@ -266,7 +266,8 @@ static int synced(int fd, const char *call, long number) {
   long slow_sync_ms = control ? control->slow_sync_ms : 0;
   if (file && slow_sync_ms) {
     __atomic_fetch_add(&control->slowed, 1, __ATOMIC_RELAXED);
-    wait_ms(slow_sync_ms);
+    if (slow_sync_ms != INT64_MAX) wait_ms(slow_sync_ms);
+    while (control->slow_sync_ms == INT64_MAX) wait_ms(10);
   }
   if (fails) {
     errno = error;

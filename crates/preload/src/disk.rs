@@ -35,7 +35,7 @@ pub struct Orders {
     pub fail: Option<String>,
     /// `call[@part]`
     pub lie: Option<String>,
-    /// Milliseconds before each sync.
+    /// Milliseconds before each sync. With `u64::MAX`, syncs hang until the order changes.
     pub slow_sync_ms: Option<u64>,
     /// Milliseconds that a failing call takes before it returns its error.
     pub slow_fail_ms: Option<u64>,

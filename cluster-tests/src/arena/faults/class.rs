@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use super::fault::Fault;
-use super::{clients, clocks, disks, greedy, lives, losses, members, operator, rollback, versions, volumes, wires};
+use super::{clients, clocks, deaths, disks, gray, greedy, lives, losses, members, operator, rollback, versions, volumes, wires};
 use crate::dice::Dice;
 
 /// Faults of one lane come one after the other. Faults of different lanes come at the same time.
@@ -132,12 +132,59 @@ classes! {
     DiskRolledBack: "disk_rolled_back", Lives, 3, 0..=500;
     /// An operator wipes, replaces and rolls nodes as soon as the program's commands allow it.
     ObedientOperator: "obedient_operator", Lives, 3, 0..=500;
+    /// A machine loses power and closes no connection. Its clients return after the grace period.
+    PowerCut: "power_cut", Lives, 3, 28_000..=29_000;
+    /// A node is drained, and its clients log in anew although they could resume.
+    DrainAndLogin: "drain_and_login", Lives, 3, 13_000..=14_000;
+    /// Nothing passes between two nodes.
+    CutLink: "cut_link", Lives, 3, 23_000..=25_000;
+    /// No sync of a node returns.
+    HungDisk: "hung_disk", Lives, 3, 23_000..=25_000;
+    /// The links of a node lose a fifth of their packets.
+    PacketLoss: "packet_loss", Lives, 3, 40_000..=42_000;
+    /// A node runs for a tenth of the time.
+    StarvedNode: "starved_node", Lives, 3, 40_000..=42_000;
+    /// The links of a node go down and up every few seconds.
+    FlappingNode: "flapping_node", Lives, 3, 45_000..=50_000;
+    /// SIGSTOP to a home.
+    FrozenHome: "frozen_home", Lives, 3, 8000..=9000;
+    /// All nodes in one of three zones die.
+    ZoneLoss: "zone_loss", Lives, 3, 28_000..=29_000;
+    /// All nodes on one of three machines die.
+    MachineLoss: "machine_loss", Lives, 5, 14_000..=15_000;
+    /// A node stays dead until the cluster has repaired itself. Then a second one dies.
+    SecondDeath: "second_death", Lives, 5, 10_000..=11_000;
+    /// Two nodes die at once, and shards have five replicas.
+    TwoDeaths: "two_deaths", Lives, 5, 10_000..=11_000;
 }
 
 impl Class {
     /// Whether only the seeds of aged runs choose the class. One more class would give every other known seed other faults.
     pub fn is_for_aged_runs(self) -> bool {
         matches!(self, Class::DiskRolledBack | Class::ObedientOperator)
+    }
+
+    /// For an outage: the time after which ready nodes must serve all rooms, although the fault lasts (I33).
+    pub fn recovery(self) -> Option<Duration> {
+        let milliseconds = match self {
+            Class::DrainAndLogin => 500,
+            Class::FrozenHome => 1300,
+            Class::PowerCut | Class::ZoneLoss | Class::MachineLoss | Class::SecondDeath | Class::TwoDeaths => 3000,
+            Class::CutLink | Class::HungDisk => 15_000,
+            Class::PacketLoss | Class::StarvedNode | Class::FlappingNode => 30_000,
+            _ => return None,
+        };
+        Some(Duration::from_millis(milliseconds))
+    }
+
+    /// Whether the class is a lasting fault, which comes alone. Only the seeds of outage runs choose it.
+    pub fn is_outage(self) -> bool {
+        self.recovery().is_some()
+    }
+
+    /// Whether the class is an outage in which a node runs, but works badly.
+    pub fn is_gray(self) -> bool {
+        matches!(self, Class::CutLink | Class::HungDisk | Class::PacketLoss | Class::StarvedNode | Class::FlappingNode)
     }
 
     /// Whether the class needs a released program besides the program under test.
@@ -164,6 +211,7 @@ impl Class {
         match self {
             Class::KillHome | Class::KillFollower | Class::Sigterm | Class::Drain => &["I20"],
             Class::Partition | Class::IsolateHome => &["I18"],
+            _ if self.is_outage() => &["I33"],
             _ => &[],
         }
     }
@@ -190,7 +238,7 @@ impl Class {
     pub fn can_spare(self) -> bool {
         let hits_several =
             [Class::KillFollower, Class::KillTwo, Class::KillAll, Class::PowerLossAll, Class::DiskFills, Class::Ring];
-        !hits_several.contains(&self) && self.lane() != Lane::Clients && !self.is_for_aged_runs()
+        !hits_several.contains(&self) && self.lane() != Lane::Clients && !self.is_for_aged_runs() && !self.is_outage()
     }
 
     /// Whether the class breaks wires between nodes.
@@ -210,10 +258,10 @@ impl Class {
     pub(super) fn fault(self, number: u32, dice: Dice) -> Box<dyn Fault> {
         match self {
             Class::KillHome | Class::KillFollower | Class::KillTwo | Class::KillAll => lives::kill(self, dice),
-            Class::Freeze => lives::freeze(dice),
+            Class::Freeze | Class::FrozenHome => lives::freeze(self, dice),
             Class::RestartLoop => lives::restart_loop(dice),
             Class::Sigterm => lives::sigterm(dice),
-            Class::Drain => lives::drain(dice),
+            Class::Drain | Class::DrainAndLogin => lives::drain(dice),
             Class::Resets => wires::resets(dice),
             Class::HalfOpen => wires::half_open(dice),
             Class::Partition
@@ -238,6 +286,12 @@ impl Class {
             Class::GreedyAccount => greedy::account(number),
             Class::ClockJump | Class::ClockDrift | Class::ClockYear => clocks::wrong(self, dice),
             Class::OtherVersion => versions::other_version(dice),
+            Class::CutLink | Class::PacketLoss | Class::FlappingNode => gray::links(self, number, dice),
+            Class::HungDisk => gray::hung_disk(dice),
+            Class::StarvedNode => gray::starved(dice),
+            Class::PowerCut | Class::ZoneLoss | Class::MachineLoss | Class::SecondDeath | Class::TwoDeaths => {
+                deaths::lasting(self, dice)
+            }
         }
     }
 }

@@ -2,10 +2,16 @@
 
 use std::collections::BTreeSet;
 use std::sync::Mutex;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
+use super::class::Class;
 use crate::arena::Arena;
 use crate::arena::flow::lock;
+use crate::judge::Event;
+use crate::traffic::recorder::Recorder;
+
+/// The name of the injector's session in the history.
+pub(super) const SESSION: &str = "injector";
 
 /// The surroundings of a fault.
 #[derive(Clone, Copy)]
@@ -17,6 +23,22 @@ pub(super) struct Scene<'a> {
     pub spared: &'a [u32],
     /// The nodes that other faults hold.
     pub claims: &'a Claims,
+    pub recorder: &'a Recorder,
+}
+
+impl Scene<'_> {
+    /// If the class is an outage, tells the judge that it has lasted from `since` until now.
+    pub fn record_outage(&self, class: Class, fault: &dyn Fault, since: Instant) {
+        let Some(recovery) = class.recovery() else { return };
+        let event = Event::Outage {
+            since: self.recorder.time_of(since),
+            recovered_by: self.recorder.time_of(since + recovery),
+            // Both ends of a cut link are sound.
+            faulty: if class == Class::CutLink { Vec::new() } else { fault.held() },
+            lost_shards: fault.lost_shards(),
+        };
+        self.recorder.record(SESSION, fault.node(), "", event);
+    }
 }
 
 /// How long a node may take until it serves again. A node that starts while wires are cut waits until they are whole, and the
@@ -58,6 +80,16 @@ pub(super) trait Fault: Send {
     /// How much longer a fault lasts that was not felt in its time. Perhaps all clients were away for a moment.
     fn felt_max(&self) -> Duration {
         Duration::from_secs(15)
+    }
+
+    /// The shards that an outage has cost their majority, and was allowed to.
+    fn lost_shards(&self) -> Vec<u16> {
+        Vec::new()
+    }
+
+    /// Checks what the cluster tells its operator, just before the fault ends.
+    fn inspect(&mut self, _scene: Scene<'_>) -> Result<(), String> {
+        Ok(())
     }
 
     /// Takes the fault back, and waits until that is done. Returns the result in words.

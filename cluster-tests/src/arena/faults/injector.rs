@@ -5,7 +5,7 @@ use std::sync::Mutex;
 use std::time::{Duration, Instant};
 
 use super::class::Lane;
-use super::fault::{Claims, Fault, MAJORITY, Scene};
+use super::fault::{Claims, Fault, MAJORITY, SESSION, Scene};
 use super::schedule::{Planned, Schedule};
 use crate::arena::Arena;
 use crate::arena::flow::lock;
@@ -13,9 +13,6 @@ use crate::arena::wait::within;
 use crate::dice::Dice;
 use crate::judge::{Event, FaultLine, FaultStage};
 use crate::traffic::recorder::Recorder;
-
-/// The name of the injector's session in the history.
-const SESSION: &str = "injector";
 
 /// How often the injector looks whether a fault is felt.
 const LOOK: Duration = Duration::from_millis(25);
@@ -81,7 +78,7 @@ impl Injector<'_> {
 
     /// Plays one fault from its beginning to its end.
     fn suffer(&self, planned: &Planned, fault: &mut dyn Fault, claims: &Claims) -> Result<(), String> {
-        let scene = Scene { arena: self.arena, rooms: self.rooms, spared: self.spared, claims };
+        let scene = Scene { arena: self.arena, rooms: self.rooms, spared: self.spared, claims, recorder: self.recorder };
         let chosen = within(CHOSEN_MAX, "a node that the fault can hit", || choose(planned, fault, scene));
         self.record(planned, fault, FaultStage::Begun, chosen.as_ref().unwrap_or_else(|error| error));
         chosen?;
@@ -108,7 +105,8 @@ impl Injector<'_> {
             }
             let elapsed = start.elapsed();
             if elapsed >= planned.lasts + if felt { Duration::ZERO } else { fault.felt_max() } {
-                return Ok(felt);
+                scene.record_outage(planned.class, fault, start);
+                return fault.inspect(scene).map(|()| felt);
             }
             std::thread::sleep(LOOK.min(planned.lasts.saturating_sub(elapsed).max(LOOK / 5)));
             fault.go_on(scene)?;

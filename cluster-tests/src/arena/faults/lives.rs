@@ -20,8 +20,8 @@ pub(super) fn kill(class: Class, dice: Dice) -> Box<dyn Fault> {
     Box::new(Kill { class, dice, victims: Vec::new() })
 }
 
-pub(super) fn freeze(dice: Dice) -> Box<dyn Fault> {
-    Box::new(Freeze { dice, victim: 0 })
+pub(super) fn freeze(class: Class, dice: Dice) -> Box<dyn Fault> {
+    Box::new(Freeze { class, dice, victim: 0 })
 }
 
 pub(super) fn restart_loop(dice: Dice) -> Box<dyn Fault> {
@@ -92,6 +92,7 @@ fn gone(scene: Scene<'_>, victims: &[u32]) -> Option<String> {
 }
 
 struct Freeze {
+    class: Class,
     dice: Dice,
     victim: u32,
 }
@@ -100,7 +101,7 @@ impl Fault for Freeze {
     fn choose(&mut self, scene: Scene<'_>) -> Result<String, String> {
         let (home, why) = home(scene, &mut self.dice)?;
         let any = one(scene, &mut self.dice)?;
-        self.victim = if self.dice.below(3) > 0 { home } else { any };
+        self.victim = if self.dice.below(3) > 0 || self.class == Class::FrozenHome { home } else { any };
         Ok(format!("SIGSTOP to node {}; {why} is node {home}", self.victim))
     }
 

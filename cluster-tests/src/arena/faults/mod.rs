@@ -3,8 +3,10 @@
 mod class;
 mod clients;
 mod clocks;
+mod deaths;
 mod disks;
 mod fault;
+mod gray;
 mod greedy;
 mod injector;
 mod lives;
@@ -19,5 +21,6 @@ mod volumes;
 mod wires;
 
 pub use class::Class;
+pub(super) use deaths::failure_domain;
 pub use injector::Injector;
 pub use schedule::{Planned, Schedule};

@@ -297,6 +297,6 @@ fn flows(scene: Scene<'_>, ways: &[Way]) -> Vec<Arc<Flow>> {
 }
 
 /// What has happened in all these directions together.
-fn counts(scene: Scene<'_>, ways: &[Way]) -> Counts {
+pub(super) fn counts(scene: Scene<'_>, ways: &[Way]) -> Counts {
     flows(scene, ways).iter().map(|flow| flow.counts()).fold(Counts::default(), Counts::and)
 }

@@ -4,6 +4,7 @@
 mod accounts;
 mod aged;
 mod order;
+mod outage;
 mod phones;
 mod programs;
 mod regressions;
@@ -22,9 +23,9 @@ use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_xmpp::Feature;
 use tokio::runtime::Runtime;
 use tokio::sync::watch;
-use tokio::task::spawn_blocking;
+use tokio::task::{block_in_place, spawn_blocking};
 
-pub use order::{Order, SAFETY, nodes_for};
+pub use order::{Order, SAFETY, Series, nodes_for};
 pub use programs::Programs;
 pub use regressions::{Regression, regressions};
 pub use row::{Row, table};
@@ -58,8 +59,8 @@ const RATE_OF_UPGRADES: u32 = 120;
 /// The same for the rooms of the traffic `contacts`. Its devices make most of the load, but I20 needs messages in rooms.
 const RATE_BESIDE_CONTACTS: u32 = 25;
 
-/// The same for the traffic `phones`, which is light so that more runs fit side by side.
-const RATE_BESIDE_PHONES: u32 = 4;
+/// The same for the traffics `phones` and `light`, so that more runs fit side by side.
+const RATE_LIGHT: u32 = 4;
 
 /// How many messages a room keeps: all of a run.
 const HISTORY_MAX: u32 = 10_000;
@@ -121,6 +122,10 @@ pub(crate) fn run(
     dir: &Path,
     look: impl FnOnce(&Arena) -> Result<(), String>,
 ) -> Result<PathBuf, String> {
+    if let Some(outage) = order.outage().filter(|_| order.faults.len() > 1 || !order.safety.is_zero()) {
+        return Err(format!("{outage} is an outage, which comes once and alone: leave out other classes and --seconds"));
+    }
+
     let dir = dir.join(order.name());
     let io = |error: std::io::Error| format!("{}: {error}", dir.display());
     if dir.exists() {
@@ -187,6 +192,7 @@ async fn live(
     let mut devices = Devices::begin(order, arena, recorder, phase.subscribe()).await?;
     let has_phones = order.traffic == Profile::Phones && Feature::Push.exists_at(level);
     let phones = if has_phones { Some(phones::begin(order.seed, arena, recorder, phase.subscribe()).await?) } else { None };
+    let pinned = outage::prepare(order, arena, recorder, phase.subscribe()).await?;
 
     enter(Phase::Safety);
     let (ordered, on, recorded, rooms) = (order.clone(), arena.clone(), recorder.clone(), traffic.rooms());
@@ -194,13 +200,11 @@ async fn live(
     findings.extend(disturbed.await.map_err(|error| error.to_string())?.err());
 
     enter(Phase::Heal);
-    let on = arena.clone();
-    let healed = spawn_blocking(move || on.heal(HEALED_MAX)).await.map_err(|error| error.to_string())?;
-    healed.map_err(|why| format!("the cluster did not become whole again: {why}"))?;
+    block_in_place(|| arena.heal(HEALED_MAX)).map_err(|why| format!("the cluster did not become whole again: {why}"))?;
     devices.replaced().await?;
 
     enter(Phase::Liveness);
-    let least = tokio::time::sleep(PROVING_MIN);
+    let least = tokio::time::sleep(if pinned.is_some() { outage::PROVING_MIN } else { PROVING_MIN });
     findings.extend(traffic.proved(PROVED_MAX).await.err());
     if let Some(phones) = phones {
         findings.extend(phones.finished(phones::FINISHED_MAX).await.err());
@@ -217,6 +221,9 @@ async fn live(
 
     enter(Phase::Over);
     findings.extend(traffic.ended(QUIET_MAX).await.err());
+    if let Some(pinned) = pinned {
+        findings.extend(pinned.ended(QUIET_MAX).await.err());
+    }
     tokio::time::sleep(CHECKPOINTED).await;
     Ok(())
 }
@@ -234,13 +241,13 @@ fn rate(order: &Order) -> u32 {
     match order.traffic {
         _ if order.upgrades > 0 => RATE_OF_UPGRADES,
         Profile::Contacts => RATE_BESIDE_CONTACTS,
-        Profile::Phones => RATE_BESIDE_PHONES,
+        Profile::Phones | Profile::Light => RATE_LIGHT,
         _ => RATE,
     }
 }
 
 fn grace(order: &Order) -> Duration {
-    if order.upgrades > 0 { GRACE_OF_UPGRADES } else { GRACE }
+    if order.upgrades > 0 { GRACE_OF_UPGRADES } else { order.outage().map_or(GRACE, outage::grace) }
 }
 
 fn ground(order: &Order, programs: &Programs, said: &Path) -> Result<Ground, String> {
@@ -256,6 +263,7 @@ fn ground(order: &Order, programs: &Programs, said: &Path) -> Result<Ground, Str
     let ground = order.traffic.settings().iter().fold(ground, |ground, (name, value)| ground.with(name, value));
     let ground = if order.traffic == Profile::Phones { ground.with_side_ports() } else { ground };
     let ground = if order.aged { aged::ground(ground) } else { ground };
+    let ground = outage::ground(order, ground);
     Ok(match &order.planted {
         Some(bug) => ground.with("CONCLAVE_PLANTED", bug),
         None => ground,

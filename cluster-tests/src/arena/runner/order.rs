@@ -46,6 +46,27 @@ const AGED_FAULTS: [&[Class]; 7] = [
 ];
 const AGED_NODES: [u32; 5] = [7, 3, 4, 5, 6];
 
+/// Three nodes have every replica, five give meta more voters, and six fill three zones evenly.
+const OUTAGE_NODES: [u32; 3] = [3, 5, 6];
+
+/// The runs from which a seed chooses.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Series {
+    Ordinary,
+    Aged,
+    Outages,
+}
+
+impl Series {
+    pub fn order(self, seed: u64, two_versions: bool) -> Order {
+        match self {
+            Series::Ordinary => Order::choosing(seed, two_versions),
+            Series::Aged => Order::aged(seed),
+            Series::Outages => Order::with_outage(seed),
+        }
+    }
+}
+
 /// The number of nodes for a run with these faults: three, or more if a class needs more. If a fault removes a node or loses it
 /// for good while others come, there is one node more. Then the other faults still have the nodes that they need, and the cluster
 /// has a majority.
@@ -68,7 +89,8 @@ impl Order {
     pub fn choosing(seed: u64, two_versions: bool) -> Order {
         let mut dice = Dice::new(seed);
         let profiles = Profile::BY_SEED;
-        let is_chosen = |class: &Class| !class.is_for_aged_runs() && (two_versions || !class.needs_two_versions());
+        let is_chosen =
+            |class: &Class| !class.is_for_aged_runs() && !class.is_outage() && (two_versions || !class.needs_two_versions());
         let classes: Vec<Class> = Class::ALL.into_iter().filter(is_chosen).collect();
         let turn = |of: usize| usize::try_from(seed % of as u64).unwrap_or_default();
         let mut faults = vec![classes[turn(classes.len())]];
@@ -95,6 +117,20 @@ impl Order {
         Order { traffic: Profile::Phones, faults, nodes, aged: true, safety: Duration::ZERO, ..Order::of(seed) }
     }
 
+    /// The order for a seed with one outage. Seeds take all pairs of a class and a number of nodes in turn.
+    pub fn with_outage(seed: u64) -> Order {
+        let outages = Class::ALL.into_iter().filter(|class| class.is_outage());
+        let pairs = outages.flat_map(|class| OUTAGE_NODES.map(|nodes| (class, nodes)));
+        let possible: Vec<_> = pairs.filter(|(class, nodes)| class.nodes_min() <= *nodes as usize).collect();
+
+        let (class, nodes) = possible[seed as usize % possible.len()];
+        Order { traffic: Profile::Light, faults: vec![class], nodes, safety: Duration::ZERO, ..Order::of(seed) }
+    }
+
+    pub fn outage(&self) -> Option<Class> {
+        self.faults.iter().copied().find(|class| class.is_outage())
+    }
+
     /// Whether the run needs a released program besides the program under test.
     pub fn needs_two_versions(&self) -> bool {
         self.upgrades > 0 || self.faults.iter().any(|class| class.needs_two_versions())
@@ -114,8 +150,8 @@ impl Order {
     /// tests some if it comes alone.
     pub fn promises(&self) -> Vec<&'static str> {
         let of_fault = match self.faults[..] {
-            // Beside the phones, talk is too rare to be sure to meet a fault.
-            [only] if self.traffic != Profile::Phones => only.promises(),
+            // Light talk is too rare to be sure to meet a fault.
+            [only] if only.is_outage() || !matches!(self.traffic, Profile::Phones | Profile::Light) => only.promises(),
             _ => &[],
         };
         self.traffic
@@ -130,7 +166,7 @@ impl Order {
 
     /// The name of the run's directory.
     pub fn name(&self) -> String {
-        let kind = if self.aged { "aged" } else { "seed" };
+        let kind = if self.aged { "aged" } else { self.outage().map_or("seed", Class::name) };
         match &self.planted {
             None if self.upgrades > 0 => format!("upgrade-{}", self.seed),
             Some(bug) => format!("{bug}-{kind}-{}", self.seed),
@@ -149,6 +185,8 @@ impl std::fmt::Display for Order {
         write!(f, "seed {seed}: {traffic} under {}", faults.join(", "))?;
         if self.aged {
             write!(f, " on {} aged nodes", self.nodes)?;
+        } else if self.outage().is_some() {
+            write!(f, " on {} nodes", self.nodes)?;
         } else {
             write!(f, " for {} s", self.safety.as_secs())?;
         }
@@ -178,6 +216,16 @@ mod tests {
                 assert!(orders.any(|order| order.nodes == nodes && order.faults.contains(&class)), "{class} on {nodes}");
             }
         }
+    }
+
+    #[test]
+    fn outage_seeds_bring_each_class_to_each_possible_number_of_nodes() {
+        for class in Class::ALL.into_iter().filter(|class| class.is_outage()) {
+            let of_class = (0..33).map(Order::with_outage).filter(|order| order.faults == [class]);
+            let nodes: Vec<u32> = of_class.map(|order| order.nodes).collect();
+            assert_eq!(nodes, if class.nodes_min() > 3 { &[5, 6][..] } else { &[3, 5, 6] }, "{class}");
+        }
+        assert!((0..200).all(|seed| Order::choosing(seed, true).outage().is_none()));
     }
 
     #[test]

@@ -9,7 +9,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
 use super::row::{Row, never_tested, table};
-use super::{Order, Programs, judged, run};
+use super::{Order, Programs, Series, judged, run};
 use crate::traffic::Profile;
 
 /// The file in the directory of the soak that has a line for each run.
@@ -18,12 +18,12 @@ const ROWS: &str = "soak.jsonl";
 /// Runs the orders of the seeds, `abreast` of them at a time, until the time is over. Runs that are under way
 /// then come to their end. Each run's line is printed, and added to `dir/soak.jsonl`. At the end the table of all runs is
 /// printed, and written to `dir/soak.html`. Returns whether all runs passed, and together put every invariant to the test.
-/// With a `traffic`, all runs have that one, and need to test only its invariants. The same holds for `aged` runs.
+/// With a `traffic`, all runs have that one, and need to test only its invariants. The same holds for aged and outage runs.
 pub fn soak(
     long: Duration,
     seeds: Range<u64>,
     traffic: Option<Profile>,
-    aged: bool,
+    series: Series,
     abreast: usize,
     programs: &Programs,
     dir: &Path,
@@ -33,7 +33,7 @@ pub fn soak(
     let line = || {
         while start.elapsed() < long {
             let seed = next.fetch_add(1, Ordering::Relaxed);
-            let chosen = if aged { Order::aged(seed) } else { Order::choosing(seed, programs.released.is_some()) };
+            let chosen = series.order(seed, programs.released.is_some());
             if !seeds.contains(&chosen.seed) {
                 return;
             }
@@ -57,7 +57,7 @@ pub fn soak(
     std::thread::scope(|scope| (0..abreast.max(1)).for_each(|_| drop(scope.spawn(line))));
     let rows = rows.into_inner().unwrap_or_else(PoisonError::into_inner);
     println!("{}", table(&rows));
-    let untested = if traffic.is_some() || aged { Vec::new() } else { never_tested(&rows) };
+    let untested = if traffic.is_some() || series != Series::Ordinary { Vec::new() } else { never_tested(&rows) };
     if !untested.is_empty() {
         println!("inconclusive: {} runs, and none put to the test: {}", rows.len(), untested.join(", "));
     }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::i17_resumed::must_outlast_outage;
 use crate::judge::evidence::{Evidence, Gone, Order, Room, Seat, Session, Stay, goodbyes};
 use crate::judge::{Breach, Findings, HistoryLine, InvariantVerdict, Phase};
 
@@ -41,7 +42,19 @@ fn of_room(evidence: &Evidence<'_>, room: &Room<'_>) -> Findings {
     findings.breaches.extend(cut_short(evidence, room));
     findings.breaches.extend(told_without_cause(evidence, room));
     findings.breaches.extend(told_while_it_sits(evidence, room));
+    findings.breaches.extend(lost_in_outage(evidence, room));
     findings
+}
+
+/// Finds late clients that lose a seat. They resume within the announced time, or log in anew within the grace period.
+fn lost_in_outage(evidence: &Evidence<'_>, room: &Room<'_>) -> Vec<Breach> {
+    let Some(order) = evidence.order(room) else { return Vec::new() };
+    let end = evidence.began(Phase::Looking).unwrap_or(u64::MAX);
+    let lost = |seat: &Seat<'_>| {
+        let (entry, _) = seat.until.filter(|(entry, how)| *how != Gone::Replaced && order.done(entry.index) < end)?;
+        Some(Breach::new(format!("{} returns in time, and has lost its seat in {}", seat.jid, room.jid), &[]).with(&[entry]))
+    };
+    room.seating.seats.iter().filter(|seat| must_outlast_outage(evidence, seat.jid)).filter_map(lost).collect()
 }
 
 /// Finds sessions that are told that they are out, in any way, before their seats end.
@@ -196,6 +209,17 @@ mod tests {
         let back = format!("{BOTH}{BROKEN}B left cut\n= detach 1\n= return B bob\nB#2 joined\n");
         assert_eq!(judged(&format!("{back}{SAID}")), InvariantVerdict::Pass { checked: 3 });
         assert_eq!(breach(&format!("{back}A misses bob\n{SAID}")), "A is shown that bob goes, who does not");
+    }
+
+    #[test]
+    fn a_late_client_keeps_its_seat_through_an_outage() {
+        let drained = |entries: &str| {
+            let text = format!("{BOTH}- fault 1 drain_and_login begun 1\nB left cut\n{entries}\nB#2 joined\n{SAID}");
+            text.replace('B', "b/late")
+        };
+        assert!(judged(&drained("= return B bob")).passed());
+        let seen_leaving = drained("= leave B\nA misses bob\n= join B bob\nA sees bob");
+        assert_eq!(breach(&seen_leaving), "b/late returns in time, and has lost its seat in r@s");
     }
 
     #[test]

@@ -4,14 +4,17 @@
 //! * No count of the server goes back, or is above what the client has sent.
 //! * A request that is under way at a break gets its answer, although the client only repeats what is not acknowledged.
 //! * A client that comes in time is not refused, unless a fault has taken more than one node or hindered the wires between nodes.
+//! * In an outage, a client is in time until the announced time, also after the grace period.
 //! * Without faults, a client that comes too late is refused.
 
 use std::time::Duration;
 
+use crate::arena::faults::Class;
 use crate::judge::evidence::{Evidence, Trouble};
 use crate::judge::{Breach, Event, Findings, HistoryLine, InvariantVerdict, ResumeOutcome};
+use crate::traffic::pinned::{ANNOUNCED, Role};
 
-/// For how long people ask to be waited for. It is the grace of a run, so seats end as they do after the death of a node (I14).
+/// For how long people ask to be waited for. A dead node's standby waits as long, so their seats end within a run (I14).
 pub(crate) const RESUMABLE_FOR: Duration = Duration::from_secs(4);
 
 /// A client is in time if it has its answer within this many microseconds after the break, besides the stalls of the machine.
@@ -44,6 +47,12 @@ pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
             }
             ResumeOutcome::Miscounted => format!("{session} is told a count that goes back, or is too high"),
             ResumeOutcome::Refused | ResumeOutcome::Unanswered if is_of_deleted_account(evidence, line) => continue,
+            ResumeOutcome::Refused
+                if must_outlast_outage(evidence, session) && Duration::from_micros(line.at - since) < ANNOUNCED =>
+            {
+                format!("{session} comes within the announced time, and is refused")
+            }
+            ResumeOutcome::Unanswered if must_outlast_outage(evidence, session) => format!("{session} is not answered"),
             ResumeOutcome::Refused if is_calm && is_survived && line.at - since < IN_TIME => {
                 format!("{session} comes in time, and is refused")
             }
@@ -53,7 +62,29 @@ pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
         };
         findings.breaches.push(Breach::new(what, &[line]));
     }
+
+    if findings.breaches.is_empty() && lacks_late_return(evidence) {
+        return InvariantVerdict::Untested("no client resumed after the grace period".to_owned());
+    }
     findings.verdict("nobody resumed a session")
+}
+
+/// Whether the run was to have a resumption after the grace period, and had none.
+fn lacks_late_return(evidence: &Evidence<'_>) -> bool {
+    let classes = [Class::PowerCut, Class::ZoneLoss, Class::SecondDeath].map(Class::name);
+    let grace = evidence.run.plan.grace_ms * 1000;
+    let is_late = |line: &HistoryLine| match line.event {
+        Event::Resumed { since, outcome: ResumeOutcome::Done, .. } => line.at - since > grace,
+        _ => false,
+    };
+    evidence.troubles.iter().any(|trouble| classes.contains(&trouble.class)) && !evidence.run.history.lines.iter().any(is_late)
+}
+
+/// Whether this session or full JID is a late client that must keep its session and its seats. Two nodes that die at once may be
+/// its holder and its standby, unless they are one zone.
+pub(super) fn must_outlast_outage(evidence: &Evidence<'_>, session: &str) -> bool {
+    let may_take_both = [Class::TwoDeaths, Class::MachineLoss].map(Class::name);
+    Role::of(session) == Some(Role::Late) && evidence.troubles.iter().all(|trouble| !may_take_both.contains(&trouble.class))
 }
 
 fn is_of_deleted_account(evidence: &Evidence<'_>, line: &HistoryLine) -> bool {
@@ -85,6 +116,21 @@ mod tests {
         let broken = "A invoke s1\n@ 2\nA resumed 1 done\n";
         assert_eq!(judged(&format!("{broken}A ok s1 1")), InvariantVerdict::Pass { checked: 1 });
         assert_eq!(judged(&format!("{broken}@ 30\nA unknown s1")).breaches(), ["A gets no answer to s1 after its break"]);
+    }
+
+    #[test]
+    fn a_late_client_resumes_until_the_announced_time() {
+        let refused = |class: &str, at: u32| judged(&format!("- fault 1 {class} begun 1\n@ {at}\na/late#1 resumed 1 refused"));
+        assert_eq!(refused("power_cut", 25).breaches(), ["a/late#1 comes within the announced time, and is refused"]);
+        assert!(matches!(refused("power_cut", 32), InvariantVerdict::Untested(_)));
+        assert!(matches!(refused("two_deaths", 25), InvariantVerdict::Untested(_)));
+    }
+
+    #[test]
+    fn a_power_cut_needs_a_client_that_returns_late() {
+        let resumed = |at: u32| judged(&format!("- fault 1 power_cut begun 1\n@ {at}\nA resumed 1 done"));
+        assert!(matches!(resumed(2), InvariantVerdict::Untested(_)));
+        assert!(resumed(40).passed());
     }
 
     #[test]

@@ -17,7 +17,7 @@ const DRAIN_MAX: u64 = 500_000;
 const NOISE_FACTOR: u64 = 10;
 
 /// The limits grow by no more than this, in microseconds.
-const NOISE_MAX: u64 = 5_000_000;
+pub(super) const NOISE_MAX: u64 = 5_000_000;
 
 /// Messages that are sent within this time after a kill are judged, in microseconds.
 const MEETS: u64 = 1_000_000;
@@ -42,7 +42,7 @@ pub(crate) fn check(evidence: &Evidence<'_>) -> InvariantVerdict {
 }
 
 /// How much the limits grow because sends take their time even without faults.
-fn usual(evidence: &Evidence<'_>) -> u64 {
+pub(super) fn usual(evidence: &Evidence<'_>) -> u64 {
     let (Some(from), Some(to)) = (evidence.began(Phase::Liveness), evidence.began(Phase::Looking)) else { return NOISE_MAX };
     let quiet = evidence.asked.values().filter(|asked| (from..to).contains(&asked.line.at) && is_message(asked));
     let mut took: Vec<u64> = quiet.filter_map(|asked| Some(asked.decision()?.at - asked.line.at)).collect();

@@ -12,7 +12,7 @@ const BREACHES_MAX: usize = 10;
 const LINES_MAX: usize = 20;
 
 /// The text of each invariant, by its number.
-const WORDS: [(&str, &str); 29] = [
+const WORDS: [(&str, &str); 30] = [
     ("I1", "All occupants of a room see its messages in the same order."),
     ("I2", "A client that stays in a room sees every message once, with no gap and no duplicate."),
     ("I3", "An acknowledged message is never lost."),
@@ -48,6 +48,7 @@ const WORDS: [(&str, &str); 29] = [
         "Rosters, blocklists and PEP nodes are linearizable, and a client that applies results and pushes in order has the server's state.",
     ),
     ("I29", "Nothing reaches a blocked or unsubscribed account, or a later account of the same name."),
+    ("I33", "During a lasting fault, some node is ready, and a ready node serves every room that has a majority."),
 ];
 
 /// A table of the verdicts, the worst first.

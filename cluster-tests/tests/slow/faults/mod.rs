@@ -23,7 +23,7 @@ const PAUSE: Duration = Duration::from_millis(500);
 const LONG: [Class; 6] =
     [Class::OldBackup, Class::Grow, Class::Shrink, Class::GrowWhileCut, Class::DiskRolledBack, Class::ObedientOperator];
 
-/// `CONCLAVE_FAULTS` narrows the test to the classes that it names, separated by commas.
+/// `CONCLAVE_FAULTS` narrows the test to the classes that it names, separated by commas. Outages have runs of their own.
 #[test]
 fn every_class_is_felt_and_taken_back() {
     if let Ok(names) = std::env::var("CONCLAVE_FAULTS") {
@@ -34,7 +34,7 @@ fn every_class_is_felt_and_taken_back() {
     let two = released().is_some();
     let is_possible =
         |class: &Class| class.nodes_min() <= 3 && !(if two { class.needs_one_version() } else { class.needs_two_versions() });
-    let is_meant = |class: &Class| is_possible(class) && (every || !LONG.contains(class));
+    let is_meant = |class: &Class| is_possible(class) && !class.is_outage() && (every || !LONG.contains(class));
     run(&Class::ALL.into_iter().filter(is_meant).collect::<Vec<_>>());
 }
 

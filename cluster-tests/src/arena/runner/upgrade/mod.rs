@@ -1,6 +1,7 @@
 //! A rolling upgrade while people talk: each node is drained, ended, and started with the other program. Then all nodes go back,
 //! and forth again.
 
+mod placement;
 pub mod scenarios;
 mod table;
 
@@ -9,6 +10,7 @@ use std::time::Duration;
 
 use conclave_server::admin::cluster::{ClusterStatus, NodeStands};
 
+use self::placement::Placement;
 use super::{Order, Programs, run_and_judge};
 use crate::arena::Arena;
 use crate::arena::faults::Class;
@@ -48,8 +50,10 @@ pub fn upgrade_and_judge(seed: u64, nodes: u32, rounds: u32, programs: &Programs
     passed && table::seen_leaving(&run.history) == 0 && (is_restart || too_long.is_none())
 }
 
-/// Upgrades all nodes so many times, and then raises the feature level, if all nodes speak a higher one by then.
+/// Upgrades all nodes so many times, and then raises the feature level, if all nodes speak a higher one by then. No replica
+/// of a shard may move.
 pub(super) fn play(arena: &Arena, recorder: &Recorder, rounds: u32) -> Result<(), String> {
+    let placement = Placement::of(&status(arena)?);
     let mut step = 0;
     for _ in 0..rounds {
         for node in in_turn(&status(arena)?) {
@@ -60,12 +64,15 @@ pub(super) fn play(arena: &Arena, recorder: &Recorder, rounds: u32) -> Result<()
             };
             change(arena, node, record).map_err(|why| format!("step {step}, node {node}: {why}"))?;
             std::thread::sleep(PAUSE);
+            placement.check(&status(arena)?).map_err(|why| format!("after step {step}: {why}"))?;
             if step == 1 {
                 refuse_early(arena)?;
             }
         }
     }
-    raise(arena)
+
+    raise(arena)?;
+    placement.check(&status(arena)?).map_err(|why| format!("after the upgrade: {why}"))
 }
 
 /// As `conclave cluster roll` does it: the leader of meta comes last, so meta moves once.
