@@ -1,5 +1,6 @@
 //! Clusters of `conclave dev`, as child processes.
 
+use std::collections::BTreeMap;
 use std::fs::OpenOptions;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -68,6 +69,13 @@ pub struct GroupPlacement {
     pub leader: Option<usize>,
     pub voters: Vec<usize>,
     learners: Vec<usize>,
+}
+
+/// Where a room is, from `conclave room show`.
+#[derive(Deserialize)]
+struct ShownRoom {
+    shard: usize,
+    home: Option<usize>,
 }
 
 impl MeasuredNode {
@@ -178,13 +186,24 @@ impl MeasuredCluster {
 
     /// The home of a room. A room that does not exist has one too.
     pub async fn home(&self, room: &str) -> Result<usize> {
-        #[derive(Deserialize)]
-        struct Shown {
-            home: Option<usize>,
+        self.show(room).await?.home.ok_or_else(|| format!("{room} has no home").into())
+    }
+
+    /// One name of a room for each shard. All begin with `prefix`.
+    pub async fn room_in_each_shard(&self, prefix: &str) -> Result<Vec<String>> {
+        let shards = self.placement().await?.iter().filter_map(|group| group.shard).count();
+        let mut names = BTreeMap::new();
+        let mut number = 0;
+        while names.len() < shards {
+            let name = format!("{prefix}{number}");
+            names.insert(self.show(&name).await?.shard, name);
+            number += 1;
         }
-        let shown = self.ask(&["room", "show", "--json", room]).await?;
-        let shown: Shown = serde_json::from_slice(&shown)?;
-        shown.home.ok_or_else(|| format!("{room} has no home").into())
+        Ok(names.into_values().collect())
+    }
+
+    async fn show(&self, room: &str) -> Result<ShownRoom> {
+        Ok(serde_json::from_slice(&self.ask(&["room", "show", "--json", room]).await?)?)
     }
 
     /// Drains a node. The command returns when the node knows that it must hand over its leadership.

@@ -15,19 +15,19 @@ use tokio::time::{Instant, sleep};
 
 use crate::Result;
 use crate::accounts::{self, CLIENTS_AT_ONCE};
-use crate::client::{ANSWER_MAX, LoadClient, entering, leaving, of_owner};
+use crate::client::{LoadClient, entering, leaving, of_owner};
 use crate::cluster::{Clusters, MeasuredCluster, QUIET};
 use crate::figures::Distribution;
 use crate::heard::{Speech, listen};
 use crate::processes::{Processes, require_connections};
 use crate::room::address;
 use crate::sasl::{Authenticator, Mechanism};
-use crate::spectator::Spectator;
+use crate::spectator::{Spectator, check, wait_while};
 
 const ROOM: &str = "hidden";
 const NODES: usize = 3;
-const SETTINGS: [(&str, &str); 2] = [("CONCLAVE_OCCUPANTS_PER_ROOM_MAX", "100000"), ("CONCLAVE_CONNECTIONS_MAX", "100000")];
-const FORM: &str = "<x xmlns='jabber:x:data' type='submit'>\
+pub const SETTINGS: [(&str, &str); 2] = [("CONCLAVE_OCCUPANTS_PER_ROOM_MAX", "100000"), ("CONCLAVE_CONNECTIONS_MAX", "100000")];
+pub const FORM: &str = "<x xmlns='jabber:x:data' type='submit'>\
     <field var='FORM_TYPE'><value>http://jabber.org/protocol/muc#roomconfig</value></field>\
     <field var='muc#roomconfig_presencebroadcast'><value>moderator</value></field></x>";
 
@@ -35,8 +35,6 @@ const FORM: &str = "<x xmlns='jabber:x:data' type='submit'>\
 const EVERY: Duration = Duration::from_secs(1);
 /// How long the owner speaks before the kill, and after the last resumption. The kill hits the delivery of the fourth message.
 const MARGIN: Duration = Duration::from_millis(3020);
-/// The interval for polling the occupants' logs. No figure depends on it.
-const POLL: Duration = Duration::from_millis(100);
 
 #[derive(Args)]
 pub struct Hidden {
@@ -228,29 +226,4 @@ async fn kill(
     println!("    latency of a delivery: {}", Distribution::new(delays, "s"));
     println!("    retried logins: {}", logs.iter().map(|log| log.retries).sum::<usize>());
     Ok((returns.max(), said.len()))
-}
-
-/// Gives up after [`ANSWER_MAX`]; [`check`] counts those who are still behind.
-async fn wait_while(spectators: &[Spectator], is_behind: impl Fn(&Spectator) -> bool) {
-    let began = Instant::now();
-    while began.elapsed() < ANSWER_MAX && spectators.iter().any(|spectator| !spectator.has_failed() && is_behind(spectator)) {
-        sleep(POLL).await;
-    }
-}
-
-/// Prints the number of failures of each kind, with an example. Returns true if there are none.
-fn check(spectators: &[Spectator], messages: usize) -> bool {
-    let logs = spectators.iter().map(|spectator| spectator.log.borrow());
-    let away = spectators.iter().filter(|spectator| spectator.is_away()).count();
-    let ended: Vec<String> = logs.clone().filter_map(|log| log.failure.clone()).collect();
-    let received = logs.map(|log| log.messages.iter().map(|(number, _)| *number).collect::<Vec<_>>());
-    let wrong: Vec<_> = received.filter(|numbers| !numbers.iter().copied().eq(0..messages)).collect();
-    println!(
-        "  check: {away} did not resume, {} sessions failed, {} did not get the {messages} messages once and in order",
-        ended.len(),
-        wrong.len()
-    );
-    ended.first().inspect(|failure| println!("    the first failure: {failure}"));
-    wrong.first().inspect(|numbers| println!("    the first wrong sequence: {numbers:?}"));
-    away == 0 && ended.is_empty() && wrong.is_empty()
 }

@@ -20,6 +20,7 @@ mod heard;
 mod hidden;
 mod idle;
 mod import;
+mod late;
 mod latency;
 mod login_cost;
 mod login_storm;
@@ -75,6 +76,9 @@ enum What {
     /// A room of thousands that shows only moderators, on three nodes: joins, a killed node at one message a second, and leaves,
     /// once. Fails unless all resume, and each has every message once and in order
     Hidden(hidden::Hidden),
+    /// A node with thousands of sessions loses power, and its clients notice only after minutes. Fails unless all sessions are
+    /// adopted within 20 s, and resume with every message although the rings have turned over. Takes about 1 GB in TMPDIR
+    Late(late::Late),
     /// The CPU time of the busiest node in clusters of 3, 5 and 9 nodes, which take turns under the same load
     Spread(spread::Spread),
     /// The cost of operations at a typical and at a large scale
@@ -145,6 +149,7 @@ async fn measure(arguments: Arguments) -> Result<()> {
         match arguments.what {
             What::Compare(compare) => compare.measure(&clusters, rounds(3)).await,
             What::Hidden(hidden) => hidden.measure(&clusters).await,
+            What::Late(late) => late.measure(&clusters).await,
             What::Spread(spread) => spread.measure(&clusters, rounds(5)).await,
             What::Growth { only } => growth::measure(&clusters, &only).await,
             What::Freezes => gap::measure(&clusters, Ending::Frozen, rounds(30)).await,

@@ -19,6 +19,9 @@ use crate::sasl::Authenticator;
 /// The pause of a client that a node has turned away.
 const RETRY_AFTER: Duration = Duration::from_millis(100);
 
+/// The interval for polling the occupants' logs. No figure depends on it.
+const POLL: Duration = Duration::from_millis(100);
+
 /// The handle of a session's task, which ends when this is dropped.
 pub struct Spectator {
     requests: mpsc::UnboundedSender<Request>,
@@ -145,4 +148,29 @@ impl Session {
         self.log.borrow_mut().resumed = Some(Instant::now());
         Ok(client)
     }
+}
+
+/// Gives up after [`ANSWER_MAX`]; [`check`] counts those who are still behind.
+pub async fn wait_while(spectators: &[Spectator], is_behind: impl Fn(&Spectator) -> bool) {
+    let began = Instant::now();
+    while began.elapsed() < ANSWER_MAX && spectators.iter().any(|spectator| !spectator.has_failed() && is_behind(spectator)) {
+        sleep(POLL).await;
+    }
+}
+
+/// Prints the number of failures of each kind, with an example. Returns true if there are none.
+pub fn check(spectators: &[Spectator], messages: usize) -> bool {
+    let logs = spectators.iter().map(|spectator| spectator.log.borrow());
+    let away = spectators.iter().filter(|spectator| spectator.is_away()).count();
+    let ended: Vec<String> = logs.clone().filter_map(|log| log.failure.clone()).collect();
+    let received = logs.map(|log| log.messages.iter().map(|(number, _)| *number).collect::<Vec<_>>());
+    let wrong: Vec<_> = received.filter(|numbers| !numbers.iter().copied().eq(0..messages)).collect();
+    println!(
+        "  check: {away} did not resume, {} sessions failed, {} did not get the {messages} messages once and in order",
+        ended.len(),
+        wrong.len()
+    );
+    ended.first().inspect(|failure| println!("    the first failure: {failure}"));
+    wrong.first().inspect(|numbers| println!("    the first wrong sequence: {numbers:?}"));
+    away == 0 && ended.is_empty() && wrong.is_empty()
 }
