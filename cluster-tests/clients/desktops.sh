@@ -4,7 +4,7 @@ source "$(dirname "$0")/common.sh"
 
 packages=(
   adwaita-icon-theme at-spi2-core ca-certificates chromium dbus-daemon dino-im dunst fonts-dejavu-core gajim gajim-omemo
-  imagemagick iproute2 librsvg2-common openbox profanity tmux xdotool xterm xvfb
+  imagemagick iproute2 librsvg2-common openbox profanity tmux xdotool xterm xvfb ${more_packages:+"${more_packages[@]}"}
 )
 
 install_clients() {
@@ -25,7 +25,7 @@ install_clients() {
 if [ -z "${TEAM_DAY_IN_NAMESPACES:-}" ]; then
   install_clients
   rmdir "$dir"
-  TEAM_DAY_IN_NAMESPACES=1 exec unshare --map-root-user --net --pid --mount-proc --kill-child=TERM "$0" "$conclave"
+  TEAM_DAY_IN_NAMESPACES=1 exec unshare --map-root-user --net --pid --mount-proc --kill-child=TERM "$0" "$conclave" "$@"
 fi
 
 ip link set lo up

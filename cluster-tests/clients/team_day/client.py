@@ -35,6 +35,7 @@ class Client(ABC):
     """Actions block until the client has taken them. Questions answer at once, and the day polls them."""
 
     uses_websocket = False
+    uses_omemo = True  # if false, `say` and `decrypted` deal in plain texts
     fixed_port = 0  # for a client that has no setting for the port
 
     def __init__(self, device: Device) -> None:

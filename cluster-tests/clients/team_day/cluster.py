@@ -11,7 +11,7 @@ from urllib.parse import urlsplit
 from balancer import Balancer
 
 from .client import Client
-from .waiting import PATIENCE, in_loop
+from .waiting import PATIENCE, in_loop, until
 
 DOOMED_NODE = 2
 SURVIVORS = 1, 3
@@ -36,10 +36,31 @@ class Cluster:
             self.doomed.append((balancer, kind))
         return int(balancer.port)
 
-    def kill_node(self) -> None:
+    def lead_to_survivors(self) -> None:
+        """Lets new connections reach the other nodes."""
         for number, (balancer, kind) in enumerate(self.doomed):
             balancer.target = self.address(SURVIVORS[number % len(SURVIVORS)], kind)
+
+    def kill_node(self) -> None:
+        self.lead_to_survivors()
         os.kill(self.nodes[DOOMED_NODE]["pid"], signal.SIGKILL)
+
+    def cut_power(self) -> None:
+        """Has the script `outages` cut the node's links, and kills it. Its clients get no packet from our balancers either."""
+        ports = [
+            writer.get_extra_info("peername")[1]
+            for balancer, _ in self.doomed
+            for writer in list(balancer.writers)
+            if not writer.is_closing()
+        ]
+        (self.directory.parent / ".cut").write_text(" ".join(map(str, [self.nodes[DOOMED_NODE]["pid"], *ports])) + "\n")
+        until("the node's links are cut", (self.directory.parent / "is-cut").exists)
+        self.kill_node()
+
+    def drain_node(self) -> None:
+        self.lead_to_survivors()
+        command = [str(self.program), "cluster", "drain", str(DOOMED_NODE), "--when-safe", "--wait"]
+        subprocess.check_output([*command, "--dir", str(self.directory / f"node{SURVIVORS[0]}")], timeout=PATIENCE)
 
     def set(self, key: str, value: str) -> None:
         command = [str(self.program), "settings", "--dir", str(self.directory / f"node{DOOMED_NODE}"), "set", key, value]

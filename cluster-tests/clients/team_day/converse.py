@@ -58,7 +58,7 @@ class Converse(Client):
             device.home,
             executable_path=shutil.which("chromium"),
             args=["--disable-gpu", "--disable-quic", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost"],
-            # Chromium does not read the system's CAs, and uploads use HTTPS.
+            # Chromium does not read the system's CAs.
             ignore_https_errors=True,
             viewport={"width": WIDTH, "height": HEIGHT},
             reduced_motion="reduce",
@@ -77,7 +77,7 @@ class Converse(Client):
             "jid": self.jid,
             "password": self.device.password,
             "auto_login": True,
-            "websocket_url": f"ws://127.0.0.1:{self.device.port}/xmpp-websocket",
+            "websocket_url": f"wss://127.0.0.1:{self.device.port}/xmpp-websocket",
             "discover_connection_methods": False,
             "muc_nickname_from_jid": True,
             # With a second device, Converse sends these in OMEMO 2 even to contacts without it, who show an error.
@@ -174,15 +174,20 @@ class Converse(Client):
             self.visible(f".open-room[data-room-jid='{jid}']" if is_room(jid) else f".open-chat[data-jid='{jid}']").first.click()
         self.visible(f":is(converse-chat, converse-muc)[jid='{jid}'] .chat-textarea").wait_for()
 
-    def say(self, jid: str, text: str) -> None:
+    def turn_omemo_on(self, jid: str) -> None:
         until(f"{self} offers OMEMO for {jid}", lambda: self.read("state.chatboxes.get(jid).get('omemo_supported')", jid))
         if not self.read("state.chatboxes.get(jid).get('omemo_active')", jid):
             self.visible(".toggle-omemo").click()
+
+    def say(self, jid: str, text: str) -> None:
+        if self.uses_omemo:
+            self.turn_omemo_on(jid)
         self.visible(".chat-textarea").fill(text)
         self.visible(".chat-textarea").press("Enter")
 
     def decrypted(self, jid: str) -> list[str]:
-        messages = self.page.locator(f"[jid='{jid}'] .chat-msg[data-encrypted=true] .chat-msg__text")
+        encrypted = "[data-encrypted=true]" if self.uses_omemo else ""
+        messages = self.page.locator(f"[jid='{jid}'] .chat-msg{encrypted} .chat-msg__text")
         return [text.strip() for text in messages.all_text_contents()]
 
     def send_file(self, file: Path) -> None:

@@ -8,7 +8,7 @@ from .desktop import write
 from .gtk import CHECKED, IN_WINDOW, VISIBLE, GtkClient, Widget, query
 from .waiting import until
 
-OMEMO = 2  # in Dino's enum Encryption
+PLAIN, OMEMO = 0, 2  # in Dino's enum Encryption
 
 
 class Dino(GtkClient):
@@ -143,7 +143,7 @@ class Dino(GtkClient):
         def encrypts() -> bool:
             return self.stored("encryption", jid) == OMEMO
 
-        if not encrypts():
+        if self.uses_omemo and not encrypts():
             # The padlock is the last menu of the window. Each menu contains a button of the same name.
             self.choose(list(self.matching("button", "GtkMenuButton"))[-2], "OMEMO")
             until(f"{self} has turned OMEMO on", encrypts)
@@ -154,7 +154,7 @@ class Dino(GtkClient):
 
     def decrypted(self, jid: str) -> list[str]:
         statement = "SELECT body FROM message JOIN jid ON jid.id = counterpart_id WHERE bare_jid = ? AND encryption = ?"
-        return query(self.database, statement, jid, OMEMO)
+        return query(self.database, statement, jid, OMEMO if self.uses_omemo else PLAIN)
 
     def set_avatar(self, picture: Path) -> None:
         self.activate("accounts")

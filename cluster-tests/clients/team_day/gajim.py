@@ -156,13 +156,14 @@ class Gajim(GtkClient):
         until(f"{self} has taken {text!r}", lambda: not self.ask(field.path, "Text.GetText", "ii", 0, -1))
 
     def say(self, jid: str, text: str) -> None:
-        self.window_action("SetState", "sva{sv}", "set-encryption", ("s", "OMEMO"), {})
+        if self.uses_omemo:
+            self.window_action("SetState", "sva{sv}", "set-encryption", ("s", "OMEMO"), {})
         self.enter(text)
 
     def decrypted(self, jid: str) -> list[str]:
         statement = """SELECT message FROM logs JOIN jids USING (jid_id)
-            WHERE jid = ? AND json_extract(additional_data, '$.encrypted.name') = 'OMEMO'"""
-        return query(self.data / "logs.db", statement, jid)
+            WHERE jid = ? AND json_extract(additional_data, '$.encrypted.name') IS ?"""
+        return query(self.data / "logs.db", statement, jid, "OMEMO" if self.uses_omemo else None)
 
     def send_file(self, file: Path) -> None:
         """Acts like a file that is dropped on the open chat."""

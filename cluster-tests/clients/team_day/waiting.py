@@ -18,12 +18,12 @@ _loop = asyncio.new_event_loop()
 threading.Thread(target=_loop.run_forever, daemon=True).start()
 
 
-def until(what: str, condition: Callable[[], T | None]) -> T:
+def until(what: str, condition: Callable[[], T | None], patience: int = PATIENCE) -> T:
     """Returns the first true value of the condition."""
-    deadline = time.monotonic() + PATIENCE
+    deadline = time.monotonic() + patience
     while not (value := condition()):
         if time.monotonic() > deadline:
-            raise AssertionError(f"timed out after {PATIENCE} s, waiting until {what}")
+            raise AssertionError(f"timed out after {patience} s, waiting until {what}")
         time.sleep(POLL_PAUSE)
     return value
 

@@ -10,7 +10,7 @@ from typing import Any, TypeVar
 
 from omemo.storage import Just, Maybe, Nothing, Storage
 from omemo.types import DeviceInformation, JSONType
-from slixmpp import JID, ClientXMPP, Message
+from slixmpp import JID, ClientXMPP, Message, Presence
 from slixmpp.plugins.base import register_plugin
 from slixmpp.plugins.xep_0402.stanza import Conference
 from slixmpp_omemo import XEP_0384
@@ -94,6 +94,7 @@ class Slixmpp(Client):
         self.invitations: set[str] = set()
         self.avatars: dict[str, bytes] = {}
         self.errors: list[str] = []
+        self.leaves: list[str] = []
         self.decrypting = asyncio.Lock()
         device.cleanup.callback(self.quit)
 
@@ -118,6 +119,7 @@ class Slixmpp(Client):
         on("stream_error", lambda error: self.errors.append(str(error)))
         on("groupchat_invite", lambda message: self.invitations.add(message["from"].bare))
         on("groupchat_direct_invite", lambda message: self.invitations.add(str(message["groupchat_invite"]["jid"])))
+        on("groupchat_presence", self.note_occupant)
         on("avatar_metadata_publish", self.fetch_avatar)
 
         self.xmpp.connect("127.0.0.1", self.device.port)
@@ -181,6 +183,10 @@ class Slixmpp(Client):
         until(f"{self} has an invitation to {room}", lambda: room in self.invitations)
         self.join_and_bookmark(room)
 
+    def note_occupant(self, presence: Presence) -> None:
+        if presence["type"] == "unavailable":
+            self.leaves.append(str(presence["from"]))
+
     def is_in(self, room: str) -> bool:
         return JID(room) in self.xep(45).get_joined_rooms() and self.user in self.xep(45).get_roster(JID(room))
 
@@ -188,7 +194,11 @@ class Slixmpp(Client):
         """There is no window."""
 
     def say(self, jid: str, text: str) -> None:
-        in_loop(self.encrypt_and_send(JID(jid), text))
+        if self.uses_omemo:
+            in_loop(self.encrypt_and_send(JID(jid), text))
+        else:
+            message = self.xmpp.make_message(JID(jid), text, mtype="groupchat" if is_room(jid) else "chat")
+            self.xmpp.loop.call_soon_threadsafe(message.send)
 
     async def encrypt_and_send(self, jid: JID, text: str) -> None:
         message = self.xmpp.make_message(jid, text, mtype="chat")
@@ -207,6 +217,8 @@ class Slixmpp(Client):
             message.xml.remove(part)
         if self.xep(384).is_encrypted(message):
             self.xmpp.loop.create_task(self.decrypt(message, chat))
+        elif not self.uses_omemo:
+            self.texts[chat.bare].append(message["body"])
 
     async def decrypt(self, message: Message, chat: JID) -> None:
         async with self.decrypting:
