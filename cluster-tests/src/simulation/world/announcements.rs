@@ -1,4 +1,4 @@
-//! A new home announces itself to the edges of all nodes.
+//! A new home announces itself to the edges without a replica. Here the others always hear of the election, so they are left out.
 
 use conclave_cluster::edge::driver::NewHome;
 
@@ -16,7 +16,8 @@ impl World {
     }
 
     pub(super) fn announce(&mut self, home: NewHome) {
-        for node in self.living() {
+        let replicas = self.replica_nodes();
+        for node in self.living().into_iter().filter(|node| !replicas.contains(node)) {
             // A throw of the dice would change all later ones, and so the plays of the recorded seeds.
             let delay = self.net.now * u64::from(node) % DELAY_MAX;
             self.net.after(delay, AgendaEvent::Announcement(node, home));
