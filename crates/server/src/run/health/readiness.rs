@@ -9,7 +9,7 @@ use conclave_cluster::scores::ScoreVerdict;
 use conclave_config::Settings;
 use conclave_node::Node;
 use conclave_node::telemetry::metrics::Metrics;
-use conclave_raft::Leader;
+use conclave_raft::{Leader, PeerState};
 use tokio::sync::watch;
 use tokio::time::sleep;
 
@@ -130,7 +130,8 @@ impl Health {
 
         let meta = node.cluster.meta().borrow().clone();
         let takes_clients = |peer: u32| meta.nodes().get(&peer).is_some_and(|entry| entry.lives && !entry.draining);
-        judge_score(&node.cluster.score_verdict(), &node.hub.homeless_for(HOMELESS_MAX), takes_clients)?;
+        let verdict = node.cluster.score_verdict();
+        judge_score(&verdict, &node.hub.homeless_for(HOMELESS_MAX), takes_clients)?;
 
         let shards = meta.shards();
         let homeless: BTreeSet<u16> = node
@@ -139,8 +140,28 @@ impl Health {
             .into_iter()
             .chain((0..shards).filter(|shard| is_home_in_vain(&node, *shard)))
             .collect();
-        judge(&homeless, shards)
+        judge(&homeless, shards).or_else(|missing| match common_fault(&verdict) {
+            Some(fault) if reaches_majority(&node) => Ok(format!("ok, but {fault}, and {missing}")),
+            _ => Err(missing),
+        })
     }
+}
+
+/// A fault in which no other node does better. If all failed for it, a load balancer could drop every client.
+fn common_fault(verdict: &ScoreVerdict) -> Option<&'static str> {
+    if verdict.score.is_none() || verdict.is_low {
+        None
+    } else if verdict.is_disk_stalled {
+        Some("the disks stall")
+    } else {
+        verdict.are_all_links_late.then_some("all links are slow")
+    }
+}
+
+fn reaches_majority(node: &Node) -> bool {
+    let peers = node.cluster.raft().peers();
+    let connected = peers.iter().filter(|peer| peer.state == PeerState::Connected).count();
+    (connected + 1) * 2 > peers.len() + 1
 }
 
 /// Whether this node is the shard's home but has lost its quorum, and so commits nothing. This state can last, because electing
@@ -178,6 +199,13 @@ fn judge(homeless: &BTreeSet<u16>, shards: u16) -> Result<String, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_stalled_disk_excuses_missing_homes_only_if_no_node_does_better() {
+        let stalled = ScoreVerdict { score: Some(0), is_disk_stalled: true, ..ScoreVerdict::default() };
+        assert!(common_fault(&stalled).is_some());
+        assert!(common_fault(&ScoreVerdict { is_low: true, ..stalled }).is_none());
+    }
 
     #[test]
     fn a_node_with_a_low_score_is_ready_only_while_it_serves_every_shard() {
