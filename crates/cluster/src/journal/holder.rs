@@ -14,6 +14,7 @@ use std::time::Duration;
 use super::mirror::Mode;
 use super::{Batch, SessionUpdate};
 use crate::incarnation::Incarnation;
+use crate::meta::Location;
 
 /// The minimum interval between batches. Under load, a batch then has the stanzas of many frames.
 const BATCH_EVERY: Duration = Duration::from_millis(2);
@@ -59,6 +60,32 @@ pub enum HolderOutput {
     },
 }
 
+/// How long the holder keeps a new standby although there is a safer one, which may just have failed. A change sends all sessions
+/// again.
+const RECONSIDER_AFTER: Duration = Duration::from_secs(10);
+
+/// What speaks against a node as a standby. The earlier fields weigh more.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
+pub struct StandbyRisk {
+    /// It has a bad link or disk.
+    pub has_low_score: bool,
+    /// It would fail with the holder's machine.
+    pub shares_machine: bool,
+    /// It would fail with the holder's zone.
+    pub shares_zone: bool,
+}
+
+impl StandbyRisk {
+    /// The risk of a standby at `other` for a holder at `own`.
+    pub fn of(own: &Location, other: &Location, has_low_score: bool) -> StandbyRisk {
+        StandbyRisk {
+            has_low_score,
+            shares_machine: own.machine.is_some() && own.machine == other.machine,
+            shares_zone: own.zone.is_some() && own.zone == other.zone,
+        }
+    }
+}
+
 /// A batch that is to be made.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct NextBatch {
@@ -78,7 +105,7 @@ pub struct HolderDriver {
     mode: Mode,
     candidates: Vec<Incarnation>,
     link: Option<Link>,
-    /// The node to which the last batch was sent.
+    /// The node to which the last batch was sent; 0 to begin again at the first candidate.
     standby: u32,
     /// The nodes that may have a copy of the journal, including the current standby. A node leaves this set once it is told to
     /// drop its copy.
@@ -90,6 +117,8 @@ pub struct HolderDriver {
     number: u64,
     /// The earliest time for the next batch.
     next: Duration,
+    /// The earliest time at which the holder leaves a working standby for a safer one.
+    reconsider_at: Duration,
     waits_since: Option<Duration>,
     out: VecDeque<HolderOutput>,
 }
@@ -139,6 +168,7 @@ impl Default for HolderDriver {
             patience: PATIENCE_MIN,
             number: 0,
             next: Duration::ZERO,
+            reconsider_at: Duration::ZERO,
             waits_since: None,
             out: VecDeque::new(),
         }
@@ -185,6 +215,20 @@ impl HolderDriver {
         }
 
         if self.link.is_none() && (has_sessions || !self.former.is_empty()) {
+            self.hurry();
+        }
+    }
+
+    /// Changes to the first candidate if that is safer than the standby. Call this after `note_candidates`, which must have got
+    /// the candidates in the order of their `risk`.
+    pub fn reconsider(&mut self, risk: impl Fn(u32) -> StandbyRisk, now: Duration) {
+        if self.stage != Stage::Idle || self.link.is_none() || now < self.reconsider_at {
+            return;
+        }
+
+        if self.candidates.first().is_some_and(|first| risk(first.node) < risk(self.standby)) {
+            self.standby = 0;
+            self.close();
             self.hurry();
         }
     }
@@ -280,6 +324,9 @@ impl HolderDriver {
         // A batch is due only while there is a candidate.
         let next = self.candidates[after % self.candidates.len()];
         let is_whole = self.link.is_none();
+        if is_whole {
+            self.reconsider_at = now + RECONSIDER_AFTER;
+        }
         let Link { standby, told, .. } = self.link.get_or_insert_with(|| Link { standby: next, ..Link::default() });
 
         self.stage = Stage::Sending { began: now, is_long: false };

@@ -52,3 +52,19 @@ fn successors_follow_in_a_cycle_and_drain_only_if_all_do() {
         assert_eq!(found.iter().map(|life| life.node).collect::<Vec<_>>(), expected);
     }
 }
+
+#[test]
+fn a_holder_leaves_a_standby_in_its_own_zone_after_ten_seconds() {
+    let risk = |node| StandbyRisk { shares_zone: node == 3, ..StandbyRisk::default() };
+    let mut driver = HolderDriver::default();
+    send(&mut driver, 0);
+    driver.failed(false);
+    send(&mut driver, 1_000);
+
+    for (ms, standby) in [(10_000, 3), (11_000, 2), (30_000, 2)] {
+        driver.confirmed(Duration::from_millis(ms));
+
+        driver.reconsider(risk, Duration::from_millis(ms));
+        assert_eq!(send(&mut driver, ms + 100).0, standby, "at {ms} ms");
+    }
+}

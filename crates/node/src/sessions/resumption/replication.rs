@@ -55,6 +55,7 @@ impl Replicator {
         loop {
             self.peers.meta.mark_unchanged();
             self.driver.note_candidates(peers.successors(), !self.journal.is_empty());
+            self.driver.reconsider(|node| peers.risk(node), ticks::elapsed());
             if let Some(next) = self.carry_out() {
                 self.tell(&peers, next).await;
             } else if let Some(due) = self.driver.deadline() {

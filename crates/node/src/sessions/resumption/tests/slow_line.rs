@@ -67,6 +67,10 @@ impl keeper_server::Keeper for Other {
     async fn count(&self, _: Request<wire::Ended>) -> Result<Response<wire::Counted>, Status> {
         Err(Status::unimplemented("as in an earlier release"))
     }
+
+    async fn evict(&self, _: Request<wire::Eviction>) -> Result<Response<wire::Nothing>, Status> {
+        Err(Status::unimplemented("as in an earlier release"))
+    }
 }
 
 /// Starts a low-bandwidth proxy to `target`, and returns its address.
@@ -123,7 +127,13 @@ async fn a_long_session_is_mirrored_fetched_and_migrated_over_a_narrow_line() {
     let given = encode(&Batch { pages: vec![(session.id, Some(snapshot.clone().into()))], ..Batch::default() });
     let (root, other) = (tempfile::tempdir().unwrap(), Other { kept: Arc::default(), snapshot: given });
     let [one, two] = timeout(LIMIT, start(root.path(), other.clone())).await.unwrap();
-    let peers = Peers { raft: one.raft().clone(), meta: one.meta(), me: one.me(), standby: Standby::default() };
+    let peers = Peers {
+        raft: one.raft().clone(),
+        meta: one.meta(),
+        me: one.me(),
+        low_scored: one.low_scored(),
+        standby: Standby::default(),
+    };
     let (Bench { journal, table, handle, .. }, alarms) = (bench, Alarms::default());
     tokio::spawn(standby::watch_alarm(journal.clone(), alarms.clone()));
     tokio::spawn(replication::run(journal.clone(), Arc::new(table), peers.clone(), 1));
