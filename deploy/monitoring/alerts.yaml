@@ -48,7 +48,7 @@ groups:
           summary: "the loss of one zone or one machine would stop rooms of {{ $labels.job }}"
           description: >-
             `conclave cluster status` names it. Spread the nodes over three zones, and give each a machine of its own; see
-            docs/zones.md.
+            docs/zones.md. A trial on one machine does not need this alert.
 
       - alert: ConclaveClusterGone
         expr: >-

@@ -56,6 +56,7 @@ fn records_of_a_room_that_an_earlier_level_made_have_no_field_that_came_later() 
 /// What nodes and administrators ask of meta, once its cluster has begun.
 fn requests() -> Vec<MetaRequest> {
     let register = |node: u32| MetaRequest::Register {
+        location: Default::default(),
         node,
         peer: format!("h{node}:1"),
         version: "1".to_owned(),

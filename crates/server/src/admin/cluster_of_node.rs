@@ -72,8 +72,14 @@ async fn cluster_status(node: &Node) -> ClusterStatus {
 
 /// Adds the details for operators to `status`: recent failovers, warnings, and the nodes that can be stopped.
 fn complete(mut status: ClusterStatus, node: &Node, events: &[NodeEvent]) -> ClusterStatus {
-    let last_backup = node.cluster.meta().borrow().last_backup();
-    status.look_ahead(ticks::wall_clock().0 / 1000, last_backup);
+    let meta = node.cluster.meta().borrow().clone();
+    status.look_ahead(ticks::wall_clock().0 / 1000, meta.last_backup());
+    status.moves_pending = meta.shards_to_move().len().try_into().unwrap_or(u32::MAX);
+
+    let obstacle = meta.against_five_replicas().filter(|_| meta.wants_five_replicas());
+    status.warnings.extend(obstacle.map(|why| format!("`shard_replicas` is 5, but {why}")));
+
+    status.warnings.extend(crate::upload_host::present_warning(node).map(|text| format!("this node: {text}")));
     status.failovers = events::failovers(events, FAILOVERS_SHOWN);
     status
 }
@@ -142,7 +148,7 @@ fn node_line(node: u32, entry: &NodeEntry, answer: Option<Option<NodeFigures>>) 
         _ if entry.draining => NodeStands::Draining,
         _ => NodeStands::Serving,
     };
-    let NodeEntry { version, incarnation, peer, clients: clients_at, http, .. } = entry.clone();
+    let NodeEntry { version, incarnation, peer, clients: clients_at, http, location, .. } = entry.clone();
     let figures = answer.flatten();
     NodeLine {
         node,
@@ -151,6 +157,9 @@ fn node_line(node: u32, entry: &NodeEntry, answer: Option<Option<NodeFigures>>) 
         feature_level: entry.speaks(),
         incarnation,
         peer,
+        zone: location.zone,
+        machine: location.machine,
+        absent: entry.absence.is_some() && !entry.runs(),
         clients_at,
         http,
         figures,

@@ -139,11 +139,12 @@ fn missing(nodes: &[(NodeLayout, Option<SocketAddr>)]) -> Result<Option<String>,
 /// Describes the first Raft group that lacks a leader or a replica.
 fn lacking(status: &ClusterStatus, nodes: usize) -> Option<String> {
     let replicas = nodes.min(REPLICAS);
-    let group = status.groups.iter().find(|group| group.leader.is_none() || group.voters.len() != replicas)?;
+    let group =
+        status.groups.iter().find(|group| group.leader.is_none() || group.voters.len() < replicas || group.is_moving())?;
     let name = group.shard.map_or_else(|| "meta".to_owned(), |shard| format!("shard {shard}"));
     Some(match group.leader {
         None => format!("{name} has no leader"),
-        Some(_) => format!("{name} has {} replicas, not {replicas}", group.voters.len()),
+        Some(_) => format!("{name} has only {} of its replicas", group.voters.len()),
     })
 }
 

@@ -34,6 +34,7 @@ mod rolling;
 mod stopping;
 mod watching;
 mod wholeness;
+mod zones;
 
 /// This tier's servers run with the program's defaults.
 const TIER_SETTINGS: &[(&str, &str)] = &[];

@@ -114,6 +114,7 @@ fn a_cluster_is_seen_at_a_glance() {
             recover the data of the other nodes with `conclave backup salvage`
         cluster c0ffee, 8 shards, feature level 1
         reported by node 1 at 2026-10-29 02:00:00 UTC; last backup: 2026-10-27 23:00:00 UTC
+        survives no failure, because node 3 is down
         no node can be stopped safely now; `conclave cluster can-stop NODE` shows why
 
         warnings:
@@ -150,6 +151,7 @@ fn a_cluster_is_seen_at_a_glance() {
         healthy
         cluster c0ffee, 16 shards, feature level 1
         reported by node 1 at 2026-10-29 02:00:00 UTC; last backup: none
+        survives no failure, because the cluster has only one node
 
         warnings:
           all nodes support feature level 2; enable it with `conclave cluster upgrade` (this cannot be undone)

@@ -34,7 +34,7 @@ pub fn hang(site: &mut Site, _: &Section) {
 
     site.await_status(|status| status.groups.iter().all(|group| group.is_led() && group.leader != Some(hung.node)));
     eventually(|| {
-        let answer = net::get(hung.http.as_ref().unwrap().parse().unwrap(), "/readyz", None);
+        let answer = net::get(hung.http.as_ref().unwrap(), "/readyz", None);
         if answer.starts_with("HTTP/1.1 503") && answer.contains("disk") { Ok(()) } else { Err(answer) }
     });
     await_consent(hung.node);
