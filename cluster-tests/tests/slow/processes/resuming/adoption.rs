@@ -43,6 +43,8 @@ async fn resumes_after_an_absence(begin: fn(&ProcessCluster, u32), end: fn(&Proc
     let [absent, _, last] = train.nodes;
     let mut plain = train.cluster.client(absent, "user3", "r").await;
     plain.enter(ROOM, "Plain").await;
+    // An isolated node would send this unmirrored, after which no other node can resume the session.
+    train.phone.until("the newcomer", |stanza| is_presence_of(stanza, ROOM, "Plain")).await;
 
     begin(&train.cluster, absent);
     train.await_death(absent);
