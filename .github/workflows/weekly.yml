@@ -81,6 +81,19 @@ jobs:
       - run: cargo test --workspace --locked --no-fail-fast
       - run: cargo run --locked --package cluster-tests --bin chaos -- simulate --for 10m --seed "$PROPTEST_RNG_SEED"
 
+  # With these, openraft also validates its state at each access.
+  assertions-of-libraries:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - run: |
+          checks=(--config 'profile.dev.package."*".debug-assertions=true' --config 'profile.dev.package."*".overflow-checks=true')
+          cargo test "${checks[@]}" --workspace --locked --no-fail-fast
+          cargo test "${checks[@]}" --package conclave-raft --locked --test slow -- --test-threads 2
+
   fuzz:
     runs-on: ubuntu-24.04
     timeout-minutes: 90

@@ -98,7 +98,7 @@ fn people(profile: Profile, seed: u64) {
 impl Trial {
     /// How many of the seeds the quick tier plays. The slow tier plays the rest.
     pub fn quick_seeds(&self) -> u64 {
-        self.seeds.div_ceil(5)
+        self.seeds.div_ceil(10)
     }
 
     pub fn named(name: &str) -> Option<&'static Trial> {
