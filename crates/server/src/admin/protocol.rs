@@ -136,7 +136,12 @@ pub enum AdminResponse {
     Settings { settings: Vec<SettingLine> },
     /// The old and the new value of a setting. The change is committed, and takes effect on each node when that node applies the
     /// entry.
-    Set { from: String, to: String, warning: Option<String> },
+    Set {
+        from: String,
+        to: String,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        warning: Option<String>,
+    },
     /// A page of rooms, sorted by JID.
     Rooms { rooms: Vec<RoomRow>, more: bool },
     /// The response to `RoomShow`.

@@ -134,8 +134,8 @@ async fn settings_of_the_service_are_listed_and_set() {
     assert!(listed.starts_with(r#"{"answer":"settings","settings":[{"key":"domain","value":"localhost"},"#), "{listed}");
     assert!(listed.contains(r#",{"key":"admins","value":"a@localhost b@localhost"},"#), "{listed}");
     expect![[r#"
-        {"answer":"set","from":"","to":"a@localhost b@localhost","warning":null}
-        {"answer":"set","from":"10000","to":"10000","warning":null}
+        {"answer":"set","from":"","to":"a@localhost b@localhost"}
+        {"answer":"set","from":"10000","to":"10000"}
         {"answer":"refused","reason":"invalid","text":"`rooms_max` cannot be \"none\"; it takes a number from 1 to 10000000 (rooms)"}
         {"answer":"refused","reason":"unavailable","text":"`domain` cannot be changed after the cluster is created: it is part of every account or room address"}
     "#]].assert_eq(&format!("{set}\n"));

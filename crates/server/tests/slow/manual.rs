@@ -53,7 +53,7 @@ const OUTAGES: &[Procedure] = &[
     Procedure("A wrong clock", clocks::repair),
     Procedure("A disk is full", disk_space::fill),
     Procedure("Disk space", disk_space::free),
-    Procedure("The status names a link or a stalled disk, or a node that gets no homes", hung_disk::hang),
+    Procedure("A bad link or disk", hung_disk::hang),
 ];
 
 const REPLACEMENTS: &[Procedure] = &[

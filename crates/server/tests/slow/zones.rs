@@ -68,7 +68,7 @@ fn a_repair_waits_for_disk_space_and_says_so() {
     let disk = Disk::new(&machines.data(3), &machines.data(3).with_file_name("journal")).unwrap();
     let mut preloaded = Command::new("conclave");
     disk.preload(&mut preloaded, &Orders { volume: Some(volume), ..Orders::default() }).unwrap();
-    nodes.push(machines.start_in(3, 1, "", &variables(&preloaded)).listening());
+    nodes.push(machines.start_in(3, 1, "initial_nodes = 1\n", &variables(&preloaded)).listening());
     await_survival(&nodes[1], "any one node");
 
     set(&nodes[1], "repair_after_seconds", "1").success();
