@@ -85,22 +85,23 @@ bugs! {
 /// judged in a process of its own, in which no other test has planted a bug.
 #[test]
 fn sync_skipped() {
-    found_by_runs("sync-skipped");
+    found_by_runs("sync-skipped", Pair::SideBySide);
 }
 
 #[test]
 fn detach_endless_in_processes() {
-    found_by_runs("detach-endless");
+    found_by_runs("detach-endless", Pair::SideBySide);
 }
 
 #[test]
 fn page_torn() {
-    found_by_runs("page-torn");
+    found_by_runs("page-torn", Pair::SideBySide);
 }
 
+/// After two isolations, one node can have all homes for a while, and needs a core of its own.
 #[test]
 fn pulse_trusted() {
-    found_by_runs("pulse-trusted");
+    found_by_runs("pulse-trusted", Pair::InTurn);
 }
 
 /// The traffic is light and one kill is enough, so the runs with and without the bug are short, and play side by side.
@@ -136,7 +137,14 @@ fn repeats_forgotten() {
 /// How many seeds of runs are tried. The same seed can end in two ways: sometimes the bug leaves too few nodes to judge anything.
 const RUNS: u64 = 3;
 
-fn found_by_runs(name: &str) {
+/// How the runs with and without the bug share the machine.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Pair {
+    SideBySide,
+    InTurn,
+}
+
+fn found_by_runs(name: &str, pair: Pair) {
     let _turn = MACHINE.write();
     let known = Planted::named(name).expect("it is in the table");
     for proof in known.proofs {
@@ -156,13 +164,15 @@ fn found_by_runs(name: &str) {
                 assert!(whole.passes && whole.broken.is_empty(), "without the bug:\n{}", whole.printed);
             };
 
-            // The first seed nearly always finds the bug, so its two runs play side by side.
+            // The first seed nearly always finds the bug, so its two runs can play side by side.
             let found = std::thread::scope(|scope| {
-                scope.spawn(|| passes_without_the_bug(*first));
+                if pair == Pair::SideBySide {
+                    scope.spawn(|| passes_without_the_bug(*first));
+                }
                 (*first..first + RUNS).find(finds)
             });
             let seed = found.unwrap_or_else(|| panic!("inconclusive: no run finds {promises:?} broken"));
-            if seed != *first {
+            if seed != *first || pair == Pair::InTurn {
                 passes_without_the_bug(seed);
             }
         }
