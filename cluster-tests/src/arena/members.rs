@@ -89,7 +89,10 @@ impl Arena {
     pub fn remove(&self, by: u32, node: u32) -> Result<(), String> {
         // This fails if the node does not run, which does not matter.
         let _ = self.expect_end(node);
-        self.tell(by, &["cluster", "remove", &node.to_string()])?;
+
+        // The command would refuse the very loss that the judge is to find.
+        let accept_loss = self.program.has_planted("file-uncopied").then_some("--accept-loss");
+        self.tell(by, &[&["cluster", "remove", &node.to_string()][..], accept_loss.as_slice()].concat())?;
         self.strike_off(node)
     }
 

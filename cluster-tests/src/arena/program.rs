@@ -18,6 +18,10 @@ pub(super) struct Program {
 }
 
 impl Program {
+    pub(super) fn has_planted(&self, bug: &str) -> bool {
+        self.settings.iter().any(|(name, value)| name == "CONCLAVE_PLANTED" && value == bug)
+    }
+
     /// A command of the program, without the variables of this process's environment that the program would take for settings.
     fn command(&self) -> Command {
         let mut command = Command::new(&self.path);
