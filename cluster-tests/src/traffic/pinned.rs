@@ -1,4 +1,4 @@
-//! The clients of an outage run. Each node has one of each [`Role`], and they never leave it without need. All their rooms are
+//! The clients of an outage run. Each node has one of each `Role`, and they never leave it without need. All their rooms are
 //! temporary.
 
 mod client;
