@@ -66,7 +66,7 @@ pub struct Setup {
     pub seed: u64,
     pub nodes: u32,
     pub shards: ShardMap,
-    /// Whether late clients log in anew after a break, and do not resume.
+    /// Whether late clients bind a new session after a disconnect, instead of resuming.
     pub logs_in_anew: bool,
     pub doors: Doors,
     pub recorder: Recorder,

@@ -134,7 +134,7 @@ classes! {
     ObedientOperator: "obedient_operator", Lives, 3, 0..=500;
     /// A machine loses power and closes no connection. Its clients return after the grace period.
     PowerCut: "power_cut", Lives, 3, 28_000..=29_000;
-    /// A node is drained, and its clients log in anew although they could resume.
+    /// A node is drained. Its clients bind new sessions instead of resuming.
     DrainAndLogin: "drain_and_login", Lives, 3, 13_000..=14_000;
     /// Nothing passes between two nodes.
     CutLink: "cut_link", Lives, 3, 23_000..=25_000;

@@ -19,7 +19,7 @@ const LOSS_PERCENT: u32 = 20;
 const FLAP_DOWN: Duration = Duration::from_secs(2);
 const FLAP_UP: [Duration; 2] = [Duration::from_secs(3), Duration::from_secs(5)];
 
-/// A starved node runs and stands still in turn. It never stands still for so long that its lease ends.
+/// A starved node alternates between running and being suspended. Each suspension is shorter than a lease.
 const STARVED_RUNS: Duration = Duration::from_millis(50);
 const STARVED_STANDS: Duration = Duration::from_millis(450);
 

@@ -46,7 +46,7 @@ fn of_room(evidence: &Evidence<'_>, room: &Room<'_>) -> Findings {
     findings
 }
 
-/// Finds late clients that lose a seat. They resume within the announced time, or log in anew within the grace period.
+/// Finds late clients that lose a seat. They resume within the announced time, or rejoin within the grace period.
 fn lost_in_outage(evidence: &Evidence<'_>, room: &Room<'_>) -> Vec<Breach> {
     let Some(order) = evidence.order(room) else { return Vec::new() };
     let end = evidence.began(Phase::Looking).unwrap_or(u64::MAX);

@@ -23,7 +23,7 @@ const TICK: Duration = Duration::from_millis(200);
 /// The pause of a canary before and after the outage, and that of a late client. Few requests let more runs fit side by side.
 const IDLE_PAUSE: Duration = Duration::from_millis(1500);
 
-/// One request in so many reads the archive. Talk goes on at a home whose disk hangs, but reading does not.
+/// The number of requests per archive query. A home with a hung disk still commits messages, but answers no query.
 const READS_ONE_IN: u32 = 3;
 
 /// The most open requests. The server stops reading at 64.

@@ -47,7 +47,7 @@ pub struct Adoptions {
     settled: BTreeSet<(u64, u32)>,
 }
 
-/// Tells a holder when it was frozen or cut off for so long that its standby may have adopted its sessions.
+/// Detects a freeze or partition of the holder that has outlasted the standby's delay before an adoption.
 #[derive(Debug, Default)]
 pub struct Contact {
     /// The grace period.
@@ -66,7 +66,7 @@ pub struct Adopted {
 /// Why an adopted session ends before its client has resumed it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Ending {
-    /// The client has logged in anew.
+    /// The client has bound a new session.
     Replaced,
     /// An administrator has ended the session, or its account.
     Removed,

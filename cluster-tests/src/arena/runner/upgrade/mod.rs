@@ -50,7 +50,7 @@ pub fn upgrade_and_judge(seed: u64, nodes: u32, rounds: u32, programs: &Programs
     passed && table::seen_leaving(&run.history) == 0 && (is_restart || too_long.is_none())
 }
 
-/// Upgrades all nodes so many times, and then raises the feature level, if all nodes speak a higher one by then. No replica
+/// Upgrades all nodes once per round. Then raises the feature level, if all nodes support a higher one. No replica
 /// of a shard may move.
 pub(super) fn play(arena: &Arena, recorder: &Recorder, rounds: u32) -> Result<(), String> {
     let placement = Placement::of(&status(arena)?);

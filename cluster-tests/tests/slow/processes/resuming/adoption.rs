@@ -1,4 +1,4 @@
-//! Sessions that move without their clients, who come back late or log in anew.
+//! Adopted sessions, whose clients resume late or bind a new session.
 
 use cluster_tests::ProcessCluster;
 use cluster_tests::arena::passage::Passage;

@@ -21,7 +21,7 @@ struct Site {
 }
 
 impl Site {
-    /// Each letter is the zone of a node, and a hyphen is none.
+    /// `zones` has one character per node: its zone, or `-` for no zone.
     fn of(zones: &str) -> Site {
         let nodes = zones.len() as u32;
         let mut site =

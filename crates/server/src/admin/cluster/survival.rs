@@ -159,7 +159,7 @@ fn listed(nodes: &BTreeSet<u32>) -> String {
 mod tests {
     use super::*;
 
-    /// Each letter is the zone of a node, and a hyphen is none. The node of a capital letter is down and absent.
+    /// `zones` has one character per node: its zone, or `-` for no zone. The node of a capital letter is down and absent.
     fn status(zones: &str, voters: &[u32]) -> ClusterStatus {
         let nodes = (1..).zip(zones.chars()).map(|(node, zone)| NodeLine {
             zone: zone.is_alphabetic().then(|| zone.to_lowercase().to_string()),
