@@ -9,6 +9,7 @@
 mod hold_down;
 mod lateness;
 mod link;
+mod saturation;
 #[cfg(test)]
 mod tests;
 mod verdict;
@@ -20,6 +21,8 @@ use hold_down::HoldDown;
 use lateness::Lateness;
 pub use link::LinkReport;
 use link::{Link, SILENT_MAX};
+use saturation::Saturation;
+pub use saturation::Usage;
 pub use verdict::ScoreVerdict;
 
 /// A disk stalls once a sync has taken this long. A busy disk needs a second at worst.
@@ -66,6 +69,7 @@ pub struct Scores {
     sync_age: Duration,
     stalls_until: Duration,
     lateness: Lateness,
+    saturation: Saturation,
     verdict: ScoreVerdict,
 }
 
@@ -94,6 +98,7 @@ impl Scores {
             sync_age: Duration::ZERO,
             stalls_until: Duration::ZERO,
             lateness: Lateness::default(),
+            saturation: Saturation::default(),
             verdict: ScoreVerdict::default(),
         }
     }
@@ -151,10 +156,11 @@ impl Scores {
     }
 
     /// Renews the verdict; call it about once a second. `sync_age` is the age of this node's oldest unfinished sync.
-    pub fn judge(&mut self, sync_age: Duration, now: Duration) -> &ScoreVerdict {
+    pub fn judge(&mut self, sync_age: Duration, usage: Usage, now: Duration) -> &ScoreVerdict {
         debug_assert!(now >= self.last_round, "the clock is monotonic");
         let elapsed = now.saturating_sub(self.last_round).min(ROUND_MAX);
         self.last_round = now;
+        self.saturation.update(usage, now);
         let is_disk_stalled = self.judge_disk(sync_age, now);
 
         // Until every sound peer has had the time to probe this node, its score would be too low.
@@ -232,12 +238,15 @@ impl Scores {
 
     fn conclude(&self, score: u32, is_disk_stalled: bool, now: Duration) -> ScoreVerdict {
         let members = self.peers.len() + 1;
-        let higher = self.peers_where(|peer| peer.higher_for >= CONFIRM_AFTER);
         let lacks_majority = (score as usize + 1) * 2 <= members;
         let cut = self.peers_where(|peer| peer.cut_for >= CONFIRM_AFTER);
 
-        // A load that makes every home late would otherwise drive the homes from node to node without end.
+        // A saturated node keeps its homes and its clients, because they would saturate the next node too.
         let is_only_late = !is_disk_stalled && cut.is_empty();
+        let is_saturated = is_only_late && self.saturation.explains_late_probes();
+        let higher = self.peers_where(|peer| !is_saturated && peer.higher_for >= CONFIRM_AFTER);
+
+        // A load that fills the links of every home would otherwise drive the homes from node to node without end.
         let is_successor = |peer: &Peer| !(is_only_late && peer.hold_down.is_chronic(now));
         let successors = self.peers.iter().filter(|(node, peer)| higher.contains(node) && is_successor(peer));
 

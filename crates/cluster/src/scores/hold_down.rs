@@ -13,7 +13,7 @@ const WAIT_MAX: Duration = Duration::from_secs(600);
 /// The wait of a node that has had its third chance.
 const WAIT_CHRONIC: Duration = Duration::from_secs(120);
 
-/// The failovers of a node's groups are one loss, if they are this close together.
+/// The failovers of a node's groups are one loss, if they are this close together, or if it does not answer between them.
 const ONE_LOSS: Duration = Duration::from_millis(2500);
 
 #[derive(Debug, Default)]
@@ -22,6 +22,8 @@ pub(super) struct HoldDown {
     since: Option<Duration>,
     /// Zero after a first failover.
     wait: Duration,
+    /// Whether the node has not answered since its last failover.
+    is_away: bool,
 }
 
 impl HoldDown {
@@ -35,9 +37,10 @@ impl HoldDown {
 
     /// The node has lost a home by its silence.
     pub fn failed_over(&mut self, now: Duration) {
-        if self.since.is_none_or(|since| now >= since + ONE_LOSS) {
+        if !self.is_away && self.since.is_none_or(|since| now >= since + ONE_LOSS) {
             self.lose(Duration::ZERO, now);
         }
+        self.is_away = true;
     }
 
     pub fn scored(&mut self, is_low: bool, now: Duration) {
@@ -47,6 +50,7 @@ impl HoldDown {
     }
 
     pub fn answered(&mut self, round_trip: Duration, now: Duration) {
+        self.is_away = false;
         if round_trip >= SILENCE {
             self.fell_silent(now);
         }
@@ -90,9 +94,18 @@ mod tests {
         let mut hold_down = HoldDown::default();
         let losses = [(0, 0), (1, 0), (10, 30), (20, 30), (60, 60), (200, 120), (400, 240), (700, 480), (1200, 600), (2400, 0)];
         for (at, expected) in losses {
+            hold_down.answered(Duration::ZERO, Duration::from_secs(at));
             hold_down.failed_over(Duration::from_secs(at));
             assert_eq!(wait(&hold_down, at), expected, "after the loss at {at} s");
         }
+    }
+
+    #[test]
+    fn the_failovers_of_one_long_silence_are_one_loss() {
+        let mut hold_down = HoldDown::default();
+        hold_down.failed_over(Duration::ZERO);
+        hold_down.failed_over(Duration::from_secs(4));
+        assert_eq!(wait(&hold_down, 4), 0);
     }
 
     #[test]

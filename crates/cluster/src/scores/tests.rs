@@ -18,6 +18,10 @@ enum Fault {
     /// Only node 1 has something to write.
     AllDisksHang,
     Loss,
+    Starved,
+    /// It is as late as a starved node, but gets all the CPU.
+    Saturated,
+    SaturatedWithHungDisk,
     /// The percentage of late probes.
     LossEverywhere(u64),
     Frozen,
@@ -26,6 +30,7 @@ enum Fault {
 struct Cluster {
     nodes: BTreeMap<u32, Scores>,
     syncs_began: BTreeMap<u32, Duration>,
+    usage_of_first: Usage,
     /// The home of each shard, by the node that meta prefers. That node and the next two are the voters.
     homes: BTreeMap<u32, u32>,
     handovers: usize,
@@ -44,6 +49,7 @@ impl Cluster {
         let mut cluster = Cluster {
             nodes: (1..=size).map(node).collect(),
             syncs_began: BTreeMap::new(),
+            usage_of_first: Usage::default(),
             homes: (1..=size).map(|node| (node, node)).collect(),
             handovers: 0,
             has_had_link_alarm: false,
@@ -66,6 +72,7 @@ impl Cluster {
 
         for step in 0..seconds * STEPS {
             self.now += Duration::from_secs(1) / STEPS;
+            self.work(fault, Duration::from_secs(1) / STEPS);
             for (phase, node) in (step..).zip(order.iter().copied()).filter(|(_, node)| fault != Fault::Frozen || *node != 1) {
                 let begins_round = phase.is_multiple_of(STEPS);
                 if begins_round {
@@ -79,10 +86,19 @@ impl Cluster {
         }
     }
 
+    fn work(&mut self, fault: Fault, time: Duration) {
+        self.usage_of_first.cpu += match fault {
+            Fault::Starved => time / 10,
+            Fault::Saturated | Fault::SaturatedWithHungDisk => time,
+            _ => return,
+        };
+        self.usage_of_first.busy += time;
+    }
+
     fn judge(&mut self, fault: Fault, node: u32) {
         let size = self.nodes.len() as u32;
         let scores = self.nodes.get_mut(&node).unwrap();
-        let hangs = fault == Fault::AllDisksHang || fault == Fault::HungDisk && node == 1;
+        let hangs = fault == Fault::AllDisksHang || matches!(fault, Fault::HungDisk | Fault::SaturatedWithHungDisk) && node == 1;
         if !hangs {
             self.syncs_began.remove(&node);
         } else if node == 1 || scores.should_try_disk(self.now) {
@@ -90,7 +106,8 @@ impl Cluster {
         }
 
         let sync_age = self.syncs_began.get(&node).map_or(Duration::ZERO, |began| self.now - *began);
-        let verdict = scores.judge(sync_age, self.now);
+        let usage = if node == 1 { self.usage_of_first } else { Usage::default() };
+        let verdict = scores.judge(sync_age, usage, self.now);
         self.has_had_link_alarm |= !verdict.cut.is_empty() || !verdict.unsteady.is_empty();
 
         for (preferred, home) in self.homes.iter_mut().filter(|(_, home)| **home == node) {
@@ -111,6 +128,7 @@ impl Cluster {
 
         let percent_late = match fault {
             Fault::Loss if from == 1 || to == 1 => 20,
+            Fault::Starved | Fault::Saturated if from == 1 || to == 1 => 60,
             Fault::LossEverywhere(percent) => percent,
             _ => 0,
         };
@@ -201,6 +219,28 @@ fn half_an_hour_of_late_probes_on_all_links_moves_nothing() {
         cluster.run(Fault::LossEverywhere(percent), 1800);
         assert_eq!(cluster.handovers, 0, "at {percent} %");
         assert!(percent < 40 || cluster.nodes[&1].verdict.are_all_links_late);
+    }
+}
+
+#[test]
+fn a_saturated_node_stays_ready_and_keeps_its_homes() {
+    for size in [3, 5] {
+        let mut cluster = Cluster::start(size, 0);
+        cluster.run(Fault::Saturated, 60);
+        assert!(cluster.unfit().is_empty());
+        assert!(cluster.has_had_link_alarm);
+
+        cluster.run(Fault::None, 40);
+        assert_eq!(cluster.handovers, 0);
+    }
+}
+
+#[test]
+fn a_busy_node_loses_its_homes_if_it_lacks_cpu_or_its_disk_hangs() {
+    for fault in [Fault::Starved, Fault::SaturatedWithHungDisk] {
+        let mut cluster = Cluster::start(3, 0);
+        cluster.run(fault, 15);
+        assert_ne!(cluster.homes[&1], 1, "{fault:?}");
     }
 }
 

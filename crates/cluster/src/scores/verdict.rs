@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub struct ScoreVerdict {
     /// This node's score; `None` while it starts or has no peers.
     pub score: Option<u32>,
-    /// Whether a peer has had a higher score for some seconds.
+    /// Whether a peer has had a higher score for some seconds, and this node's own load is not the cause.
     pub is_low: bool,
     /// Whether clients should go elsewhere: the score is too low for a majority, and a majority has a higher one.
     pub is_unfit: bool,

@@ -36,6 +36,7 @@ use crate::telemetry::alarms::Alarms;
 use crate::telemetry::dependencies::{Dependency, Failures};
 use crate::telemetry::push_services::PushServices;
 use process::Process;
+pub(crate) use process::cpu_time;
 use samples::Samples;
 
 pub type Counter = prometheus_client::metrics::counter::Counter<u64, AtomicU64>;

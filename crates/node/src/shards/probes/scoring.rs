@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use conclave_cluster::scores::{LinkReport, SYNC_MAX, ScoreReport, ScoreVerdict};
+use conclave_cluster::scores::{LinkReport, SYNC_MAX, ScoreReport, ScoreVerdict, Usage};
 use conclave_xmpp::Feature;
 use futures_util::future::join_all;
+use tokio::runtime::Handle;
 use tokio::time::{Instant, sleep_until, timeout};
 
 use super::{INTERVAL, Probes, client, probe, wire};
@@ -13,6 +14,7 @@ use crate::locks::Locked;
 use crate::membership::{Cluster, number_of};
 use crate::storage::archives::Archives;
 use crate::telemetry::alarms::{Alarm, Alarms};
+use crate::telemetry::metrics::cpu_time;
 use crate::{tasks, ticks};
 
 impl Probes {
@@ -20,6 +22,7 @@ impl Probes {
         let raft = cluster.raft();
         let starts = starts(cluster, peers);
         let sync_age = raft.sync_age().max(archives.sync_age());
+        let usage = usage();
 
         let mut scores = cluster.scoreboard().scores.locked();
         let now = ticks::elapsed();
@@ -27,7 +30,7 @@ impl Probes {
         for node in raft.take_silent_leaders().into_iter().filter_map(number_of) {
             scores.failed_over_from(node, now);
         }
-        let verdict = scores.judge(sync_age, now).clone();
+        let verdict = scores.judge(sync_age, usage, now).clone();
         let should_try_disk = scores.should_try_disk(now);
         let extra_probes = scores.extra_probes();
         drop(scores);
@@ -70,6 +73,14 @@ impl Probes {
         let outcomes = join_all(nodes.iter().map(|node| timeout(SYNC_MAX, sync(*node)))).await;
         nodes.iter().zip(outcomes).filter(|(_, outcome)| outcome.is_err()).map(|(node, _)| *node).collect()
     }
+}
+
+fn usage() -> Usage {
+    let runtime = Handle::current().metrics();
+    let busy: Duration = (0..runtime.num_workers()).map(|worker| runtime.worker_total_busy_duration(worker)).sum();
+    let workers = u32::try_from(runtime.num_workers()).unwrap_or(u32::MAX);
+
+    Usage { busy: busy / workers, cpu: cpu_time().unwrap_or_default() / workers }
 }
 
 /// Spreads up to `count` further probes over the round, one at a time. Only the scores use their replies.

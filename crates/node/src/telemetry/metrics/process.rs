@@ -4,7 +4,7 @@ use std::fmt;
 use std::fs;
 use std::sync::LazyLock;
 use std::thread;
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use prometheus_client::collector::Collector;
 use prometheus_client::encoding::{DescriptorEncoder, EncodeMetric};
@@ -54,6 +54,12 @@ impl Stat {
             virtual_bytes: field(23)?,
         })
     }
+}
+
+/// The CPU time of all threads of this process.
+pub(crate) fn cpu_time() -> Option<Duration> {
+    let stat = Stat::parse(&fs::read_to_string("/proc/self/stat").ok()?)?;
+    Duration::try_from_secs_f64(stat.cpu_seconds).ok()
 }
 
 /// Finds the line that starts with `name`, and parses the number after the name.
