@@ -94,12 +94,18 @@ impl Move {
         let to = BTreeSet::from_iter(self.to.iter().copied());
         if to.is_subset(&from) { &from - &to } else { &to - &from }
     }
+
+    /// Whether the shard would give up replicas while one that stays is not whole, or has a bad link or disk.
+    fn shrinks_too_early(&self, reports: &BTreeMap<u32, NodeCapacity>) -> bool {
+        let is_whole = |node| reports.get(node).is_some_and(|report| report.whole.contains_key(&self.shard));
+        self.to.len() < self.from.len() && !self.to.iter().all(is_whole)
+    }
 }
 
 impl Meta {
     /// The shards that are moving, or wait for a move.
     pub fn shards_to_move(&self) -> BTreeSet<u16> {
-        let Backlog { needed, evening, blocked } = self.backlog(&|_, _| true);
+        let Backlog { needed, evening, blocked } = self.backlog(&|_, _| true, &BTreeSet::new());
         let moving = self.placements.iter().filter(|(_, at)| at.voters != at.target).map(|(shard, _)| *shard);
         needed.iter().chain(&evening).map(|planned| planned.shard).chain(blocked.into_keys()).chain(moving).collect()
     }
@@ -111,17 +117,17 @@ impl Meta {
             let Some(NodeCapacity { spare, .. }) = reports.get(&node) else { return false };
             copies(shard).all(|needed| needed.fits_into(spare))
         };
-        let Backlog { needed, evening, mut blocked } = self.backlog(&fits);
+        let mut busy = self.busy_nodes(reports);
+        let Backlog { needed, evening, mut blocked } = self.backlog(&fits, &busy);
 
         // A shard that could move if the disks had no end waits for space.
-        let unbounded = self.backlog(&|node, _| reports.contains_key(&node));
+        let unbounded = self.backlog(&|node, _| reports.contains_key(&node), &busy);
         for (shard, obstacle) in &mut blocked {
             if !unbounded.blocked.contains_key(shard) {
                 *obstacle = Obstacle::NoSpace;
             }
         }
 
-        let mut busy = self.busy_nodes(reports);
         let mut moves: Vec<Move> = Vec::new();
         let is_ordered = needed.is_empty();
         for planned in if is_ordered { evening } else { needed } {
@@ -133,7 +139,8 @@ impl Meta {
             let workers = planned.workers();
             let is_cancellation = self.placement(planned.shard).is_some_and(|at| at.voters == planned.to);
             let is_first = moves.iter().all(|earlier| earlier.shard != planned.shard);
-            if is_first && (is_cancellation || has_source && workers.is_disjoint(&busy)) {
+            let may_begin = has_source && workers.is_disjoint(&busy) && !planned.shrinks_too_early(reports);
+            if is_first && (is_cancellation || may_begin) {
                 busy.extend(workers);
                 moves.push(planned);
             } else if is_ordered {
@@ -163,7 +170,7 @@ impl Meta {
     }
 
     /// `fits(node, shard)` says whether a node can store a shard.
-    fn backlog(&self, fits: &dyn Fn(u32, u16) -> bool) -> Backlog {
+    fn backlog(&self, fits: &dyn Fn(u32, u16) -> bool, busy: &BTreeSet<u32>) -> Backlog {
         let mut backlog = Backlog::default();
         let is_created = (0..self.shards).all(|shard| self.placement(shard).is_some_and(|at| at.maker.is_none()));
         if !self.has(Feature::Repair) || !is_created {
@@ -175,8 +182,9 @@ impl Meta {
         let size = self.shard_replicas();
         let mut targets = Targets::of(self);
         for (&shard, placement) in self.placements.range(..self.shards) {
-            let Some(reason) = self.reason_to_move(&targets, shard, size) else { continue };
-            let is_repair = placement.target.iter().any(|node| self.is_absent(*node));
+            let retry = self.failed_receiver(placement).map(MoveReason::Absent);
+            let Some(reason) = retry.or_else(|| self.reason_to_move(&targets, shard, size)) else { continue };
+            let is_repair = retry.is_some() || placement.target.iter().any(|node| self.is_absent(*node));
             if !is_repair && (!all_serve || placement.voters != placement.target) {
                 continue;
             }
@@ -185,7 +193,7 @@ impl Meta {
                 continue;
             }
 
-            let Some(target) = self.cancelled(placement).or_else(|| self.new_target(&targets, shard, reason, fits)) else {
+            let Some(target) = self.cancelled(placement).or_else(|| self.new_target(&targets, shard, reason, fits, busy)) else {
                 backlog.blocked.insert(shard, Obstacle::NoNode);
                 continue;
             };
@@ -222,6 +230,12 @@ impl Meta {
         }
     }
 
+    /// The receiver of a repair, if it is down. It cannot become absent, because two nodes are down then.
+    fn failed_receiver(&self, Placement { target, voters, .. }: &Placement) -> Option<u32> {
+        let is_repair = voters.iter().any(|node| self.is_absent(*node));
+        target.iter().copied().find(|node| is_repair && !voters.contains(node) && !self.runs(*node))
+    }
+
     /// The former target of a shard whose move waits for an absent receiver.
     fn cancelled(&self, placement: &Placement) -> Option<BTreeSet<u32>> {
         let Placement { target, voters, .. } = placement;
@@ -235,6 +249,7 @@ impl Meta {
         shard: u16,
         reason: MoveReason,
         fits: &dyn Fn(u32, u16) -> bool,
+        busy: &BTreeSet<u32>,
     ) -> Option<BTreeSet<u32>> {
         let target = targets.get(shard);
         let zones = &targets.zones;
@@ -242,6 +257,10 @@ impl Meta {
         let (mut holders, mut receivers): (Vec<u32>, Vec<u32>) =
             targets.emptiest_first(shard).into_iter().partition(|node| target.contains(node));
         receivers.retain(|node| self.nodes.get(node).is_some_and(NodeEntry::may_lead) && fits(*node, shard));
+        if matches!(reason, MoveReason::Absent(_)) {
+            // One slow receiver must not hold up the repair of all shards.
+            receivers.sort_by_key(|node| busy.contains(node));
+        }
         let replace = |old: u32| receivers.iter().find_map(|new| targets.with_replacement(shard, old, *new));
 
         match reason {

@@ -219,6 +219,47 @@ fn a_node_receives_one_shard_at_a_time_and_a_return_cancels_the_rest() {
 }
 
 #[test]
+fn a_repair_goes_on_without_a_receiver_that_dies() {
+    let mut site = Site::of("aaabc");
+    site.kill(1);
+    site.wait(DELAY);
+    assert_eq!(site.begin_moves(), 2);
+
+    site.kill(2);
+    site.settle();
+    assert_eq!(site.shards_of(1), []);
+}
+
+#[test]
+fn a_repair_does_not_wait_for_a_busy_receiver_while_another_is_idle() {
+    let mut site = Site::of("aaabc");
+    site.kill(1);
+    site.wait(DELAY);
+
+    for _ in site.shards_of(1) {
+        let mut still_fetching = site.reports();
+        still_fetching.get_mut(&2).unwrap().whole.pop_first();
+        for planned in site.meta.plan_moves(&still_fetching).moves {
+            site.ask(MetaRequest::Move(planned));
+        }
+        site.follow();
+    }
+    assert_eq!(site.shards_of(1), []);
+}
+
+#[test]
+fn no_shard_shrinks_onto_a_node_that_does_not_report() {
+    let mut site = Site::of("aabbc");
+    site.set(SHARD_REPLICAS, 5);
+    site.settle();
+    site.set(SHARD_REPLICAS, 3);
+
+    let mut reports = site.reports();
+    reports.remove(&5);
+    assert_eq!(site.meta.plan_moves(&reports).moves, []);
+}
+
+#[test]
 fn a_drained_node_a_new_leader_and_a_delay_of_zero_start_no_repair() {
     let causes: [fn(&mut Site); 3] =
         [|site| site.ask(MetaRequest::Drain { node: 1 }), |site| site.term += 1, |site| site.set("repair_after_seconds", 0)];
