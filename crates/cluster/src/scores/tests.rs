@@ -245,6 +245,15 @@ fn a_busy_node_loses_its_homes_if_it_lacks_cpu_or_its_disk_hangs() {
 }
 
 #[test]
+fn a_node_counts_as_gray_only_while_its_fault_lasts() {
+    let mut cluster = Cluster::start(3, 0);
+    for (fault, gray) in [(Fault::HungDisk, &[1][..]), (Fault::None, &[]), (Fault::AllDisksHang, &[2])] {
+        cluster.run(fault, 15);
+        assert!(cluster.nodes[&2].verdict.gray_nodes(2).iter().eq(gray), "{fault:?}");
+    }
+}
+
+#[test]
 fn one_slow_sync_moves_nothing() {
     let mut cluster = Cluster::start(3, 0);
     cluster.run(Fault::HungDisk, 8);

@@ -38,6 +38,14 @@ impl ScoreVerdict {
         [&self.held_down, &self.cut, &self.unsteady].into_iter().flatten().copied().collect()
     }
 
+    /// The nodes that have a bad link or disk now, as the node `me` sees it.
+    pub fn gray_nodes(&self, me: u32) -> BTreeSet<u32> {
+        // A score is also lower for a moment whenever nodes notice a death or a start at different times.
+        let low = self.lower.intersection(&self.held_down);
+        let peers = low.chain(&self.cut).chain(&self.unsteady).copied();
+        peers.chain(self.is_disk_stalled.then_some(me)).collect()
+    }
+
     /// The nodes among `able` to which this node should hand the group with the number `group`, best first. Groups take equal
     /// nodes in turn.
     pub fn successors_among(&self, able: &BTreeSet<u32>, group: u32) -> Vec<u32> {

@@ -50,10 +50,10 @@ fn domains(meta: &Meta, name: fn(&Location) -> &Option<String>) -> FailureDomain
 
 fn votes(cluster: &Cluster, meta: &Meta) -> Vec<Votes> {
     let peers = cluster.raft().peers();
-    let low_scored = cluster.low_scored().borrow().clone();
+    let gray = cluster.score_verdict().gray_nodes(cluster.me().borrow().node);
     let is_sound = |node: &u32| {
         let is_cut_off = peers.iter().any(|peer| peer.node == NodeId((*node).into()) && peer.state != PeerState::Connected);
-        meta.nodes().get(node).is_some_and(|entry| entry.runs()) && !is_cut_off && !low_scored.contains(node)
+        meta.nodes().get(node).is_some_and(|entry| entry.runs()) && !is_cut_off && !gray.contains(node)
     };
 
     let of_meta = cluster.meta_group().into_iter().flat_map(|group| group.status().voters);
