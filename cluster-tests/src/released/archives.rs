@@ -40,6 +40,7 @@ fn fill(program: &Path, nodes: u32, dir: &Path) -> Result<(), String> {
     // The archived message and the file must not expire.
     command.env("CONCLAVE_ARCHIVE_DAYS", "0").env("CONCLAVE_FILES_DAYS", "0");
     command.env("CONCLAVE_FILES_URL", FILES_URL);
+    command.env("CONCLAVE_ZONE", "rack-a").env("CONCLAVE_MACHINE", "shelf");
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
     let mut dev = command.spawn().map_err(|error| format!("{}: {error}", program.display()))?;
     let door = within(START_LIMIT, "the addresses of the nodes", || {
