@@ -93,6 +93,7 @@ impl Inventories {
             fetched_bytes: self.archives.refill.kept_bytes(),
             bytes_per_second: self.archives.refill.bytes_per_second(),
             failure: self.archives.fetch_failure(),
+            leftovers: self.archives.leftovers().union(&self.files.leftovers()).copied().map(u32::from).collect(),
         }
     }
 }

@@ -11,6 +11,7 @@ use rustix::process::Signal;
 
 use crate::archive::{files, log_in, make_room, synced_segment, texts};
 use crate::common::CONCLAVE;
+use crate::common::files::{on_disk, web};
 use crate::rolling::{LIMIT, Machines};
 
 /// Nodes with one shard, whose archive has messages from before the newest checkpoint.
@@ -34,7 +35,8 @@ impl Site {
     }
 
     fn start(&self, machine: usize) -> Serving {
-        self.machines.start_with(machine, 1, "shards = 1\ninitial_nodes = 1\n[limits]\nlog_entries_kept = 0\n")
+        let uploads = "websocket = [\"127.0.0.1:0\"]\nfiles_url = \"http://localhost/files\"\n";
+        self.machines.start_with(machine, 1, &format!("{uploads}shards = 1\ninitial_nodes = 1\n[limits]\nlog_entries_kept = 0\n"))
     }
 
     fn run(&self, machine: usize, words: &str) -> Finished {
@@ -45,6 +47,16 @@ impl Site {
     fn lose_archive(&mut self, machine: usize) {
         self.nodes[machine].end(Signal::TERM);
         fs::remove_dir_all(self.nodes[machine].dir.join("archive/0")).unwrap();
+    }
+
+    /// Kills node 3, and lets a repair give its replica to node 4.
+    fn replace_third_node(&mut self) {
+        CONCLAVE.run(&self.nodes[0].dir, &["settings", "set", "repair_after_seconds", "1"]).success();
+        self.nodes[2].end(Signal::KILL);
+        self.await_status("node 3 is down, and other nodes have replaced its replicas");
+        self.run(0, "wait --timeout 90").success();
+
+        CONCLAVE.run(&self.nodes[0].dir, &["settings", "set", "repair_after_seconds", "0"]).success();
     }
 
     /// Makes each fetch of a node fail, until the returned directory is removed.
@@ -157,12 +169,7 @@ fn a_gap_that_no_node_can_fill_holds_nothing_up_and_the_rest_is_still_copied() {
 #[test]
 fn a_replaced_voter_returns_with_the_last_copy_and_deletes_it_only_when_the_others_have_it() {
     let mut site = Site::new(4);
-    CONCLAVE.run(&site.nodes[0].dir, &["settings", "set", "repair_after_seconds", "1"]).success();
-    site.nodes[2].end(Signal::KILL);
-    site.await_status("node 3 is down, and other nodes have replaced its replicas");
-    site.run(0, "wait --timeout 90").success();
-
-    CONCLAVE.run(&site.nodes[0].dir, &["settings", "set", "repair_after_seconds", "0"]).success();
+    site.replace_third_node();
     synced_segment(&site.nodes[3]);
     let voters = [0, 1, 3];
     voters.iter().for_each(|machine| site.lose_archive(*machine));
@@ -173,4 +180,42 @@ fn a_replaced_voter_returns_with_the_last_copy_and_deletes_it_only_when_the_othe
     site.run(0, "wait --timeout 90").success();
     assert_eq!(texts(&mut log_in(&site.nodes[0])), "night rain door");
     assert!(!site.nodes[2].dir.join("archive/0").exists());
+}
+
+#[test]
+fn a_replaced_voter_supplies_its_outdated_copy_while_a_voter_is_down() {
+    let mut site = Site::new(4);
+    let mut owner = log_in(&site.nodes[0]);
+    let slot = owner.upload(web(&site.nodes[2]), b"picture");
+    site.replace_third_node();
+    let outdated = files(&site.nodes[2].dir);
+
+    owner.enter("annals", "Ada");
+    owner.say("annals", "again");
+    for node in &site.nodes[..2] {
+        within(LIMIT, "the new message in the archive", || (files(&node.dir) != outdated).then_some(()));
+        synced_segment(node);
+    }
+
+    site.nodes[3].end(Signal::KILL);
+    (0..2).for_each(|machine| site.lose_archive(machine));
+    for machine in [0, 1, 3] {
+        fs::remove_dir_all(site.nodes[machine].dir.join("files")).unwrap();
+    }
+    (0..3).for_each(|machine| site.nodes[machine] = site.start(machine));
+
+    for node in &site.nodes[..2] {
+        within(LIMIT, "the messages of the replaced voter", || (files(&node.dir) == outdated).then_some(()));
+    }
+    within(LIMIT, "the handover", || on_disk(&site.nodes[2].dir).is_empty().then_some(()));
+    assert_eq!(files(&site.nodes[2].dir), outdated);
+
+    let (is_removed, said) = site.run(0, "remove 3 --wait --timeout 0").outcome();
+    assert!(!is_removed && said.contains("node 3 may have the only copy"), "{said}");
+
+    site.nodes[3] = site.start(3);
+    site.nodes[2].await_said("deleted the archive of a replica that has moved");
+    site.run(0, "wait --timeout 90").success();
+    assert_eq!(texts(&mut log_in(&site.nodes[0])), "night rain door again");
+    slot.get(web(&site.nodes[0])).has(b"picture");
 }

@@ -7,6 +7,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use conclave_cluster::meta::Meta;
+use conclave_raft::NodeId;
 use conclave_raft::fatal::{Cause, explained};
 use futures_util::future::join_all;
 use tokio::task::spawn_blocking;
@@ -35,12 +36,14 @@ const GAP_ATTEMPTS: u32 = 6;
 
 const STOPPED: &str = "the replica has stopped";
 
-/// The archives of a shard's other voters.
+/// The archives of a shard's other voters, and of its former ones if none of those is complete.
 struct Sources {
     /// Complete archives come first, and then those with the oldest gaps.
     peers: Vec<PeerArchive>,
     /// Why a voter is not among them.
     failure: Option<String>,
+    /// The former voters whose archives end early, but have no gap.
+    outdated: BTreeSet<NodeId>,
 }
 
 impl Archives {
@@ -120,12 +123,13 @@ impl Archives {
         }
         let _turn = self.fetching.lock().await;
 
-        let Sources { peers, mut failure } = sources(cluster, shard, &lack).await;
+        let Sources { peers, mut failure, outdated } = sources(cluster, shard, &lack).await;
         let mut intact = BTreeSet::new();
         for peer in peers {
             // An archive with a gap has other boundaries between its segments, so it is the last resort.
-            if peer.has.missing.is_some() && failure.is_some() {
-                break;
+            let has_gap = peer.has.missing.is_some() && !outdated.contains(&peer.node);
+            if has_gap && failure.is_some() {
+                continue;
             }
 
             match self.fetch(&peer, &mut lack, &mut intact).await {
@@ -219,7 +223,7 @@ async fn sources(cluster: &Cluster, shard: u16, lack: &Lack) -> Sources {
     voters.retain(|node| *node != cluster.me().borrow().node);
     let lists = join_all(voters.iter().map(|node| PeerArchive::list(cluster.raft(), raft_id(*node), shard))).await;
 
-    let mut sources = Sources { peers: Vec::new(), failure: None };
+    let mut sources = Sources { peers: Vec::new(), failure: None, outdated: BTreeSet::new() };
     for (node, list) in voters.iter().zip(lists) {
         match list {
             Ok(peer) if peer.has.lags(lack) => sources.failure = Some(format!("node {node} has not caught up")),
@@ -228,21 +232,25 @@ async fn sources(cluster: &Cluster, shard: u16, lack: &Lack) -> Sources {
         }
     }
     if !sources.peers.iter().any(|peer| peer.has.missing.is_none() && peer.has.damaged.is_empty()) {
-        sources.peers.extend(former_voters(cluster, shard, lack).await);
+        for mut peer in former_voters(cluster, shard).await {
+            if peer.has.missing.is_none() {
+                sources.outdated.insert(peer.node);
+            }
+            peer.has.mark_outdated(lack);
+            sources.peers.push(peer);
+        }
     }
     sources.peers.sort_by_key(|peer| peer.has.missing);
     sources
 }
 
 /// The archives that replaced voters have kept.
-async fn former_voters(cluster: &Cluster, shard: u16, lack: &Lack) -> Vec<PeerArchive> {
+async fn former_voters(cluster: &Cluster, shard: u16) -> Vec<PeerArchive> {
     let meta = cluster.meta().borrow().clone();
     let Some(placement) = meta.placement(shard) else { return Vec::new() };
     let others = meta.nodes().iter().filter(|(node, entry)| entry.runs() && !placement.has(**node));
     let others: Vec<u32> = others.map(|(node, _)| *node).collect();
 
     let lists = join_all(others.into_iter().map(|node| PeerArchive::list(cluster.raft(), raft_id(node), shard))).await;
-    let mut peers: Vec<PeerArchive> = lists.into_iter().flatten().collect();
-    peers.iter_mut().for_each(|peer| peer.has.mark_outdated(lack));
-    peers
+    lists.into_iter().flatten().collect()
 }

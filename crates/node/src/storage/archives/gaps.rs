@@ -1,6 +1,6 @@
 //! What the archives of this node lack, and how their repair stands. Nothing here waits for the writer thread, which may be busy.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, OnceLock};
 
 use conclave_archive::ArchiveReader;
@@ -54,6 +54,8 @@ pub(super) struct Gaps {
     readers: Mutex<BTreeMap<u16, Arc<OnceLock<ArchiveReader>>>>,
     /// The shards whose repair is under way.
     pub repairs: Mutex<BTreeMap<u16, Repair>>,
+    /// The shards that have moved away, and whose archives may still fill the gaps of their voters.
+    pub leftovers: Mutex<BTreeSet<u16>>,
 }
 
 impl Gaps {
@@ -106,6 +108,10 @@ impl super::Archives {
             Some(repair) if repair.lost == Some(lack) => ArchiveState::Lost,
             repair => ArchiveState::Missing { bytes: repair.map_or(0, |repair| repair.bytes_left) },
         })
+    }
+
+    pub(crate) fn leftovers(&self) -> BTreeSet<u16> {
+        self.gaps.leftovers.locked().clone()
     }
 
     pub fn missing_bytes(&self) -> u64 {

@@ -11,6 +11,7 @@ use tokio::time::sleep_until;
 use tracing::info;
 
 use super::Archives;
+use crate::locks::Locked;
 use crate::membership::{Cluster, raft_id, watches};
 use crate::ticks;
 
@@ -28,6 +29,7 @@ impl Archives {
             shards.retain(|shard| meta.placement(*shard).is_some_and(|placement| !placement.has(me)));
 
             let leftovers = self.on_disk(shards).await;
+            *self.gaps.leftovers.locked() = leftovers.iter().copied().collect();
             for shard in &leftovers {
                 self.delete_if_spare(&cluster, *shard).await;
             }

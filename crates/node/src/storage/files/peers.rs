@@ -72,6 +72,13 @@ impl FilesService {
         files.missing().await
     }
 
+    /// The shards without a replica here whose files this node has yet to hand over.
+    pub(crate) fn leftovers(&self) -> BTreeSet<u16> {
+        let Some(files) = self.0.get() else { return BTreeSet::new() };
+        let shards = files.cluster.meta().borrow().shards();
+        (0..shards).filter(|shard| !files.cluster.keeps(*shard) && !files.store.blobs(*shard).is_empty()).collect()
+    }
+
     pub(crate) fn files(&self) -> Result<&Arc<Files>, Status> {
         self.0.get().ok_or_else(|| Status::unavailable("the node is starting"))
     }

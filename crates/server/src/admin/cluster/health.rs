@@ -77,7 +77,9 @@ impl ClusterStatus {
                 format!("node {node} runs, but not all nodes reach it")
             }
             NodeStands::Down if self.is_replaced(line) => return None,
-            NodeStands::Down if self.is_missed(line) => format!("node {node} is down: restart it"),
+            NodeStands::Down if self.is_missed(line) || self.repair_lacks_space(node).is_some() => {
+                format!("node {node} is down: restart it")
+            }
             NodeStands::Silent if self.is_missed(line) => {
                 format!("node {node} is not responding: restart it if it is not running")
             }

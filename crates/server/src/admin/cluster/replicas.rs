@@ -2,9 +2,13 @@
 
 use conclave_cluster::wholeness::{GroupReplicas, Wholeness};
 use conclave_node::shards::inventory::{Gaps, NodeInventory};
+use conclave_node::telemetry::alarms::Alarm;
 
 use super::units::{bytes, span};
 use super::{ClusterStatus, GroupLine, NodeLine, named};
+
+/// The words by which the alarm `moves_blocked` reports `Obstacle::NoSpace`.
+const NO_SPACE: &str = "lack the disk space";
 
 pub struct NodeProgress {
     pub node: u32,
@@ -56,7 +60,7 @@ impl ClusterStatus {
 
     /// Says why a move of replicas may never end: a voter with a damaged segment keeps what is readable of it.
     pub fn stuck_moves(&self) -> Vec<String> {
-        self.by_text(|line, _| Vec::from_iter(line.inventory.as_ref().and_then(|_| line.gap_warning())))
+        self.by_text(|line, _| Vec::from_iter(line.inventory.as_ref().and_then(|_| self.gap_warning(line))))
     }
 
     /// How far each running node has come in making its replicas whole.
@@ -77,8 +81,51 @@ impl ClusterStatus {
             let may_lack_data = |replica: &Wholeness| matches!(replica, Wholeness::Fetching | Wholeness::Loading);
             group.voters.contains(&node) && others.contains(&Wholeness::Fetching) && others.iter().all(may_lack_data)
         };
-        let shards: Vec<Option<u16>> = self.groups.iter().filter(others_fetch).map(|group| group.shard).collect();
+        let needing = self.groups.iter().filter(|group| others_fetch(group) || self.needs_leftovers(group, node));
+        let shards: Vec<Option<u16>> = needing.map(|group| group.shard).collect();
         (!shards.is_empty()).then(|| named(&shards))
+    }
+
+    fn needs_leftovers(&self, group: &GroupLine, node: u32) -> bool {
+        let Some(shard) = group.shard else { return false };
+        let may_have_some = self.nodes.iter().any(|line| line.node == node && line.may_have_leftovers(shard));
+        let mut voters = self.nodes.iter().filter(|line| group.voters.contains(&line.node));
+
+        may_have_some && !voters.any(|line| line.lacks_nothing(shard))
+    }
+
+    /// The alarm, if the repair of `node` waits for disk space. A removal would place its shards without that check.
+    pub fn repair_lacks_space(&self, node: u32) -> Option<&String> {
+        self.nodes.iter().find(|line| line.node == node && line.absent && !self.is_replaced(line))?;
+
+        let mut alarms = self.nodes.iter().filter_map(|line| line.figures.as_ref()?.alarms.get(Alarm::MovesBlocked.name()));
+        alarms.find(|text| text.contains(NO_SPACE))
+    }
+
+    /// The warning about gaps that hold up no command.
+    pub(super) fn gap_warning(&self, line: &NodeLine) -> Option<String> {
+        let Some(inventory) = &line.inventory else {
+            return Some(format!(
+                "version {} does not report missing archives; replace no disk until all are upgraded",
+                line.version
+            ));
+        };
+
+        let lost = shards_with(inventory, |gaps| gaps.archive_lost)?;
+        let replaced: Vec<String> =
+            self.nodes.iter().filter(|line| line.absent).map(|line| format!("node {}", line.node)).collect();
+        if !replaced.is_empty() {
+            return Some(format!(
+                "no replica has a part of the archive of {lost}; first start {}, which may have it, or remove it if its disk \
+                 is lost. Accepting the loss would delete that copy too",
+                replaced.join(" and ")
+            ));
+        }
+
+        Some(format!(
+            "no replica has a part of the archive of {lost}; restore a backup, or give that part up with `conclave cluster \
+             accept-loss --archives` at the oldest of these nodes"
+        ))
     }
 }
 
@@ -87,20 +134,18 @@ impl NodeLine {
         (self.inventory.as_ref()?.fetched_bytes > 0).then_some(self.figures.as_ref()?.began_ms)
     }
 
-    /// The warning about gaps that hold up no command.
-    pub(super) fn gap_warning(&self) -> Option<String> {
-        let Some(inventory) = &self.inventory else {
-            return Some(format!(
-                "version {} does not report missing archives; replace no disk until all are upgraded",
-                self.version
-            ));
-        };
+    /// Whether the node may have data of a shard from before a repair or a move.
+    fn may_have_leftovers(&self, shard: u16) -> bool {
+        self.absent || self.inventory.as_ref().is_some_and(|inventory| inventory.leftovers.contains(&shard.into()))
+    }
 
-        let lost = shards_with(inventory, |gaps| gaps.archive_lost)?;
-        Some(format!(
-            "no replica has a part of the archive of {lost}; restore a backup, or give that part up with `conclave cluster \
-             accept-loss --archives` at the oldest of these nodes"
-        ))
+    /// Whether the node runs, and its replica has all archived messages and files. A *whole* one may lack what no voter has.
+    fn lacks_nothing(&self, shard: u16) -> bool {
+        let Some(inventory) = &self.inventory else { return !self.is_away() };
+        // The node counts these over all its shards.
+        let has_lost_files = self.figures.as_ref().is_some_and(|figures| figures.files_lost > 0);
+
+        !has_lost_files && inventory.replica(shard).is_some_and(|replica| replica.gaps.is_none())
     }
 }
 
@@ -148,6 +193,7 @@ impl ClusterStatus {
 
 #[cfg(test)]
 mod tests {
+    use super::super::NodeFigures;
     use super::super::NodeStands::{Down, Serving};
     use super::*;
 
@@ -176,8 +222,41 @@ mod tests {
 
         assert!(status.is_settled());
         assert_eq!(status.may_stop, [1, 2, 3]);
-        assert!(status.nodes[0].gap_warning().unwrap().starts_with("no replica has a part of the archive of shard 0;"));
-        assert!(status.nodes[2].gap_warning().unwrap().starts_with("version 0.1.0 does not report"));
+        assert!(status.gap_warning(&status.nodes[0]).unwrap().starts_with("no replica has a part of the archive of shard 0;"));
+        assert!(status.gap_warning(&status.nodes[2]).unwrap().starts_with("version 0.1.0 does not report"));
+    }
+
+    /// Node 4 is replaced and down. The voters that have no entry in `gaps` are down too.
+    fn after_repair(gaps: &[Option<Gaps>], files_lost: u64) -> ClusterStatus {
+        let mut status = ClusterStatus::for_tests(&[Down; 4]).with_gaps(gaps);
+        status.groups.iter_mut().for_each(|group| group.voters.truncate(3));
+        status.nodes[3].absent = true;
+        for line in &mut status.nodes[..gaps.len()] {
+            line.stands = Serving;
+            line.figures = Some(NodeFigures { files_lost, ..NodeFigures::default() });
+        }
+        status
+    }
+
+    #[test]
+    fn a_replaced_node_is_needed_until_a_running_voter_lacks_nothing() {
+        for (gaps, files_lost, is_needed) in [
+            (&[Some(LOST); 3][..], 0, true),
+            (&[Some(ARCHIVE), Some(FILES)], 0, true),
+            (&[None; 3], 1, true),
+            (&[Some(ARCHIVE), None], 0, false),
+        ] {
+            assert_eq!(after_repair(gaps, files_lost).only_whole_at(4).is_some(), is_needed, "{gaps:?}");
+        }
+    }
+
+    #[test]
+    fn a_replaced_node_is_named_before_a_loss_is_accepted() {
+        let mut status = after_repair(&[Some(LOST); 3], 0);
+        status.look_ahead(0, None);
+
+        let said = status.warnings.join("\n");
+        assert!(said.contains("first start node 4, which may have it"), "{said}");
     }
 
     #[test]

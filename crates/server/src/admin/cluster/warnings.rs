@@ -21,7 +21,7 @@ impl ClusterStatus {
             self.nodes.iter().filter(|line| !matches!(line.stands, NodeStands::Invited | NodeStands::Silent | NodeStands::Down));
         self.may_stop = runs.map(|line| line.node).filter(|node| self.against_stopping(*node).is_empty()).collect();
         self.warnings = self.by_text(|line, figures| figures.warnings(&line.version, time));
-        self.warnings.extend(self.by_text(|line, _| Vec::from_iter(line.gap_warning())));
+        self.warnings.extend(self.by_text(|line, _| Vec::from_iter(self.gap_warning(line))));
         self.warnings.extend(self.gray_warnings());
         self.warnings.extend(self.placement_warnings());
         if let Some(age) = last_backup.map(|last| time.saturating_sub(last)).filter(|age| *age >= BACKUP_AGE_MAX) {

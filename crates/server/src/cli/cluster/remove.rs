@@ -24,7 +24,7 @@ pub struct ClusterRemove {
     /// The timeout for --wait, in seconds [default: 600 without progress]
     #[arg(long, value_name = "SECONDS", requires = "wait")]
     pub timeout: Option<u64>,
-    /// Remove the node even if it has the only copy of archived messages or files
+    /// Remove the node even if it has the only copy of archived messages or files, or if its repair waits for disk space
     #[arg(long)]
     pub accept_loss: bool,
 }
@@ -56,10 +56,18 @@ pub(super) fn remove(asked: &ClusterRemove, which: &WhichNode, out: &mut impl Wr
 }
 
 /// A node that is being removed goes as soon as it is down, with whatever only it has. So another replica must have that first.
+/// The other nodes also need the space for its shards.
 fn await_second_copies(number: u32, timeout: Timeout, which: &WhichNode, out: &mut impl Write) -> Result<(), CliError> {
     poll(timeout, out, || {
         // Without a status, the request for the removal fails too, and says why.
         let Ok(status) = status(which) else { return Ok(Ok(())) };
+        if let Some(alarm) = status.repair_lacks_space(number) {
+            return Ok(Err(CliError::NotNow(format!(
+                "removing node {number} could fill the other nodes' disks, or evict archived messages. {alarm}. To remove it \
+                 anyway, add --accept-loss"
+            ))));
+        }
+
         let Some(shards) = status.only_whole_at(number) else { return Ok(Ok(())) };
 
         let why = format!("node {number} may have the only copy of archived messages or files of {shards}");
@@ -68,7 +76,8 @@ fn await_second_copies(number: u32, timeout: Timeout, which: &WhichNode, out: &m
                 "{why}. Start it, and repeat this command. If its disk is lost, add --accept-loss"
             ))));
         }
-        Err(Pending::new(format!("{why}; {}", status.faults().join("; ")), &status))
+        let reasons = [vec![why], status.faults(), status.stuck_moves()].concat();
+        Err(Pending::new(reasons.join("; "), &status))
     })?
 }
 

@@ -102,6 +102,25 @@ fn a_removal_refuses_to_drop_the_last_copy_of_an_archive() {
 }
 
 #[test]
+fn a_removal_is_neither_advised_nor_begun_while_the_repair_lacks_space() {
+    let dir = scripted_cluster(|_, _| {
+        let alarm = "1 of the shards cannot get a new replica: the nodes that could take them lack the disk space";
+        let alarms = [(Alarm::MovesBlocked.name().to_owned(), alarm.to_owned())].into();
+
+        let mut status = ClusterStatus::for_tests(&[Serving, Serving, Down]);
+        status.nodes[0].figures = Some(NodeFigures { alarms, ..NodeFigures::default() });
+        status.nodes[2].absent = true;
+        ClusterStatus::new(status.cluster, 1, 1, status.nodes, status.groups)
+    });
+
+    let said = typed("status --dir DIR", dir.path());
+    assert!(said.contains("node 3 is down: restart it") && !said.contains("cluster remove"), "{said}");
+
+    let said = typed("remove 3 --dir DIR", dir.path());
+    assert!(said.starts_with("not done: ") && said.contains("lack the disk space") && said.contains("--accept-loss"), "{said}");
+}
+
+#[test]
 fn only_a_timeout_advises_a_removal() {
     let dir = scripted_cluster(|_, _| ClusterStatus::for_tests(&[Serving, Down, Serving]));
     let said = typed("wait 2 --timeout 1 --dir DIR", dir.path());
