@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use conclave_cluster::Incarnation;
 use conclave_cluster::journal::Batch;
-use conclave_cluster::journal::holder::{self, HolderDriver, HolderOutput, LIGHT_EVERY, NextBatch};
+use conclave_cluster::journal::holder::{self, HolderDriver, HolderOutput, LIGHT_EVERY, NextBatch, StandbyRisk};
 use conclave_cluster::journal::mirror::{Mark, Mode};
 use conclave_cluster::journal::standby::{BatchId, HolderId};
 use conclave_cluster::wire::journal::{decode, encode};
@@ -97,8 +97,17 @@ impl Writer {
 
 impl Process {
     pub fn successors(&self) -> Vec<Incarnation> {
-        let living = self.living().into_iter();
-        holder::successors(self.node, living.map(|life| (life, self.cluster.process(life.node).is_stopping.get())))
+        let living = self.living().into_iter().map(|life| (life, self.cluster.process(life.node).is_stopping.get()));
+        let members = self.cluster.processes.borrow();
+
+        let mut successors = holder::successors(self.node, living);
+        holder::sort_by_risk(&mut successors, self.node, members.keys().copied(), |node| self.risk(node));
+        successors
+    }
+
+    /// There are three zones, so a fourth node shares that of the third.
+    fn risk(&self, node: u32) -> StandbyRisk {
+        StandbyRisk { shares_zone: node.min(3) == self.node.min(3), ..StandbyRisk::default() }
     }
 
     pub async fn replicate(self: &Rc<Self>) {
@@ -136,6 +145,7 @@ impl Replicator {
         let (journal, heard) = (&process.journal, process.cluster.shards[0].borrow().heard_by(process.node));
         if self.heard.replace(heard) != Some(heard) {
             self.driver.note_candidates(process.successors(), !journal.mirrored().is_empty());
+            self.driver.reconsider(|node| process.risk(node), now);
         }
         if self.standby.as_ref().is_some_and(|standby| !standby.is_alive.get() && !standby.has_vanished.get()) {
             self.driver.link_broke();

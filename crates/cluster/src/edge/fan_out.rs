@@ -96,6 +96,9 @@ impl<H: Clone> Edge<H> {
                         }
                         SeatChange::Moderator(..) | SeatChange::RealJidsForAll(_) => (None, None),
                     };
+                    if nick_here.is_none() && matches!(change, SeatChange::Taken { .. }) {
+                        former.inspect(|handle| sessions.seat_moved(handle));
+                    }
                     former.into_iter().for_each(|handle| sessions.seated(handle, room, None));
                     let find = |session: &Session| nick_here.and_then(|_| sessions.find(session));
                     seats.apply(change, |session| find(session).inspect(|handle| sessions.seated(handle, room, nick_here)));

@@ -65,6 +65,9 @@ pub trait Sessions {
     /// session may have returned here since, so the call is ignored unless `moves` exceeds the local count.
     fn moved(&self, _session: &Self::Handle, _moves: u32) {}
 
+    /// Notes that another node has taken a seat of the session, so that the local copy misses the room's later stanzas.
+    fn seat_moved(&self, _session: &Self::Handle) {}
+
     /// Queues the stanzas that a session missed while it moved to this node. `stanzas` holds everything from this shard since the
     /// session snapshot. It replaces whatever this edge has already queued for the session.
     fn caught_up(&self, _session: &Self::Handle, _stanzas: Vec<Outgoing>) {}

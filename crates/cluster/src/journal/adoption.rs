@@ -7,9 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use conclave_xmpp::Session;
+use conclave_xmpp::backlog::Excerpt;
 
-use super::SnapshotHeader;
 use super::fetch::{NotResumed, Wanted};
+use super::{SessionSnapshot, SnapshotHeader};
 use crate::Incarnation;
 use crate::delivery::answer::BoundAt;
 
@@ -63,6 +64,18 @@ pub struct Adopted {
     promised: Duration,
 }
 
+/// A session as its holder had it at the end of an absence, before any edge caught up.
+///
+/// A holder that is cut off writes stanzas that no standby has, so the adopter would have to refuse the client's count. The holder
+/// then *reclaims* the session: an ordinary move, but from this copy. The shards replay what the adopter has queued.
+#[derive(Debug)]
+pub struct FormerCopy {
+    /// The session's state.
+    pub snapshot: SessionSnapshot,
+    /// How many stanzas the holder has written to the client.
+    pub written: u64,
+}
+
 /// Why an adopted session ends before its client has resumed it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Ending {
@@ -85,6 +98,12 @@ pub fn confirm(orphan: &Wanted, at: Option<BoundAt>) -> Result<BoundAt, NotResum
 
     // Otherwise the home has yet to hear of the crash, or the holder was wrongly declared dead and is back.
     if at.is_detached { Ok(at) } else { Err(NotResumed::NotNow) }
+}
+
+/// Whether an adopter with this backlog gives the session back to a former holder that has `written` so many stanzas. Once the
+/// client has sent data to the adopter, the former holder's copy is stale.
+pub fn gives_back(adopted: &Excerpt, written: u64) -> bool {
+    adopted.proven.is_some() && adopted.writable() < written
 }
 
 fn delay(grace: Duration) -> Duration {
@@ -129,6 +148,29 @@ impl Contact {
     pub fn renew(&mut self, now: Duration) -> bool {
         let absence_min = delay(self.grace).max(2 * CONTACT_EVERY);
         self.last.replace(now).is_some_and(|last| now > last + absence_min)
+    }
+}
+
+impl FormerCopy {
+    /// The request to the adopter. Fails after a second move, because the client may have used the copy in between.
+    pub fn wanted(&self, at: Option<BoundAt>) -> Result<Wanted, NotResumed> {
+        let at = at.filter(|at| at.moves.is_some_and(|moves| self.precedes(moves)));
+        Wanted::of(at.ok_or(NotResumed::Lost)?, None)
+    }
+
+    /// The snapshot to move in place of the one that the adopter gave; `None` if this copy is stale or needless.
+    pub fn replacing(&self, adopted: &SessionSnapshot) -> Option<SessionSnapshot> {
+        if !self.precedes(adopted.header.moves) || !gives_back(&adopted.backlog, self.written) {
+            return None;
+        }
+
+        let mut snapshot = self.snapshot.clone();
+        snapshot.header.moves = adopted.header.moves;
+        Some(snapshot)
+    }
+
+    fn precedes(&self, moves: u32) -> bool {
+        self.snapshot.header.moves.checked_add(1) == Some(moves)
     }
 }
 
@@ -195,6 +237,20 @@ mod tests {
         let mut contact = Contact { grace: GRACE, ..Contact::default() };
         let noticed = [100, 105, 111, 111].map(|second| contact.renew(Duration::from_secs(second)));
         assert_eq!(noticed, [false, false, true, false]);
+    }
+
+    #[test]
+    fn a_former_copy_replaces_only_an_unused_successor_that_lacks_written_stanzas() {
+        let copy = FormerCopy { snapshot: snapshot(7), written: 5 };
+
+        for (later_moves, proven, replaces) in [(1, Some(4), true), (1, Some(5), false), (1, None, false), (2, Some(4), false)] {
+            let mut adopted = snapshot(6);
+            adopted.header.moves += later_moves;
+            adopted.backlog = Excerpt { end: if proven.is_some() { 9 } else { 4 }, proven, ..Excerpt::default() };
+
+            let expected = replaces.then(|| SessionSnapshot { header: adopted.header.clone(), ..snapshot(7) });
+            assert_eq!(copy.replacing(&adopted), expected, "{later_moves} moves later, proven: {proven:?}");
+        }
     }
 
     #[test]

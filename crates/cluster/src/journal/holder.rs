@@ -148,6 +148,23 @@ pub fn successors(me: u32, living: impl Iterator<Item = (Incarnation, bool)>) ->
     others.into_iter().filter(|(_, drains)| all_drain || !drains).map(|(other, _)| other).collect()
 }
 
+/// Puts the safest [`successors`] of the node `me` first. `members` includes the dead nodes, so that a death in the holder's zone
+/// does not change the order.
+pub fn sort_by_risk(
+    successors: &mut [Incarnation],
+    me: u32,
+    members: impl Iterator<Item = u32>,
+    risk: impl Fn(u32) -> StandbyRisk,
+) {
+    successors.sort_by_cached_key(|successor| risk(successor.node));
+
+    // The nodes of a zone fail together, so each takes another standby.
+    let rank_in_zone = members.filter(|node| *node < me && risk(*node).shares_zone).count();
+    if let Some(safest) = successors.chunk_by_mut(|one, next| risk(one.node) == risk(next.node)).next() {
+        safest.rotate_left(rank_in_zone % safest.len());
+    }
+}
+
 impl NextBatch {
     /// Makes the batch. `positions` has the last log index that each edge has delivered, in the order of the shards.
     pub fn with(&self, pages: Vec<(u64, Option<SessionUpdate>)>, positions: impl Iterator<Item = u64>) -> Batch {

@@ -111,7 +111,12 @@ impl EdgeTask {
         loop {
             tokio::select! {
                 biased;
-                (link, said) = self.streams.next() => self.at_one_moment(&journal, |task| task.hear(link, said)),
+                (link, said) = self.streams.next() => {
+                    if matches!(&said, Some(ToEdge::Frame { frame, .. }) if frame.encoded.index.is_some()) {
+                        journal.note_contact(&self.shared.sessions);
+                    }
+                    self.at_one_moment(&journal, |task| task.hear(link, said));
+                }
                 command = inbox.recv() => match command {
                     Some(first) => {
                         self.execute(first);
@@ -177,7 +182,6 @@ impl EdgeTask {
         if let ToEdge::Frame { frame, .. } = &said
             && frame.encoded.index.is_some()
         {
-            self.shared.journal.note_contact(&self.shared.sessions);
             let now = std::mem::replace(&mut self.driver.sessions.time, frame.encoded.time);
             // The latency from the home's decision to this edge. The two times may come from the clocks of different machines.
             let age = now.0.saturating_sub(frame.encoded.time.0);
@@ -243,6 +247,7 @@ impl EdgeTask {
     fn end_sessions_with_gaps(&self) {
         let map = ShardMap::new(self.shared.meta.borrow().shards());
         for handle in self.shared.sessions.all() {
+            handle.note_missed_frames(self.shard);
             if handle.has_account_features()
                 && map.shard_of(&handle.session.jid.to_bare()) == self.shard
                 && handle.standing().bound

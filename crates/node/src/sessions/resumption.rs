@@ -136,6 +136,10 @@ impl JournalWriter {
     }
 
     fn set_mode(&self, mode: Mode, sessions: &SessionTable) {
+        if mode == Mode::Late {
+            self.pause_if_thawed(sessions);
+        }
+
         if self.mode() != mode {
             let _still = self.standstill();
             self.mode.store(mode as u8, Ordering::SeqCst);

@@ -30,6 +30,7 @@ impl Connection {
         let served = self.serve_stream().await;
         self.reset_on_close(false);
 
+        let is_adopted = self.session.as_ref().is_some_and(|session| session.handle().is_adopted_elsewhere());
         if served.is_err() || self.farewell == SessionEnd::Lost {
             self.park();
         }
@@ -40,6 +41,10 @@ impl Connection {
             let is_stopping = self.terms.shutdown.is_cancelled();
             let otherwise = if is_stopping { SessionEnd::Stopped } else { farewell };
             self.terms.hub.metrics.sessions_ended.count(session.handle().end_label().unwrap_or(otherwise));
+        }
+        if is_adopted {
+            // The client resumes as soon as the connection closes, and a count that the adopter refuses would end the session.
+            Box::pin(self.terms.shutdown.run_until_cancelled(self.terms.hub.journal.await_reclaims())).await;
         }
         if let Ok(Done::Closed) = served {
             // The server does not wait long for an unresponsive client.

@@ -27,7 +27,7 @@ impl Train {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_client_of_a_frozen_node_resumes_after_the_grace_although_the_node_is_back() {
-    resumes_after_an_absence(ProcessCluster::freeze, ProcessCluster::thaw).await;
+    resumes_after_an_absence(ProcessCluster::freeze, async |_| {}, ProcessCluster::thaw).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -35,21 +35,34 @@ async fn the_client_of_an_isolated_node_resumes_after_the_grace_although_the_nod
     let isolate = |cluster: &ProcessCluster, node| {
         (1..=3).filter(|other| *other != node).for_each(|other| cluster.cut(node, other, Passage::closed()));
     };
-    resumes_after_an_absence(isolate, |cluster, _| cluster.mend()).await;
+    let get_unmirrored_error = async |train: &mut Train| {
+        train
+            .phone
+            .send(&format!("<iq type='get' id='ping' to='{ROOM}@{SERVICE}/Phone'><ping xmlns='urn:xmpp:ping'/></iq>"))
+            .await;
+        let answer = train.phone.until("the error", |stanza| stanza.attribute("id") == Some("ping")).await;
+        assert!(error_of(&answer).starts_with("wait"), "{answer}");
+    };
+    resumes_after_an_absence(isolate, get_unmirrored_error, |cluster, _| cluster.mend()).await;
 }
 
-async fn resumes_after_an_absence(begin: fn(&ProcessCluster, u32), end: fn(&ProcessCluster, u32)) {
+async fn resumes_after_an_absence(
+    begin: fn(&ProcessCluster, u32),
+    meanwhile: impl AsyncFnOnce(&mut Train),
+    end: fn(&ProcessCluster, u32),
+) {
     let mut train = Train::start(&[GRACE, ("CONCLAVE_NODE_SILENT_MS", "3000")]).await;
     let [absent, _, last] = train.nodes;
     let mut plain = train.cluster.client(absent, "user3", "r").await;
     plain.enter(ROOM, "Plain").await;
-    // An isolated node would send this unmirrored, after which no other node can resume the session.
     train.phone.until("the newcomer", |stanza| is_presence_of(stanza, ROOM, "Plain")).await;
 
     begin(&train.cluster, absent);
+    meanwhile(&mut train).await;
     train.await_death(absent);
     train.desk.say_and_hear(ROOM, "early").await;
     train.await_leave("Plain").await;
+    train.whisper("to the adopter").await;
     train.desk.say_and_hear(ROOM, "late").await;
 
     end(&train.cluster, absent);
@@ -61,7 +74,7 @@ async fn resumes_after_an_absence(begin: fn(&ProcessCluster, u32), end: fn(&Proc
 
     train.resume_at(last).await;
     heard.extend(train.goes_on().await);
-    assert_eq!(ids(&heard), ["early", "late"]);
+    assert_eq!(ids(&heard), ["early", "to the adopter", "late"]);
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

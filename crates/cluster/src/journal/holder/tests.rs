@@ -54,6 +54,17 @@ fn successors_follow_in_a_cycle_and_drain_only_if_all_do() {
 }
 
 #[test]
+fn the_nodes_of_a_zone_prefer_different_standbys_outside_it_and_a_low_score_comes_last() {
+    let risk = |node| StandbyRisk { shares_zone: node <= 3, has_low_score: node == 4, shares_machine: false };
+
+    for (me, expected) in [(1, [5, 6, 2, 3, 4]), (2, [6, 5, 3, 1, 4]), (3, [5, 6, 1, 2, 4])] {
+        let mut found = successors(me, (1..=6).map(|node| (life(node), false)));
+        sort_by_risk(&mut found, me, 1..=6, risk);
+        assert_eq!(found, expected.map(life), "for node {me}");
+    }
+}
+
+#[test]
 fn a_holder_leaves_a_standby_in_its_own_zone_after_ten_seconds() {
     let risk = |node| StandbyRisk { shares_zone: node == 3, ..StandbyRisk::default() };
     let mut driver = HolderDriver::default();

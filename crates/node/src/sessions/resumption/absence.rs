@@ -1,14 +1,15 @@
 //! A node that was frozen or cut off checks that it still holds its resumable sessions, before it writes to their clients.
 //!
 //! Its edges catch up on old frames before they hear of an adoption. A client that got those stanzas here would have a count that
-//! the new holder must refuse.
+//! the new holder must refuse. If the node wrote to a client during the absence, it reclaims the session.
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
-use conclave_cluster::journal::adoption::{CONTACT_EVERY, Contact};
+use conclave_cluster::journal::adoption::{CONTACT_EVERY, Contact, FormerCopy};
 use futures_util::future::join_all;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
 
 use super::{JournalWriter, Mode};
@@ -22,27 +23,69 @@ use crate::{tasks, ticks};
 /// How long writes wait for the account's home. It is below the edge's timeout, whose errors must reach the client in time (I18).
 const PAUSE_MAX: Duration = Duration::from_secs(4);
 
+/// How long the node tries to reclaim a session, and how long the client's connection stays open for that.
+pub(super) const RECLAIM_MAX: Duration = Duration::from_secs(10);
+
+/// For this long after a contact, frames skip the lock that all edges share. It is far below the shortest absence.
+const FRESH_MS: u64 = 100;
+
 #[derive(Debug, Default)]
 pub(super) struct Absence {
     contact: Mutex<Contact>,
+    /// Until this value of [`ticks::now`], `contact` needs no renewal.
+    fresh_until: AtomicU64,
     /// The paused sessions whose check has not begun.
-    paused: Mutex<Vec<Arc<SessionHandle>>>,
+    paused: Mutex<Vec<Paused>>,
     has_paused: Notify,
+    /// Has a receiver for each unfinished check.
+    checks: watch::Sender<()>,
+}
+
+#[derive(Debug)]
+struct Paused {
+    handle: Arc<SessionHandle>,
+    copy: Option<FormerCopy>,
+    _unfinished: watch::Receiver<()>,
 }
 
 impl JournalWriter {
-    /// Pauses the clients' resumable sessions if this node has been absent. An edge calls this before it delivers a frame.
+    /// Pauses the clients' resumable sessions if this node has been absent. An edge calls this before it delivers a frame, and
+    /// outside a `moment`.
     pub(crate) fn note_contact(&self, sessions: &SessionTable) {
-        // The other edges wait for this lock until all sessions are paused.
-        let mut contact = self.absence.contact.locked();
-        if !contact.renew(ticks::elapsed()) || self.mode() == Mode::Alone {
+        let now = ticks::now();
+        if now < self.absence.fresh_until.load(Ordering::Acquire) {
             return;
         }
 
+        // The other edges wait for this lock until all sessions are paused.
+        let mut contact = self.absence.contact.locked();
+        if contact.renew(ticks::elapsed()) && self.mode() != Mode::Alone {
+            self.pause(sessions);
+        }
+        self.absence.fresh_until.store(now + FRESH_MS, Ordering::Release);
+    }
+
+    /// A batch that was under way at a freeze times out at the thaw, before any frame arrives. The node must check who holds its
+    /// sessions before it writes the withheld stanzas.
+    pub(super) fn pause_if_thawed(&self, sessions: &SessionTable) {
+        let was_frozen = self.waits_since.locked().is_some_and(|since| since.elapsed() > 2 * CONTACT_EVERY);
+        if was_frozen {
+            self.note_contact(sessions);
+        }
+    }
+
+    /// Waits until this node has reclaimed the sessions that it can, or for `RECLAIM_MAX`.
+    pub async fn await_reclaims(&self) {
+        let _ = timeout(RECLAIM_MAX, self.absence.checks.closed()).await;
+    }
+
+    fn pause(&self, sessions: &SessionTable) {
+        let _still = self.standstill();
         for handle in sessions.all() {
             if handle.header().is_some_and(|header| header.has_client()) {
                 handle.outbound().set_paused(true);
-                self.absence.paused.locked().push(handle);
+                let paused = Paused { copy: handle.former_copy(), handle, _unfinished: self.absence.checks.subscribe() };
+                self.absence.paused.locked().push(paused);
             }
         }
         self.absence.has_paused.notify_one();
@@ -66,15 +109,22 @@ pub(crate) async fn watch(journal: Arc<JournalWriter>, hub: Weak<Hub>) {
 
         let paused = std::mem::take(&mut *journal.absence.paused.locked());
         if !paused.is_empty() {
-            tasks::spawn(async move { join_all(paused.iter().map(|handle| check(&hub, handle))).await });
+            tasks::spawn(async move { join_all(paused.iter().map(|paused| check(&hub, paused))).await });
         }
     }
 }
 
-async fn check(hub: &Hub, handle: &SessionHandle) {
+async fn check(hub: &Hub, Paused { handle, copy, .. }: &Paused) {
     let account = handle.session.jid.to_bare();
     match timeout(PAUSE_MAX, locate(hub, &account, handle.session.id)).await {
         Ok(Ok(Some(at))) if at.moves > handle.moves() => handle.end(EndCause::Moved),
-        _ => handle.outbound().set_paused(false),
+        _ if handle.why_ended() == Some(EndCause::Moved) => {}
+        _ => return handle.outbound().set_paused(false),
+    }
+
+    if let Some((copy, parking)) = copy.as_ref().zip(hub.peers.standby.parking())
+        && handle.why_ended() == Some(EndCause::Moved)
+    {
+        parking.reclaim(handle, copy).await;
     }
 }

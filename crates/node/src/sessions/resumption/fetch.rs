@@ -47,15 +47,9 @@ impl Peers {
         let living = meta.nodes().iter().filter(|(_, entry)| entry.lives);
         let living = living.map(|(node, entry)| (Incarnation { node: *node, number: entry.incarnation }, entry.draining));
 
-        let mut successors = holder::successors(self.me.borrow().node, living);
-        successors.sort_by_cached_key(|successor| self.risk(successor.node));
-
-        // The nodes of a zone fail together, so each takes another standby.
         let me = self.me.borrow().node;
-        let rank_in_zone = meta.nodes().range(..me).filter(|(node, _)| self.risk(**node).shares_zone).count();
-        if let Some(safest) = successors.chunk_by_mut(|one, next| self.risk(one.node) == self.risk(next.node)).next() {
-            safest.rotate_left(rank_in_zone % safest.len());
-        }
+        let mut successors = holder::successors(me, living);
+        holder::sort_by_risk(&mut successors, me, meta.nodes().keys().copied(), |node| self.risk(node));
         successors
     }
 
@@ -87,7 +81,7 @@ impl Peers {
         let (mut driver, mut calls) = (FetchDriver::new(wanted.holder, living, ticks::elapsed()), FuturesUnordered::new());
         loop {
             match driver.next_output() {
-                Some(FetchOutput::Ask(node)) => calls.push(async move { (node, self.ask(node, wanted).await) }),
+                Some(FetchOutput::Ask(node)) => calls.push(async move { (node, self.ask(node, wanted.into()).await) }),
                 Some(FetchOutput::Done(fetched)) => return fetched,
                 None => tokio::select! {
                     Some((node, given)) = calls.next() => driver.answered(node, given),
@@ -115,8 +109,8 @@ impl Peers {
     }
 
     /// Returns `None` if the node gives no readable answer.
-    async fn ask(&self, node: u32, Wanted { session, holder, moves, has }: &Wanted) -> Option<Given> {
-        let wanted = wire::Wanted { session: Some(session.into()), node: *holder, moves: *moves, has: *has };
+    pub(super) async fn ask(&self, node: u32, wanted: wire::Wanted) -> Option<Given> {
+        let id = wanted.session.as_ref()?.id;
         let (is_me, progress) = (node == self.me.borrow().node, Progress::default());
         let asked = async {
             match is_me {
@@ -126,9 +120,15 @@ impl Peers {
         };
         match progress.timeout(ANSWER_MAX, asked).await?.ok()? {
             wire::Given { sent: Some(sent), .. } => Some(Given::TooHigh(sent)),
-            wire::Given { parcel: Some(bytes), .. } => decode_snapshot(session.id, &bytes).ok(),
+            wire::Given { parcel: Some(bytes), .. } => decode_snapshot(id, &bytes).ok(),
             wire::Given { is_refused, .. } => Some(if is_refused { Given::Refused } else { Given::Nothing }),
         }
+    }
+}
+
+impl From<&Wanted> for wire::Wanted {
+    fn from(Wanted { session, holder, moves, has }: &Wanted) -> wire::Wanted {
+        wire::Wanted { session: Some(session.into()), node: *holder, moves: *moves, has: *has, written: None }
     }
 }
 

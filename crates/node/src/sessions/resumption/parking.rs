@@ -9,6 +9,7 @@ mod claim;
 mod eviction;
 mod orphans;
 mod phones;
+mod reclaim;
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;

@@ -4,7 +4,6 @@ use std::future::pending;
 use std::pin::pin;
 use std::sync::Arc;
 
-use conclave_cluster::journal::adoption::CONTACT_EVERY;
 use conclave_cluster::journal::holder::{HolderDriver, HolderOutput, LIGHT_EVERY, NextBatch, PATIENCE_MAX};
 use conclave_cluster::wire::journal::encode;
 use conclave_raft::Progress;
@@ -15,7 +14,7 @@ use tonic::{Status, Streaming};
 use tracing::debug;
 
 use super::fetch::Peers;
-use super::{JournalWriter, Marks, Mode, wire};
+use super::{JournalWriter, Marks, wire};
 use crate::locks::Locked;
 use crate::sessions::session::table::SessionTable;
 use crate::tasks;
@@ -84,7 +83,7 @@ impl Replicator {
         loop {
             match self.driver.next_output()? {
                 HolderOutput::Send(next) => return Some(next),
-                HolderOutput::SetMode(mode) => self.set_mode(mode),
+                HolderOutput::SetMode(mode) => self.journal.set_mode(mode, &self.sessions),
                 HolderOutput::Release(number) => self.journal.release(number, std::mem::take(&mut self.marks)),
                 HolderOutput::Close => self.link = None,
                 HolderOutput::Forget { node, number } => {
@@ -92,15 +91,6 @@ impl Replicator {
                 }
             }
         }
-    }
-
-    fn set_mode(&self, mode: Mode) {
-        // A node that thaws must first check who holds its sessions. An adopter would refuse a count with the withheld stanzas.
-        let was_frozen = self.driver.waits_since().is_some_and(|since| ticks::elapsed() > since + 2 * CONTACT_EVERY);
-        if mode == Mode::Late && was_frozen {
-            self.journal.note_contact(&self.sessions);
-        }
-        self.journal.set_mode(mode, &self.sessions);
     }
 
     /// Sends one journal batch to the standby, and tells the driver the outcome.

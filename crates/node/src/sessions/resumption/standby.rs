@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, OnceLock, Weak};
 use std::time::Duration;
 
 use conclave_cluster::Incarnation;
-use conclave_cluster::journal::adoption::Adoptions;
+use conclave_cluster::journal::adoption::{self, Adoptions};
 use conclave_cluster::journal::fetch::{Given, Wanted};
 use conclave_cluster::journal::standby::{BatchId, Held, HolderId, Journals, KEPT_BEYOND_GRACE, Refusal};
 use conclave_cluster::wire::journal::{decode, encode_snapshot};
@@ -75,14 +75,20 @@ impl Standby {
         let _ = self.0.parking.set(Arc::downgrade(parking));
     }
 
+    pub(super) fn parking(&self) -> Option<Arc<Parking>> {
+        self.0.parking.get().and_then(Weak::upgrade)
+    }
+
     pub(super) async fn give_to(&self, wanted: wire::Wanted) -> Result<wire::Given, Status> {
         let (hub, session) = (self.hub()?, read(wanted.session.unwrap_or_default())?);
         let (me, id) = (*hub.peers.me.borrow(), session.id);
+        let written = wanted.written;
         let wanted = Wanted { session, holder: wanted.node, moves: wanted.moves, has: wanted.has };
         let given = if wanted.holder != me.node {
             self.0.journals.locked().give(&wanted, me)
         } else if let Some(handle) = hub.sessions.find(&wanted.session).filter(|handle| handle.moves() == Some(wanted.moves)) {
-            handle.give(wanted.has).await
+            let gives_back = |written| handle.outbound().with(|backlog| adoption::gives_back(&backlog.whole(), written));
+            if written.is_none_or(gives_back) { handle.give(wanted.has).await } else { Given::Refused }
         } else {
             Given::Nothing
         };
@@ -190,7 +196,7 @@ impl keeper_server::Keeper for Standby {
     async fn evict(&self, request: Request<wire::Eviction>) -> Result<Response<wire::Nothing>, Status> {
         let account = BareJid::parse(&request.into_inner().account)
             .map_err(|_| Status::invalid_argument("the account is not a valid bare JID"))?;
-        match self.0.parking.get().and_then(Weak::upgrade) {
+        match self.parking() {
             Some(parking) if parking.evict_here(&account).await => Ok(Response::new(wire::Nothing {})),
             _ => Err(Status::not_found("the account has no parked session at this node")),
         }

@@ -8,8 +8,10 @@ use conclave_xmpp::{BareJid, Encoded, StanzaName, StanzaWriter, Timestamp};
 
 use super::*;
 use crate::locks::Locked;
+use crate::sessions::outbound::Outflow;
 use crate::sessions::session::ack_counter::AckCounter;
 use crate::telemetry::metrics::Metrics;
+use crate::ticks;
 
 const LIMITS: Amount = Amount { stanzas: 100, bytes: 100_000 };
 
@@ -140,6 +142,23 @@ fn bugs_of_the_journal_are_found() {
         },
         Proof { bug: "held-unkept", test: the_standby_has_the_presences_that_are_held_back, message: "lacks a held presence" },
     ]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_late_standby_releases_the_withheld_stanzas_but_a_thaw_does_not() {
+    // Another test may have started the process's clock in this runtime's future.
+    ticks::reaches(Some(Duration::ZERO)).await;
+
+    for (waited_ms, is_written) in [(500, true), (20_000, false)] {
+        let bench = Bench::new();
+        bench.journal.note_contact(&bench.table);
+        bench.exchange();
+        *bench.journal.waits_since.locked() = Some(Instant::now());
+
+        tokio::time::advance(Duration::from_millis(waited_ms)).await;
+        bench.journal.set_mode(Mode::Late, &bench.table);
+        assert_eq!(Outflow::default().is_ready(bench.handle.outbound()), is_written, "after {waited_ms} ms");
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -68,6 +68,18 @@ pub async fn arrive(
     let Some(snapshot) = hub.peers.fetch(&wanted).await? else {
         return Err(wanted.why_missing(locate(hub, &account, wanted.session.id).await?));
     };
+    arrive_from(hub, wanted, snapshot, client, shutdown).await
+}
+
+/// The part of [`arrive`] after the fetch. This node must have let go of its former copy of the session.
+pub(crate) async fn arrive_from(
+    hub: &Arc<Hub>,
+    wanted: Wanted,
+    snapshot: Box<SessionSnapshot>,
+    client: Option<&Claim>,
+    shutdown: &CancellationToken,
+) -> Result<Arrived, NotResumed> {
+    let account = wanted.session.jid.to_bare();
     let (driver, pause) = MoveDriver::new(&snapshot, wanted.has, hub.shard_of(&account), ticks::wall_clock())?;
     if !pause.is_zero() {
         sleep(pause).await;

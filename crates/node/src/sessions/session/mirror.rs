@@ -3,6 +3,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
+use conclave_cluster::journal::adoption::FormerCopy;
 use conclave_cluster::journal::counts::Counts;
 use conclave_cluster::journal::fetch::{Given, SETTLING_MAX};
 use conclave_cluster::journal::mirror::{Mark, Mirror, SessionParts};
@@ -25,6 +26,10 @@ pub(super) struct Kept {
     is_touched: AtomicBool,
     /// Whether the last node that fetched the session did so for a resuming client.
     is_given_to_client: AtomicBool,
+    /// Whether another node has taken one of the session's seats.
+    has_moved_seat: AtomicBool,
+    /// Whether the edge of one of the session's shards has fallen behind the ring.
+    has_missed_frames: AtomicBool,
     state: Mutex<Mirror>,
 }
 
@@ -37,7 +42,15 @@ impl SessionHandle {
         let state = Mutex::new(Mirror::new(header));
         // `set` cannot fail, because a stream enables stream management only once.
         let _ = acks.kept.set(Arc::downgrade(self));
-        let kept = Kept { journal: journal.clone(), acks, is_touched: false.into(), is_given_to_client: false.into(), state };
+        let kept = Kept {
+            journal: journal.clone(),
+            acks,
+            is_touched: false.into(),
+            is_given_to_client: false.into(),
+            has_moved_seat: false.into(),
+            has_missed_frames: false.into(),
+            state,
+        };
         if self.kept.set(Box::new(kept)).is_ok() {
             journal.count_session(true);
             self.set_mode(journal.mode());
@@ -126,6 +139,29 @@ impl SessionHandle {
     pub fn is_adopted_elsewhere(&self) -> bool {
         let is_taken = self.outbound().given().is_some() || self.why_ended() == Some(EndCause::Moved);
         is_taken && self.kept.get().is_some_and(|kept| !kept.is_given_to_client.load(Ordering::SeqCst))
+    }
+
+    pub(super) fn note_moved_seat(&self) {
+        self.kept.get().inspect(|kept| kept.has_moved_seat.store(true, Ordering::SeqCst));
+    }
+
+    pub(crate) fn note_missed_frames(&self, shard: u16) {
+        if let Some(kept) = self.kept.get().filter(|kept| kept.state.locked().header().shards.contains_key(&shard)) {
+            kept.has_missed_frames.store(true, Ordering::SeqCst);
+        }
+    }
+
+    pub(crate) fn has_missed_frames(&self) -> bool {
+        self.kept.get().is_some_and(|kept| kept.has_missed_frames.load(Ordering::SeqCst))
+    }
+
+    /// Copies a paused session; the journal must stand still. `None` if an edge has passed the session's move, because its position
+    /// then covers stanzas that this node never got.
+    pub(crate) fn former_copy(&self) -> Option<FormerCopy> {
+        let kept = self.kept.get().filter(|kept| !self.is_ended() && !kept.has_moved_seat.load(Ordering::SeqCst))?;
+        let snapshot = kept.state.locked().snapshot(&Parts(self, kept), |shard| kept.journal.position(shard))?;
+        let (written, _) = self.outbound().with(|backlog| backlog.progress());
+        Some(FormerCopy { snapshot, written })
     }
 
     /// Answers a node that wants this session for a client that has received `has` stanzas. First stops writing to the current

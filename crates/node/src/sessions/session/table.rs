@@ -212,6 +212,10 @@ impl conclave_cluster::Sessions for ShardSessions {
         }
     }
 
+    fn seat_moved(&self, session: &Arc<SessionHandle>) {
+        session.note_moved_seat();
+    }
+
     fn caught_up(&self, session: &Arc<SessionHandle>, stanzas: Vec<Outgoing>) {
         session.outbound().caught_up(self.shard, stanzas, self.time);
     }
