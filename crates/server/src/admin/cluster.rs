@@ -52,6 +52,10 @@ pub struct ClusterStatus {
     pub cluster: String,
     /// The node that answers.
     pub told_by: u32,
+    /// The node whose view this is, if a cut link hides a part of the cluster from the node that answers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(skip)]
+    pub witness: Option<u32>,
     /// The cluster's feature level, which decides the record formats that nodes may write.
     pub feature_level: u32,
     /// `degraded`: fault tolerance is reduced, or a node has raised an alarm.

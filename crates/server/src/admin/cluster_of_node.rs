@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep};
 use super::PAUSE_MAX;
 use super::cluster::{ClusterStatus, GroupLine, Membership, NodeFigures, NodeLine, NodeStands, Upgraded};
 use super::events::{self, NodeEvent};
-use super::node_states::{self, Gathered};
+use super::node_states::{self, Gathered, witness};
 
 /// How often the cluster status is polled while a Raft group has no confirmed leader.
 const LOOK_AGAIN: Duration = Duration::from_millis(100);
@@ -90,7 +90,19 @@ pub async fn overview(node: &Node, events: usize) -> (ClusterStatus, Vec<NodeEve
     (complete(status, node, &events), events)
 }
 
+/// The status as this node sees it. If a cut link hides a node, it is the view of a witness that hears all.
 pub(super) async fn cluster_status_now(node: &Node) -> ClusterStatus {
+    let own = own_view(node).await;
+    let cut = node.cluster.score_verdict().cut;
+    if !own.silent_nodes().any(|silent| cut.contains(&silent)) {
+        return own;
+    }
+
+    let witnessed = witness::view(node.cluster.raft(), &own).await;
+    witnessed.filter(|status| status.silent_nodes().next().is_none()).unwrap_or(own)
+}
+
+pub(super) async fn own_view(node: &Node) -> ClusterStatus {
     let (gathered, mut inventories) = tokio::join!(node_states::gather(node.cluster.raft()), inventories(node));
     let Gathered { groups: mut by_leaders, nodes: mut answered } = gathered;
     let me = node.cluster.me().borrow().node;

@@ -2,6 +2,7 @@
 //! `proto/standing.proto`.
 
 mod installed;
+pub(super) mod witness;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock, Weak};
@@ -10,6 +11,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use conclave_node::Node;
 use conclave_node::locks::Locked;
 use conclave_node::sessions::gateway_state::GatewayStatus;
+use conclave_node::shards::probes::Probes;
 use conclave_node::storage::space;
 use conclave_node::telemetry::about::{EVENTS_MAX, NodeEvent};
 use conclave_raft::{Group, GroupId, Leader, NodeId, RaftNode};
@@ -19,6 +21,7 @@ use tokio::time::timeout;
 use tonic::{Code, Request, Response, Status};
 
 use super::cluster::{Behind, GroupLine, NodeFigures, ScoreFigures};
+use super::cluster_of_node::own_view;
 use super::operations::undrain;
 
 pub use super::cluster_of_node::overview;
@@ -89,6 +92,18 @@ impl wire::standing_server::Standing for StandingService {
         let node = self.node().ok_or_else(|| Status::unavailable("the node is starting"))?;
         undrain::obey(&node, request.into_inner().incarnation).map_err(Status::failed_precondition)?;
         Ok(Response::new(wire::UndrainReply {}))
+    }
+
+    async fn view(&self, _: Request<wire::ViewRequest>) -> Result<Response<wire::ViewReply>, Status> {
+        let node = self.node().ok_or_else(|| Status::unavailable("the node is starting"))?;
+        let status = serde_json::to_vec(&own_view(&node).await).map_err(|error| Status::internal(error.to_string()))?;
+        Ok(Response::new(wire::ViewReply { status }))
+    }
+
+    async fn try_disks(&self, request: Request<wire::TryDisksRequest>) -> Result<Response<wire::TryDisksReply>, Status> {
+        let node = self.node().ok_or_else(|| Status::unavailable("the node is starting"))?;
+        let hung = Probes::try_disks(&node.cluster, &request.get_ref().nodes).await;
+        Ok(Response::new(wire::TryDisksReply { hung }))
     }
 }
 

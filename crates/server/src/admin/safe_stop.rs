@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use super::cluster::{ClusterHealth, ClusterStatus, GroupLine, NodeStands, named};
 use super::cluster_of_node::cluster_status_now;
+use super::node_states::witness;
 use super::{AdminError, AdminResponse};
 
 #[derive(Serialize, Deserialize)]
@@ -34,8 +35,19 @@ async fn try_other_disks(node: &Node, status: &ClusterStatus, stopping: u32) -> 
     let serving = status.nodes.iter().filter(|line| line.stands == NodeStands::Serving).map(|line| line.node);
     let relied_on: Vec<u32> = serving.filter(|other| *other != stopping && !status.is_disk_stalled(*other)).collect();
 
-    let hung = Probes::try_disks(&node.cluster, &relied_on).await;
+    let hung = match status.witness {
+        None => Probes::try_disks(&node.cluster, &relied_on).await,
+        Some(witness) => match witness::try_disks(node.cluster.raft(), witness, relied_on).await {
+            Some(hung) => hung,
+            None => return vec![format!("node {witness} has not answered the request to test the disks")],
+        },
+    };
     hung.iter().map(|other| format!("the disk of node {other} has not finished a trial sync")).collect()
+}
+
+/// Whether meta has no leader. The leader may only be behind a link that has just been cut, so a witness can object.
+async fn is_meta_down(node: &Node, status: &ClusterStatus) -> bool {
+    !status.is_meta_led() && witness::view(node.cluster.raft(), status).await.is_none_or(|view| !view.is_meta_led())
 }
 
 /// Sets how long a draining node fails `/readyz` before it disconnects its clients.
@@ -111,7 +123,7 @@ impl DrainWhenSafe {
             }
             // This node is asked to drain itself, but cannot reach a meta leader. Perhaps the whole cluster is shutting down. A
             // node without a quorum serves nothing, so report it as drained.
-            Err(MetaError::Late { .. }) if is_us && !status.is_meta_led() => {
+            Err(MetaError::Late { .. }) if is_us && is_meta_down(node, &status).await => {
                 AdminResponse::Drains { waits: Vec::new(), is_done: true }
             }
             // Meta did not confirm in time. Tell the CLI to retry, which is safe. An error would end the command, and its caller
@@ -152,7 +164,7 @@ impl ClusterStatus {
         let away = self.nodes.iter().filter(|line| line.node != node).filter_map(|line| {
             let why = match line.stands {
                 NodeStands::Invited | NodeStands::Serving => return None,
-                NodeStands::Silent if self.is_behind_bad_link(line.node) => "cannot be reached from here, so ask at another node",
+                NodeStands::Silent if self.is_behind_bad_link(line.node) => "runs, but cannot be reached from here",
                 NodeStands::Silent => "is not responding",
                 NodeStands::Draining => "is being drained",
                 NodeStands::Drained => "is drained",

@@ -4,7 +4,7 @@ use conclave_cluster::scores::ScoreVerdict;
 use conclave_node::telemetry::alarms::Alarm;
 use serde::{Deserialize, Serialize};
 
-use super::{ClusterStatus, NodeFigures};
+use super::{ClusterStatus, NodeFigures, NodeStands};
 
 const ALARMS: [Alarm; 3] = [Alarm::DiskStalled, Alarm::LinkDown, Alarm::LinkUnsteady];
 
@@ -41,6 +41,17 @@ impl ClusterStatus {
     /// Whether another node knows that `node` runs, but has a bad link to it.
     pub(crate) fn is_behind_bad_link(&self, node: u32) -> bool {
         self.scores().any(|score| score.bad_links.contains(&node))
+    }
+
+    pub(crate) fn silent_nodes(&self) -> impl Iterator<Item = u32> {
+        self.nodes.iter().filter(|line| line.stands == NodeStands::Silent).map(|line| line.node)
+    }
+
+    /// Another node that has no bad link. Its disk must work too, or its replica of meta is stale.
+    pub(crate) fn choose_witness(&self) -> Option<u32> {
+        let has_good_links = |node: u32| self.score_of(node).is_some_and(|score| score.bad_links.is_empty());
+        let mut others = self.nodes.iter().filter(|line| line.node != self.told_by && !line.is_away()).map(|line| line.node);
+        others.find(|node| has_good_links(*node) && !self.is_disk_stalled(*node))
     }
 
     /// Whether `node` is the worse end of a bad link between two of `voters`. Without all such nodes, the rest reach each other.
@@ -133,6 +144,19 @@ mod tests {
             status.look_ahead(0, None);
             assert_eq!(status.may_stop, may_stop, "{alarm:?}");
             assert!(size == 5 || status.against_stopping(3).contains(&"node 1: the cause".to_owned()));
+        }
+    }
+
+    #[test]
+    fn a_witness_is_another_node_with_working_links_and_disk() {
+        for (told_by, alarm, bad_links, expected) in [
+            (2, Alarm::ClockWrong, &[][..], Some(1)),
+            (1, Alarm::ClockWrong, &[], None),
+            (2, Alarm::DiskStalled, &[], None),
+            (2, Alarm::LinkDown, &[3], None),
+        ] {
+            let status = ClusterStatus { told_by, ..status(&[Serving, Serving, Silent], alarm, bad_links) };
+            assert_eq!(status.choose_witness(), expected, "{alarm:?}, asked at node {told_by}");
         }
     }
 
