@@ -170,6 +170,11 @@ impl ProcessCluster {
         self.restart(node);
     }
 
+    /// Runs a command of `conclave` at the node `by`, and returns its output or its error.
+    pub fn tell(&self, by: u32, words: &[&str]) -> Result<String, String> {
+        self.arena.tell(by, words)
+    }
+
     /// Runs `conclave cluster drain` at the node `by`.
     pub fn drain(&self, by: u32, node: u32) {
         must(self.arena.drain(by, node));

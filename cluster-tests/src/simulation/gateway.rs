@@ -9,6 +9,7 @@
 
 mod detector;
 mod faults;
+mod gray;
 mod play;
 mod process;
 mod remote;

@@ -20,6 +20,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use conclave_cluster::gateway::lease::{Lease, Renewal, StreamsChange};
+use conclave_cluster::gateway::step_down::StepDowns;
 use conclave_cluster::gateway::takeover::Round;
 use conclave_muc::OwnDomains;
 use conclave_node::locks::Locked;
@@ -55,14 +56,25 @@ pub fn start(node: &Arc<Node>, transport: Arc<Transport>) {
     let leftovers = Arc::<SharedLeftovers>::default();
 
     vital::spawn("the gateway task", async move {
+        let mut step_downs = StepDowns::default();
         while let Some(own) = election::win(&node, &transport, &leftovers).await {
-            Gateway::new(&node, &transport, &leftovers, own.handle()).serve(own).await;
+            Gateway::new(&node, &transport, &leftovers, own.handle()).serve(own, &mut step_downs).await;
         }
 
         drop(running);
         // A dropped session leaves the journal, so the sessions stay until the node has migrated them.
         node.ended.cancelled().await;
     });
+}
+
+/// Why a node ceases to be the gateway.
+enum End {
+    /// It has lost the session, or the settings have changed.
+    Lost,
+    /// It drains or stops.
+    Leaving,
+    /// These nodes have a higher score.
+    Gray { successors: Vec<u32> },
 }
 
 /// The state of one period in which this node is the gateway.
@@ -114,21 +126,24 @@ impl Gateway {
         })
     }
 
-    async fn serve(self: Arc<Self>, own: OpenSession) {
+    async fn serve(self: Arc<Self>, own: OpenSession, step_downs: &mut StepDowns) {
         info!(name: "gateway_taken", "this node is now the gateway");
         self.report(true);
 
-        let is_leaving = tokio::select! {
-            () = self.keep_lease() => false,
-            () = self.work() => false,
-            _ = self.own.ended() => false,
-            () = self.hub.gateway.leaving.cancelled() => true,
+        let end = tokio::select! {
+            () = self.keep_lease() => End::Lost,
+            () = self.work() => End::Lost,
+            _ = self.own.ended() => End::Lost,
+            () = self.hub.gateway.leaving.cancelled() => End::Leaving,
+            successors = election::await_step_down(&self.node, step_downs) => {
+                warn!(?successors, "handing the gateway over, because other nodes have a higher score");
+                End::Gray { successors }
+            }
         };
 
-        if is_leaving {
-            self.close_streams().await;
-        } else {
-            self.lease.locked().revoke();
+        match end {
+            End::Lost => self.lease.locked().revoke(),
+            End::Leaving | End::Gray { .. } => self.close_streams().await,
         }
 
         self.abort_streams();
@@ -140,13 +155,13 @@ impl Gateway {
         info!(name: "gateway_left", "this node is no longer the gateway");
         self.clear_report();
 
-        if is_leaving {
-            self.leftovers.put(&self.hub, own);
-            self.hand_over().await;
-        } else {
-            drop(own);
-            self.session_tasks.wait().await;
+        match end {
+            End::Lost => drop(own),
+            End::Leaving => return self.leave(own).await,
+            // If no successor moves the session, the election takes it back.
+            End::Gray { successors } => _ = self.hand_over(own, &successors).await,
         }
+        self.session_tasks.wait().await;
     }
 
     /// Returns when the setting `accounts` changes.
@@ -209,14 +224,22 @@ impl Gateway {
         }
     }
 
-    async fn hand_over(&self) {
+    async fn leave(&self, own: OpenSession) {
+        let successors: Vec<u32> = self.hub.peers.successors().iter().map(|successor| successor.node).collect();
+
+        // The successor may be stopping too. The standby then keeps the sessions for the next gateway.
+        if self.hand_over(own, &successors).await {
+            until(|| self.session_tasks.is_empty() && self.leftovers.sweep()).await;
+        }
+    }
+
+    /// Returns whether one of `successors` has taken the gateway's session.
+    async fn hand_over(&self, own: OpenSession, successors: &[u32]) -> bool {
+        self.leftovers.put(&self.hub, own);
         let _ = timeout(LAST_WORDS_MAX, self.session_tasks.wait()).await;
         self.lease.locked().revoke();
 
-        // The successor may be stopping too. The standby then keeps the sessions for the next gateway.
-        if self.hub.offer_gateway(&self.own).await && timeout(MOVING_MAX, self.own.ended()).await.is_ok() {
-            until(|| self.session_tasks.is_empty() && self.leftovers.sweep()).await;
-        }
+        self.hub.offer_gateway(&self.own, successors).await && timeout(MOVING_MAX, self.own.ended()).await.is_ok()
     }
 
     /// Waits until a session has stanzas to write. Cancel-safe.

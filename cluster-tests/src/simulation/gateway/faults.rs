@@ -53,6 +53,12 @@ impl Play {
         }
     }
 
+    pub fn crash(&mut self, node: u32) {
+        self.outage = Some(Outage { node, kind: OutageKind::Crash });
+        self.detector.fail_over_from(node, &self.world);
+        self.kill(node);
+    }
+
     pub fn end_outage(&mut self) {
         let Some(Outage { node, kind }) = self.outage.take() else { return };
         match kind {

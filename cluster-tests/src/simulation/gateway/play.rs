@@ -123,6 +123,7 @@ impl Play {
             }
         }
 
+        self.follow_scores();
         self.follow_outage();
     }
 }

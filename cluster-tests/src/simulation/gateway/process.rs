@@ -2,8 +2,9 @@
 
 use conclave_cluster::delivery::answer::{BoundAt, Verdict};
 use conclave_cluster::delivery::request::RequestKind;
-use conclave_cluster::gateway::election::{ElectionDriver, ElectionOutput};
+use conclave_cluster::gateway::election::{ElectionDriver, ElectionOutput, Fitness};
 use conclave_cluster::gateway::lease::{Lease, LeaseTiming, Renewal, StreamsChange};
+use conclave_cluster::gateway::step_down::StepDowns;
 use conclave_cluster::journal::fetch::NotResumed;
 use conclave_cluster::journal::holder;
 
@@ -22,6 +23,9 @@ pub struct Process {
     /// The node to which it forwards the connections of remotes.
     pub forwards_to: Option<u32>,
     pub heartbeat_at: u64,
+    /// The nodes that it believes to have a higher score.
+    pub better: Vec<u32>,
+    step_downs: StepDowns,
 }
 
 enum Role {
@@ -58,6 +62,8 @@ impl Process {
             role: Role::Candidate(Candidate::new(node, world.now())),
             forwards_to: None,
             heartbeat_at: 0,
+            better: Vec::new(),
+            step_downs: StepDowns::default(),
         }
     }
 
@@ -65,9 +71,15 @@ impl Process {
         let answers = self.requests.take_answers(world);
         match &mut self.role {
             Role::Candidate(candidate) => {
+                // A node that has stepped down keeps the session until another has taken it.
+                if candidate.round_at.is_some() && self.requests.has_session_ended() {
+                    self.requests.drop_session(world);
+                }
+
+                let fitness = if self.better.is_empty() { Fitness::Sound } else { Fitness::Gray };
                 candidate.begin_due_round(self.node, world);
                 for answer in answers {
-                    candidate.hear(answer, &mut self.requests, world);
+                    candidate.hear(answer, fitness, &mut self.requests, world);
                 }
                 self.execute_election(world);
             }
@@ -103,6 +115,16 @@ impl Process {
         is_gateway
     }
 
+    /// Returns the node to which it offers the session, if it is a gray gateway that steps down now.
+    pub fn step_down_if_due(&mut self, now: u64) -> Option<u32> {
+        let Role::Gateway(_) = self.role else { return None };
+        let successors = self.step_downs.begin_if_due(self.better.clone(), now)?;
+
+        self.requests.ignore_answers();
+        self.role = Role::Candidate(Candidate::new(self.node, now));
+        successors.first().copied()
+    }
+
     pub fn hear_offer(&mut self, by: u32) {
         if let Role::Candidate(candidate) = &mut self.role {
             candidate.offered_by = Some(by);
@@ -128,6 +150,10 @@ impl Process {
                     Ok(moves) => self.requests.move_here(at.session, moves + 1, world),
                     Err(cause) => candidate.driver.moved(Err(cause), world.now()),
                 },
+                ElectionOutput::TakeBack(at) => {
+                    let outcome = if self.requests.has_session(&at.session) { Ok(()) } else { Err(NotResumed::NotNow) };
+                    candidate.driver.moved(outcome, world.now());
+                }
                 ElectionOutput::Bind => self.requests.bind(world),
                 ElectionOutput::WaitUntil(deadline) => candidate.round_at = Some(deadline),
                 ElectionOutput::Won => {
@@ -170,10 +196,10 @@ impl Candidate {
         self.driver.begin_round(true, holder::successors(node, living), world.now());
     }
 
-    fn hear(&mut self, answer: Answered, requests: &mut Requests, world: &mut World) {
+    fn hear(&mut self, answer: Answered, fitness: Fitness, requests: &mut Requests, world: &mut World) {
         let now = world.now();
         match (answer.purpose, answer.verdict) {
-            (Purpose::Locate, Some(Verdict::Sessions(mut holders))) => self.driver.located(holders.pop(), false, now),
+            (Purpose::Locate, Some(Verdict::Sessions(mut holders))) => self.driver.located(holders.pop(), fitness, now),
             (Purpose::Locate, _) => self.driver.unanswered(now),
             (Purpose::Move, Some(Verdict::CaughtUp { .. })) => self.driver.moved(Ok(()), now),
             (Purpose::Move, Some(Verdict::Missed)) => {

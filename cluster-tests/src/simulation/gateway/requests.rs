@@ -146,6 +146,10 @@ impl Requests {
         self.own().session.clone()
     }
 
+    pub fn has_session(&self, session: &Session) -> bool {
+        self.own.as_ref().is_some_and(|own| own.session == *session)
+    }
+
     pub fn end_session(&self, end: End) {
         self.own().end.get_or_init(|| end);
     }

@@ -35,3 +35,23 @@ pub fn a_gateway_that_is_wrongly_declared_dead_stops_within_its_lease(seed: u64)
 
     play.settle();
 }
+
+/// If the offer or the move fails, the gray node takes the session back, and keeps it for a while.
+pub fn a_gray_node_is_the_gateway_only_if_no_better_one_takes_over(seed: u64) {
+    let mut play = Play::start(seed, Overlap::Never);
+    play.settle();
+
+    let gray = play.turn_gateway_gray();
+    play.disturb_shard();
+    play.await_next_writer();
+    play.settle();
+
+    let gateway = play.await_writer();
+    play.expect_writer(gateway, 300);
+    if gateway != gray {
+        play.crash(gateway);
+        assert_ne!(play.await_next_writer(), gray, "a better node runs");
+    }
+
+    play.settle();
+}

@@ -5,6 +5,7 @@ mod cuts;
 mod departures;
 mod drain;
 mod edges;
+mod gray;
 mod growth;
 mod homes;
 mod journal;

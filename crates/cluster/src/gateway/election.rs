@@ -23,6 +23,10 @@ const ASK_EVERY_MS: u64 = 1000;
 const ALERT_ASK_EVERY_MS: u64 = 50;
 const ALERT_FOR_MS: u64 = 5000;
 
+/// How long a gray node leaves the session to the better nodes, in which each has several rounds. After that, a gray gateway is
+/// better than none.
+const DEFER_MS: u64 = 3 * ASK_EVERY_MS;
+
 /// The query for the binding of the gateway's session. `rooms` is the service domain.
 pub fn holder_query(rooms: &BareJid) -> WhichSessions {
     WhichSessions { of: Some(super::own_jid(rooms).into()), after: None, max: 1 }
@@ -37,12 +41,25 @@ pub enum ElectionOutput {
     ForwardTo(Option<u32>),
     /// Move this session here, and call `moved`.
     Move(BoundAt),
+    /// Use the session that this node has kept since it [stepped down](super::step_down), and call `moved`.
+    TakeBack(BoundAt),
     /// Bind a new session, and call `bound`.
     Bind,
     /// Call `begin_round` at this time, or earlier after an offer or a change of meta.
     WaitUntil(u64),
     /// This node holds the session. Drop the driver, and ask for a [lease](super::lease).
     Won,
+}
+
+/// How well a candidate would serve as the gateway.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Fitness {
+    /// No serving node has a higher score.
+    Sound,
+    /// A serving node has a higher score.
+    Gray,
+    /// The node is about to stop.
+    Draining,
 }
 
 /// Decides when a candidate takes the gateway's session, and how. Times are monotonic milliseconds.
@@ -53,6 +70,8 @@ pub struct ElectionDriver {
     successors: Vec<Incarnation>,
     alert_until: u64,
     offered_by: Option<u32>,
+    /// Since when the home has named no other node as a running holder.
+    vacant_since: Option<u64>,
     out: VecDeque<ElectionOutput>,
 }
 
@@ -74,6 +93,7 @@ impl ElectionDriver {
             successors: Vec::new(),
             alert_until: now + ALERT_FOR_MS,
             offered_by: None,
+            vacant_since: None,
             out: VecDeque::new(),
         }
     }
@@ -83,7 +103,7 @@ impl ElectionDriver {
         self.out.pop_front()
     }
 
-    /// Notes that a stopping gateway asks this node to succeed it. The offer holds for the home's next answer.
+    /// Notes that a stopping or gray gateway asks this node to succeed it. The offer holds for the home's next answer.
     pub fn offered(&mut self, by: u32) {
         debug_assert_eq!(self.stage, Stage::Waiting, "an answer from before the offer would use it up");
         self.offered_by = Some(by);
@@ -106,20 +126,33 @@ impl ElectionDriver {
         }
     }
 
-    /// Handles the home's answer. `holder` is `None` if the session is not bound. `is_draining` refers to this node.
-    pub fn located(&mut self, holder: Option<BoundAt>, is_draining: bool, now: u64) {
+    /// Handles the home's answer. `holder` is `None` if the session is not bound. `fitness` refers to this node.
+    pub fn located(&mut self, holder: Option<BoundAt>, fitness: Fitness, now: u64) {
         self.assert_stage(Stage::Locating);
 
         let running = holder.as_ref().filter(|at| !at.is_detached).map(|at| at.node);
         self.out.push_back(ElectionOutput::ForwardTo(running));
 
-        let offered_by = self.offered_by.take();
-        let is_vacant = running.is_none() || running == offered_by;
-        if !is_vacant || is_draining {
+        let is_offered = self.offered_by.take().is_some_and(|by| running == Some(by));
+        let is_left_here = running == Some(self.me);
+        let is_vacant = running.is_none() || is_left_here;
+        self.vacant_since = is_vacant.then(|| self.vacant_since.unwrap_or(now));
+        let is_overdue = self.vacant_since.is_some_and(|since| now >= since + DEFER_MS);
+
+        let should_take = match fitness {
+            // To the other nodes, this one still is the gateway.
+            _ if is_left_here => is_overdue,
+            Fitness::Sound => is_offered || is_vacant,
+            // A gateway asks the better nodes first.
+            Fitness::Gray => is_offered || is_overdue,
+            Fitness::Draining => false,
+        };
+        if !should_take {
             return self.wait(now);
         }
 
         match holder {
+            Some(at) if is_left_here => self.enter(Stage::Moving, ElectionOutput::TakeBack(at)),
             Some(at) => self.enter(Stage::Moving, ElectionOutput::Move(at)),
             None => self.enter(Stage::Binding, ElectionOutput::Bind),
         }
@@ -131,7 +164,7 @@ impl ElectionDriver {
         self.wait(now);
     }
 
-    /// Handles the outcome of a `Move`.
+    /// Handles the outcome of a `Move` or a `TakeBack`.
     pub fn moved(&mut self, outcome: Result<(), NotResumed>, now: u64) {
         self.assert_stage(Stage::Moving);
 

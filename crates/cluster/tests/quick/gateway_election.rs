@@ -2,9 +2,10 @@
 
 use conclave_cluster::Incarnation;
 use conclave_cluster::delivery::answer::BoundAt;
-use conclave_cluster::gateway::election::{ElectionDriver, ElectionOutput};
+use conclave_cluster::gateway::election::{ElectionDriver, ElectionOutput, Fitness};
 use conclave_cluster::gateway::lease::{Lease, LeaseTiming, Renewal, StreamsChange};
 use conclave_cluster::gateway::leftovers::{LeftoverState, Leftovers};
+use conclave_cluster::gateway::step_down::StepDowns;
 use conclave_xmpp::{FullJid, Session};
 
 const TIMING: LeaseTiming = LeaseTiming { node_silent_ms: 5000 };
@@ -32,15 +33,17 @@ fn lease_from(asked_at: u64) -> Lease {
 #[test]
 fn a_candidate_takes_only_a_vacant_or_offered_session_and_none_while_it_drains() {
     use ElectionOutput::{Bind, Locate, Move, WaitUntil};
+    use Fitness::{Draining, Gray, Sound};
 
-    for (holder, offered_by, is_draining, expected) in [
-        (None, None, false, Bind),
-        (None, None, true, WaitUntil(50)),
-        (Some(detached_at(2)), None, false, Move(detached_at(2))),
-        (Some(running_at(2)), None, false, WaitUntil(50)),
-        (Some(running_at(2)), Some(2), false, Move(running_at(2))),
-        (Some(running_at(2)), Some(2), true, WaitUntil(50)),
-        (Some(running_at(2)), Some(3), false, WaitUntil(50)),
+    for (holder, offered_by, fitness, expected) in [
+        (None, None, Sound, Bind),
+        (None, None, Draining, WaitUntil(50)),
+        (Some(detached_at(2)), None, Sound, Move(detached_at(2))),
+        (Some(running_at(2)), None, Sound, WaitUntil(50)),
+        (Some(running_at(2)), Some(2), Sound, Move(running_at(2))),
+        (Some(running_at(2)), Some(2), Draining, WaitUntil(50)),
+        (Some(running_at(2)), Some(3), Sound, WaitUntil(50)),
+        (Some(running_at(2)), Some(2), Gray, Move(running_at(2))),
     ] {
         let mut driver = ElectionDriver::new(1, 0);
         if let Some(by) = offered_by {
@@ -49,9 +52,46 @@ fn a_candidate_takes_only_a_vacant_or_offered_session_and_none_while_it_drains()
         driver.begin_round(true, Vec::new(), 0);
         assert_eq!(last_output(&mut driver), Locate);
 
-        driver.located(holder.clone(), is_draining, 0);
-        assert_eq!(last_output(&mut driver), expected, "{holder:?}, offered by {offered_by:?}, draining: {is_draining}");
+        driver.located(holder.clone(), fitness, 0);
+        assert_eq!(last_output(&mut driver), expected, "{holder:?}, offered by {offered_by:?}, {fitness:?}");
     }
+}
+
+#[test]
+fn a_gray_node_takes_the_session_only_after_three_seconds_without_a_gateway() {
+    use ElectionOutput::{Bind, Locate, Move, TakeBack, WaitUntil};
+
+    for (vacant, fitness, expected) in [
+        (None, Fitness::Gray, Bind),
+        (Some(detached_at(2)), Fitness::Gray, Move(detached_at(2))),
+        (Some(running_at(1)), Fitness::Sound, TakeBack(running_at(1))),
+        (Some(running_at(1)), Fitness::Draining, TakeBack(running_at(1))),
+    ] {
+        let mut driver = ElectionDriver::new(1, 0);
+        let mut round = |holder: &Option<BoundAt>, now| {
+            driver.begin_round(true, Vec::new(), now);
+            assert_eq!(last_output(&mut driver), Locate);
+
+            driver.located(holder.clone(), fitness, now);
+            last_output(&mut driver)
+        };
+
+        for (holder, now) in [(&vacant, 0), (&Some(running_at(3)), 500), (&vacant, 1000), (&vacant, 3999)] {
+            assert_eq!(round(holder, now), WaitUntil(now + 50));
+        }
+        assert_eq!(round(&vacant, 4000), expected);
+    }
+}
+
+#[test]
+fn a_node_steps_down_ever_more_seldom_and_tries_the_better_nodes_in_turn() {
+    let mut step_downs = StepDowns::default();
+    assert_eq!(step_downs.begin_if_due(Vec::new(), 0), None);
+
+    let gray_seconds = (0..1600).chain(3000..3020);
+    let offers = gray_seconds.filter_map(|second| Some((second, step_downs.begin_if_due(vec![2, 3], second * 1000)?[0])));
+    let expected = [(0, 2), (15, 3), (45, 2), (105, 3), (225, 2), (465, 3), (945, 2), (1545, 3), (3000, 2), (3015, 3)];
+    assert_eq!(offers.collect::<Vec<_>>(), expected);
 }
 
 #[test]

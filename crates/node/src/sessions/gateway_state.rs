@@ -19,7 +19,7 @@ pub struct GatewayState {
     pub status: Mutex<Option<GatewayStatus>>,
     /// The domains of the components, for service discovery.
     pub components: Mutex<Vec<BareJid>>,
-    /// The stopping gateway that has last asked this node to succeed it.
+    /// The gateway that has last asked this node to succeed it.
     pub offered_by: watch::Sender<u32>,
     /// Cancelled when this node must give up the role for good.
     pub leaving: CancellationToken,

@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use conclave_cluster::delivery::answer::BoundAt;
 use conclave_cluster::gateway;
-use conclave_cluster::gateway::election::{ElectionDriver, ElectionOutput, holder_query};
+use conclave_cluster::gateway::election::{ElectionDriver, ElectionOutput, Fitness, holder_query};
 use conclave_cluster::gateway::lease::{LeaseTiming, Renewal};
+use conclave_cluster::gateway::step_down::StepDowns;
 use conclave_node::locks::Locked;
 use conclave_node::sessions::hub::Hub;
 use conclave_node::sessions::session::OpenSession;
@@ -16,6 +17,9 @@ use tokio::time::{sleep, sleep_until};
 use super::Gateway;
 use super::takeover::SharedLeftovers;
 use crate::peers::Transport;
+
+/// The scores are judged this often.
+const SCORES_EVERY: Duration = Duration::from_secs(1);
 
 /// Waits until this node holds the gateway's session; `None` if the node stops first.
 pub(super) async fn win(node: &Node, transport: &Transport, leftovers: &SharedLeftovers) -> Option<OpenSession> {
@@ -38,8 +42,7 @@ pub(super) async fn win(node: &Node, transport: &Transport, leftovers: &SharedLe
             ElectionOutput::Locate => match role.leaving.run_until_cancelled(locate_holder(hub)).await? {
                 Ok(holder) => {
                     *role.components.locked() = transport.components();
-                    let is_draining = meta.borrow().nodes().get(&me).is_none_or(|entry| entry.draining);
-                    driver.located(holder, is_draining, ticks::now());
+                    driver.located(holder, fitness(node, me), ticks::now());
                 }
                 Err(_) => driver.unanswered(ticks::now()),
             },
@@ -51,6 +54,11 @@ pub(super) async fn win(node: &Node, transport: &Transport, leftovers: &SharedLe
                 }
                 Err(cause) => driver.moved(Err(cause), ticks::now()),
             },
+            ElectionOutput::TakeBack(at) => {
+                own = leftovers.take(hub, &at);
+                let resumed = own.as_ref().map(|session| session.handle().resume_unconfirmed());
+                driver.moved(resumed.ok_or(NotResumed::NotNow), ticks::now());
+            }
             ElectionOutput::Bind => {
                 own = bind(node).await;
                 driver.bound(own.is_some(), ticks::now());
@@ -62,6 +70,32 @@ pub(super) async fn win(node: &Node, transport: &Transport, leftovers: &SharedLe
                 Ok(()) = meta.changed() => {}
             },
             ElectionOutput::Won => return own,
+        }
+    }
+}
+
+fn fitness(node: &Node, me: u32) -> Fitness {
+    let is_draining = node.cluster.meta().borrow().nodes().get(&me).is_none_or(|entry| entry.draining);
+    if is_draining {
+        return Fitness::Draining;
+    }
+
+    if better_nodes(node).is_empty() { Fitness::Sound } else { Fitness::Gray }
+}
+
+/// The serving nodes whose score has been higher than this node's for some seconds, best first.
+fn better_nodes(node: &Node) -> Vec<u32> {
+    let meta = node.cluster.meta().borrow().clone();
+    let serving = meta.nodes().iter().filter(|(_, entry)| entry.lives && !entry.draining).map(|(number, _)| *number);
+    node.cluster.score_verdict().successors_among(&serving.collect(), 0)
+}
+
+/// Waits until the gateway must step down, and returns the nodes that should succeed it.
+pub(super) async fn await_step_down(node: &Node, step_downs: &mut StepDowns) -> Vec<u32> {
+    loop {
+        sleep_until(ticks::next(SCORES_EVERY)).await;
+        if let Some(successors) = step_downs.begin_if_due(better_nodes(node), ticks::now()) {
+            return successors;
         }
     }
 }

@@ -63,7 +63,7 @@ impl SharedLeftovers {
     }
 
     /// Takes a session back, unless it has been at another node since.
-    fn take(&self, hub: &Hub, at: &BoundAt) -> Option<OpenSession> {
+    pub fn take(&self, hub: &Hub, at: &BoundAt) -> Option<OpenSession> {
         let session = self.0.locked().remove(at.session.id)?;
         let me = hub.peers.me.borrow().node;
         if leftovers::is_current(at, me, session.handle().moves()) {

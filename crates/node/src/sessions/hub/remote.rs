@@ -36,10 +36,10 @@ impl Hub {
         Some(join_all(self.shards().map(of_shard)).await.into_iter().collect::<Option<Vec<_>>>()?.concat())
     }
 
-    /// Asks another node to take the gateway's session. Returns false if none answers.
-    pub async fn offer_gateway(&self, own: &Arc<SessionHandle>) -> bool {
-        for target in self.peers.successors() {
-            if migration::offer(&self.peers, target.node, std::slice::from_ref(own)).await.is_some() {
+    /// Asks one of `targets` to take the gateway's session. Returns false if none answers.
+    pub async fn offer_gateway(&self, own: &Arc<SessionHandle>, targets: &[u32]) -> bool {
+        for target in targets {
+            if migration::offer(&self.peers, *target, std::slice::from_ref(own)).await.is_some() {
                 return true;
             }
         }
