@@ -134,7 +134,7 @@ impl Room {
     /// request. All earlier changes must already be applied to the room.
     pub fn decide(&self, request: &RoomRequest, context: &Context) -> Result<Outcome, Refusal> {
         if self.is_superseded(request) {
-            return Ok(Outcome::Nothing);
+            return Ok(self.relay_late_bounce(request, context).unwrap_or(Outcome::Nothing));
         }
         let of_the_service = self.is_asked_by_its_service(request).then(|| context.of_the_service(request));
         let context = of_the_service.as_ref().unwrap_or(context);
@@ -148,6 +148,16 @@ impl Room {
                 Stanza::Iq(iq) => self.decide_iq(iq, request, context),
             },
         }
+    }
+
+    /// A superseded session may only bounce the private messages that it got before its successor joined.
+    fn relay_late_bounce(&self, request: &RoomRequest, context: &Context) -> Option<Outcome> {
+        let RequestBody::Stanza(stanza) = &request.what else { return None };
+        let Stanza::Message(error) = &**stanza else { return None };
+        let to = addressed_nick(error.head.to.as_ref()).ok()??;
+
+        let is_bounce = error.kind == conclave_xmpp::MessageKind::Error && !message::is_answered_by(self, &to, error);
+        is_bounce.then(|| private_message::relay_error(self, error, &to, request, context))
     }
 
     fn decide_presence(&self, presence: &Presence, request: &RoomRequest, context: &Context) -> Result<Outcome, Refusal> {

@@ -1,11 +1,13 @@
-//! A stanza to one person whose node has died arrives, or goes back to its sender.
+//! A stanza to one person whose node has died, or whose session was replaced, arrives, or goes back to its sender.
 
 use conclave_accounts::SessionRequest;
 use conclave_cluster::Incarnation;
 use conclave_cluster::delivery::request::RequestKind;
-use conclave_xmpp::{Element, Jid, Stanza, ns};
+use conclave_cluster::routing::bounce;
+use conclave_xmpp::backlog::Outgoing;
+use conclave_xmpp::{BareJid, Element, Jid, Session, Stanza, ns};
 
-use crate::bench::{Bench, HERE, join, open, session};
+use crate::bench::{Bench, HERE, join, open, say, session, to_room};
 
 const THERE: Incarnation = Incarnation { node: 2, number: 1 };
 
@@ -100,4 +102,52 @@ fn a_detached_occupant_gets_no_private_message() {
     let refused = whisper(&mut bench);
     assert!(refused[0].contains("<recipient-unavailable") && refused[0].contains("type='wait'"), "{refused:?}");
     assert!(bench.log.is_empty());
+}
+
+/// Bob logs in anew at the home's node, and takes his seat over.
+fn he_rejoins(bench: &mut Bench) {
+    let former = session("bob");
+    bench.put_by(HERE, Session { id: former.id + 1, ..former }, to_room(join("Bob")));
+}
+
+/// Bob's former session bounces Ann's message. Returns the errors that the home sends then.
+fn his_former_session_bounces(bench: &mut Bench) -> Vec<String> {
+    let unread = Stanza::from_element(message("bob@h/1")).unwrap().relayed_from("r@c/Ann");
+    let service = BareJid::parse("c").unwrap();
+    let (room, error) = bounce::whispers(&session("bob"), &service, vec![Outgoing::Stanza(unread)]).remove(0);
+
+    let mut sent = bench.put_by(THERE, session("bob"), RequestKind::Room(room, error.into()));
+    sent.extend(bench.commit_all());
+    sent.retain(|stanza| stanza.contains("type='error'"));
+    sent
+}
+
+#[test]
+fn a_private_message_that_crosses_a_rejoin_goes_back_once() {
+    for is_rejoin_committed in [false, true] {
+        let mut bench = both();
+        whisper(&mut bench);
+        bench.commit_all();
+        he_rejoins(&mut bench);
+        if is_rejoin_committed {
+            bench.commit_all();
+        }
+
+        let back = his_former_session_bounces(&mut bench);
+        assert_eq!(back.len(), 1, "{back:?}");
+        assert!(back[0].contains("from='r@c/Bob' id='w'") && back[0].contains("<service-unavailable"), "{back:?}");
+
+        assert_eq!(whisper(&mut bench), Vec::<String>::new(), "the new session keeps the seat");
+        assert_eq!(bench.commit_all().len(), 1);
+    }
+}
+
+#[test]
+fn a_groupchat_message_that_crosses_a_rejoin_does_not_go_back() {
+    let mut bench = both();
+    bench.ask("ann", say("hello").with("id", "w"));
+    he_rejoins(&mut bench);
+    bench.commit_all();
+
+    assert_eq!(his_former_session_bounces(&mut bench), Vec::<String>::new());
 }

@@ -81,8 +81,8 @@ pub(crate) fn decide(room: &Room, stanza: &MessageStanza, to: &Nick, request: &R
 ///
 /// It can instead come from the MUC service, to report an undelivered invitation. Its `from` is then the room's bare JID.
 pub(crate) fn relay_error(room: &Room, stanza: &MessageStanza, to: &Nick, request: &RoomRequest, context: &Context) -> Outcome {
-    let from = match room.nick_of(&request.session) {
-        Some(nick) => room.jid().with_nick(nick).to_string(),
+    let from = match room.seat_with(&request.session.jid) {
+        Some((nick, _)) => room.jid().with_nick(nick).to_string(),
         None if room.is_asked_by_its_service(request) => room.jid().to_string(),
         None => return Outcome::Nothing,
     };

@@ -59,7 +59,7 @@ pub(super) async fn end(mut requests: Requests, delay: Duration, shutdown: Cance
     super::end(requests).await;
 }
 
-/// Empties the queue, and bounces its private messages. They cannot wait, because a room relays only the errors of a seated session.
+/// Empties the queue, and bounces its private messages. They cannot wait, because a room relays only the errors of an occupant.
 fn take_unread(requests: &Requests) -> Vec<Outgoing> {
     let unread = requests.handle().outbound().restart();
     requests.bounce_whispers(unread.clone());
