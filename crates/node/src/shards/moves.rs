@@ -24,6 +24,10 @@ const BLOCKED_MAX: Duration = Duration::from_secs(5);
 /// nodes measure their data.
 const WAITING_LOOK: Duration = Duration::from_secs(5);
 
+/// How the alarm explains [`Obstacle::NoSpace`]. `cluster remove` looks for this text.
+pub const NO_SPACE: &str = "the nodes that could take them lack the disk space; enlarge their volumes, raise `archive_bytes_max` \
+                            if it is set, or add a node";
+
 /// Runs for as long as the node does.
 pub async fn supervise(cluster: Cluster, inventories: Inventories, alarms: Alarms) {
     let began = Instant::now();
@@ -126,10 +130,7 @@ fn explained(obstacle: Obstacle, shards: usize) -> String {
         Obstacle::NoNode => {
             "each sound node has a replica already, or is in the wrong zone; restart the missing node, or add one in its zone"
         }
-        Obstacle::NoSpace => {
-            "the nodes that could take them lack the disk space; enlarge their volumes, raise `archive_bytes_max` if it is \
-             set, or add a node"
-        }
+        Obstacle::NoSpace => NO_SPACE,
     };
     format!("{shards} of the shards cannot get a new replica: {why}")
 }

@@ -2,13 +2,11 @@
 
 use conclave_cluster::wholeness::{GroupReplicas, Wholeness};
 use conclave_node::shards::inventory::{Gaps, NodeInventory};
+use conclave_node::shards::moves::NO_SPACE;
 use conclave_node::telemetry::alarms::Alarm;
 
 use super::units::{bytes, span};
 use super::{ClusterStatus, GroupLine, NodeLine, named};
-
-/// The words by which the alarm `moves_blocked` reports `Obstacle::NoSpace`.
-const NO_SPACE: &str = "lack the disk space";
 
 pub struct NodeProgress {
     pub node: u32,

@@ -104,8 +104,8 @@ fn a_removal_refuses_to_drop_the_last_copy_of_an_archive() {
 #[test]
 fn a_removal_is_neither_advised_nor_begun_while_the_repair_lacks_space() {
     let dir = scripted_cluster(|_, _| {
-        let alarm = "1 of the shards cannot get a new replica: the nodes that could take them lack the disk space";
-        let alarms = [(Alarm::MovesBlocked.name().to_owned(), alarm.to_owned())].into();
+        let alarm = format!("1 of the shards cannot get a new replica: {}", conclave_node::shards::moves::NO_SPACE);
+        let alarms = [(Alarm::MovesBlocked.name().to_owned(), alarm)].into();
 
         let mut status = ClusterStatus::for_tests(&[Serving, Serving, Down]);
         status.nodes[0].figures = Some(NodeFigures { alarms, ..NodeFigures::default() });
