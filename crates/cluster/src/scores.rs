@@ -239,6 +239,7 @@ impl Scores {
     fn conclude(&self, score: u32, is_disk_stalled: bool, now: Duration) -> ScoreVerdict {
         let members = self.peers.len() + 1;
         let lacks_majority = (score as usize + 1) * 2 <= members;
+        let reached = self.peers_where(|peer| peer.link.is_up(now));
         let cut = self.peers_where(|peer| peer.cut_for >= CONFIRM_AFTER);
 
         // A saturated node keeps its homes and its clients, because they would saturate the next node too.
@@ -254,6 +255,7 @@ impl Scores {
             score: Some(score),
             is_low: !higher.is_empty(),
             is_unfit: lacks_majority && higher.len() * 2 > members,
+            is_cut_off: (reached.len() + 1) * 2 <= members,
             successors: successors.filter_map(|(node, peer)| Some((*node, peer.report.as_ref()?.score))).collect(),
             lower: self.peers_where(|peer| peer.report_within(REPORT_KEPT, now).is_some_and(|report| report.score < score)),
             held_down: self.peers_where(|peer| peer.hold_down.holds(now)),

@@ -25,7 +25,7 @@ const DELAY_PARTS: u32 = 6;
 const LOOK_EVERY_MIN: Duration = Duration::from_millis(100);
 const LOOK_EVERY_MAX: Duration = Duration::from_secs(1);
 
-/// How often an idle holder calls [`Contact::renew`], while it has the home of any shard.
+/// How often an idle holder calls [`Contact::renew`], while it reaches a majority and the home of any shard.
 pub const CONTACT_EVERY: Duration = Duration::from_secs(1);
 
 /// A session in the journal of a dead node.

@@ -11,6 +11,8 @@ pub struct ScoreVerdict {
     pub is_low: bool,
     /// Whether clients should go elsewhere: the score is too low for a majority, and a majority has a higher one.
     pub is_unfit: bool,
+    /// Whether so many links are down that this node reaches no majority.
+    pub is_cut_off: bool,
     /// The peers to which this node should hand its groups, with their scores.
     pub successors: BTreeMap<u32, u32>,
     /// The peers whose score is lower at this moment.

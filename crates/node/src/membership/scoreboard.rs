@@ -45,6 +45,11 @@ impl Cluster {
         self.0.scoreboard.verdict.borrow().clone()
     }
 
+    /// Follows [`Cluster::score_verdict`].
+    pub fn score_verdicts(&self) -> watch::Receiver<ScoreVerdict> {
+        self.0.scoreboard.verdict.subscribe()
+    }
+
     /// The peers that have a low score, flap, or have a bad link to this node. It fires only when the set changes.
     pub fn low_scored(&self) -> watch::Receiver<BTreeSet<u32>> {
         self.0.scoreboard.last_choices.subscribe()

@@ -12,6 +12,7 @@ use conclave_cluster::delivery::request::Request;
 use conclave_cluster::edge::Bounce;
 use conclave_cluster::edge::driver::{EdgeDriver, EdgeDriverOutput};
 use conclave_cluster::meta::Meta;
+use conclave_cluster::scores::ScoreVerdict;
 use conclave_cluster::wire::delivery::{Subscribe, ToEdge, ToHome};
 use conclave_cluster::{Incarnation, ShardMap};
 use conclave_raft::{Leader, LeaderWatch, RaftNode};
@@ -62,6 +63,7 @@ pub struct EdgeContext {
     pub meta: watch::Receiver<Arc<Meta>>,
     /// The peers that are the last choice as a standby.
     pub low_scored: watch::Receiver<BTreeSet<u32>>,
+    pub score_verdicts: watch::Receiver<ScoreVerdict>,
     pub homes: Arc<Homes>,
     /// The shards from which this node has permanently missed frames. A missed frame may have reported that a session was
     /// replaced. So the node must bind a session again if its account is in one of these shards.

@@ -116,7 +116,10 @@ impl Hub {
             "the task that replicates the session journal",
             replication::run(hub.journal.clone(), hub.sessions.clone(), hub.peers.clone(), hub.own.id),
         );
-        vital::spawn("the task that checks sessions after an absence", absence::watch(hub.journal.clone(), Arc::downgrade(&hub)));
+        vital::spawn(
+            "the task that checks sessions after an absence",
+            absence::watch(hub.journal.clone(), Arc::downgrade(&hub), shared.score_verdicts),
+        );
         hub.peers.standby.open(&hub);
         hub
     }

@@ -211,6 +211,7 @@ fn edges(
         me: cluster.me(),
         meta: cluster.meta(),
         low_scored: cluster.low_scored(),
+        score_verdicts: cluster.score_verdicts(),
         homes: Arc::new(Homes::new(shards)),
         missed: missed.clone(),
         bounces,

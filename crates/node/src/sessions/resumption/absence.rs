@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, Weak};
 use std::time::Duration;
 
 use conclave_cluster::journal::adoption::{CONTACT_EVERY, Contact, FormerCopy};
+use conclave_cluster::scores::ScoreVerdict;
 use futures_util::future::join_all;
 use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
@@ -93,7 +94,7 @@ impl JournalWriter {
 }
 
 /// Notes the contact of an idle node, and starts the checks of paused sessions. Ends with the hub.
-pub(crate) async fn watch(journal: Arc<JournalWriter>, hub: Weak<Hub>) {
+pub(crate) async fn watch(journal: Arc<JournalWriter>, hub: Weak<Hub>, score_verdicts: watch::Receiver<ScoreVerdict>) {
     let mut ticks = ticks::every(CONTACT_EVERY);
     loop {
         tokio::select! {
@@ -103,7 +104,10 @@ pub(crate) async fn watch(journal: Arc<JournalWriter>, hub: Weak<Hub>) {
 
         let Some(hub) = hub.upgrade() else { return };
         journal.absence.contact.locked().grace = hub.grace();
-        if hub.shards().any(|shard| hub.home_of(shard).is_some()) {
+
+        // A node that is cut off stays subscribed to the homes on its own side, which do not know that they are deposed.
+        let is_cut_off = score_verdicts.borrow().is_cut_off;
+        if !is_cut_off && hub.shards().any(|shard| hub.home_of(shard).is_some()) {
             journal.note_contact(&hub.sessions);
         }
 
