@@ -19,8 +19,9 @@ use super::{number, three};
 /// How long each profile plays.
 const PLAY: Duration = Duration::from_millis(700);
 
-/// How long the clients may take to reach each phase. The machines that run this are slow and shared.
-const LIMIT: Duration = Duration::from_secs(30);
+/// How long the clients may take to reach each phase. In the last one they read the growing archives, two at a time, which takes a
+/// slow machine over half a minute.
+const LIMIT: Duration = Duration::from_secs(120);
 
 /// The seed, unless `CONCLAVE_SEED` gives another.
 const SEED: u64 = 45;
