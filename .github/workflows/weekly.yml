@@ -18,6 +18,8 @@ jobs:
         include:
           - name: judge-proofs
             command: .ci/judge-proofs target/debug/chaos
+          - name: planted-runs
+            command: CONCLAVE_EVERY_RUN=1 cargo test --workspace --locked --test slow planted::runs_find
           - name: outages
             command: >-
               cargo build --locked --release --bin conclave &&

@@ -97,7 +97,11 @@ pub fn markdown() -> String {
                 }
                 Proof::Run { traffic, faults, seed, promises, complaint } => {
                     let or = if complaint.is_some() { ", or the node says so" } else { "" };
-                    (format!("processes: {traffic}, {}", faults.join(", ")), seed, promises.join(", ") + or)
+                    let promises = promises.join(", ");
+                    let faults = faults.join(",");
+                    let command = format!("chaos run --traffic {traffic} --faults {faults} --seed {seed} --planted {name}");
+                    text += &format!("| `{name}` | {what} | processes | {seed} | {promises}{or} | `{command}` |\n");
+                    continue;
                 }
             };
             text += &format!("| `{name}` | {what} | {by} | {seed} | {promise} | `… planted::{}` |\n", name.replace('-', "_"));

@@ -249,7 +249,10 @@ pub const PLANTED: &[Planted] = &[
     Planted {
         name: "page-torn",
         what: "Queries do not wait for room in the queue, and a crowded session is refused the messages of a page one by one.",
-        proofs: &[run("busy_readers", &["client_resets"], 1, &["I24"])],
+        proofs: &[
+            Proof::Test { promise: "I24", command: "--test quick a_crowded_session_gets" },
+            run("busy_readers", &["client_resets"], 1, &["I24"]),
+        ],
     },
     Planted {
         name: "parked-phones-get-no-push",

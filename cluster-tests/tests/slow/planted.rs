@@ -81,27 +81,19 @@ bugs! {
     heir_unkept: "heir-unkept"
 }
 
-/// This takes a minute or two, because the run waits in vain for entries that the broken node has lost. Each run is made and
-/// judged in a process of its own, in which no other test has planted a bug.
+/// Each bug takes a minute or two. Its runs are made and judged in processes of their own, in which no other test has planted a bug.
 #[test]
-fn sync_skipped() {
+fn runs_find_their_bugs() {
     found_by_runs("sync-skipped", Pair::SideBySide);
-}
 
-#[test]
-fn detach_endless_in_processes() {
-    found_by_runs("detach-endless", Pair::SideBySide);
-}
-
-#[test]
-fn page_torn() {
-    found_by_runs("page-torn", Pair::SideBySide);
-}
-
-/// After two isolations, one node can have all homes for a while, and needs a core of its own.
-#[test]
-fn pulse_trusted() {
-    found_by_runs("pulse-trusted", Pair::InTurn);
+    // The simulation or a quick test finds these too. The weekly workflow sets the variable.
+    if std::env::var_os("CONCLAVE_EVERY_RUN").is_some() {
+        found_by_runs("detach-endless", Pair::SideBySide);
+        // This bug needs full queues, which the clients do not reach on a busy machine.
+        found_by_runs("page-torn", Pair::InTurn);
+        // After two isolations, one node can have all homes for a while, and needs a core of its own.
+        found_by_runs("pulse-trusted", Pair::InTurn);
+    }
 }
 
 /// The traffic is light and one kill is enough, so the runs with and without the bug are short, and play side by side.
