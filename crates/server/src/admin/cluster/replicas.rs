@@ -86,7 +86,7 @@ impl ClusterStatus {
 
     fn needs_leftovers(&self, group: &GroupLine, node: u32) -> bool {
         let Some(shard) = group.shard else { return false };
-        let may_have_some = self.nodes.iter().any(|line| line.node == node && line.may_have_leftovers(shard));
+        let may_have_some = self.nodes.iter().any(|line| line.node == node && line.may_have_leftovers(shard, group));
         let mut voters = self.nodes.iter().filter(|line| group.voters.contains(&line.node));
 
         may_have_some && !voters.any(|line| line.lacks_nothing(shard))
@@ -133,8 +133,9 @@ impl NodeLine {
     }
 
     /// Whether the node may have data of a shard from before a repair or a move.
-    fn may_have_leftovers(&self, shard: u16) -> bool {
-        self.absent || self.inventory.as_ref().is_some_and(|inventory| inventory.leftovers.contains(&shard.into()))
+    fn may_have_leftovers(&self, shard: u16, group: &GroupLine) -> bool {
+        let cannot_tell = self.absent || self.is_away() && !group.has(self.node);
+        cannot_tell || self.inventory.as_ref().is_some_and(|inventory| inventory.leftovers.contains(&shard.into()))
     }
 
     /// Whether the node runs, and its replica has all archived messages and files. A *whole* one may lack what no voter has.
@@ -244,7 +245,11 @@ mod tests {
             (&[None; 3], 1, true),
             (&[Some(ARCHIVE), None], 0, false),
         ] {
-            assert_eq!(after_repair(gaps, files_lost).only_whole_at(4).is_some(), is_needed, "{gaps:?}");
+            let mut status = after_repair(gaps, files_lost);
+            assert_eq!(status.only_whole_at(4).is_some(), is_needed, "{gaps:?}");
+
+            status.nodes[3].absent = false;
+            assert_eq!(status.only_whole_at(4).is_some(), is_needed, "{gaps:?}, after a return and a second crash");
         }
     }
 
