@@ -47,7 +47,14 @@ async fn try_other_disks(node: &Node, status: &ClusterStatus, stopping: u32) -> 
 
 /// Whether meta has no leader. The leader may only be behind a link that has just been cut, so a witness can object.
 async fn is_meta_down(node: &Node, status: &ClusterStatus) -> bool {
-    !status.is_meta_led() && witness::view(node.cluster.raft(), status).await.is_none_or(|view| !view.is_meta_led())
+    if status.is_meta_led() {
+        return false;
+    }
+
+    match witness::view(node.cluster.raft(), status).await {
+        Some(view) => !view.is_meta_led(),
+        None => node.cluster.score_verdict().cut.is_empty(),
+    }
 }
 
 /// Sets how long a draining node fails `/readyz` before it disconnects its clients.
