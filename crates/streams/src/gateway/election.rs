@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use conclave_cluster::delivery::answer::BoundAt;
+use conclave_cluster::delivery::request::WhichSessions;
 use conclave_cluster::gateway;
 use conclave_cluster::gateway::election::{ElectionDriver, ElectionOutput, Fitness, holder_query};
 use conclave_cluster::gateway::lease::{LeaseTiming, Renewal};
@@ -94,10 +95,19 @@ fn better_nodes(node: &Node) -> Vec<u32> {
 pub(super) async fn await_step_down(node: &Node, step_downs: &mut StepDowns) -> Vec<u32> {
     loop {
         sleep_until(ticks::next(SCORES_EVERY)).await;
-        if let Some(successors) = step_downs.begin_if_due(better_nodes(node), ticks::now()) {
+        let better = better_nodes(node);
+        if !better.is_empty()
+            && do_all_shards_answer(&node.hub).await
+            && let Some(successors) = step_downs.begin_if_due(better, ticks::now())
+        {
             return successors;
         }
     }
+}
+
+/// A successor opens no stream before all shards have answered it. A gray gateway at least serves the sound ones.
+async fn do_all_shards_answer(hub: &Hub) -> bool {
+    hub.bound_sessions(&WhichSessions { of: None, after: None, max: 1 }).await.is_ok()
 }
 
 /// The binding of the gateway's session. `Err` if its home does not answer.
