@@ -237,6 +237,7 @@ impl EdgeTask {
                     warn!(name: "frames_missing", shard = self.shard, ?hole, "frames are missing; the edge is resubscribing")
                 }
                 EdgeDriverOutput::Missed => {
+                    self.shared.journal.note_missed_frames(self.shard, &self.shared.sessions);
                     self.end_sessions_with_gaps();
                     self.shared.missed.send_if_modified(|missed| missed.insert(self.shard));
                 }
@@ -249,7 +250,6 @@ impl EdgeTask {
     fn end_sessions_with_gaps(&self) {
         let map = ShardMap::new(self.shared.meta.borrow().shards());
         for handle in self.shared.sessions.all() {
-            handle.note_missed_frames(self.shard);
             if handle.has_account_features()
                 && map.shard_of(&handle.session.jid.to_bare()) == self.shard
                 && handle.standing().bound

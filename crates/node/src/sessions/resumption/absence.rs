@@ -38,6 +38,8 @@ pub(super) struct Absence {
     /// The paused sessions whose check has not begun.
     paused: Mutex<Vec<Paused>>,
     has_paused: Notify,
+    /// The sessions of all unfinished checks. An adopted one leaves the table before its check ends.
+    checked: Mutex<Vec<Weak<SessionHandle>>>,
     /// Has a receiver for each unfinished check.
     checks: watch::Sender<()>,
 }
@@ -80,11 +82,24 @@ impl JournalWriter {
         let _ = timeout(RECLAIM_MAX, self.absence.checks.closed()).await;
     }
 
+    /// Notes that the edge of `shard` has fallen behind the ring, so that none of the shard's sessions can be reclaimed.
+    pub(crate) fn note_missed_frames(&self, shard: u16, sessions: &SessionTable) {
+        let listed = sessions.all();
+        let checked: Vec<_> = self.absence.checked.locked().iter().filter_map(Weak::upgrade).collect();
+        listed.iter().chain(&checked).for_each(|handle| handle.note_missed_frames(shard));
+    }
+
     fn pause(&self, sessions: &SessionTable) {
         let _still = self.standstill();
+        let mut checked = self.absence.checked.locked();
+        if self.absence.checks.is_closed() {
+            checked.clear();
+        }
+
         for handle in sessions.all() {
             if handle.header().is_some_and(|header| header.has_client()) {
                 handle.outbound().set_paused(true);
+                checked.push(Arc::downgrade(&handle));
                 let paused = Paused { copy: handle.former_copy(), handle, _unfinished: self.absence.checks.subscribe() };
                 self.absence.paused.locked().push(paused);
             }

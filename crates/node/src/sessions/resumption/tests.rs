@@ -162,6 +162,21 @@ async fn a_late_standby_releases_the_withheld_stanzas_but_a_thaw_does_not() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_paused_session_hears_of_missed_frames_after_it_has_left_the_table() {
+    ticks::reaches(Some(Duration::ZERO)).await;
+    let bench = Bench::new();
+    bench.journal.note_contact(&bench.table);
+    tokio::time::advance(Duration::from_secs(20)).await;
+    bench.journal.note_contact(&bench.table);
+
+    let empty = SessionTable::new(LIMITS, 1, Arc::new(Metrics::new()));
+    for (shard, is_used) in [(1, false), (0, true)] {
+        bench.journal.note_missed_frames(shard, &empty);
+        assert_eq!(bench.handle.has_missed_frames(), is_used, "shard {shard}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn the_alarm_needs_a_long_wait_and_a_session() {
     let bench = Bench::new();
     let is_raised_after = async |seconds| {
