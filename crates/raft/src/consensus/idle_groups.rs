@@ -67,6 +67,22 @@ async fn a_group_that_rests_keeps_its_leader_and_takes_an_entry_that_all_replica
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_leader_that_has_handed_over_does_not_count_as_silent() {
+    let trial = Trial::start().await;
+    let former = &trial.groups[&trial.leader().await];
+    rests(former).await;
+    let vote = former.0.vote();
+
+    let NodeId(next) = trial.limited("it hands over", former.transfer(None, Vec::new())).await.unwrap();
+    let successor = &trial.groups[&next];
+    trial.within("the successor expects no more pulses", || (!successor.0.leases().follows(vote)).then_some(())).await;
+    rests(successor).await;
+
+    assert_eq!(trial.nodes[&next].take_silent_leaders().first(), None);
+    trial.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_lease_passes_no_barrier_and_ends_in_time() {
     let trial = Trial::start().await;
     let leader = trial.leader().await;

@@ -62,7 +62,12 @@ pub(crate) async fn run(node: Opaque<Inner>) {
 /// Replaces a silent leader, and records it if another one takes over. Without that, this node may be the one that is cut off.
 async fn fail_over(node: Opaque<Inner>, replica: Arc<Replica>, vote: Vote, since: Instant) {
     let silent = NodeId(vote.leader_id.node_id);
+    // The target of a transfer stops hearing its predecessor too.
+    let has_handed_over = replica.vote() != vote;
     failover::on_silence(replica.clone(), vote, since).await;
+    if has_handed_over {
+        return;
+    }
 
     let replaced = timeout(replica.timing.election_max, transfer::leader_other_than(&replica, silent)).await;
     if replaced.is_ok() && since.elapsed() < FAILOVER_MAX && !replica.transport.is_dead(silent) {
