@@ -8,6 +8,8 @@
 //!
 //! From an id of level 4 alone, the room can verify that it issued the id and who sent the message. It need not read the archive.
 
+use std::sync::Arc;
+
 use compact_str::{CompactString, ToCompactString};
 pub use conclave_xmpp::archive::place_of;
 use conclave_xmpp::keyed_hash::HashKey;
@@ -33,25 +35,30 @@ impl Existing {
         if !is_keyed {
             return place.into();
         }
-        let (key, time) = (HashKey::new(&self.occupant_key), entry.time.0.to_compact_string());
+
+        let key = self.hash_key();
+        let time = entry.time.0.to_compact_string();
         if !entry.archives {
-            return extended(&key, place, &time, SALT_AT + 8).into();
+            return extended(key, place, &time, SALT_AT + 8).into();
         }
         let hashed = [(&*time, SENDER_AT), (sender.unwrap_or_default(), SEAL_AT), ("", DIGITS)];
-        hashed.into_iter().fold(place, |id, (with, length)| extended(&key, id, with, length)).into()
+        hashed.into_iter().fold(place, |id, (with, length)| extended(key, id, with, length)).into()
     }
 
     /// Whether the id ends in a valid keyed hash, which proves that this room issued it. Ids from before feature level 4 never
     /// pass.
     pub(crate) fn has_sealed(&self, id: &str) -> bool {
-        id.get(..SEAL_AT).is_some_and(|signed| extended(&HashKey::new(&self.occupant_key), signed.into(), "", DIGITS) == id)
+        id.get(..SEAL_AT).is_some_and(|signed| extended(self.hash_key(), signed.into(), "", DIGITS) == id)
     }
 
     /// Whether the message with this stanza id was sent by `sender`, an occupant id. Only ids from feature level 4 on encode
     /// their sender.
     pub(crate) fn is_sent_by(&self, id: &str, sender: &str) -> bool {
-        let key = HashKey::new(&self.occupant_key);
-        id.get(..SENDER_AT).is_some_and(|salted| id.starts_with(&extended(&key, salted.into(), sender, SEAL_AT)))
+        id.get(..SENDER_AT).is_some_and(|salted| id.starts_with(&extended(self.hash_key(), salted.into(), sender, SEAL_AT)))
+    }
+
+    fn hash_key(&self) -> &HashKey {
+        self.prepared_key.get_or_init(|| Arc::new(HashKey::new(&self.occupant_key)))
     }
 }
 

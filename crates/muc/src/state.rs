@@ -1,8 +1,9 @@
 //! The state of a room. Callers store and load a [`RoomState`]. The rules work on `Existing`, which adds derived indexes.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use compact_str::CompactString;
+use conclave_xmpp::keyed_hash::HashKey;
 use conclave_xmpp::{BareJid, FullJid, Nick, Timestamp, keyed_hash};
 use rpds::{QueueSync, RedBlackTreeMapSync};
 
@@ -157,6 +158,7 @@ impl From<RoomState> for Room {
             locked: state.locked,
             locked_until: state.locked_until,
             occupant_key: state.occupant_key,
+            prepared_key: OnceLock::new(),
         };
         let mut room = Room::absent(state.jid);
         room.existing = Some(Box::new(existing));
@@ -185,6 +187,8 @@ pub(crate) struct Existing {
     /// When the room unlocks automatically if no owner configures it; `None` in rooms created at feature level 1.
     pub locked_until: Option<Timestamp>,
     pub occupant_key: [u8; 32],
+    /// `occupant_key`, prepared for the hashes of stanza ids. Unset until the first message, so that a quiet room stays small.
+    pub prepared_key: OnceLock<Arc<HashKey>>,
     /// The ids of the latest messages that operators sent in the room's name. A request that repeats one of these ids is a retry.
     pub announced: QueueSync<CompactString>,
     /// When the room was last used, accurate to an hour; `None` if no use is recorded. Recording begins at feature level 3.

@@ -4,6 +4,7 @@ use hmac::{Hmac, KeyInit, Mac};
 use sha2::Sha256;
 
 /// A secret key that is prepared for hashing. That is half the work of a short text, so several hashes should share it.
+#[derive(Debug)]
 pub struct HashKey(Hmac<Sha256>);
 
 impl HashKey {
