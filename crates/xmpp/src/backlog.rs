@@ -9,6 +9,7 @@
 //! Each stanza is stored with the time at which it was sent. If it is written after a resumption, a `<delay/>` with that time
 //! (XEP-0203) is added on the fly. The stored bytes stay unchanged, so all receivers can share them.
 
+mod capacity;
 #[cfg(test)]
 mod tests;
 
@@ -23,6 +24,7 @@ use crate::encoded::{Encoded, StanzaName};
 use crate::management::{Miscount, counted};
 use crate::stamp::{Stamp, TieBreaker};
 use crate::timestamp::Timestamp;
+use capacity::Capacity;
 
 /// A stanza to a session.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -37,6 +39,7 @@ pub enum Outgoing {
 
 impl Outgoing {
     /// The stanza's size on the wire. `to` is the length of the receiver's escaped JID.
+    #[inline]
     pub fn len_with(&self, to: usize) -> usize {
         match self {
             Outgoing::Stanza(encoded) => encoded.len_with(to),
@@ -139,8 +142,7 @@ impl Excerpt {
 #[derive(Debug)]
 pub struct Backlog {
     stanzas: VecDeque<(Outgoing, Timestamp)>,
-    /// The capacity that `stanzas` had before it last shrank. It is reserved again when the queue refills.
-    last_capacity: u16,
+    capacity: Capacity,
     before: u64,
     written: u64,
     /// The highest stanza count (`h` of XEP-0198) that the client has acknowledged.
@@ -187,7 +189,7 @@ impl Backlog {
     pub fn new(to_len: usize) -> Backlog {
         Backlog {
             stanzas: VecDeque::new(),
-            last_capacity: 0,
+            capacity: Capacity::default(),
             before: 0,
             written: 0,
             acknowledged: 0,
@@ -227,17 +229,21 @@ impl Backlog {
     }
 
     /// Queues a stanza that was sent at `time`. While the client is inactive, the stanza may be held back or dropped.
+    #[inline]
     pub fn push(&mut self, outgoing: Outgoing, time: Timestamp) {
+        if self.held_back.is_some() { self.push_while_inactive(outgoing, time) } else { self.append(outgoing, time) }
+    }
+
+    fn push_while_inactive(&mut self, outgoing: Outgoing, time: Timestamp) {
         let outgoing = match &outgoing {
-            Outgoing::Whole(stanza) | Outgoing::Copy(stanza) if self.held_back.is_some() => {
+            Outgoing::Whole(stanza) | Outgoing::Copy(stanza) => {
                 client_state::as_availability(stanza).map_or(outgoing, Outgoing::Stanza)
             }
-            _ => outgoing,
+            Outgoing::Stanza(_) => outgoing,
         };
-        let can_wait = match (&outgoing, &mut self.held_back) {
-            (_, None) => return self.append(outgoing, time),
-            (Outgoing::Stanza(stanza), Some(held_back)) => held_back.takes(stanza, time),
-            (Outgoing::Whole(stanza) | Outgoing::Copy(stanza), Some(_)) => client_state::is_chat_state(stanza),
+        let can_wait = match &outgoing {
+            Outgoing::Stanza(stanza) => self.held_back.as_mut().is_some_and(|held_back| held_back.takes(stanza, time)),
+            Outgoing::Whole(stanza) | Outgoing::Copy(stanza) => client_state::is_chat_state(stanza),
         };
         if !can_wait {
             self.let_out();
@@ -308,6 +314,7 @@ impl Backlog {
     }
 
     /// The stanzas that are not written yet.
+    #[inline]
     pub fn waiting(&self) -> Amount {
         Amount { stanzas: (self.end() - self.written) as usize, bytes: self.waiting_bytes }
     }
@@ -323,12 +330,14 @@ impl Backlog {
     }
 
     /// Returns two sequence numbers: that of the last stanza written, and that of the last stanza that may be written now.
+    #[inline]
     pub fn progress(&self) -> (u64, u64) {
         (self.written, self.released.min(self.proven).min(self.end()))
     }
 
     /// Takes the next stanza to write. The backlog keeps at most `kept_max` written stanzas for a resumption, and discards older
     /// ones. The client stays connected. But if it never received a discarded stanza, it cannot resume later.
+    #[inline]
     pub fn write_next(&mut self, kept_max: Amount) -> Option<Cow<'_, Outgoing>> {
         if self.written >= self.released.min(self.proven) {
             return None;
@@ -339,7 +348,7 @@ impl Backlog {
         if !self.is_counted {
             let next = self.stanzas.pop_front();
             self.before = self.written;
-            self.shrink();
+            self.capacity.after_removal(&mut self.stanzas);
             return next.map(|(stanza, _)| Cow::Owned(stanza));
         }
         self.written_bytes += length;
@@ -428,16 +437,15 @@ impl Backlog {
         std::mem::replace(self, Backlog::new(self.to_len)).stanzas.into_iter().map(|(stanza, _)| stanza).collect()
     }
 
+    #[inline]
     fn end(&self) -> u64 {
         self.before + self.stanzas.len() as u64
     }
 
+    #[inline]
     fn append(&mut self, outgoing: Outgoing, time: Timestamp) {
         self.waiting_bytes += outgoing.len_with(self.to_len);
-        if self.stanzas.len() == IDLE_STANZAS_MAX {
-            // The queue will probably grow as long as last time. Reserving that capacity at once is cheaper than repeated growth.
-            self.stanzas.reserve(usize::from(std::mem::take(&mut self.last_capacity)).saturating_sub(IDLE_STANZAS_MAX));
-        }
+        self.capacity.before_push(&mut self.stanzas);
         self.stanzas.push_back((outgoing, time));
     }
 
@@ -453,20 +461,6 @@ impl Backlog {
         let forgotten = self.stanzas.drain(..(before - self.before) as usize);
         self.written_bytes -= forgotten.map(|(stanza, _)| stanza.len_with(self.to_len)).sum::<usize>();
         self.before = before;
-        self.shrink();
-    }
-
-    /// Frees the memory of an empty queue, to keep idle sessions small.
-    fn shrink(&mut self) {
-        if self.stanzas.is_empty() && self.stanzas.capacity() > IDLE_STANZAS_MAX {
-            self.last_capacity = self.stanzas.capacity().min(RESERVED_STANZAS_MAX) as u16;
-            self.stanzas = VecDeque::new();
-        }
+        self.capacity.after_removal(&mut self.stanzas);
     }
 }
-
-/// The capacity that an empty backlog keeps, so that a single message needs no allocation.
-const IDLE_STANZAS_MAX: usize = 4;
-
-/// The most capacity that a shrunken queue reserves at once when it refills.
-const RESERVED_STANZAS_MAX: usize = 64;

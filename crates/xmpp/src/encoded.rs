@@ -148,6 +148,7 @@ impl Encoded {
     }
 
     /// The stanza's size on the wire. `to` is the length of the receiver's escaped JID.
+    #[inline]
     pub fn len_with(&self, to: usize) -> usize {
         self.name.head().len() + to + self.rest.len()
     }

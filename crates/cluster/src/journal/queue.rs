@@ -78,6 +78,7 @@ impl Queue {
     /// check the account's queues against their shared memory limit.
     ///
     /// Reading a clock would slow each delivery, so this calls `now` only if the queue is empty or above its limits.
+    #[inline]
     pub fn push(
         &mut self,
         shard: Option<u16>,
@@ -208,6 +209,7 @@ impl Queue {
         self.backlog.waiting().plus(self.under_way).plus(arrived)
     }
 
+    #[inline]
     fn is_full(&self, Amount { stanzas, bytes }: Amount, now: impl Fn() -> Duration) -> bool {
         let max = self.limits;
         let is_far_above = bytes / BURST_FACTOR > max.bytes || stanzas / BURST_FACTOR > max.stanzas;

@@ -85,7 +85,7 @@ pub fn start(shared: EdgeContext, shard: u16) -> mpsc::UnboundedSender<EdgeComma
     // The channel needs no bound, because each session may have only a limited number of unanswered requests.
     let (inbox, receiver) = mpsc::unbounded_channel();
     let me = *shared.me.borrow();
-    let sessions = ShardSessions { table: shared.sessions.clone(), shard, time: ticks::wall_clock() };
+    let sessions = ShardSessions::new(shared.sessions.clone(), shard, ticks::wall_clock());
     let driver = EdgeDriver::new(shard, me, sessions, ticks::now());
     let task = EdgeTask { shared, shard, driver, leader: None, waiting: BTreeMap::new(), streams: Streams::default() };
     vital::spawn("the edge task of a shard", task.run(receiver));
@@ -138,6 +138,8 @@ impl EdgeTask {
                 () = &mut alarm, if deadline.is_some() => self.at_one_moment(&journal, EdgeTask::wake),
             }
             self.carry_out();
+            self.driver.sessions.report_deliveries();
+
             let next = self.driver.deadline();
             if next != deadline {
                 deadline = next;

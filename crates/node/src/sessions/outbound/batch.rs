@@ -56,17 +56,20 @@ impl WriteBatch {
                 Framing::Stream => bytes.clone(),
                 Framing::Web => message_head(bytes, bytes.len()).into(),
             }),
-            Outgoing::Stanza(stanza) => {
-                let head = match framing {
-                    Framing::Stream => Bytes::from_static(stanza.name.head()),
-                    Framing::Web => message_head(stanza.name.head(), stanza.len_with(to.len())).into(),
-                };
-                if self.slices.is_empty() && self.amount.bytes <= COPIED_BYTES_MAX {
-                    [&head, to, &stanza.rest].into_iter().for_each(|part| self.copied.extend_from_slice(part));
-                } else {
-                    self.slices.extend([head, to.clone(), stanza.rest.clone()]);
-                }
-            }
+            Outgoing::Stanza(stanza) => match framing {
+                Framing::Stream => self.push_parts(stanza.name.head(), to, &stanza.rest),
+                Framing::Web => self.push_parts(message_head(stanza.name.head(), stanza.len_with(to.len())), to, &stanza.rest),
+            },
+        }
+    }
+
+    fn push_parts(&mut self, head: impl AsRef<[u8]> + Into<Bytes>, to: &Bytes, rest: &Bytes) {
+        if self.slices.is_empty() && self.amount.bytes <= COPIED_BYTES_MAX {
+            self.copied.extend_from_slice(head.as_ref());
+            self.copied.extend_from_slice(to);
+            self.copied.extend_from_slice(rest);
+        } else {
+            self.slices.extend([head.into(), to.clone(), rest.clone()]);
         }
     }
 

@@ -1,5 +1,6 @@
 //! The sessions of this node, indexed by account. Edges look up the recipients of stanzas here.
 
+use std::cell::Cell;
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, Weak};
@@ -144,11 +145,22 @@ pub struct ShardSessions {
     pub shard: u16,
     /// The send time of the stanzas that the edge is now delivering. Storing it here saves a clock read for each delivery.
     pub time: Timestamp,
+    /// The deliveries that the metric does not count yet. All edges share the metric, so each addition to it is slow.
+    unreported: Cell<u64>,
 }
 
 impl ShardSessions {
+    pub fn new(table: Arc<SessionTable>, shard: u16, time: Timestamp) -> ShardSessions {
+        ShardSessions { table, shard, time, unreported: Cell::new(0) }
+    }
+
+    /// Adds the deliveries since the last call to the metric.
+    pub fn report_deliveries(&self) {
+        self.table.metrics.deliveries.inc_by(self.unreported.take());
+    }
+
     fn push(&self, to: &Arc<SessionHandle>, outgoing: Outgoing) {
-        self.table.metrics.deliveries.inc();
+        self.unreported.set(self.unreported.get() + 1);
         to.push_at(Some(self.shard), outgoing, self.time);
     }
 
@@ -265,8 +277,10 @@ mod tests {
         let other = table.begin(&account, 0, "phone").unwrap();
         assert!(one.session.id < other.session.id);
         assert_eq!((metrics.sessions.get(), table.len()), (2, 2));
-        let sessions = ShardSessions { table: table.clone(), shard: 0, time: Timestamp::default() };
+        let sessions = ShardSessions::new(table.clone(), 0, Timestamp::default());
         assert!(conclave_cluster::Sessions::send_whole(&sessions, &one, b"<message/>"));
+        sessions.report_deliveries();
+        sessions.report_deliveries();
         assert_eq!(metrics.deliveries.get(), 1);
         table.forget(&one);
         table.forget(&one);
