@@ -18,8 +18,10 @@ jobs:
         include:
           - name: judge-proofs
             command: .ci/judge-proofs target/debug/chaos
-          - name: planted-runs
-            command: CONCLAVE_EVERY_RUN=1 cargo test --workspace --locked --test slow planted::runs_find
+          - name: every-run
+            command: >-
+              CONCLAVE_EVERY_RUN=1 cargo test --workspace --locked --test slow --
+              --test-threads 1 planted::runs_find processes::scenarios::
           - name: outages
             command: >-
               cargo build --locked --release --bin conclave &&

@@ -21,7 +21,7 @@ const ABREAST: usize = 2;
 #[test]
 fn what_runs_found_once_stays_mended() {
     let _turn = MACHINE.write();
-    let every = std::env::var_os("CONCLAVE_EVERY_RUN").is_some();
+    let every = crate::plays_every_run();
     let all = regressions().unwrap_or_else(|error| panic!("{error}"));
     let played: Vec<_> = all.into_iter().filter(|regression| regression.always || every).collect();
     let next = AtomicUsize::new(0);

@@ -18,3 +18,8 @@ static MACHINE: RwLock<()> = RwLock::new(());
 
 /// The program under test.
 const PROGRAM: &str = env!("CARGO_BIN_EXE_conclave-under-test");
+
+/// Whether the tests also play the runs that take too long for each commit. The weekly workflow sets the variable.
+fn plays_every_run() -> bool {
+    std::env::var_os("CONCLAVE_EVERY_RUN").is_some()
+}

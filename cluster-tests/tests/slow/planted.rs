@@ -86,8 +86,8 @@ bugs! {
 fn runs_find_their_bugs() {
     found_by_runs("sync-skipped", Pair::SideBySide);
 
-    // The simulation or a quick test finds these too. The weekly workflow sets the variable.
-    if std::env::var_os("CONCLAVE_EVERY_RUN").is_some() {
+    // The simulation or a quick test finds these too.
+    if crate::plays_every_run() {
         found_by_runs("detach-endless", Pair::SideBySide);
         // This bug needs full queues, which the clients do not reach on a busy machine.
         found_by_runs("page-torn", Pair::InTurn);

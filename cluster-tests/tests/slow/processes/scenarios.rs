@@ -9,14 +9,13 @@ use conclave_scansion::{Options, Targets, files, play_file};
 use super::{PROGRAM, spec};
 use cluster_tests::arena::runner::upgrade::scenarios::{CONTACTS, FILES_URL, given_scenarios};
 
-/// Plays every scenario once for each way to spread the clients over the nodes: client i is on node (i + rotation) mod nodes.
+/// A rotation is one way to spread the clients over the nodes: client i is on node (i + rotation) mod nodes.
 async fn all_scenarios_on(nodes: u32) {
     let cluster = ProcessCluster::start(PROGRAM, nodes, &[CONTACTS, FILES_URL]);
-    let scripts = scripts();
     let mut failed = Vec::new();
     for rotation in 0..nodes {
         let options = options(&cluster, rotation);
-        for script in &scripts {
+        for script in &scripts(rotation, nodes) {
             let outcome = play_file(script, &options).await.unwrap_or_else(|error| panic!("{error}"));
             if !outcome.passed() {
                 failed.push(format!("rotation {rotation}: {outcome}"));
@@ -26,9 +25,14 @@ async fn all_scenarios_on(nodes: u32) {
     assert!(failed.is_empty(), "{} failed:\n{}", failed.len(), failed.join("\n"));
 }
 
-fn scripts() -> Vec<PathBuf> {
+/// The given scenarios play in every rotation. Those of `spec/` play in one each, or in all with `CONCLAVE_EVERY_RUN=1`.
+fn scripts(rotation: u32, nodes: u32) -> Vec<PathBuf> {
     let mut scripts = files::scripts(&spec()).unwrap();
     assert!(scripts.len() > 100, "only {} scripts were found", scripts.len());
+
+    if !crate::plays_every_run() {
+        scripts = scripts.into_iter().skip(rotation as usize).step_by(nodes as usize).collect();
+    }
     scripts.extend(given_scenarios().unwrap());
     scripts
 }
@@ -45,6 +49,6 @@ async fn hold_on_one_node() {
 }
 
 #[tokio::test]
-async fn hold_on_three_nodes_in_all_rotations() {
+async fn hold_on_three_nodes() {
     all_scenarios_on(3).await;
 }
