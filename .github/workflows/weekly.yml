@@ -28,6 +28,8 @@ jobs:
               target/debug/chaos soak --outage --runs 33 --for 1h --abreast 3 --program target/release/conclave
           - name: upgrade
             command: target/debug/chaos upgrade
+          - name: upgrade-from-0.12.0
+            command: target/debug/chaos upgrade --from 0381c844
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     steps:
