@@ -1,6 +1,6 @@
 //! Every scenario on one node and on three. The same code plays both, and the scripts do not know the number of nodes.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use cluster_tests::ProcessCluster;
 use cluster_tests::arena::wait::LIMIT;
@@ -31,10 +31,16 @@ fn scripts(rotation: u32, nodes: u32) -> Vec<PathBuf> {
     assert!(scripts.len() > 100, "only {} scripts were found", scripts.len());
 
     if !crate::plays_every_run() {
-        scripts = scripts.into_iter().skip(rotation as usize).step_by(nodes as usize).collect();
+        scripts.retain(|script| rotation_of(script, nodes) == rotation);
     }
     scripts.extend(given_scenarios().unwrap());
     scripts
+}
+
+/// The name decides, so that a new scenario does not change the rotation of the others.
+fn rotation_of(script: &Path, nodes: u32) -> u32 {
+    let name = script.file_name().unwrap().to_string_lossy();
+    name.bytes().map(u32::from).sum::<u32>() % nodes
 }
 
 fn options(cluster: &ProcessCluster, rotation: u32) -> Options {
