@@ -8,10 +8,10 @@ const IDLE_STANZAS_MAX: usize = 4;
 /// The most capacity that a queue reserves ahead of a burst, or keeps between two bursts.
 const RESERVED_STANZAS_MAX: usize = 64;
 
-/// A queue with this many recent bursts keeps its buffer. A login and a join cause fewer.
+/// A queue with this many recent bursts keeps its buffer.
 const BUSY_BURSTS: u8 = 8;
 
-/// The count of bursts stops here, so that a few single stanzas free the buffer again. The server's pings are enough.
+/// The count of bursts stops here, so that three single stanzas free the buffer again.
 const BURSTS_MAX: u8 = BUSY_BURSTS + 2;
 
 /// The recent use of one queue.
