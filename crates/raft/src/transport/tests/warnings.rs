@@ -19,6 +19,11 @@ struct Log(Arc<Mutex<Vec<u8>>>);
 
 impl CapturedWarnings {
     pub fn begin() -> Self {
+        // `tracing` can cache for all threads that a line is unwanted, if a thread without a subscriber logs it first. Only the
+        // first call succeeds.
+        let discarding = tracing_subscriber::fmt().with_max_level(tracing::Level::WARN).with_writer(io::sink).finish();
+        let _ = tracing::subscriber::set_global_default(discarding);
+
         let heard = Log::default();
         let writer = Mutex::new(heard.clone());
         let subscriber =
@@ -59,4 +64,14 @@ fn a_complaint_is_heard_once_in_an_interval() {
     }
     let counts = ["node 1", "node 2", "is late", "is early", "is away"].map(|text| heard.count(text));
     assert_eq!(counts, [2, 1, 2, 1, 3], "{}", heard.text());
+}
+
+#[test]
+fn a_warning_is_captured_although_another_thread_logged_it_first() {
+    let heard = CapturedWarnings::begin();
+    let warn = || tracing::warn!("is late");
+
+    std::thread::spawn(warn).join().unwrap();
+    warn();
+    assert_eq!(heard.count("is late"), 1, "{}", heard.text());
 }
