@@ -4,7 +4,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use conclave_xmpp::{BareJid, Element, Encoded, Jid, Session, StanzaError, StanzaName, StanzaWriter, Timestamp, keyed_hash};
+use conclave_xmpp::{
+    BareJid, Element, Encoded, Feature, Jid, Session, StanzaError, StanzaName, StanzaWriter, Timestamp, keyed_hash,
+};
 
 use crate::outbox::NODE_SHIFT;
 use crate::planted::{self, Bug};
@@ -49,6 +51,8 @@ pub struct Circumstances {
     pub node: u32,
     /// Whether the disk of a replica is full.
     pub disk_full: bool,
+    /// The cluster's feature level.
+    pub feature_level: u32,
     /// The accounts of the service.
     pub directory: Arc<dyn AccountDirectory>,
 }
@@ -78,6 +82,11 @@ impl Decision {
     pub fn push(&mut self, step: AccountStep) {
         self.state.apply_step(&step, self.at.index);
         self.steps.push(step);
+    }
+
+    /// Whether the cluster has `feature`, so that the steps may use it.
+    pub fn has(&self, feature: Feature) -> bool {
+        feature.exists_at(self.at.feature_level)
     }
 
     /// The sum of [`AccountStep::weight`].

@@ -170,6 +170,17 @@ features! {
     AnnouncementNicks = 14,
     /// The adoption of a dead node's sessions without push.
     Adoption = 14,
+
+    /// Offline messages that are not archived.
+    UnarchivedOffline = 15,
+    /// Blocking of what a person sends through a room.
+    BlockingInRooms = 15,
+    /// Retractions that follow a mention, and end later corrections.
+    LastingRetractions = 15,
+    /// PEP items that expire or are not stored, the access model `roster`, and subscriptions of several devices.
+    PepOptions = 15,
+    /// Withdrawn invitations to create an account.
+    InvitationWithdrawal = 15,
 }
 
 impl Feature {

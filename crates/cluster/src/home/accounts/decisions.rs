@@ -60,6 +60,7 @@ impl Accounts {
             index: home.shard.applied + home.shared.ahead.len() as u64 + 1,
             node: home.shared.me.node,
             disk_full,
+            feature_level: home.shared.settings.feature_level,
             directory: home.shared.directory.clone(),
         };
         Decision::new(home.speculative_accounts().clone(), at)
