@@ -2,11 +2,13 @@
 
 use conclave_xmpp::{Condition, Element, Iq, IqKind, Presence, PresenceKind, StanzaError, ns};
 
+use crate::features::roster;
+
 /// Answers a session's IQ to its own account. A session from before feature level 10 also gets an empty roster here.
 pub fn own(iq: &Iq) -> Result<Option<Element>, StanzaError> {
     let query = iq.payload().ok_or_else(|| StanzaError::new(Condition::BadRequest))?;
     match (iq.kind, query.name(), query.namespace()) {
-        (IqKind::Get, "query", ns::ROSTER) => Ok(Some(Element::new("query", ns::ROSTER))),
+        (IqKind::Get, "query", ns::ROSTER) => Ok(Some(Element::new("query", ns::ROSTER).with("ver", roster::FIRST_VERSION))),
         (IqKind::Get, "query", ns::DISCO_INFO) if query.attribute("node").is_none() => Ok(Some(info("registered"))),
         (IqKind::Get, "query", ns::DISCO_ITEMS) if query.attribute("node").is_none() => {
             Ok(Some(Element::new("query", ns::DISCO_ITEMS)))

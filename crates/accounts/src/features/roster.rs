@@ -27,6 +27,8 @@ const GROUPS: Limit = Limit::items("a contact", 32, "groups");
 /// The most bytes that the tags and fixed attributes of an `<item/>` and of a `<group/>` take.
 const ITEM_BYTES: usize = 80;
 const GROUP_BYTES: usize = 15;
+/// The version of a roster that has never had a contact.
+pub(crate) const FIRST_VERSION: &str = "0";
 
 /// An item of a roster.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -84,12 +86,12 @@ impl AccountData {
 /// §2.6.3: a client that has the current version gets an empty result. Any other gets the whole roster.
 fn get(query: &AccountQuery) -> Result<QueryOutcome, StanzaError> {
     check_name(query.payload, "query")?;
-    let (known, version) = (query.payload.attribute("ver"), query.data.roster_version.as_deref());
-    if known == Some(version.unwrap_or("0")) {
+    let version = query.data.roster_version.as_deref().unwrap_or(FIRST_VERSION);
+    if query.payload.attribute("ver") == Some(version) {
         return query.result_of("");
     }
     let items = query.data.contacts.entries().iter().map(|(jid, contact)| contact.to_element(jid));
-    query.result(&Element::new("query", ns::ROSTER).with_some("ver", version.or(known.and(Some("0")))).with_children(items))
+    query.result(&Element::new("query", ns::ROSTER).with("ver", version).with_children(items))
 }
 
 fn set(decision: &mut Decision, request: &AccountIq, query: &Element) -> Result<Option<Element>, StanzaError> {
