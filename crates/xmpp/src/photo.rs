@@ -51,15 +51,10 @@ impl Photo {
     /// Parses a `PHOTO`. Returns `None` for an empty one, which clients send to remove the picture. The format is detected from
     /// the data, because TYPE is only a hint (XEP-0153 §5).
     pub fn read(photo: &Element) -> Result<Option<Photo>, PhotoError> {
-        let text = |name| photo.child(name, ns::VCARD).map(Element::text).unwrap_or_default();
-        if !text("EXTVAL").trim().is_empty() {
-            return Err(PhotoError::Elsewhere);
-        }
-        let digits: String = text("BINVAL").split_ascii_whitespace().collect();
-        if digits.is_empty() {
+        let bytes = data_of(photo)?;
+        if bytes.is_empty() {
             return Ok(None);
         }
-        let bytes = STANDARD.decode(digits).map_err(|_| PhotoError::NotBase64)?;
         let format = Format::of(&bytes).ok_or(PhotoError::UnknownFormat)?;
         Ok(Some(Photo { format, bytes }))
     }
@@ -71,7 +66,12 @@ impl Photo {
 
     /// The SHA-1 of the picture, in hexadecimal digits.
     pub fn hash(&self) -> String {
-        Sha1::digest(&self.bytes).iter().map(|byte| format!("{byte:02x}")).collect()
+        hash(&self.bytes)
+    }
+
+    /// The hash of the data in a `PHOTO`, whatever its format; `None` without valid data.
+    pub fn hash_of(photo: &Element) -> Option<String> {
+        data_of(photo).ok().filter(|bytes| !bytes.is_empty()).map(|bytes| hash(&bytes))
     }
 
     /// The media type that was detected from the data.
@@ -91,6 +91,20 @@ impl Photo {
             .with_child(part("TYPE", self.format.media_type()))
             .with_child(part("BINVAL", &self.to_base64()))
     }
+}
+
+fn data_of(photo: &Element) -> Result<Vec<u8>, PhotoError> {
+    let text = |name| photo.child(name, ns::VCARD).map(Element::text).unwrap_or_default();
+    if !text("EXTVAL").trim().is_empty() {
+        return Err(PhotoError::Elsewhere);
+    }
+
+    let digits: String = text("BINVAL").split_ascii_whitespace().collect();
+    STANDARD.decode(digits).map_err(|_| PhotoError::NotBase64)
+}
+
+fn hash(bytes: &[u8]) -> String {
+    Sha1::digest(bytes).iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// Why a `PHOTO` is rejected.

@@ -2,7 +2,7 @@
 
 use conclave_xmpp::{BareJid, Condition, Element, Encoded, ErrorKind, Fragment, Iq, Photo, Stanza, StanzaError, ns, stanza_text};
 
-use super::{AccountFeature, avatar, check_name};
+use super::{AccountFeature, avatar, bad_request, check_name};
 use crate::query::AccountQuery;
 use crate::{AccountData, AccountIq, DataChange, Decision, Payloads, QueryOutcome};
 
@@ -15,8 +15,8 @@ pub(super) const FEATURE: AccountFeature = AccountFeature {
     ..AccountFeature::new(ns::VCARD)
 };
 
-/// The maximum size of a vCard as XML. Every replica of the account's shard keeps the vCard in memory. A picture of 95 KiB fits;
-/// XEP-0153 asks clients for less than 8 KiB.
+/// The maximum size of a stored vCard as XML. Every replica of the account's shard keeps it in memory. A photo that is stored in
+/// PEP has the limit of an item instead.
 pub const BYTES_MAX: usize = 128 * 1024;
 
 /// Returns the stanza as an IQ if it gets or sets a vCard.
@@ -32,14 +32,28 @@ fn get(query: &AccountQuery) -> Result<QueryOutcome, StanzaError> {
 
 fn set(decision: &mut Decision, request: &AccountIq, vcard: &Element) -> Result<Option<Element>, StanzaError> {
     check_name(vcard, "vCard")?;
-    validate(request)?;
+    let data = decision.data(&request.account);
     let text = without_photo(vcard);
-    if text != decision.data(&request.account).vcard {
+    text.iter().try_for_each(check_size)?;
+    if text != data.vcard {
         text.iter().try_for_each(|_| decision.check_disk())?;
         decision.change(&request.account, DataChange::VCard(text));
     }
-    let photo = vcard.children().filter(|part| part.is("PHOTO", ns::VCARD)).find_map(|photo| Photo::read(photo).ok()?);
-    avatar::set(decision, &request.account, photo.as_ref()).map(|()| None)
+
+    let parts: Vec<&Element> = vcard.children().filter(|part| part.is("PHOTO", ns::VCARD)).collect();
+    // A client sends back the picture that it has read. That one may have a format which only PEP takes.
+    if let (Some(avatar), [photo]) = (data.avatar_for(Some(request)), &parts[..])
+        && Photo::hash_of(photo).is_some_and(|hash| hash.eq_ignore_ascii_case(avatar.hash))
+    {
+        return Ok(None);
+    }
+
+    let photos = parts.into_iter().map(read_photo).collect::<Result<Vec<_>, _>>()?;
+    avatar::set(decision, &request.account, photos.iter().flatten().next()).map(|()| None)
+}
+
+fn read_photo(photo: &Element) -> Result<Option<Photo>, StanzaError> {
+    Photo::read(photo).map_err(|cause| bad_request(cause.to_string()))
 }
 
 fn without_photo(vcard: &Element) -> Option<Fragment> {
@@ -73,8 +87,8 @@ impl AccountData {
     }
 }
 
-/// Validates an IQ that sets a vCard (XEP-0054 §3.2), and returns the vCard to store. `None` means that the vCard is empty, and
-/// the stored one must be removed.
+/// Validates the vCard (XEP-0054 §3.2) of a session from before feature level 10, and returns it with its photo. `None` means that
+/// the vCard is empty, and the stored one must be removed.
 pub fn validate(set: &AccountIq) -> Result<Option<Fragment>, StanzaError> {
     if !set.is_from_owner() {
         return Err(StanzaError::new(Condition::Forbidden).text("only the account itself may change its vCard"));
@@ -82,8 +96,7 @@ pub fn validate(set: &AccountIq) -> Result<Option<Fragment>, StanzaError> {
     let mut parts = Vec::new();
     for part in set.iq.payload().into_iter().flat_map(Element::children) {
         if part.is("PHOTO", ns::VCARD) {
-            let photo = Photo::read(part).map_err(|error| StanzaError::new(Condition::BadRequest).text(error.to_string()))?;
-            parts.extend(photo.as_ref().map(Photo::to_element));
+            parts.extend(read_photo(part)?.as_ref().map(Photo::to_element));
         } else {
             parts.push(part.clone());
         }
@@ -92,12 +105,17 @@ pub fn validate(set: &AccountIq) -> Result<Option<Fragment>, StanzaError> {
         return Ok(None);
     }
     let vcard = Fragment::of([&empty().with_children(parts)]);
+    check_size(&vcard)?;
+    Ok(Some(vcard))
+}
+
+fn check_size(vcard: &Fragment) -> Result<(), StanzaError> {
     let bytes = vcard.as_str().len();
     if bytes > BYTES_MAX {
-        let text = format!("the vCard has {bytes} bytes; the maximum is {BYTES_MAX}. Send a smaller picture");
+        let text = format!("the vCard has {bytes} bytes; the maximum is {BYTES_MAX}");
         return Err(StanzaError::new(Condition::NotAcceptable).kind(ErrorKind::Modify).text(text));
     }
-    Ok(Some(vcard))
+    Ok(())
 }
 
 /// Builds the result of a vCard get. Its `from` is the address that the client queried.
