@@ -34,8 +34,9 @@ pub struct AccountData {
     pub nodes: SharedMap<Arc<str>, NodeConfig>,
     /// The PEP items and the private XML, by node and id.
     pub items: SharedMap<(Arc<str>, Arc<str>), Item>,
-    /// The JIDs that have subscribed explicitly to a PEP node, by node and account.
-    pub subscribers: SharedMap<(Arc<str>, BareJid), Jid>,
+    /// The JIDs that have subscribed explicitly to a PEP node, by node and account. Each list has the oldest first, and is never
+    /// empty. Below feature level 15 it has one JID.
+    pub subscribers: SharedMap<(Arc<str>, BareJid), Arc<[Jid]>>,
     /// The id of the account's archive, which is the log index of its first message.
     pub archive: Option<u64>,
     /// Which messages the archive takes; `None` means all.
@@ -65,7 +66,7 @@ pub enum DataChange {
     /// Removing a node also removes its items and subscribers.
     Node(Arc<str>, Option<NodeConfig>),
     Item((Arc<str>, Arc<str>), Option<Item>),
-    Subscriber((Arc<str>, BareJid), Option<Jid>),
+    Subscriber((Arc<str>, BareJid), Option<Arc<[Jid]>>),
     Archive(Option<u64>),
     Preferences(Option<Arc<Preferences>>),
     Offline(u64, Option<u32>),
@@ -85,14 +86,14 @@ impl AccountData {
             DataChange::Push(target, registration) => self.pushes.set(&target, registration),
             DataChange::FastTokens(agent, slots) => self.fast_tokens.set(&agent, slots),
             DataChange::Node(name, config) => {
-                self.nodes.set(&name, config);
                 if config.is_none() {
                     self.items.retain(|(node, _), _| *node != name);
                     self.subscribers.retain(|(node, _), _| *node != name);
                 }
+                self.nodes.set(&name, config);
             }
             DataChange::Item(key, item) => self.items.set(&key, item),
-            DataChange::Subscriber(key, jid) => self.subscribers.set(&key, jid),
+            DataChange::Subscriber(key, jids) => self.subscribers.set(&key, jids),
             DataChange::Archive(archive) => self.archive = archive,
             DataChange::Preferences(preferences) => self.preferences = preferences,
             DataChange::Offline(index, bytes) => self.offline.set(&index, bytes),
@@ -132,7 +133,7 @@ impl AccountData {
         all.extend(self.fast_tokens.changes_to(fast_tokens).map(|(agent, slots)| DataChange::FastTokens(agent, slots)));
         all.extend(self.nodes.changes_to(nodes).map(|(name, config)| DataChange::Node(name, config)));
         all.extend(self.items.changes_to(items).map(|(key, item)| DataChange::Item(key, item)));
-        all.extend(self.subscribers.changes_to(subscribers).map(|(key, jid)| DataChange::Subscriber(key, jid)));
+        all.extend(self.subscribers.changes_to(subscribers).map(|(key, jids)| DataChange::Subscriber(key, jids)));
         all.extend(changed(&self.archive, archive).map(DataChange::Archive));
         all.extend(changed(&self.preferences, preferences).map(DataChange::Preferences));
         all.extend(self.offline.changes_to(offline).map(|(index, bytes)| DataChange::Offline(index, bytes)));

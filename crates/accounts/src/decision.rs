@@ -41,7 +41,7 @@ pub trait AccountDirectory: Send + Sync {
 pub struct Circumstances {
     /// The time of the decision's entry.
     pub now: Timestamp,
-    /// The shard clock at the entry, in milliseconds. Whatever expires ages by it, so a wrong calendar ends nothing.
+    /// The shard clock at the entry, in milliseconds. A wrong calendar ends nothing that ages by it.
     pub clock: u64,
     /// The first serial that the decision may use.
     pub serial: Serial,

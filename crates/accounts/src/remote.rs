@@ -103,7 +103,7 @@ impl Decision {
                     presence::answer_probe(self, &account, from);
                     // A probe stands for a login (XEP-0163 §4.3.4). We do not ask which nodes the client wants.
                     if self.data(&account).subscription(&from.to_bare()).from {
-                        pep::events::send_last_items(self, &account, from, None);
+                        pep::events::send_due_items(self, &account, from, |_, when| when == pep::LastItem::OnPresence);
                     }
                 }
                 Ok(())

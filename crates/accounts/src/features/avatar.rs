@@ -22,17 +22,17 @@ pub(crate) struct Avatar<'a> {
 impl AccountData {
     /// The avatar, if the sender of `request` may read both its nodes. Without a request, the reader is a stranger.
     pub(crate) fn avatar_for(&self, request: Option<&AccountIq>) -> Option<Avatar<'_>> {
-        let sees_presence = request.is_some_and(|request| self.subscription(&request.sender.to_bare()).from);
-        self.avatar(|access| request.is_some_and(AccountIq::is_from_owner) || access.admits(sees_presence))
+        let contact = request.and_then(|request| self.contacts.get(&request.sender.to_bare()));
+        self.avatar(|config| request.is_some_and(AccountIq::is_from_owner) || config.admits(contact))
     }
 
     pub(super) fn avatar_for_contacts(&self) -> Option<Avatar<'_>> {
-        self.avatar(|access| access.admits(true))
+        self.avatar(|config| matches!(config.access, Access::Open | Access::Presence))
     }
 
-    fn avatar(&self, may_read: impl Fn(Access) -> bool) -> Option<Avatar<'_>> {
+    fn avatar(&self, may_read: impl Fn(&NodeConfig) -> bool) -> Option<Avatar<'_>> {
         let ((_, hash), metadata) = self.items.under(ns::AVATAR_METADATA).iter().max_by_key(|(_, item)| item.serial)?;
-        let is_readable = |node: &str| self.nodes.get(node).is_some_and(|config| may_read(config.access));
+        let is_readable = |node: &str| self.nodes.get(node).is_some_and(&may_read);
         // XEP-0084 §3.5: metadata without `<info/>` turns the avatar off.
         let is_on = hash.len() <= HASH_DIGITS && metadata.inline()?.as_str().contains("<info ");
         let picture = self.item(ns::AVATAR_DATA, hash)?;
@@ -63,7 +63,7 @@ pub(super) fn set(decision: &mut Decision, account: &BareJid, photo: Option<&Pho
         return Ok(());
     }
     let node = |node: &'static str| {
-        (node, data.nodes.get(node).copied().unwrap_or(NodeConfig { access: Access::Open, ..NodeConfig::of(node) }))
+        (node, data.nodes.get(node).cloned().unwrap_or(NodeConfig { access: Access::Open, ..NodeConfig::of(node) }))
     };
     let metadata = Element::new("metadata", ns::AVATAR_METADATA);
     let Some((photo, hash)) = photo.zip(hash) else {
@@ -126,8 +126,7 @@ fn with_new_hash(bound: &BoundSession, hash: Option<&str>) -> Option<(Encoded, E
 /// A directed presence, with the avatar's hash if its receiver may read the avatar (XEP-0398 §4).
 pub(crate) fn directed(data: &AccountData, to: &Jid, sent: &Presence) -> Presence {
     let mut shown = sent.clone();
-    data.avatar(|access| access.admits(data.subscription(&to.to_bare()).from))
-        .inspect(|avatar| add_hash(&mut shown, avatar.hash));
+    data.avatar(|config| config.admits(data.contacts.get(&to.to_bare()))).inspect(|avatar| add_hash(&mut shown, avatar.hash));
     shown
 }
 

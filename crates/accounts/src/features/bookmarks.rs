@@ -99,13 +99,14 @@ pub(super) fn replace_all(decision: &mut Decision, account: &BareJid, list: &Ele
     let rooms = rooms.into_iter().map(|room| Ok((id_of(room)?, room))).collect::<Result<BTreeMap<String, _>, StanzaError>>()?;
     for ((_, id), _) in data.items.under(ns::BOOKMARKS).iter().filter(|((_, id), _)| !rooms.contains_key(&**id)) {
         publishing::remove(decision, account, ns::BOOKMARKS, id);
+        publishing::announce_retraction(decision, account, ns::BOOKMARKS, id);
     }
-    let config = data.nodes.get(ns::BOOKMARKS).copied().unwrap_or_else(|| NodeConfig::of(ns::BOOKMARKS));
+    let config = data.nodes.get(ns::BOOKMARKS).cloned().unwrap_or_else(|| NodeConfig::of(ns::BOOKMARKS));
     for (id, room) in rooms {
         let (before, after) = (data.item(ns::BOOKMARKS, &id).and_then(parsed), converted(room, ns::BOOKMARKS));
         if before.as_ref().is_none_or(|before| converted(before, ns::BOOKMARKS) != after) {
             let extensions = before.and_then(|before| before.child("extensions", ns::BOOKMARKS).cloned());
-            publishing::put(decision, account, (ns::BOOKMARKS, config), &id, &after.with_children(extensions))?;
+            publishing::put(decision, account, (ns::BOOKMARKS, config.clone()), &id, &after.with_children(extensions))?;
         }
     }
     let others = (!others.is_empty()).then(|| storage().with_children(others.into_iter().cloned()));

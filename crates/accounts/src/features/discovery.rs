@@ -1,7 +1,9 @@
 //! Service discovery at an account (XEP-0030, XEP-0163 §6).
 
-use conclave_xmpp::{Element, StanzaError, ns};
+use conclave_xmpp::result_set::PageAnchor;
+use conclave_xmpp::{Element, Feature, StanzaError, ns};
 
+use super::pep::paging::{self, Listed};
 use super::{AccountFeature, FEATURES, pep, unavailable};
 use crate::QueryOutcome;
 use crate::query::AccountQuery;
@@ -28,29 +30,32 @@ fn feature(var: &str) -> Element {
 }
 
 /// The identities and features of every account.
-fn info() -> Element {
+fn info(feature_level: u32) -> Element {
+    let roster = Feature::PepOptions.exists_at(feature_level).then_some("access-roster");
     Element::new("query", ns::DISCO_INFO)
         .with_children([identity("account", "registered"), identity("pubsub", "pep")])
         .with_children(FEATURES.iter().flat_map(|of| of.of_account).map(|var| feature(var)))
-        .with_children(pep::PUBSUB_FEATURES.iter().map(|name| feature(&format!("{}#{name}", ns::PUBSUB))))
+        .with_children(pep::PUBSUB_FEATURES.iter().chain(&roster).map(|name| feature(&format!("{}#{name}", ns::PUBSUB))))
 }
 
 /// What an account's own sessions see. `has_push` says whether a push service can be reached.
-pub fn own_info(has_push: bool) -> Element {
-    info().with_children(has_push.then(|| feature(ns::PUSH)))
+pub fn own_info(has_push: bool, feature_level: u32) -> Element {
+    info(feature_level).with_children(has_push.then(|| feature(ns::PUSH)))
 }
 
 fn get_info(query: &AccountQuery) -> Result<QueryOutcome, StanzaError> {
     let Some(node) = query.payload.attribute("node") else {
         // XEP-0030 §8: a stranger must not learn whether the account exists.
-        return if query.sees_presence() { query.result(&info()) } else { Err(unavailable()) };
+        return if query.sees_presence() { query.result(&info(query.feature_level)) } else { Err(unavailable()) };
     };
-    pep::readable(&query.data, query.request, node)?;
-    query.result(
-        &Element::new("query", ns::DISCO_INFO)
-            .with("node", node)
-            .with_children([identity("pubsub", "leaf"), feature(ns::PUBSUB)]),
-    )
+
+    let disclosed = |error| if query.sees_presence() { error } else { unavailable() };
+    let config = pep::readable(&query.data, query.request, node).map_err(disclosed)?;
+    query.result(&Element::new("query", ns::DISCO_INFO).with("node", node).with_children([
+        identity("pubsub", "leaf"),
+        feature(ns::PUBSUB),
+        config.to_metadata().to_element(),
+    ]))
 }
 
 /// Lists the nodes that the requester may read, or the items of one. It never lists sessions.
@@ -59,10 +64,27 @@ fn get_items(query: &AccountQuery) -> Result<QueryOutcome, StanzaError> {
     let item = |name, value: &str| Element::new("item", ns::DISCO_ITEMS).with("jid", request.account.as_str()).with(name, value);
     let is_readable = |node: &str| pep::readable(data, request, node).is_ok();
     let node = query.payload.attribute("node");
-    let items: Vec<Element> = match node {
-        None => data.nodes.entries().iter().filter(|(node, _)| is_readable(node)).map(|(node, _)| item("node", node)).collect(),
-        Some(node) if is_readable(node) => data.items.under(node).iter().map(|((_, id), _)| item("name", id)).collect(),
+
+    let items: Vec<_> = match node {
+        None => {
+            let nodes = data.nodes.entries().iter().filter(|(node, _)| is_readable(node));
+            nodes.map(|(node, config)| listed(node, titled(item("node", node), &config.title))).collect()
+        }
+        Some(node) if is_readable(node) => {
+            data.items.under(node).iter().map(|((_, id), _)| listed(id, item("name", id))).collect()
+        }
         Some(_) => Vec::new(),
     };
-    query.result(&Element::new("query", ns::DISCO_ITEMS).with_some("node", node).with_children(items))
+
+    let page = paging::page(&items, query.payload, PageAnchor::Index(0))?;
+    let children = page.items.iter().map(|item| item.value.clone()).chain(page.set);
+    query.result(&Element::new("query", ns::DISCO_ITEMS).with_some("node", node).with_children(children))
+}
+
+fn titled(item: Element, title: &str) -> Element {
+    if title.is_empty() { item } else { item.with("name", title) }
+}
+
+fn listed(id: &str, item: Element) -> Listed<'_, Element> {
+    Listed { id, bytes: item.to_string().len(), value: item }
 }

@@ -5,7 +5,7 @@ use std::fmt;
 
 use conclave_xmpp::archive::{AccountMessage, MessageSource, Retention, Wanted};
 use conclave_xmpp::ns::PIE;
-use conclave_xmpp::{BareJid, Element, FormKind, ns};
+use conclave_xmpp::{BareJid, Element, ns};
 
 use super::pep::{self, NodeConfig};
 use super::{bookmarks, private_xml};
@@ -152,7 +152,7 @@ fn write_private_xml(xml: &mut String, data: &AccountData, payloads: &Payloads) 
 fn write_pep(xml: &mut String, data: &AccountData, payloads: &Payloads) {
     Element::new("pubsub", ns::PUBSUB_OWNER).write_start(new_line(xml), PIE);
     for (node, config) in data.nodes.entries() {
-        configuration(node, *config).write(new_line(xml), ns::PUBSUB_OWNER);
+        configuration(node, config).write(new_line(xml), ns::PUBSUB_OWNER);
         subscriptions(data, node).inspect(|list| list.write(new_line(xml), ns::PUBSUB_OWNER));
     }
     xml.push_str("</pubsub>");
@@ -165,13 +165,8 @@ fn write_pep(xml: &mut String, data: &AccountData, payloads: &Payloads) {
     xml.push_str("</pubsub>");
 }
 
-fn configuration(node: &str, config: NodeConfig) -> Element {
-    let mut form = config.to_form();
-    form.kind = FormKind::Submit;
-    for field in &mut form.fields {
-        (field.kind, field.label, field.options) = Default::default();
-    }
-    Element::new("configure", ns::PUBSUB_OWNER).with("node", node).with_child(form.to_element())
+fn configuration(node: &str, config: &NodeConfig) -> Element {
+    Element::new("configure", ns::PUBSUB_OWNER).with("node", node).with_child(config.to_submission().to_element())
 }
 
 /// Names each subscriber by its bare JID, because sessions do not move to another server.

@@ -3,7 +3,11 @@
 
 mod config;
 pub(crate) mod events;
+mod expiry;
+mod forms;
 pub(super) mod nodes;
+mod options;
+pub(super) mod paging;
 pub(super) mod publishing;
 pub(crate) mod subscribers;
 
@@ -12,12 +16,14 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use conclave_xmpp::element::escaped_len;
+use conclave_xmpp::result_set::PageAnchor;
 use conclave_xmpp::{Condition, Element, Fragment, Limit, StanzaError, Timestamp, ns};
 
 use super::{AccountFeature, bad_request, bookmarks, check_name, check_owner};
 use crate::query::AccountQuery;
 use crate::{AccountData, AccountIq, Decision, QueryOutcome, Serial};
 pub use config::{Access, LastItem, NodeConfig};
+use paging::Listed;
 
 pub(super) const FEATURE: AccountFeature = AccountFeature {
     of_account: &[ns::PUBSUB, "urn:xmpp:bookmarks:1#compat-pep"],
@@ -45,6 +51,7 @@ pub(super) const PUBSUB_FEATURES: &[&str] = &[
     "filtered-notifications",
     "item-ids",
     "last-published",
+    "meta-data",
     "multi-items",
     "persistent-items",
     "presence-notifications",
@@ -55,13 +62,12 @@ pub(super) const PUBSUB_FEATURES: &[&str] = &[
     "retract-items",
     "retrieve-default",
     "retrieve-items",
+    "rsm",
     "subscribe",
 ];
 
 /// Node names are namespaces, sometimes with a device id or a fingerprint.
 const NODE_NAME: Limit = Limit::xml_bytes("the name of a node", 256);
-/// A result has only the newest items that fit into this many bytes, so that it does not fill the client's queue.
-const RESULT_BYTES_MAX: usize = 512 * 1024;
 /// The bytes that an item takes besides its strings: its tags in a result, or its structure in memory.
 const ITEM_BYTES: usize = 128;
 
@@ -169,9 +175,10 @@ fn operation(pubsub: &Element) -> Result<&Element, StanzaError> {
 /// The configuration of a node, if the requester may read it (§6.5.9). A private node is closed even if it does not exist.
 pub(super) fn readable(data: &AccountData, request: &AccountIq, node: &str) -> Result<NodeConfig, StanzaError> {
     let hidden = (config::is_private(node) && !request.is_from_owner()).then(|| NodeConfig::of(node));
-    let config = hidden.or(data.nodes.get(node).copied()).ok_or_else(|| no_node(node))?;
+    let config = hidden.or(data.nodes.get(node).cloned()).ok_or_else(|| no_node(node))?;
     match config.access {
-        access if request.is_from_owner() || access.admits(data.subscription(&request.sender.to_bare()).from) => Ok(config),
+        _ if request.is_from_owner() || config.admits(data.contacts.get(&request.sender.to_bare())) => Ok(config),
+        Access::Roster => Err(error(Condition::NotAuthorized, "not-in-roster-group", "only some contacts may read this node")),
         Access::Whitelist => Err(error(Condition::NotAllowed, "closed-node", "only the account itself may read this node")),
         _ => Err(error(Condition::NotAuthorized, "presence-subscription-required", "only contacts may read this node")),
     }
@@ -208,26 +215,29 @@ fn get(query: &AccountQuery) -> Result<QueryOutcome, StanzaError> {
         write_items(&mut out, node, None, []);
     } else {
         let publisher = readable(data, request, node)?.names_publisher.then(|| request.account.as_str());
-        let items = selected(data, node, operation)?.into_iter().rev();
-        write_items(&mut out, node, publisher, items.map(|(id, item)| (&**id, query.payloads.of(item))));
+        let items = selected(data, node, operation)?;
+        let page = paging::page(&items, query.payload, PageAnchor::Last)?;
+
+        write_items(&mut out, node, publisher, page.items.iter().map(|item| (item.id, query.payloads.of(item.value))));
+        if let Some(set) = page.set {
+            set.write(&mut out, ns::PUBSUB);
+        }
     }
     query.result_of(&(out + "</pubsub>"))
 }
 
-/// The items that a request asks for, the newest first.
-fn selected<'a>(data: &'a AccountData, node: &str, request: &Element) -> Result<Vec<(&'a Arc<str>, &'a Item)>, StanzaError> {
+/// The items that a request asks for, the oldest first.
+fn selected<'a>(data: &'a AccountData, node: &str, request: &Element) -> Result<Vec<Listed<'a, &'a Item>>, StanzaError> {
     let max = request
         .attribute("max_items")
         .map_or(Ok(usize::MAX), str::parse)
         .map_err(|_| bad_request("max_items must be a number"))?;
     let ids: BTreeSet<&str> = request.children().filter_map(|item| item.attribute("id")).collect();
     let wanted = data.newest_items(node).into_iter().filter(|(id, _)| ids.is_empty() || ids.contains(&***id));
-    let mut bytes = 0;
-    let fitting = wanted.take(max).take_while(|(id, item)| {
-        bytes += item.bytes(id);
-        bytes <= RESULT_BYTES_MAX
-    });
-    Ok(fitting.collect())
+
+    let mut items: Vec<_> = wanted.take(max).map(|(id, item)| Listed { id, bytes: item.bytes(id), value: item }).collect();
+    items.reverse();
+    Ok(items)
 }
 
 fn set(decision: &mut Decision, request: &AccountIq, pubsub: &Element) -> Result<Option<Element>, StanzaError> {

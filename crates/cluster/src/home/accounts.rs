@@ -7,6 +7,7 @@ mod fast_tokens;
 pub(super) mod files;
 mod imports;
 mod inbox;
+mod item_expiry;
 mod offline_messages;
 mod outbox;
 mod pushes;
@@ -18,7 +19,7 @@ use std::collections::VecDeque;
 use conclave_muc::ClockTime;
 
 use super::context::{Commit, HomeContext};
-use super::deadlines::NEXT_TICK;
+use super::deadlines::{Deadlines, NEXT_TICK};
 use crate::shard::entry::ShardChange;
 use decisions::Charges;
 use deleted_accounts::DeletedAccounts;
@@ -35,6 +36,8 @@ pub(super) struct Accounts {
     confirmations: VecDeque<Confirmation>,
     fetches: Fetches,
     pushes: Pushes,
+    /// When to look for the expired PEP items of each account.
+    item_expiries: Deadlines,
     deleted_accounts: DeletedAccounts,
     /// The number of reads for accounts that the node has not finished.
     disk_reads: usize,
@@ -50,6 +53,7 @@ impl Accounts {
             confirmations: VecDeque::new(),
             fetches: Fetches::default(),
             pushes: Pushes::default(),
+            item_expiries: Deadlines::default(),
             deleted_accounts: DeletedAccounts::default(),
             disk_reads: 0,
             file_room: u64::MAX,
@@ -68,6 +72,7 @@ impl Accounts {
     pub fn committed(&mut self, home: &mut HomeContext, commit: &Commit) {
         if commit.is_ours {
             self.note_pushes(home, commit.change);
+            self.note_items(home, commit.change);
         }
 
         self.confirm_envelopes(home);
@@ -79,17 +84,27 @@ impl Accounts {
     pub fn tick(&mut self, home: &mut HomeContext, now: u64) {
         self.tend_outbox(home, now);
         self.tend_pushes(home);
+        self.expire_items(home);
         self.charges.forget_rested(home.shared.clock.0);
     }
 
     /// When a tick next has work for this part. The pattern names each field, so that a new timer cannot be forgotten here.
     pub fn next_deadline(&self) -> Option<ClockTime> {
-        let Accounts { sending, pushes, deleted_accounts, charges: _, confirmations: _, fetches: _, disk_reads: _, file_room: _ } =
-            self;
+        let Accounts {
+            sending,
+            pushes,
+            item_expiries,
+            deleted_accounts,
+            charges: _,
+            confirmations: _,
+            fetches: _,
+            disk_reads: _,
+            file_room: _,
+        } = self;
 
         if !sending.is_idle() || !deleted_accounts.is_empty() {
             return Some(NEXT_TICK);
         }
-        pushes.deadlines.next()
+        pushes.deadlines.next().into_iter().chain(item_expiries.next()).min()
     }
 }

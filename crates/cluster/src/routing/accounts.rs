@@ -33,8 +33,9 @@ pub(super) fn is_push(iq: &Iq) -> bool {
     iq.kind == IqKind::Set && iq.payload().is_some_and(|payload| matches!(payload.namespace(), ns::ROSTER | ns::BLOCKING))
 }
 
+/// RFC 6121 §8.5.3.2.3 prescribes this error for an absent session. Another one for a bound session would tell who is online.
 pub(super) fn forged_push() -> StanzaError {
-    StanzaError::new(Condition::Forbidden).text("only the server may push a list to a client")
+    StanzaError::new(Condition::ServiceUnavailable).text("only the server may push a list to a client")
 }
 
 fn request_to_account(request: &AccountIq, stanza: Stanza, context: &RoutingContext) -> Destination {
@@ -50,7 +51,10 @@ fn request_to_account(request: &AccountIq, stanza: Stanza, context: &RoutingCont
             let error = StanzaError::new(Condition::ServiceUnavailable).text("this server cannot reach push services");
             Destination::Reply(stanza.error_reply(&error))
         }
-        Ok(()) if asks_for_info && *account == own => Destination::Reply(Some(iq.result(Some(&discovery::own_info(has_push()))))),
+        Ok(()) if asks_for_info && *account == own => {
+            let info = discovery::own_info(has_push(), (context.service)().feature_level);
+            Destination::Reply(Some(iq.result(Some(&info))))
+        }
         Ok(()) => Destination::Accounts(if request.is_query() { account.clone() } else { own }, stanza),
         Err(_) if *account == own => to_own_account(sender, stanza),
         Err(error) => Destination::Reply(stanza.error_reply(&error)),

@@ -83,7 +83,7 @@ const ROWS_WITH_ACCOUNTS: &[Row] = &[
     ("message chat", "bob@host", "<paused xmlns='http://jabber.org/protocol/chatstates'/>", "user bob@host"),
     // What needs no home
     ("iq result", "", "", "drop"),
-    ("iq set", "bob@host/desk", ROSTER, "reply forbidden"),
+    ("iq set", "bob@host/desk", ROSTER, "reply service-unavailable"),
     ("iq get", "bob@host", ROSTER, "reply forbidden"),
     ("iq set", "bob@host", "<query xmlns='urn:xmpp:mam:2'/>", "reply forbidden"),
     ("iq set", "bob@host", VCARD, "reply forbidden"),

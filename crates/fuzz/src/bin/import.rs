@@ -35,7 +35,7 @@ fn read_accounts(path: &Path) {
         let user = stanza_text::element(user.xml.as_bytes()).expect("the node cannot read what the command sends");
 
         let _ = login::read(&jid, &user, None, DECOY);
-        let plan = AccountPlan::of(jid, &user, NOW);
+        let plan = AccountPlan::of(jid, &user, NOW, conclave_cluster::meta::FEATURE_LEVEL);
         plan.steps();
         plan.pages();
     }

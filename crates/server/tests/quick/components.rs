@@ -60,7 +60,7 @@ fn a_component_needs_its_secret_and_speaks_only_for_its_domain() {
     let mut bridge = bridge_at(address);
     bridge.ask(
         &format!("<iq type='set' id='p' from='bridge.localhost' to='{DESK}'><query xmlns='jabber:iq:roster'/></iq>"),
-        "<forbidden",
+        "<service-unavailable",
     );
     bridge.ask(
         "<iq type='set' id='a' from='bot@bridge.localhost' to='user@localhost'><query xmlns='urn:xmpp:mam:2'/></iq>",

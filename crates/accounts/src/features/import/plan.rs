@@ -3,9 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use conclave_xmpp::{
-    BareJid, Element, Feature, Fragment, Head, Iq, IqKind, Jid, PresenceKind, Stanza, StanzaError, Timestamp, ns,
-};
+use conclave_xmpp::{BareJid, Element, Fragment, Head, Iq, IqKind, Jid, PresenceKind, Stanza, StanzaError, Timestamp, ns};
 
 use super::login;
 use crate::features::export::{ExportPage, PRIVACY};
@@ -74,10 +72,8 @@ impl AccountPlan {
     }
 
     /// Reads a `<user/>`. A part that a rule refuses becomes a loss, and costs no other part.
-    pub fn of(account: BareJid, user: &Element, now: Timestamp) -> AccountPlan {
+    pub fn of(account: BareJid, user: &Element, now: Timestamp, feature_level: u32) -> AccountPlan {
         let (serial, directory) = (Serial::default(), Arc::new(NoAccounts));
-        // A plan must suit every cluster that can import.
-        let feature_level = Feature::Imports.level();
         let at = Circumstances { now, clock: 0, serial, index: 0, node: 0, disk_full: false, feature_level, directory };
         let mut plan = AccountPlan { account, decision: Decision::new(Default::default(), at), losses: BTreeSet::new() };
         for item in inside(user, "query", ns::ROSTER) {

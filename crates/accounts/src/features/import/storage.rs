@@ -30,8 +30,9 @@ fn pubsub(operation: Element) -> Element {
 }
 
 /// Prosody stores only a vCard4. Anybody may read a vCard, so only a public one is converted. Conclave's own files lack nothing.
-fn converted_vcard(user: &Element) -> Option<Element> {
-    let is_public = NodeConfig::imported(VCARD4_NODE, of_node(user, "configure", VCARD4_NODE).next(), 1).0.access == Access::Open;
+fn converted_vcard(user: &Element, level: u32) -> Option<Element> {
+    let is_public =
+        NodeConfig::imported(VCARD4_NODE, of_node(user, "configure", VCARD4_NODE).next(), 1, level).0.access == Access::Open;
     let item = items(user, VCARD4_NODE).last().filter(|_| is_public && user.child("login", login::NAMESPACE).is_none())?;
     let part = |(old, new)| {
         Some(
@@ -44,7 +45,7 @@ fn converted_vcard(user: &Element) -> Option<Element> {
 
 impl AccountPlan {
     pub(super) fn add_storage(&mut self, user: &Element) {
-        let vcard = user.child("vCard", ns::VCARD).cloned().or_else(|| converted_vcard(user));
+        let vcard = user.child("vCard", ns::VCARD).cloned().or_else(|| converted_vcard(user, self.decision.at.feature_level));
         let (photos, text): (Vec<_>, Vec<_>) =
             vcard.into_iter().flat_map(Element::into_children).partition(|part| part.is("PHOTO", ns::VCARD));
         self.take("the vCard", |plan| plan.set(Element::new("vCard", ns::VCARD).with_children(text)));
@@ -68,8 +69,9 @@ impl AccountPlan {
 
     fn add_node(&mut self, user: &Element, node: &str) -> Result<(), StanzaError> {
         pep::check_node_name(node)?;
+        let level = self.decision.at.feature_level;
         let (mut config, refused) =
-            NodeConfig::imported(node, of_node(user, "configure", node).next(), items(user, node).count());
+            NodeConfig::imported(node, of_node(user, "configure", node).next(), items(user, node).count(), level);
         self.losses.extend(refused.iter().map(|option| format!("the value of {option} in the PEP node {node}")));
         for other in of_node(user, "affiliations", node).filter(|one| !jid_of(one).is_ok_and(|jid| jid.to_bare() == self.account))
         {
@@ -78,13 +80,18 @@ impl AccountPlan {
             }
             self.losses.insert(format!("the affiliations of the PEP node {node}; a ban makes the node private"));
         }
-        pep::nodes::store(&mut self.decision, &self.account, node, config)?;
+
+        // The items of the file stay, even if the node stores no further ones.
+        pep::nodes::store(&mut self.decision, &self.account, node, &NodeConfig { persists: true, ..config.clone() })?;
+        pep::publishing::check_storage(&self.decision, &self.account)?;
         for (at, item) in items(user, node).enumerate() {
             // A random id would differ in the next run.
             let id = item.attribute("id").filter(|id| !id.is_empty()).map_or_else(|| format!("imported-{at}"), str::to_owned);
             let publish = Element::new("publish", ns::PUBSUB).with("node", node).with_child(item.clone().with("id", &id));
             self.take(&format!("the item {id} of the PEP node {node}"), |plan| plan.set(pubsub(publish)));
         }
+        pep::nodes::store(&mut self.decision, &self.account, node, &config)?;
+
         if self.data().items.under(node).len() == config.max_items as usize
             && items(user, node).nth(config.max_items as usize).is_some()
         {

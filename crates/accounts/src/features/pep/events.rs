@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use conclave_xmpp::delay::delay;
 use conclave_xmpp::{BareJid, Encoded, Fragment, Jid, StanzaName, StanzaWriter, ns};
 
-use super::{Item, LastItem, NodeConfig, write_items};
+use super::{Access, LastItem, NodeConfig, write_items};
 use crate::features::bookmarks;
 use crate::{AccountData, Content, Decision, Delivery};
 
@@ -14,14 +14,10 @@ use crate::{AccountData, Content, Decision, Delivery};
 const LAST_ITEMS_BYTES_MAX: usize = 128 * 1024;
 
 /// The content of the event for a new item.
-pub(super) fn published(account: &BareJid, (node, config): (&str, NodeConfig), id: &str, item: &Item) -> String {
+pub(super) fn published(account: &BareJid, (node, config): (&str, &NodeConfig), id: &str, payload: Option<&Fragment>) -> String {
+    let payload = payload.filter(|_| config.delivers_payloads).cloned().unwrap_or_default();
     let mut out = String::new();
-    write_items(
-        &mut out,
-        node,
-        config.names_publisher.then(|| account.as_str()),
-        [(id, item.inline().cloned().unwrap_or_default())],
-    );
+    write_items(&mut out, node, config.names_publisher.then(|| account.as_str()), [(id, payload)]);
     out
 }
 
@@ -35,21 +31,29 @@ pub(crate) fn message(account: &BareJid, content: &str) -> Encoded {
         .finish()
 }
 
-fn may_read(data: &AccountData, account: &BareJid, config: NodeConfig, reader: &Jid) -> bool {
+fn may_read(data: &AccountData, account: &BareJid, config: &NodeConfig, reader: &Jid) -> bool {
     let bare = reader.to_bare();
-    bare == *account || (config.access.admits(data.subscription(&bare).from) && !data.blocks(account, reader))
+    bare == *account || (config.admits(data.contacts.get(&bare)) && !data.blocks(account, reader))
 }
 
 /// Sends an event to the account itself, its contacts and the node's explicit subscribers, once to each.
 pub(super) fn notify(decision: &mut Decision, account: &BareJid, node: &str, content: &str) {
     let data = decision.data(account);
-    let Some(config) = data.nodes.get(node).copied() else { return };
-    let (stanza, subscribers) = (message(account, content), data.subscribers.under(node));
-    let explicit: BTreeSet<&BareJid> = subscribers.iter().map(|((_, bare), _)| bare).collect();
-    let contacts = data.contacts_with(account, |subscription| subscription.from).take_while(|_| config.access.admits(true));
-    let implicit = contacts.chain([account]).filter(|jid| !explicit.contains(jid));
+    let Some(config) = data.nodes.get(node) else { return };
+    let stanza = message(account, content);
+
+    let subscribers = data.subscribers.under(node).iter().flat_map(|(_, jids)| jids.iter());
+    let subscribed: Vec<&Jid> = subscribers.filter(|jid| may_read(&data, account, config, jid)).collect();
+    // A home also passes a session's event to the account's other interested sessions. Another server does not.
+    let reaches_account = |jid: &Jid| jid.resource().is_none() || !decision.at.directory.is_remote(jid);
+    let reached: BTreeSet<BareJid> = subscribed.iter().filter(|jid| reaches_account(jid)).map(|jid| jid.to_bare()).collect();
+
+    let contacts =
+        data.contacts_with(account, |subscription| subscription.from).take_while(|_| config.access != Access::Whitelist);
+    let admitted = contacts.filter(|jid| config.admits(data.contacts.get(*jid)));
+    let implicit = admitted.chain([account]).filter(|jid| !reached.contains(*jid));
+
     send(decision, (account, node), implicit.map(|jid| &**jid), false, &stanza);
-    let subscribed = subscribers.iter().map(|(_, jid)| jid).filter(|jid| may_read(&data, account, config, jid));
     send(decision, (account, node), subscribed, true, &stanza);
 }
 
@@ -87,37 +91,46 @@ pub(crate) fn deliver(
             if is_explicit { is_addressed || wants } else { is_addressed && wants }
         }));
     }
+
+    // Several subscriptions can reach the same session.
+    let mut seen = BTreeSet::new();
+    sessions.retain(|session| seen.insert(session.jid.clone()));
     decision.send(&sessions, Delivery::Session, stanza);
 }
 
 /// The event for the newest item of a node, with the time of its publication. Large items are never sent unasked.
-pub(super) fn last_item(data: &AccountData, account: &BareJid, (node, config): (&str, NodeConfig)) -> Option<Encoded> {
+pub(super) fn last_item(data: &AccountData, account: &BareJid, (node, config): (&str, &NodeConfig)) -> Option<Encoded> {
     let ((_, id), item) = data.items.under(node).iter().max_by_key(|(_, item)| item.serial)?;
     item.inline().filter(|_| config.last_item != LastItem::Never)?;
-    Some(message(account, &published(account, (node, config), id, item)).with_child(&delay(account.as_str(), item.time)))
+    Some(message(account, &published(account, (node, config), id, item.inline())).with_child(&delay(account.as_str(), item.time)))
 }
 
 /// Sends the last items of `account` to one of its sessions or contacts (XEP-0163 §4.3.4). `nodes` has the names that a session has
 /// asked for, one a line. Without it, `to` is a new contact, and gets all nodes.
 pub(crate) fn send_last_items(decision: &mut Decision, account: &BareJid, to: &Jid, nodes: Option<&str>) {
-    let data = decision.data(account);
     let is_asked = |node: &str| nodes.is_some_and(|nodes| nodes.lines().any(|asked| asked == node));
+    send_due_items(decision, account, to, |node, when| nodes.is_none() || (when == LastItem::OnPresence && is_asked(node)));
+
+    if to.to_bare() == *account
+        && is_asked(ns::BOOKMARKS_OLD)
+        && let Some(list) = bookmarks::list(&decision.data(account))
+    {
+        bookmarks::send_list(decision, to, list);
+    }
+}
+
+/// Sends the last items of the nodes that `is_due` picks by name and option, as far as `to` may read them.
+pub(crate) fn send_due_items(decision: &mut Decision, account: &BareJid, to: &Jid, is_due: impl Fn(&str, LastItem) -> bool) {
+    let data = decision.data(account);
     let mut room = LAST_ITEMS_BYTES_MAX;
     for (node, config) in data.nodes.entries() {
-        let is_due = nodes.is_none() || (config.last_item == LastItem::OnPresence && is_asked(node));
-        if is_due
-            && may_read(&data, account, *config, to)
-            && let Some(stanza) = last_item(&data, account, (node, *config))
+        if is_due(node, config.last_item)
+            && may_read(&data, account, config, to)
+            && let Some(stanza) = last_item(&data, account, (node, config))
             && let Some(left) = room.checked_sub(stanza.rest.len())
         {
             room = left;
             send(decision, (account, node), [to], false, &stanza);
         }
-    }
-    if to.to_bare() == *account
-        && is_asked(ns::BOOKMARKS_OLD)
-        && let Some(list) = bookmarks::list(&data)
-    {
-        bookmarks::send_list(decision, to, list);
     }
 }

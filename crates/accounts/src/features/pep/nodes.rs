@@ -2,7 +2,7 @@
 
 use conclave_xmpp::{BareJid, Condition, Element, Limit, StanzaError, ns};
 
-use super::{NodeConfig, error, events, no_node, node_of, operation, subscribers, unsupported};
+use super::{NodeConfig, error, events, no_node, node_of, operation, publishing, subscribers, unsupported};
 use crate::features::{bad_request, bookmarks};
 use crate::query::AccountQuery;
 use crate::{AccountData, AccountIq, AccountStep, DataChange, Decision, QueryOutcome};
@@ -12,7 +12,7 @@ const NODES: Limit = Limit::items("an account", 256, "nodes");
 
 /// The old bookmark node is a view, which always exists and cannot be configured.
 fn existing(data: &AccountData, node: &str) -> Result<NodeConfig, StanzaError> {
-    data.nodes.get(node).copied().or((node == ns::BOOKMARKS_OLD).then(|| NodeConfig::of(node))).ok_or_else(|| no_node(node))
+    data.nodes.get(node).cloned().or((node == ns::BOOKMARKS_OLD).then(|| NodeConfig::of(node))).ok_or_else(|| no_node(node))
 }
 
 /// §8.1.
@@ -28,13 +28,35 @@ pub(super) fn create(
         return Err(StanzaError::new(Condition::Conflict).text(format!("the node {node:?} exists already")));
     }
     let config = NodeConfig::of(node);
-    store(decision, account, node, form.map_or(Ok(config), |form| config.configured(node, form))?)
+    match form {
+        Some(form) => configure(decision, account, node, &config, form),
+        None => store(decision, account, node, &config),
+    }
+}
+
+fn configure(
+    decision: &mut Decision,
+    account: &BareJid,
+    node: &str,
+    before: &NodeConfig,
+    form: &Element,
+) -> Result<(), StanzaError> {
+    let config = before.clone().configured(node, form, decision.at.feature_level)?;
+    store(decision, account, node, &config)?;
+
+    if before.persists && !config.persists {
+        trim(decision, account, node, 0);
+    }
+    if config.bytes() > before.bytes() {
+        publishing::check_storage(decision, account)?;
+    }
+    Ok(())
 }
 
 /// Creates a node, or changes its configuration.
-pub(crate) fn store(decision: &mut Decision, account: &BareJid, node: &str, config: NodeConfig) -> Result<(), StanzaError> {
+pub(crate) fn store(decision: &mut Decision, account: &BareJid, node: &str, config: &NodeConfig) -> Result<(), StanzaError> {
     let data = decision.data(account);
-    if node == ns::BOOKMARKS_OLD || data.nodes.get(node) == Some(&config) {
+    if node == ns::BOOKMARKS_OLD || data.nodes.get(node) == Some(config) {
         return Ok(());
     }
     if data.nodes.get(node).is_none() {
@@ -42,7 +64,7 @@ pub(crate) fn store(decision: &mut Decision, account: &BareJid, node: &str, conf
         NODES.check_len(data.nodes.entries().len() + 1).map_err(is_full)?;
         decision.check_disk()?;
     }
-    decision.change(account, DataChange::Node(node.into(), Some(config)));
+    decision.change(account, DataChange::Node(node.into(), Some(config.clone())));
     trim(decision, account, node, config.max_items);
     subscribers::cancel_unauthorized(decision, account);
     Ok(())
@@ -62,8 +84,9 @@ pub(super) fn get(query: &AccountQuery) -> Result<QueryOutcome, StanzaError> {
         "default" => (None, NodeConfig::of("")),
         _ => return Err(unsupported(operation)),
     };
-    let result =
-        Element::new(operation.name(), ns::PUBSUB_OWNER).with_some("node", node).with_child(config.to_form().to_element());
+
+    let form = config.to_form(node.unwrap_or_default(), &query.data, query.feature_level);
+    let result = Element::new(operation.name(), ns::PUBSUB_OWNER).with_some("node", node).with_child(form.to_element());
     query.result(&Element::new("pubsub", ns::PUBSUB_OWNER).with_child(result))
 }
 
@@ -78,12 +101,16 @@ pub(super) fn set(decision: &mut Decision, request: &AccountIq, pubsub: &Element
     match operation.name() {
         "configure" => {
             let form = operation.child("x", ns::DATA).ok_or_else(|| bad_request("<configure/> must contain a form"))?;
-            store(decision, account, node, config.configured(node, form)?)?;
+            configure(decision, account, node, &config, form)?;
         }
         // A client that has moved to the new bookmark node may clean up the old one. That must not delete the bookmarks.
         _ if node == ns::BOOKMARKS_OLD => {}
         name => {
-            events::notify(decision, account, node, &Element::new(name, ns::CLIENT).with("node", node).to_string());
+            let notifies = if name == "delete" { config.notifies_delete } else { config.notifies_retract };
+            if notifies {
+                events::notify(decision, account, node, &Element::new(name, ns::CLIENT).with("node", node).to_string());
+            }
+
             trim(decision, account, node, 0);
             if name == "delete" {
                 decision.change(account, DataChange::Node(node.into(), None));

@@ -29,11 +29,20 @@ pub(super) fn publish(
         (None, _) => return Err(error(Condition::BadRequest, "payload-required", "the item must have a payload")),
         _ => return Err(error(Condition::BadRequest, "invalid-payload", "the item must have only one payload")),
     };
-    let config = NodeConfig::for_publishing(node, decision.data(account).nodes.get(node).copied(), options)?;
+
+    let existing = decision.data(account).nodes.get(node).cloned();
+    let mut config = NodeConfig::for_publishing(node, existing.as_ref(), options, decision.at.feature_level)?;
+    // No event has a large payload, so its readers must be able to fetch it.
+    let is_stored = config.persists || Fragment::standalone(payload).as_str().len() > INLINE_BYTES_MAX;
+    // A publication must not keep the later items of other clients from being stored.
+    config.persists = existing.map_or(config.persists, |existing| existing.persists);
+
     let given = item.attribute("id").filter(|id| !id.is_empty());
     let id = given.map_or_else(|| format!("{:016x}", decision.random()), str::to_owned);
     if node == ns::BOOKMARKS_OLD {
         bookmarks::replace_all(decision, account, payload)?;
+    } else if !is_stored {
+        announce_only(decision, account, (node, &config), &id, payload)?;
     } else {
         put(decision, account, (node, config), &id, payload)?;
         bookmarks::note_change(decision, account, node);
@@ -60,13 +69,35 @@ pub(crate) fn put(
     id: &str,
     payload: &Element,
 ) -> Result<(), StanzaError> {
-    nodes::store(decision, account, node, config)?;
+    nodes::store(decision, account, node, &config)?;
     let item = store(decision, account, (node, id), payload)?;
     match node {
         ns::BOOKMARKS => bookmarks::check_one(&item)?,
         _ => nodes::trim(decision, account, node, config.max_items),
     }
-    events::notify(decision, account, node, &events::published(account, (node, config), id, &item));
+    events::notify(decision, account, node, &events::published(account, (node, &config), id, item.inline()));
+    Ok(())
+}
+
+/// Announces an item without storing it (§4.3). The stored item that it outdates goes.
+fn announce_only(
+    decision: &mut Decision,
+    account: &BareJid,
+    (node, config): (&str, &NodeConfig),
+    id: &str,
+    payload: &Element,
+) -> Result<(), StanzaError> {
+    ITEM_ID.check(id)?;
+    nodes::store(decision, account, node, config)?;
+
+    if config.max_items == 1 {
+        nodes::trim(decision, account, node, 0);
+    } else if decision.data(account).item(node, id).is_some() {
+        remove(decision, account, node, id);
+    }
+
+    let event = events::published(account, (node, config), id, Some(&Fragment::standalone(payload)));
+    events::notify(decision, account, node, &event);
     Ok(())
 }
 
@@ -103,7 +134,10 @@ pub(crate) fn too_big(long: conclave_xmpp::TooLong) -> StanzaError {
 pub(crate) fn check_storage(decision: &Decision, account: &BareJid) -> Result<(), StanzaError> {
     let data = decision.data(account);
     bookmarks::check_all(&data)?;
-    STORAGE.check_len(data.items.entries().iter().map(|((node, id), item)| node.len() + item.bytes(id)).sum()).map_err(too_big)
+
+    let items = data.items.entries().iter().map(|((node, id), item)| node.len() + item.bytes(id));
+    let configs = data.nodes.entries().iter().map(|(_, config)| config.bytes());
+    STORAGE.check_len(items.chain(configs).sum()).map_err(too_big)
 }
 
 /// §7.2.
@@ -112,16 +146,28 @@ pub(super) fn retract(decision: &mut Decision, account: &BareJid, retract: &Elem
     let id = single_item(retract)?
         .attribute("id")
         .ok_or_else(|| error(Condition::BadRequest, "item-required", "the item must have an id"))?;
-    data.nodes.get(node).ok_or_else(|| no_node(node))?;
-    data.item(node, id).ok_or_else(|| StanzaError::new(Condition::ItemNotFound).text(format!("the node has no item {id:?}")))?;
+    let config = data.nodes.get(node).ok_or_else(|| no_node(node))?;
+    // Subscribers may have an item that the node never stored.
+    if config.persists && data.item(node, id).is_none() {
+        return Err(StanzaError::new(Condition::ItemNotFound).text(format!("the node has no item {id:?}")));
+    }
+    ITEM_ID.check(id)?;
+
     remove(decision, account, node, id);
+    if config.notifies_retract || matches!(retract.attribute("notify"), Some("1" | "true")) {
+        announce_retraction(decision, account, node, id);
+    }
     bookmarks::note_change(decision, account, node);
     Ok(())
 }
 
-/// Removes an item, and announces that.
+/// Removes an item without an event.
 pub(crate) fn remove(decision: &mut Decision, account: &BareJid, node: &str, id: &str) {
     decision.change(account, DataChange::Item((node.into(), id.into()), None));
+}
+
+/// §7.2.2.1.
+pub(crate) fn announce_retraction(decision: &mut Decision, account: &BareJid, node: &str, id: &str) {
     let event =
         Element::new("items", ns::CLIENT).with("node", node).with_child(Element::new("retract", ns::CLIENT).with("id", id));
     events::notify(decision, account, node, &event.to_string());

@@ -220,7 +220,8 @@ impl Accounts {
                 Ok(QueryReply::of_verdict(Verdict::VCard(home.shard.sessions.data(account).vcard_for(None, &payloads))))
             }
             Query::OfSession(request) | Query::OfNode(request) => {
-                match home.shard.sessions.query(request, &*home.shared.directory, &payloads, home.shared.time) {
+                let level = home.shared.settings.feature_level;
+                match home.shard.sessions.query(request, &*home.shared.directory, &payloads, home.shared.time, level) {
                     Ok(QueryOutcome::Reply(result)) => Ok(QueryReply::of_stanzas(vec![result])),
                     Ok(QueryOutcome::Archive(asked)) => {
                         return self.read_page(home, request.clone(), asked, open.clone());

@@ -17,7 +17,7 @@ use super::{fast_tokens, jids, proto, texts};
 use crate::wire::{Decoded, Undecodable};
 
 /// The position of each value is its number in the stored format.
-const ACCESS: [Access; 3] = [Access::Whitelist, Access::Presence, Access::Open];
+const ACCESS: [Access; 4] = [Access::Whitelist, Access::Presence, Access::Open, Access::Roster];
 const LAST_ITEM: [LastItem; 3] = [LastItem::Never, LastItem::OnSubscription, LastItem::OnPresence];
 
 /// A string that tells the record of `change` from the account's other records, and whether the record exists after the change.
@@ -49,10 +49,10 @@ pub(super) fn encode_record(change: &DataChange) -> proto::Record {
         DataChange::FastTokens(agent, slots) => {
             record(Kind::FastTokens, "", agent, slots.map(fast_tokens::encode).map(Value::FastTokens))
         }
-        DataChange::Node(node, config) => record(Kind::Node, node, "", config.map(encode_config)),
+        DataChange::Node(node, config) => record(Kind::Node, node, "", config.as_ref().map(encode_config)),
         DataChange::Item((node, id), item) => record(Kind::Item, node, id, item.as_ref().map(encode_item)),
-        DataChange::Subscriber((node, account), jid) => {
-            record(Kind::Subscriber, node, account.as_str(), jid.as_ref().map(Jid::as_str).map(text))
+        DataChange::Subscriber((node, account), jids) => {
+            record(Kind::Subscriber, node, account.as_str(), jids.as_deref().map(encode_subscribers))
         }
         DataChange::Archive(archive) => single(Kind::Archive, archive.map(Value::Number)),
         DataChange::Preferences(preferences) => single(Kind::Preferences, preferences.as_deref().map(encode_preferences)),
@@ -91,7 +91,7 @@ pub(super) fn decode_record(record: proto::Record) -> Decoded<DataChange> {
         Kind::FastTokens => DataChange::FastTokens(name.into(), value!(FastTokens).map(fast_tokens::decode).transpose()?),
         Kind::Node => DataChange::Node(node.into(), value!(Config).map(decode_config).transpose()?),
         Kind::Item => DataChange::Item((node.into(), name.into()), value!(Item).map(decode_item).transpose()?),
-        Kind::Subscriber => DataChange::Subscriber((node.into(), bare()), value!(Text).as_deref().map(Jid::from_stored)),
+        Kind::Subscriber => DataChange::Subscriber((node.into(), bare()), value.map(decode_subscribers).transpose()?),
         Kind::Archive => DataChange::Archive(value!(Number)),
         Kind::Preferences => DataChange::Preferences(value!(Preferences).map(decode_preferences).transpose()?),
         Kind::Offline => DataChange::Offline(index, value!(Number).map(|bytes| bytes as u32)),
@@ -115,9 +115,13 @@ fn encode_contact(Contact { name, groups, subscription }: &Contact) -> Value {
 }
 
 fn decode_contact(proto::Contact { name, groups, to, from, is_asked, is_approved }: proto::Contact) -> Contact {
-    // The empty default needs no allocation.
-    let groups = if groups.is_empty() { Arc::default() } else { groups.into_iter().map(Box::from).collect() };
+    let groups = decode_groups(groups);
     Contact { name: name.map(Arc::from), groups, subscription: Subscription { to, from, is_asked, is_approved } }
+}
+
+/// The empty default needs no allocation.
+fn decode_groups(groups: Vec<String>) -> Arc<[Box<str>]> {
+    if groups.is_empty() { Arc::default() } else { groups.into_iter().map(Box::from).collect() }
 }
 
 fn encode_push(PushRegistration { options, session, expires, sent, due, tries }: PushRegistration) -> Value {
@@ -130,16 +134,59 @@ fn decode_push(
     PushRegistration { options: Fragment::from_stored(&options), session, expires, sent, due, tries }
 }
 
-fn encode_config(NodeConfig { access, max_items, last_item, names_publisher }: NodeConfig) -> Value {
-    let access = ACCESS.iter().take_while(|other| **other != access).count() as u32;
-    let last_item = LAST_ITEM.iter().take_while(|other| **other != last_item).count() as u32;
-    Value::Config(proto::NodeConfig { access, max_items, last_item, names_publisher })
+fn encode_config(config: &NodeConfig) -> Value {
+    Value::Config(proto::NodeConfig {
+        access: ACCESS.iter().take_while(|other| **other != config.access).count() as u32,
+        max_items: config.max_items,
+        last_item: LAST_ITEM.iter().take_while(|other| **other != config.last_item).count() as u32,
+        names_publisher: config.names_publisher,
+        groups: texts(&config.groups),
+        expire_seconds: config.expire_seconds,
+        is_transient: !config.persists,
+        omits_payloads: !config.delivers_payloads,
+        retracts_silently: !config.notifies_retract,
+        deletes_silently: !config.notifies_delete,
+        title: config.title.to_string(),
+        description: config.description.to_string(),
+        payload_type: config.payload_type.to_string(),
+    })
 }
 
-fn decode_config(proto::NodeConfig { access, max_items, last_item, names_publisher }: proto::NodeConfig) -> Decoded<NodeConfig> {
-    let known = ACCESS.get(access as usize).zip(LAST_ITEM.get(last_item as usize));
+fn decode_config(config: proto::NodeConfig) -> Decoded<NodeConfig> {
+    let known = ACCESS.get(config.access as usize).zip(LAST_ITEM.get(config.last_item as usize));
     let (&access, &last_item) = known.ok_or_else(|| Undecodable::lacks("known options of a node"))?;
-    Ok(NodeConfig { access, max_items, last_item, names_publisher })
+    let shared = |text: String| if text.is_empty() { Arc::<str>::default() } else { text.into() };
+
+    Ok(NodeConfig {
+        access,
+        max_items: config.max_items,
+        last_item,
+        names_publisher: config.names_publisher,
+        groups: decode_groups(config.groups),
+        expire_seconds: config.expire_seconds,
+        persists: !config.is_transient,
+        delivers_payloads: !config.omits_payloads,
+        notifies_retract: !config.retracts_silently,
+        notifies_delete: !config.deletes_silently,
+        title: shared(config.title),
+        description: shared(config.description),
+        payload_type: shared(config.payload_type),
+    })
+}
+
+fn encode_subscribers(jids: &[Jid]) -> Value {
+    match jids {
+        [jid] => Value::Text(jid.to_string()),
+        _ => Value::Subscribers(proto::Subscribers { jids: texts(jids) }),
+    }
+}
+
+fn decode_subscribers(value: Value) -> Decoded<Arc<[Jid]>> {
+    match value {
+        Value::Text(jid) => Ok([Jid::from_stored(&jid)].into()),
+        Value::Subscribers(several) => Ok(jids(&several.jids).into()),
+        _ => Err(Undecodable::lacks("the JIDs of a subscriber")),
+    }
 }
 
 fn encode_item(item: &Item) -> Value {

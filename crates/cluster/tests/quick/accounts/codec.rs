@@ -58,13 +58,27 @@ impl Dice {
 
 fn record(d: &mut Dice) -> DataChange {
     let subscription = Subscription { to: d.flag(), from: d.flag(), is_asked: d.flag(), is_approved: d.flag() };
-    let access = d.pick([Access::Open, Access::Presence, Access::Whitelist]);
+    let access = d.pick([Access::Open, Access::Presence, Access::Roster, Access::Whitelist]);
     let last_item = d.pick([LastItem::Never, LastItem::OnSubscription, LastItem::OnPresence]);
     let default = d.pick([Archiving::Always, Archiving::Never, Archiving::Roster]);
     let (xml, time) = (Fragment::from_stored("<x/>"), Timestamp(d.number()));
     let payload = d.pick([Payload::Inline(xml.clone()), Payload::Value { bytes: 5000 }]);
     let contact = Contact { name: d.some(Dice::text), groups: d.list(|d| Box::from(&*d.text())).into(), subscription };
-    let config = NodeConfig { access, max_items: d.number() as u32, last_item, names_publisher: d.flag() };
+    let config = NodeConfig {
+        access,
+        max_items: d.number() as u32,
+        last_item,
+        names_publisher: d.flag(),
+        groups: contact.groups.clone(),
+        expire_seconds: d.some(|d| d.number() as u32),
+        persists: d.flag(),
+        delivers_payloads: d.flag(),
+        notifies_retract: d.flag(),
+        notifies_delete: d.flag(),
+        title: d.text(),
+        description: d.text(),
+        payload_type: d.text(),
+    };
     match d.below(14) {
         13 => {
             let [session, sent, due] = [(); 3].map(|()| d.some(Dice::number));
@@ -79,7 +93,7 @@ fn record(d: &mut Dice) -> DataChange {
         4 => DataChange::Blocked(d.jid(), d.some(|_| ())),
         5 => DataChange::Node(d.text(), d.flag().then_some(config)),
         6 => DataChange::Item((d.text(), d.text()), d.some(Dice::serial).map(|serial| Item { serial, time, payload })),
-        7 => DataChange::Subscriber((d.text(), d.bare()), d.some(Dice::jid)),
+        7 => DataChange::Subscriber((d.text(), d.bare()), d.some(|d| d.list(Dice::jid).into())),
         8 => DataChange::Archive(d.some(Dice::number)),
         9 => DataChange::Preferences(
             d.some(|d| Preferences { default, always: d.list(Dice::jid), never: d.list(Dice::jid) }.into()),

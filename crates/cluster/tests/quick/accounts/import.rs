@@ -2,6 +2,7 @@
 
 use conclave_accounts::features::import::{AccountPlan, ImportRequest};
 use conclave_cluster::delivery::request::RequestKind;
+use conclave_cluster::meta::FEATURE_LEVEL;
 use conclave_xmpp::{Timestamp, ns, stanza_text};
 
 use super::world::{World, account, after_each_step};
@@ -9,7 +10,9 @@ use super::world::{World, account, after_each_step};
 fn import(world: &mut World, ids: [&str; 2]) {
     let items = ids.map(|id| format!("<item id='{id}'><x xmlns='x'>{}</x></item>", id.repeat(33_000))).concat();
     let user = format!("<user><pubsub xmlns='{}'><items node='n'>{items}</items></pubsub></user>", ns::PUBSUB);
-    let steps = Some(AccountPlan::of(account("ann"), &stanza_text::element(user.as_bytes()).unwrap(), Timestamp(1)).steps());
+    let steps = Some(
+        AccountPlan::of(account("ann"), &stanza_text::element(user.as_bytes()).unwrap(), Timestamp(1), FEATURE_LEVEL).steps(),
+    );
     let request = ImportRequest { account: account("ann"), generation: 0, replaces: false, steps };
     world.ask_own(0, RequestKind::Import(Box::new(request)));
 }

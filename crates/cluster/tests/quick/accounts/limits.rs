@@ -63,7 +63,7 @@ fn a_blocklist_has_1000_addresses() {
 
 #[test]
 fn an_account_has_256_nodes_and_2_mib_of_items() {
-    let mut world = filled(254, |world, jid| DataChange::Node(jid.as_str().into(), world.data("ann").nodes.get("n").copied()));
+    let mut world = filled(254, |world, jid| DataChange::Node(jid.as_str().into(), world.data("ann").nodes.get("n").cloned()));
     takes_one_more(&mut world, |node| publish(node, "i", &payload(20), &[]), "<max-nodes-exceeded");
     let mut world = filled(9, |_, id| item("n", &id, 200 * 1024));
     takes_one_more(&mut world, |node| publish(node, "i", &payload(200 * 1024), &[]), "<payload-too-big");
@@ -79,7 +79,7 @@ fn an_account_has_1000_bookmarks_of_200_kib_together() {
 
 #[test]
 fn a_node_has_1000_subscribers() {
-    let mut world = filled(999, |_, jid| DataChange::Subscriber(("n".into(), jid.clone()), Some(jid.into())));
+    let mut world = filled(999, |_, jid| DataChange::Subscriber(("n".into(), jid.clone()), Some([jid.into()].into())));
     has(&world.ask("bob/1", &subscribe("bob", "ann", "n")), RESULT);
     refuses(&mut world, "cat/1", &subscribe("cat", "ann", "n"), "<too-many-subscriptions");
 }
@@ -108,7 +108,7 @@ fn long_values_and_options_that_do_not_fit_are_refused() {
         (publish(&"x".repeat(257), "i", &small, &[]), "<not-acceptable"),
         (publish("new", &"x".repeat(1025), &small, &[]), "<not-acceptable"),
         (publish("n", "j", &small, &[("access_model", "open")]), "<precondition-not-met"),
-        (publish("new", "j", &small, &[("access_model", "roster")]), "<precondition-not-met"),
+        (publish("new", "j", &small, &[("access_model", "authorize")]), "<precondition-not-met"),
         (publish("new", "j", &small, &[("max_items", "0")]), "<precondition-not-met"),
         (publish("new", "j", &small, &[("colour", "red")]), "<precondition-not-met"),
     ] {

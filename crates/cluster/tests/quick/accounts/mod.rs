@@ -8,6 +8,8 @@ mod limits;
 mod offline;
 mod outbox;
 mod pep;
+mod pep_options;
+mod pep_readers;
 mod privacy;
 mod promises;
 mod push;

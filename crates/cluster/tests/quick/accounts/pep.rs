@@ -46,6 +46,31 @@ fn a_directed_presence_has_the_hash_if_its_receiver_may_see_the_avatar() {
 }
 
 #[test]
+fn a_client_can_store_the_vcard_that_it_has_read() {
+    let large = format!("R0lGODlh{}", "AAAA".repeat(40_000));
+    for (hash, picture) in [("a", large.as_str()), ("1c3ba3b813e1080e9721846f23a21c09e5c3fd27", "PHN2Zy8+")] {
+        let mut world = World::with(&["ann/1"]);
+        let metadata = format!("<metadata xmlns='urn:xmpp:avatar:metadata'><info id='{hash}'/></metadata>");
+        world.ask("ann/1", &publish(ns::AVATAR_DATA, hash, &format!("<data xmlns='urn:xmpp:avatar:data'>{picture}</data>"), &[]));
+        world.ask("ann/1", &publish(ns::AVATAR_METADATA, hash, &metadata, &[]));
+
+        let get = iq("get", "ann", "<vCard xmlns='vcard-temp'/>");
+        let read = world.ask("ann/1", &get);
+        let fields = &read[read.find("<vCard").unwrap()..read.find("</vCard>").unwrap()];
+        has(&world.ask("ann/1", &set(&format!("{fields}<FN>Ann</FN></vCard>"))), RESULT);
+
+        let read = world.ask("ann/1", &get);
+        has(&read, "<FN>Ann</FN>");
+        has(&read, picture);
+    }
+}
+
+#[test]
+fn an_untouched_roster_has_a_version() {
+    has(&World::with(&["ann/1"]).ask("ann/1", ROSTER), "ver='0'");
+}
+
+#[test]
 fn a_new_account_has_an_empty_list_of_bookmarks() {
     has(&World::with(&["ann/1"]).ask("ann/1", &items("ann", ns::BOOKMARKS)), "<items node='urn:xmpp:bookmarks:1'></items>");
 }
@@ -56,11 +81,13 @@ fn a_subscriber_who_loses_access_loses_the_subscription() {
     world.send("ann/1", &publish("n", "i", &payload(20), &[("access_model", "open")]));
     world.befriend("ann", "bob");
     ["ann", "bob", "cat"].iter().for_each(|name| has(&world.ask(&format!("{name}/1"), &subscribe(name, "ann", "n")), RESULT));
-    let form = "<x xmlns='jabber:x:data' type='submit'><field var='pubsub#access_model'><value>presence</value></field></x>";
-    let close = set(&format!("<pubsub xmlns='{}'><configure node='n'>{form}</configure></pubsub>", ns::PUBSUB_OWNER));
+    let close = configure("n", &[("access_model", "presence")]);
     for (stanza, left) in [(close, "ann@o bob@o"), (presence("bob", "unsubscribed"), "ann@o")] {
         lacks(&world.ask("ann/1", &stanza), "<error");
-        assert_eq!(Vec::from_iter(world.data("ann").subscribers.entries().iter().map(|(_, jid)| jid.as_str())).join(" "), left);
+        assert_eq!(
+            Vec::from_iter(world.data("ann").subscribers.entries().iter().map(|(_, jids)| jids[0].as_str())).join(" "),
+            left
+        );
     }
 }
 

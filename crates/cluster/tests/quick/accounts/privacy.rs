@@ -54,7 +54,7 @@ fn forged_elements_are_removed_and_forged_pushes_are_refused() {
             world.send("ann/1", &chat("bob", "1").replace("<body>", &format!("<{forged} id='forged'/><body>")));
         }
         for push in [contact("forged", ""), blocking("block", "forged")] {
-            has(&world.ask("ann/1", &push.replace("<iq", "<iq to='bob@o/1'")), "<forbidden");
+            has(&world.ask("ann/1", &push.replace("<iq", "<iq to='bob@o/1'")), "<service-unavailable");
         }
         let got = world.ask("bob/1", &set("<query xmlns='urn:xmpp:mam:2'/>"));
         assert_eq!(bodies(&got).len(), 6);

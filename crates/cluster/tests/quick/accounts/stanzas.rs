@@ -53,10 +53,30 @@ pub fn subscribe(subscriber: &str, to: &str, node: &str) -> String {
     iq("set", to, &pubsub(&format!("<subscribe node='{node}' jid='{subscriber}@o'/>")))
 }
 
+/// A comma separates the values of an option.
+pub fn form(kind: &str, options: &[(&str, &str)]) -> String {
+    let field = |(name, values): &(&str, &str)| {
+        format!("<field var='pubsub#{name}'><value>{}</value></field>", values.replace(',', "</value><value>"))
+    };
+    let kind = format!("<field var='FORM_TYPE' type='hidden'><value>{}#{kind}</value></field>", ns::PUBSUB);
+    format!("<x xmlns='jabber:x:data' type='submit'>{kind}{}</x>", options.iter().map(field).collect::<String>())
+}
+
+pub fn as_owner(request: &str) -> String {
+    format!("<pubsub xmlns='{}'>{request}</pubsub>", ns::PUBSUB_OWNER)
+}
+
+pub fn configure(node: &str, options: &[(&str, &str)]) -> String {
+    set(&as_owner(&format!("<configure node='{node}'>{}</configure>", form("node_config", options))))
+}
+
+/// The ids of the PEP items in `text`, joined.
+pub fn item_ids(text: &str) -> String {
+    between(text, "<item id='", '\'').concat()
+}
+
 pub fn publish(node: &str, id: &str, payload: &str, options: &[(&str, &str)]) -> String {
-    let field = |(name, value): &(&str, &str)| format!("<field var='pubsub#{name}'><value>{value}</value></field>");
-    let kind = format!("<field var='FORM_TYPE' type='hidden'><value>{}#publish-options</value></field>", ns::PUBSUB);
-    let form = format!("<x xmlns='jabber:x:data' type='submit'>{kind}{}</x>", options.iter().map(field).collect::<String>());
+    let form = form("publish-options", options);
     set(&pubsub(&format!(
         "<publish node='{node}'><item id='{id}'>{payload}</item></publish><publish-options>{form}</publish-options>"
     )))

@@ -93,10 +93,11 @@ impl ImportAccount {
     /// Uses a blocking thread, because PBKDF2 and a long roster take milliseconds of CPU time.
     async fn plan(self, node: &Node, jid: BareJid, present: Option<Account>) -> Result<(Account, AccountPlan), AdminError> {
         let fresh = node.accounts.fresh_decoy();
+        let feature_level = node.hub.service().feature_level;
         let planned = spawn_blocking(move || -> Result<_, String> {
             let user = stanza_text::element(self.user.as_bytes()).map_err(|fault| format!("invalid XML: {}", fault.0))?;
             let (account, loss) = login::read(&jid, &user, present.as_ref(), fresh)?;
-            let mut plan = AccountPlan::of(jid, &user, ticks::wall_clock());
+            let mut plan = AccountPlan::of(jid, &user, ticks::wall_clock(), feature_level);
             plan.losses.extend(loss);
             Ok((account, plan))
         });

@@ -18,10 +18,11 @@
   <pubsub xmlns='http://jabber.org/protocol/pubsub#owner'>
     <configure node='urn:xmpp:vcard4'><x xmlns='jabber:x:data' type='submit'>
       <field var='pubsub#access_model'><value>open</value></field><field var='pubsub#max_items'/>
+      <field var='pubsub#item_expire'><value>86400</value></field>
     </x></configure>
     <subscriptions node='urn:xmpp:vcard4'><subscription jid='bob@localhost' subscription='subscribed'/></subscriptions>
     <configure node='diary'><x xmlns='jabber:x:data' type='submit'>
-      <field var='pubsub#access_model'><value>roster</value></field>
+      <field var='pubsub#access_model'><value>authorize</value></field>
     </x></configure>
   </pubsub>
   <pubsub xmlns='http://jabber.org/protocol/pubsub'>
