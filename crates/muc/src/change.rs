@@ -291,6 +291,8 @@ pub struct Retracted {
     pub occupant_id: Option<Arc<str>>,
     /// The `id` attribute that the sender gave the retracted message.
     pub id: Option<CompactString>,
+    /// The absent members that the message has mentioned. They get a copy of the retraction. Since feature level 15.
+    pub mentioned: Vec<BareJid>,
 }
 
 /// A change of a room's configuration (§10.2), with its consequences for the occupants.

@@ -38,7 +38,7 @@ enum Budget {
     Signals,
     /// The rate limit for changes of presence and of nick.
     Presences,
-    /// Archive lookups for a message that a user wants to retract. A lookup counts even if the room then refuses the retraction.
+    /// Archive lookups for a message that a user wants to retract or correct. A lookup counts even if the room then refuses.
     Lookups,
     Declines,
     /// Invitations to the room. Affiliated users have a separate budget, which other users cannot exhaust. Even owners need a
@@ -61,7 +61,7 @@ impl Budget {
             Budget::Talk => (lines, "messages"),
             Budget::Signals => (lines * SIGNALS_PER_LINE, "markers, reactions and similar messages"),
             Budget::Presences => (lines * SIGNALS_PER_LINE, "presence or nickname changes"),
-            Budget::Lookups => (lines, "retractions"),
+            Budget::Lookups => (lines, "retractions or late corrections"),
             Budget::Declines => (lines.div_ceil(LINES_PER_DECLINE), "declined invitations"),
             Budget::Invitations { .. } => (lines, "invitations"),
             Budget::Mentions { .. } => (lines, "mentions"),

@@ -69,7 +69,8 @@ impl Rooms {
         }
 
         if commit.is_ours {
-            home.out.extend(letters::to_mentioned(home.shard, commit.applied));
+            let letters = letters::to_mentioned(home, commit);
+            home.out.extend(letters);
             self.note_talk(home, commit.change);
         }
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use compact_str::CompactString;
 use conclave_xmpp::archive::scan;
-use conclave_xmpp::{BareJid, ns};
+use conclave_xmpp::{BareJid, Fragment, ns};
 
 use super::{ArchivedMessage, LOOKED_AT_MAX, MessageSource, Wanted, place_of};
 use crate::change::Retracted;
@@ -46,6 +46,8 @@ pub struct Revision {
     pub(crate) is_wiped: bool,
     /// Whether this message retracts another one.
     pub(crate) is_retraction: bool,
+    /// The message's content, if it may mention somebody.
+    pub(crate) mentioning: Option<Fragment>,
 }
 
 /// Finds the revisions of a message in the archive. The search includes messages that a retention limit hides, because those
@@ -57,7 +59,10 @@ pub fn look_up<S: MessageSource<Record = ArchivedMessage>>(lookup: &Lookup, sour
     let read = |wanted: &Wanted| source.page(wanted);
     let mut all = Vec::new();
     let mut note = |sender: &Option<Arc<str>>, kept: &ArchivedMessage| {
-        all.extend((sender.is_some() && kept.message.occupant_id == *sender).then(|| Revision::of(&kept.message)));
+        if sender.is_some() && kept.message.occupant_id == *sender {
+            // The search holds thousands of revisions, so it reads the contents again for the few that it finds.
+            all.push(Revision { mentioning: None, ..Revision::of(&kept.message) });
+        }
     };
     if lookup.given_by.is_some() {
         scan(Wanted { newest: true, ..Wanted::default() }, RECENT_MAX, read, |kept| note(&lookup.given_by, kept))?;
@@ -69,7 +74,15 @@ pub fn look_up<S: MessageSource<Record = ArchivedMessage>>(lookup: &Lookup, sour
         }
         all.push(revision);
     }
-    Ok(lookup.among(all))
+
+    let mut found = lookup.among(all);
+    for revision in &mut found {
+        let id = &revision.message.stanza_id;
+        let kept = place_of(id).map(|place| source.at(place)).transpose()?.flatten();
+        revision.mentioning =
+            kept.filter(|kept| kept.message.stanza_id == *id).and_then(|kept| Revision::of(&kept.message).mentioning);
+    }
+    Ok(found)
 }
 
 impl Lookup {
@@ -115,11 +128,12 @@ impl Revision {
         let has = |name, namespace| message.content.start_tag(name, namespace).is_some();
         let id_of = |name, namespace| message.content.start_tag(name, namespace)?.attribute("id").map(Into::into);
         Revision {
-            message: Retracted { stanza_id, nick, occupant_id, id },
+            message: Retracted { stanza_id, nick, occupant_id, id, mentioned: Vec::new() },
             origin_id: id_of("origin-id", ns::STANZA_ID),
             corrects: id_of("replace", ns::CORRECT),
             is_wiped: message.content.is_empty() || has("retracted", ns::RETRACT),
             is_retraction: has("retract", ns::RETRACT) || has("apply-to", ns::FASTEN),
+            mentioning: has("reference", ns::REFERENCE).then(|| message.content.clone()),
         }
     }
 

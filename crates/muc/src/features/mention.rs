@@ -1,9 +1,15 @@
-//! XEP-0452: members who are not in the room get the messages that mention them.
+//! XEP-0452: members who are not in the room get the messages that mention them, and the retractions of those.
+
+use std::sync::Arc;
 
 use conclave_xmpp::delay::delay;
-use conclave_xmpp::{BareJid, Element, Feature, Head, Jid, Message as MessageStanza, MessageKind, Nick, ns, stanza_text};
+use conclave_xmpp::{
+    BareJid, Element, Feature, Fragment, Head, Jid, Message as MessageStanza, MessageKind, Nick, StanzaName, StanzaWriter, ns,
+    stanza_text,
+};
 
 use crate::affiliation::{Affiliate, Affiliation};
+use crate::change::{Change, Retraction, Said};
 use crate::config::{ConfigField, show_boolean};
 use crate::effect::{GroupchatMessage, View, What};
 use crate::features::access::{self, Viewer};
@@ -25,28 +31,54 @@ pub(crate) const FIELD: ConfigField = ConfigField {
 impl Room {
     /// Builds a copy of `message` for each absent member that it mentions (XEP-0372). Call this after applying the message,
     /// because the copies include its stanza id.
-    pub fn copies_for_mentioned(&self, message: &std::sync::Arc<GroupchatMessage>) -> Vec<Letter> {
-        let wanted = self.existing.as_deref().filter(|existing| existing.config.forward_mentions);
-        let Some(existing) = wanted.filter(|_| message.content.as_str().contains(ns::REFERENCE)) else { return Vec::new() };
+    pub fn copies_for_mentioned(&self, message: &Arc<GroupchatMessage>) -> Vec<Letter> {
+        let Some(existing) = self.existing.as_deref() else { return Vec::new() };
+        self.copies(message, receivers(self.jid(), existing, &message.content))
+    }
+
+    /// If `change` is a retraction, copies its `message` for the absent members that the retracted message has mentioned.
+    pub fn copies_of_retraction(&self, change: &Change, message: &Arc<GroupchatMessage>) -> Vec<Letter> {
+        let (Change::Message(Said { revisions, .. }) | Change::Retract(Retraction { revisions, .. })) = change else {
+            return Vec::new();
+        };
+        self.copies(message, revisions.iter().flat_map(|revision| &revision.mentioned).cloned().collect())
+    }
+
+    fn copies(&self, message: &Arc<GroupchatMessage>, members: Vec<BareJid>) -> Vec<Letter> {
+        if members.is_empty() {
+            return Vec::new();
+        }
+
         let sent = What::Message { message: message.clone(), delayed: false }.encode(View::Plain);
         let Ok(sent) = stanza_text::element(&sent.for_receiver(self.jid().as_str())) else { return Vec::new() };
-        let members = receivers(self.jid(), existing, sent.children());
+
+        // No retraction finds a message that the room has not stored, so its copies must not wait either.
+        let is_unstored = ["no-store", "no-permanent-store"].into_iter().any(|hint| sent.child(hint, ns::HINTS).is_some());
         let forwarded =
             Element::new("forwarded", ns::FORWARD).with_child(delay(self.jid().as_str(), message.time)).with_child(sent);
-        let mentions = Element::new("mentions", ns::MENTIONS).with_child(forwarded);
+        let mut payloads = vec![Element::new("mentions", ns::MENTIONS).with_child(forwarded)];
+        payloads.extend(is_unstored.then(|| Element::new("no-store", ns::HINTS)));
+
         let copy = |member: BareJid| MessageStanza {
             head: Head { to: Some(Jid::from(member)), ..Head::default() },
             kind: MessageKind::Normal,
-            payloads: vec![mentions.clone()],
+            payloads: payloads.clone(),
         };
         members.into_iter().map(|member| Letter { room: self.jid().clone(), message: copy(member), undelivered: None }).collect()
     }
 }
 
-/// The members who get a copy of a message with these payloads.
-fn receivers<'a>(room: &BareJid, existing: &Existing, payloads: impl Iterator<Item = &'a Element>) -> Vec<BareJid> {
+/// The members who get a copy of a message with this content.
+pub(crate) fn receivers(room: &BareJid, existing: &Existing, content: &Fragment) -> Vec<BareJid> {
+    if !existing.config.forward_mentions || !content.as_str().contains(ns::REFERENCE) {
+        return Vec::new();
+    }
+
+    let text = StanzaWriter::new(StanzaName::Message).fragment(content).finish().for_receiver(room.as_str());
+    let Ok(message) = stanza_text::element(&text) else { return Vec::new() };
+
     let mut members = Vec::new();
-    for member in payloads.filter_map(|payload| mentioned(room, existing, payload)) {
+    for member in message.children().filter_map(|payload| mentioned(room, existing, payload)) {
         if !members.contains(&member) && members.len() < LETTERS_MAX {
             members.push(member);
         }

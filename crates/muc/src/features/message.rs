@@ -39,6 +39,9 @@ pub(crate) fn decide(room: &Room, stanza: &MessageStanza, request: &RoomRequest,
         Some(lookup) => return retraction::decide_own(existing, lookup, said, turn, request, context),
         None => said.slowed = turn?,
     }
+    if let Some(lookup) = retraction::check_correction(room, stanza, request, context)? {
+        return Ok(Outcome::LookUp(Box::new(lookup)));
+    }
     Ok(Outcome::Log(Change::Message(said)))
 }
 

@@ -5,13 +5,15 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use compact_str::CompactString;
-use conclave_xmpp::{Condition, Element, Feature, Fragment, IqKind, Message as MessageStanza, StanzaName, StanzaWriter, ns};
+use conclave_xmpp::{
+    BareJid, Condition, Element, Feature, Fragment, IqKind, Message as MessageStanza, StanzaName, StanzaWriter, ns,
+};
 
 use crate::archive::{Lookup, Revision, Tombstone, place_of};
 use crate::change::{Change, Entry, Retracted, Retraction, Said};
 use crate::clock::ClockTime;
 use crate::effect::{Audience, Effect, GroupchatMessage, What};
-use crate::features::{admin, history, message};
+use crate::features::{admin, history, mention, message};
 use crate::occupant::Occupant;
 use crate::planted::{self, Bug};
 use crate::refusal::Refusal;
@@ -88,9 +90,47 @@ fn revisions(existing: &Existing, lookup: &Lookup, request: &RoomRequest) -> Opt
     Some(lookup.among(recent.map(|message| Revision::of(message)).chain(archived).collect()))
 }
 
-fn to_wipe(revisions: Vec<Revision>, context: &Context) -> Vec<Retracted> {
+/// The maximum number of absent members who get a copy of one retraction. Their JIDs must fit into its log entry.
+const MENTIONED_MAX: usize = 50;
+
+fn to_wipe(room: &BareJid, existing: &Existing, revisions: Vec<Revision>, context: &Context) -> Vec<Retracted> {
+    let mut told = BTreeSet::new();
+    let with_mentioned = |revision: Revision| {
+        let content = revision.mentioning.filter(|_| context.service.has(Feature::LastingRetractions));
+        let mut mentioned = content.map(|content| mention::receivers(room, existing, &content)).unwrap_or_default();
+        mentioned.retain(|member| told.len() < MENTIONED_MAX && told.insert(member.clone()));
+        Retracted { mentioned, ..revision.message }
+    };
+
     let can_log = context.service.has(Feature::WipedCorrections);
-    revisions.into_iter().filter(|revision| can_log && !revision.is_wiped).map(|revision| revision.message).collect()
+    revisions.into_iter().filter(|revision| can_log && !revision.is_wiped).map(with_mentioned).collect()
+}
+
+/// Refuses the correction (XEP-0308) of a retracted message, because clients would show the message again. Returns a lookup if the
+/// archive must be searched first.
+pub(crate) fn check_correction(
+    room: &Room,
+    stanza: &MessageStanza,
+    request: &RoomRequest,
+    context: &Context,
+) -> Result<Option<Lookup>, Refusal> {
+    let replace = stanza.payloads.iter().find(|payload| payload.is("replace", ns::CORRECT));
+    let id = replace.and_then(|replace| replace.attribute("id"));
+    let Some(id) = id.filter(|_| context.service.has(Feature::LastingRetractions)) else { return Ok(None) };
+
+    // Most corrections follow at once, and the history has no retracted messages.
+    let (existing, occupant) = room.must_be_occupant(&request.session)?;
+    let mut own = existing.history.iter().filter(|message| message.occupant_id.as_ref() == Some(&occupant.id));
+    if own.any(|message| message.id.as_deref() == Some(id)) {
+        return Ok(None);
+    }
+
+    let lookup = Lookup { given_by: Some(occupant.id.clone()), ..lookup(room, existing, id) };
+    let Some(revisions) = revisions(existing, &lookup, request) else { return Ok(Some(lookup)) };
+    if revisions.first().is_some_and(|corrected| corrected.is_wiped) {
+        return Err(Refusal::not_allowed("this message was retracted, so it cannot be corrected"));
+    }
+    Ok(None)
 }
 
 /// The size limit for a retraction's content while a disk is full. A larger retraction keeps only the elements that identify the
@@ -125,7 +165,7 @@ pub(crate) fn decide_own(
         (true, _) => said.content = without_text(&lookup.id),
         (false, turn) => said.slowed = turn?,
     }
-    said.revisions = to_wipe(revisions, context);
+    said.revisions = to_wipe(&lookup.room, existing, revisions, context);
     Ok(Outcome::Log(Change::Message(said)))
 }
 
@@ -188,7 +228,10 @@ pub(crate) fn decide(iq: &RoomIq) -> Result<Outcome, Refusal> {
     Ok(match revisions(existing, &lookup, request) {
         Some(revisions) => {
             wipes_a_message(&revisions, context)?;
-            Outcome::Log(Change::Retract(Retraction { revisions: to_wipe(revisions, context), ..retraction }))
+            Outcome::Log(Change::Retract(Retraction {
+                revisions: to_wipe(room.jid(), existing, revisions, context),
+                ..retraction
+            }))
         }
         None => Outcome::LookUp(Box::new(lookup)),
     })
@@ -273,7 +316,7 @@ pub(crate) fn tombstones(room: &Room, entry: &Entry) -> Vec<Tombstone> {
         _ => return Vec::new(),
     };
     let content = Fragment::of(&content);
-    let tombstone = |Retracted { stanza_id, nick, occupant_id, id }| {
+    let tombstone = |Retracted { stanza_id, nick, occupant_id, id, .. }| {
         let (room, of, content) = (room.jid().clone(), place_of(&stanza_id)?, content.clone());
         let message =
             GroupchatMessage { room, nick, occupant_id, id, stanza_id, lang: None, content, time: entry.time, dated: false };
@@ -290,9 +333,9 @@ pub(crate) fn tombstones(room: &Room, entry: &Entry) -> Vec<Tombstone> {
 fn as_remembered(existing: &Existing, id: &str) -> Retracted {
     if let Some(message) = shown(existing, id) {
         let GroupchatMessage { stanza_id, nick, occupant_id, id, .. } = GroupchatMessage::clone(message);
-        return Retracted { stanza_id, nick, occupant_id, id };
+        return Retracted { stanza_id, nick, occupant_id, id, mentioned: Vec::new() };
     }
     let sender = existing.occupants.values().find(|occupant| existing.is_sent_by(id, &occupant.id));
     let (nick, occupant_id) = sender.map(|sender| (sender.nick.clone(), sender.id.clone())).unzip();
-    Retracted { stanza_id: id.into(), nick, occupant_id, id: None }
+    Retracted { stanza_id: id.into(), nick, occupant_id, id: None, mentioned: Vec::new() }
 }

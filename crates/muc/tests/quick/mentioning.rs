@@ -1,5 +1,6 @@
 //! Members who are not in the room get the messages that mention them (XEP-0452).
 
+use crate::retracting::{moderate, retract};
 use crate::stage::{Stage, Transcript, admin, configure, join};
 use expect_test::expect;
 
@@ -68,4 +69,25 @@ fn a_password_keeps_the_copies_from_absent_members() {
     let mut stage = with_members();
     stage.play(&configure(&[("muc#roomconfig_roomsecret", "sesame")]));
     assert_eq!(copies(&mut stage, &say(&["xmpp:gus@h"])), [""; 0]);
+}
+
+#[test]
+fn a_retraction_follows_the_mention_once() {
+    for history in ["20", "0"] {
+        for take_back in [moderate, retract] {
+            let mut stage = with_members();
+            stage.play(&configure(&[("muc#roomconfig_historylength", history)]));
+            stage.play(&say(&["xmpp:gus@h", "xmpp:hen@h"]));
+
+            let script = take_back("owner", &stage.kept[0].message.stanza_id);
+            assert_eq!(copies(&mut stage, &script), ["gus"]);
+            assert_eq!(copies(&mut stage, &script), [""; 0]);
+        }
+    }
+}
+
+#[test]
+fn the_copy_of_a_message_that_is_not_stored_is_not_stored_either() {
+    let script = say(&["xmpp:gus@h"]).replace("<body>", "<no-permanent-store xmlns='urn:xmpp:hints'/><body>");
+    assert!(with_members().play(&script).contains("</mentions><no-store "));
 }

@@ -13,13 +13,13 @@ fn talked() -> (Stage, [String; 2]) {
     (stage, ids)
 }
 
-fn retract(who: &str, id: &str) -> String {
+pub fn retract(who: &str, id: &str) -> String {
     format!(
         "{who}: <message to='r@c' type='groupchat' id='r'><retract id='{id}' xmlns='urn:xmpp:message-retract:1'/></message>\n"
     )
 }
 
-fn moderate(who: &str, id: &str) -> String {
+pub fn moderate(who: &str, id: &str) -> String {
     format!(
         "{who}: <iq id='m' type='set' to='r@c'><moderate id='{id}' xmlns='urn:xmpp:message-moderate:1'>\
          <retract xmlns='urn:xmpp:message-retract:1'/><reason>spam</reason></moderate></iq>\n"
@@ -253,5 +253,25 @@ fn a_moderation_names_the_first_and_the_last_revision_to_those_who_have_them() {
         let ids = [0, 1, 2].map(|number| stage.kept[number].message.stanza_id.clone());
         let sent = stage.play(&moderate("owner", &ids[named]));
         assert_eq!(ids.map(|id| sent.matches(&format!("message-retract:1' id='{id}'")).count()), expected, "{sent}");
+    }
+}
+
+#[test]
+fn a_retracted_message_cannot_be_corrected() {
+    for (history, by_moderator) in [("20", true), ("20", false), ("0", true)] {
+        let (mut stage, [oops, _]) = talked();
+        stage.play(&configure(&[("muc#roomconfig_historylength", history)]));
+        stage.play(&correct("ann", "2", "corrected", "1"));
+        stage.play(&if by_moderator { moderate("owner", &oops) } else { retract("ann", &oops) });
+
+        for id in ["1", "2", &oops] {
+            let sent = stage.play(&correct("ann", "3", "again", id));
+            assert!(sent.contains("cannot be corrected") && !sent.contains("bob <"), "{sent}");
+        }
+
+        // Another sender has the same id, and Ann uses hers anew.
+        stage.play(&correct("bob", "3", "x", "2"));
+        stage.play(&(say("ann", "1", "<body>y</body>") + &correct("ann", "4", "z", "1")));
+        assert_eq!(letters(&stage), ".b.xyz");
     }
 }

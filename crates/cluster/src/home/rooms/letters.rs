@@ -6,15 +6,15 @@
 //! finds the change already made, and only creates the letter again.
 
 use conclave_muc::{Change, Effect, Letter, What};
-use conclave_xmpp::{BareJid, Feature, Stanza};
+use conclave_xmpp::{BareJid, Element, Feature, Stanza, ns};
 
 use super::Rooms;
 use crate::delivery::answer::Verdict;
 use crate::home::HomeOutput;
 use crate::home::answers::Asking;
 use crate::home::barrier::Unlogged;
-use crate::home::context::HomeContext;
-use crate::shard::{AppliedEntry, Shard};
+use crate::home::context::{Commit, HomeContext};
+use crate::shard::entry::ShardChange;
 
 impl Rooms {
     /// Sends `letters`. `first` is the room change that they depend on, if any. It is proposed here, and must commit before the
@@ -46,15 +46,24 @@ impl Rooms {
 
 /// Builds the letters that notify absent members of a mention (XEP-0452). Each letter forwards the committed message. A crash of
 /// the home can lose the letters, but the message stays in the history.
-pub(super) fn to_mentioned(shard: &Shard, applied: &AppliedEntry) -> Vec<HomeOutput> {
-    let sections = applied.frame.iter().flat_map(|frame| &frame.sections);
-    let copies = sections.flat_map(|section| {
-        let room = shard.rooms.get(&section.room);
-        let messages = section.effects.iter().filter_map(|routed| match &routed.effect {
-            Effect::Send { what: What::Message { message, delayed: false }, .. } => Some(message),
-            _ => None,
-        });
-        messages.flat_map(move |message| room.map(|room| room.copies_for_mentioned(message)).unwrap_or_default())
-    });
-    copies.map(Box::new).map(HomeOutput::Letter).collect()
+pub(super) fn to_mentioned(home: &HomeContext, commit: &Commit) -> Vec<HomeOutput> {
+    let ShardChange::Room { room, origin, change } = commit.change else { return Vec::new() };
+    let Some(room) = home.shard.room(room) else { return Vec::new() };
+
+    let mut letters = Vec::new();
+    for routed in commit.applied.frame.iter().flat_map(|frame| &frame.sections).flat_map(|section| &section.effects) {
+        if let Effect::Send { what: What::Message { message, delayed: false }, .. } = &routed.effect {
+            letters.extend(room.copies_for_mentioned(message));
+            letters.extend(room.copies_of_retraction(change, message));
+        }
+    }
+
+    // The member's home checks its blocklist for the author, whom the room may hide. It then removes the element.
+    for Letter { message, .. } in &mut letters {
+        let is_local = message.head.to.as_ref().is_some_and(|to| !home.shared.directory.domains.is_remote(to));
+        if let Some(author) = origin.as_ref().filter(|_| is_local && home.has(Feature::AccountData)) {
+            message.payloads.push(Element::new("inviter", ns::INVITER).with("jid", author.session.jid.as_str()));
+        }
+    }
+    letters.into_iter().map(Box::new).map(HomeOutput::Letter).collect()
 }

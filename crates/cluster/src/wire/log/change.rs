@@ -340,6 +340,12 @@ fn encode_revisions(revisions: &[change::Retracted], level: u32) -> Vec<proto::R
         nick: message.nick.as_ref().map(Nick::to_string),
         occupant_id: message.occupant_id.as_ref().map(ToString::to_string),
         id: message.id.as_ref().map(ToString::to_string),
+        mentioned: message
+            .mentioned
+            .iter()
+            .filter(|_| Feature::LastingRetractions.exists_at(level))
+            .map(BareJid::to_string)
+            .collect(),
     };
     revisions.iter().filter(|_| Feature::WipedCorrections.exists_at(level)).map(encode).collect()
 }
@@ -350,6 +356,7 @@ fn decode_revision(message: proto::Retracted) -> change::Retracted {
         nick: message.nick.as_deref().map(Nick::from_stored),
         occupant_id: message.occupant_id.map(Into::into),
         id: message.id.map(Into::into),
+        mentioned: message.mentioned.iter().map(|member| BareJid::from_stored(member)).collect(),
     }
 }
 

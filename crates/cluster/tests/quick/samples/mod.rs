@@ -57,9 +57,21 @@ pub fn said(historic: bool) -> Said {
 }
 
 fn revisions() -> Vec<Retracted> {
-    let of_the_room = Retracted { stanza_id: "000000000000000712345678".into(), nick: None, occupant_id: None, id: None };
+    let of_the_room = Retracted {
+        stanza_id: "000000000000000712345678".into(),
+        nick: None,
+        occupant_id: None,
+        id: None,
+        mentioned: Vec::new(),
+    };
     vec![
-        Retracted { nick: Some(nick("Ann")), occupant_id: Some("a1".into()), id: Some("1".into()), ..of_the_room.clone() },
+        Retracted {
+            nick: Some(nick("Ann")),
+            occupant_id: Some("a1".into()),
+            id: Some("1".into()),
+            mentioned: vec![bare("gus@h")],
+            ..of_the_room.clone()
+        },
         of_the_room,
     ]
 }

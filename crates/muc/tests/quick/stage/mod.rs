@@ -226,6 +226,10 @@ impl Stage {
         let effects = self.room.apply_and_archive(&entry, &mut archived);
         archived.into_iter().for_each(|change| change.apply_to(&mut self.kept));
         self.send(&effects);
+
+        if let Some(Effect::Send { what: What::Message { message, .. }, .. }) = effects.first() {
+            self.room.copies_of_retraction(&entry.change, message).iter().for_each(|copy| self.deliver(copy));
+        }
     }
 
     fn send(&mut self, effects: &[Effect]) {
