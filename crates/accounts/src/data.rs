@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use conclave_xmpp::{BareJid, Encoded, Fragment, Jid};
 
+use crate::blocklist::Blocklist;
 use crate::fast::TokenSlots;
 use crate::features::archive::Preferences;
 use crate::features::last_activity::LastActivity;
@@ -25,7 +26,7 @@ pub struct AccountData {
     /// The subscription requests that the account has not answered, by sender.
     pub requests: SharedMap<BareJid, Encoded>,
     /// The blocklist.
-    pub blocked: SharedMap<Jid, ()>,
+    pub blocked: Blocklist,
     /// The apps that want pushes.
     pub pushes: SharedMap<PushTarget, PushRegistration>,
     /// The FAST tokens, by client. Since feature level 12.
@@ -146,6 +147,7 @@ impl AccountData {
     pub fn profile(&self) -> Profile {
         Profile {
             avatar: self.avatar_for(None).map(|avatar| avatar.hash.clone()),
+            blocklist: self.blocked.clone(),
             has_blocklist: !self.blocked.entries().is_empty(),
             push_sessions: self.pushes.entries().iter().filter_map(|(_, registration)| registration.session).collect(),
         }
@@ -158,6 +160,8 @@ impl AccountData {
 pub struct Profile {
     /// The hash of the avatar, if everybody may see it. The node adds it to the session's presence in rooms.
     pub avatar: Option<Arc<str>>,
+    /// The node applies it to what occupants of rooms send to the session alone. A home before 0.15.0 leaves it empty.
+    pub blocklist: Blocklist,
     /// Whether the account blocks anybody. If so, even its chat states must pass its home.
     pub has_blocklist: bool,
     /// The ids of the sessions that have enabled push.

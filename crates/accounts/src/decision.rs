@@ -171,7 +171,8 @@ impl Decision {
 
     /// See [`Envelope::except`].
     fn exceptions(&self, sender: &BareJid, to: &[Jid], content: &Content) -> Vec<Jid> {
-        let is_broadcast = matches!(content, Content::Presence(_) | Content::Unavailable(_) | Content::Event { .. });
+        let is_broadcast =
+            matches!(content, Content::Presence(_) | Content::Unavailable(_) | Content::Withdrawn | Content::Event { .. });
         let blocked = self.state.stored_data(sender).filter(|_| is_broadcast).into_iter().flat_map(AccountData::blocked_sessions);
         let is_receiver = |jid: &&Jid| to.iter().any(|to| (to.local(), to.domain()) == (jid.local(), jid.domain()));
         blocked.filter(is_receiver).cloned().collect()

@@ -2,7 +2,7 @@
 
 pub mod archive;
 pub mod avatar;
-pub(crate) mod blocking;
+pub mod blocking;
 pub(crate) mod bookmarks;
 pub mod caps;
 pub(crate) mod carbons;

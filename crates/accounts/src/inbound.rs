@@ -18,13 +18,17 @@ impl Decision {
         if self.is_from_deleted(envelope) && !matches!(content, Content::Unavailable(_)) {
             return;
         }
+        // A withdrawal matters only while the block lasts.
+        let is_about_block = matches!(content, Content::Withdrawn);
         // A blocked sender gets no answer to a probe, because `unsubscribed` would change its roster.
-        let to: Vec<&Jid> = envelope.to.iter().filter(|to| !self.state.blocks(&to.to_bare(), from)).collect();
+        let to: Vec<&Jid> = envelope.to.iter().filter(|to| self.state.blocks(&to.to_bare(), from) == is_about_block).collect();
         let first = self.steps.len();
         match content {
             Content::Presence(stanza) => presence::deliver(self, &to, Some(&from.to_bare()), stanza),
             Content::Unavailable(stanza) => presence::deliver(self, &to, None, stanza),
             Content::Probe => to.iter().for_each(|to| presence::answer_probe(self, &to.to_bare(), from)),
+            Content::Blocked => to.iter().for_each(|to| blocking::withdraw_presences(self, &to.to_bare(), &from.to_bare())),
+            Content::Withdrawn => presence::deliver(self, &to, None, &presence::plain(from, PresenceKind::Unavailable)),
             Content::ItemProbe(nodes) => {
                 to.iter().for_each(|to| pep::events::send_last_items(self, &to.to_bare(), from, Some(nodes)))
             }
@@ -77,9 +81,10 @@ impl Decision {
     pub fn inbound(&mut self, from: &Jid, to: &Jid, stanza: &Stanza, encoded: &Encoded) -> Result<(), StanzaError> {
         let account = to.to_bare();
         let exists = self.state.exists(&account, &*self.at.directory);
-        let is_blocked = [from].into_iter().chain(&blocking::inviter(stanza)).any(|from| self.state.blocks(&account, from))
+        let is_blocked = self.state.blocks_stanza(&account, from, stanza)
             && !is_servers_reply(from, to, stanza)
             && !planted::is(Bug::BlocklistIgnored);
+        let is_from_own_room = from.domain() != to.domain() && !self.at.directory.is_remote(from);
         match stanza {
             Stanza::Presence(request) if request.kind == PresenceKind::Subscribe && !exists => {
                 subscription::refuse(self, &account, &from.to_bare(), &unavailable());
@@ -87,6 +92,8 @@ impl Decision {
             Stanza::Presence(sent) if exists && subscription::is_one(sent) => {
                 subscription::inbound(self, &account, &from.to_bare(), sent.kind, Some(encoded).filter(|_| !is_blocked));
             }
+            // Anybody can name an author, so an error would tell whom the account blocks.
+            Stanza::Message(_) if is_blocked && !is_from_own_room && !self.state.blocks(&account, from) => {}
             _ if !exists || is_blocked => return undeliverable(stanza),
             Stanza::Message(message) => {
                 messages::file_received(self, from, to, message, encoded)?;

@@ -7,6 +7,7 @@
 
 #![warn(missing_docs)]
 
+mod blocklist;
 pub mod byte_rate;
 pub mod credentials;
 mod data;
@@ -29,6 +30,7 @@ pub mod sessions;
 mod shared_map;
 mod step;
 
+pub use blocklist::Blocklist;
 pub use credentials::{Account, AccountChange, AccountRefusal, AccountRequest, Accounts, Secret, Source};
 pub use data::{AccountData, DataChange, Profile};
 pub use decision::{AccountDirectory, Circumstances, Decision, disk_full};

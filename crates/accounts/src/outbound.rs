@@ -20,8 +20,7 @@ impl Decision {
         let account = session.jid.to_bare();
         let to = stanza.head().to.clone().unwrap_or_else(|| account.clone().into());
         if self.data(&account).blocks(&account, &to) && !subscription::cancels(stanza) {
-            let is_silent = matches!(stanza, Stanza::Message(message) if messages::is_transient(message));
-            return if is_silent { Ok(()) } else { Err(blocking::refusal()) };
+            return blocking::refuse(stanza);
         }
         match stanza {
             Stanza::Iq(iq) if account == to => match AccountIq::of(&session.jid, iq) {

@@ -46,6 +46,10 @@ pub enum Content {
     Unavailable(Encoded),
     /// Asks for the presences of the receivers (RFC 6121 §4.3).
     Probe,
+    /// The sender has blocked the receivers. Their homes answer with `Withdrawn`. Since feature level 15.
+    Blocked,
+    /// The receiver has blocked the sender, a session that it saw. It gets an unavailable presence. Since feature level 15.
+    Withdrawn,
     /// Asks for the last items of these PEP nodes, one name a line.
     ItemProbe(Arc<str>),
     /// A notification from a PEP node.
@@ -66,7 +70,7 @@ impl Envelope {
             Content::Stanza(stanza) | Content::Presence(stanza) | Content::Unavailable(stanza) => stanza.rest.len(),
             Content::Event { node, stanza, .. } => node.len() + stanza.rest.len(),
             Content::ItemProbe(nodes) => nodes.len(),
-            Content::Probe => 0,
+            Content::Probe | Content::Blocked | Content::Withdrawn => 0,
         };
         content
             + self.to.iter().chain(&self.except).chain([&self.from]).map(|jid| FIELD_BYTES + jid.as_str().len()).sum::<usize>()

@@ -130,6 +130,9 @@ impl Decision {
             // An error would make the room remove the user, who blocks only one occupant.
             return if has_joined { Ok(()) } else { undeliverable(stanza) };
         }
+        if self.state.blocks_stanza(&to.to_bare(), from, stanza) {
+            return Ok(());
+        }
         // The session has changed its nick (XEP-0045 §7.6).
         if has_status(stanza, "303") && has_status(stanza, "110") {
             self.change_session(&bound.session, |state| state.directed.retain(|seat| seat != from));
@@ -150,6 +153,8 @@ impl Decision {
             Content::Probe => presence::plain(&envelope.from.to_bare(), PresenceKind::Probe),
             // The other server asks the client for its caps, and sends the items by itself.
             Content::ItemProbe(_) => return,
+            // XMPP has no stanza for these.
+            Content::Blocked | Content::Withdrawn => return,
         };
         envelope.to.iter().for_each(|to| self.send(from_ref(gateway), Delivery::Refusable(to.clone()), &stanza));
     }

@@ -97,9 +97,10 @@ impl AccountStep {
                 AccountStep::Send(to, _, stanza) => {
                     stanza.rest.len() + to.iter().map(|to| FIELD_BYTES + to.jid.as_str().len()).sum::<usize>()
                 }
-                AccountStep::Post(_, probe @ Envelope { content: Content::Probe | Content::ItemProbe(_), .. }) => {
-                    probe.bytes() + probe.to.len() * ANSWER_BYTES
-                }
+                AccountStep::Post(
+                    _,
+                    probe @ Envelope { content: Content::Probe | Content::ItemProbe(_) | Content::Blocked, .. },
+                ) => probe.bytes() + probe.to.len() * ANSWER_BYTES,
                 AccountStep::Post(_, envelope) => envelope.bytes(),
                 AccountStep::State(.., state) => state.bytes(),
                 AccountStep::Data(_, DataChange::Push((service, node), Some(push))) => {

@@ -12,7 +12,7 @@ use std::sync::{Arc, OnceLock};
 use bytes::Bytes;
 use conclave_accounts::Delivery;
 use conclave_muc::{Audience, Effect, SeatChange, View, What};
-use conclave_xmpp::{BareJid, Encoded, Nick, StanzaName, Timestamp};
+use conclave_xmpp::{BareJid, Encoded, Jid, Nick, StanzaName, Timestamp};
 
 use crate::delivery::answer::Answer;
 use crate::delivery::frame::{Direct, Frame, Routed};
@@ -97,6 +97,8 @@ pub enum RoomEvent {
         views: Views,
         /// The receiver's node, if the stanza is for one session only.
         only: Option<u32>,
+        /// See [`What::sender`].
+        sender: Vec<Jid>,
     },
 }
 
@@ -179,6 +181,7 @@ fn events(effects: &[Routed]) -> Vec<RoomEvent> {
                 shown_nick: what.shown_nick().cloned(),
                 views: Views::of(what, views),
                 only,
+                sender: what.sender().to_vec(),
             }),
             Effect::List { to, list } => {
                 let send = |stanza| RoomEvent::Send {
@@ -186,6 +189,7 @@ fn events(effects: &[Routed]) -> Vec<RoomEvent> {
                     shown_nick: None,
                     views: Views::Same(stanza),
                     only,
+                    sender: Vec::new(),
                 };
                 views.iter().for_each(|view| events.extend(list.stanzas(view).map(send)));
             }

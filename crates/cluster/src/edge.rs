@@ -2,6 +2,7 @@
 //! are answered. It applies the home's frames to its seats, and sends their stanzas to the sessions.
 
 mod astray;
+mod blocking;
 pub mod driver;
 mod fan_out;
 mod replies;
@@ -265,7 +266,7 @@ impl<H: Clone> Edge<H> {
         let unwanted = reply.filter(|reply| !reply.is_wanted);
         for (room, parts) in &frame.sections {
             let parts = parts.iter().filter(|part| unwanted.is_none_or(|reply| reply.in_room(part).is_none()));
-            self.deliver_room(room, parts, frame.index.is_some(), sessions);
+            self.deliver_room(room, parts, frame.index.is_some(), sessions, out);
         }
 
         if unseated {
@@ -364,7 +365,9 @@ impl<H: Clone> Edge<H> {
 
         match (&mut verdict, request) {
             (Verdict::CaughtUp { upto, stanzas }, Some(request)) => {
-                sessions.find(&request.session).iter().for_each(|handle| sessions.caught_up(handle, std::mem::take(stanzas)));
+                if let Some(handle) = sessions.find(&request.session) {
+                    sessions.caught_up(&handle, blocking::unblocked(std::mem::take(stanzas), &handle, sessions));
+                }
                 self.nothing_until(*upto, out);
             }
             (Verdict::Reply(reply), Some(request)) => replies::relay(&request, reply, sessions),

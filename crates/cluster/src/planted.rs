@@ -28,6 +28,10 @@ switch::bugs! {
         EpochCheckOff = "epoch-check-off",
         /// Planted bug: the home answers without a barrier, although it may no longer be the leader.
         BarrierOff = "barrier-off",
+        /// Planted bug: an edge delivers what a blocked occupant sends to one session.
+        BlockedOccupantHeard = "blocked-occupant-heard",
+        /// Planted bug: a session that moves catches up on the private messages of a blocked occupant.
+        BlockedOccupantReplayed = "blocked-occupant-replayed",
         /// Planted bug: the home sends answers and refusals without waiting for earlier proposals to commit.
         RefusalOvertakes = "refusal-overtakes",
         /// Planted bug: the home decides a retried request again, although it is already in the log.

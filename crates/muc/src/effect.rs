@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use compact_str::CompactString;
-use conclave_xmpp::{Attachment, BareJid, Encoded, Fragment, FullJid, Nick, Session, Timestamp};
+use conclave_xmpp::{Attachment, BareJid, Encoded, Fragment, FullJid, Jid, Nick, Session, Timestamp};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Actor, Destruction, Private};
@@ -138,6 +138,15 @@ pub enum What {
         private: Box<Private>,
         /// The occupant id of the sender (XEP-0421).
         occupant_id: Arc<str>,
+        /// See [`What::sender`].
+        sender: Vec<Jid>,
+    },
+    /// An already encoded stanza that a user sends to single occupants, such as an IQ or a decline.
+    Relayed {
+        /// The stanza.
+        stanza: Encoded,
+        /// See [`What::sender`].
+        sender: Vec<Jid>,
     },
     /// Announces a change of affiliation for an account that is not in the room.
     Notice {
@@ -166,7 +175,7 @@ pub enum What {
         /// The `id` of the IQ request that is answered.
         id: CompactString,
     },
-    /// An already encoded stanza that is the same in every view, such as a reply or a relayed IQ.
+    /// An already encoded stanza that is the same in every view, such as a reply.
     Stanza(Encoded),
 }
 

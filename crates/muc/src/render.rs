@@ -34,6 +34,14 @@ impl What {
         }
     }
 
+    /// The addresses by which a receiver can block the sender (XEP-0191). Empty for broadcasts and for the room's own stanzas.
+    pub fn sender(&self) -> &[Jid] {
+        match self {
+            What::Private { sender, .. } | What::Relayed { sender, .. } => sender,
+            _ => &[],
+        }
+    }
+
     /// Encodes the stanza for one view, without its `to`.
     pub fn encode(&self, view: View) -> Encoded {
         self.encode_with(NamedVersions::default(), view)
@@ -63,7 +71,7 @@ impl What {
                 writer(StanzaName::Message, room.as_str()).attribute("type", "groupchat").element(&subject).finish()
             }
             What::Subject { set: Some(message), .. } => groupchat(message, true),
-            What::Private { room, private, occupant_id } => private_message(room, private, occupant_id),
+            What::Private { room, private, occupant_id, .. } => private_message(room, private, occupant_id),
             What::Notice { room, jid, affiliation, status, reason } => {
                 let item = Element::new("item", ns::MUC_USER)
                     .with("jid", jid.as_str())
@@ -79,7 +87,7 @@ impl What {
             What::Result { room, id } => {
                 writer(StanzaName::Iq, room.as_str()).attribute("id", id).attribute("type", "result").finish()
             }
-            What::Stanza(stanza) => stanza.clone(),
+            What::Stanza(stanza) | What::Relayed { stanza, .. } => stanza.clone(),
         }
     }
 }

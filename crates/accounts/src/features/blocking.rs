@@ -1,12 +1,15 @@
-//! The blocking command (XEP-0191). It does not apply inside rooms.
+//! The blocking command (XEP-0191). [`crate::Blocklist`] says whom the list matches.
 
 use std::collections::BTreeSet;
 
 use conclave_xmpp::element::escaped_len;
-use conclave_xmpp::{BareJid, Condition, Element, ErrorKind, Jid, Limit, PresenceKind, Stanza, StanzaError, ns};
+use conclave_xmpp::{
+    BareJid, Condition, Element, Encoded, ErrorKind, Feature, Jid, Limit, PresenceKind, Stanza, StanzaError, ns,
+};
 
 use super::subscription::Subscription;
-use super::{AccountFeature, bad_request, check_name, jid_of, presence, subscription};
+use super::{AccountFeature, bad_request, check_name, jid_of, messages, presence, subscription};
+use crate::blocklist::sender_of;
 use crate::query::AccountQuery;
 use crate::{AccountData, AccountIq, BoundSession, BoundSessions, Content, Decision, Delivery, QueryOutcome};
 
@@ -22,25 +25,20 @@ pub(super) const FEATURE: AccountFeature = AccountFeature {
 const ENTRIES: Limit = Limit::items("a blocklist", 1000, "addresses");
 const BLOCKLIST: Limit = Limit::xml_bytes("a blocklist", 128 * 1024);
 
-/// §3.3: the error for a stanza to a blocked address.
-pub(crate) fn refusal() -> StanzaError {
-    let error = StanzaError::new(Condition::NotAcceptable).kind(ErrorKind::Cancel).text("you have blocked this address");
-    error.detail(Element::new("blocked", "urn:xmpp:blocking:errors"))
-}
+/// §3.3: refuses a stanza to a blocked address. A chat state is dropped in silence, because clients would show an error for each.
+pub fn refuse(stanza: &Stanza) -> Result<(), StanzaError> {
+    if matches!(stanza, Stanza::Message(message) if messages::is_transient(message)) {
+        return Ok(());
+    }
 
-/// The user who sent an invitation through a room.
-pub(crate) fn inviter(stanza: &Stanza) -> Option<Jid> {
-    jid_of(stanza.payloads().iter().find(|payload| payload.is("inviter", ns::INVITER))?).ok()
+    let error = StanzaError::new(Condition::NotAcceptable).kind(ErrorKind::Cancel).text("you have blocked this address");
+    Err(error.detail(Element::new("blocked", "urn:xmpp:blocking:errors")))
 }
 
 impl AccountData {
-    /// Whether the blocklist of `account` matches `jid` (§6). It never matches the account itself.
+    /// Whether `account` blocks `jid`.
     pub(crate) fn blocks(&self, account: &BareJid, jid: &Jid) -> bool {
-        if self.blocked.entries().is_empty() {
-            return false;
-        }
-        let (bare, domain) = (jid.to_bare(), BareJid::from_stored(jid.domain()));
-        bare != *account && [jid, &bare, &domain].into_iter().any(|pattern| self.blocked.get(pattern).is_some())
+        self.blocked.blocks(account, [jid])
     }
 
     /// The full JIDs in the blocklist.
@@ -58,6 +56,21 @@ impl BoundSessions {
     /// Whether `account` blocks `jid`.
     pub fn blocks(&self, account: &BareJid, jid: &Jid) -> bool {
         self.stored_data(account).is_some_and(|data| data.blocks(account, jid))
+    }
+
+    /// Whether `account` blocks `from`, or the person for whom `from` relays the stanza.
+    pub(crate) fn blocks_stanza(&self, account: &BareJid, from: &Jid, stanza: &Stanza) -> bool {
+        self.stored_data(account).is_some_and(|data| data.blocked.blocks(account, &sender_of(from, stanza)))
+    }
+
+    /// Like `blocks_stanza`, for a message that was stored earlier.
+    pub(crate) fn blocks_stored(&self, account: &BareJid, message: &Encoded) -> bool {
+        if self.stored_data(account).is_none_or(|data| data.blocked.entries().is_empty()) {
+            return false;
+        }
+
+        let Ok(stanza) = Stanza::from_text(&message.for_receiver(account.as_str())) else { return false };
+        stanza.head().from.as_ref().is_some_and(|from| self.blocks_stanza(account, from, &stanza))
     }
 }
 
@@ -117,9 +130,17 @@ fn cut_off(decision: &mut Decision, account: &BareJid, after: &AccountData) {
         jid.local().is_some() && jid.domain() == account.domain() && is_blocked(jid) && !before.blocks(account, jid)
     });
     let contacts = blocked_only_in(after, &before, account, |subscription| subscription.to);
-    for contact in BTreeSet::from_iter(contacts.iter().chain(users)) {
+    let seen = BTreeSet::from_iter(contacts.iter().chain(users));
+    for contact in &seen {
         decision.send(&available, Delivery::Account, &presence::plain(contact, PresenceKind::Unavailable));
     }
+
+    // Many clients ignore a presence from the bare JID, and only the contact's home knows the resources.
+    if decision.has(Feature::BlockingInRooms) && !available.is_empty() {
+        let local = seen.into_iter().filter(|jid| jid.resource().is_none() && jid.domain() == account.domain());
+        decision.post(account, local.cloned(), &Content::Blocked);
+    }
+
     for session in decision.sessions(account, |_| true) {
         let mut directed = Vec::new();
         decision.change_session(&session, |state| directed.extend(state.directed.extract_if(.., |to| is_blocked(to))));
@@ -127,7 +148,20 @@ fn cut_off(decision: &mut Decision, account: &BareJid, after: &AccountData) {
     }
 }
 
-/// §3.4: the account and those who were blocked `before` exchange their presences again.
+/// Answers [`Content::Blocked`] with the sessions of `account` that `blocker` sees.
+pub(crate) fn withdraw_presences(decision: &mut Decision, account: &BareJid, blocker: &BareJid) {
+    let is_subscribed = decision.data(account).subscription(blocker).from;
+    let is_seen = |bound: &BoundSession| {
+        bound.is(|state| (is_subscribed && state.presence.is_some()) || state.directed.iter().any(|to| to.to_bare() == *blocker))
+    };
+
+    for session in decision.sessions(account, is_seen) {
+        decision.post(&session.jid, [blocker.clone().into()], &Content::Withdrawn);
+    }
+}
+
+/// §3.4: the account and those who were blocked `before` exchange their presences and their last PEP items again. The account also
+/// gets their unanswered subscription requests.
 fn reconnect(decision: &mut Decision, account: &BareJid, before: &AccountData) {
     let after = decision.data(account);
     let contacts: BTreeSet<BareJid> =
@@ -135,7 +169,21 @@ fn reconnect(decision: &mut Decision, account: &BareJid, before: &AccountData) {
     for subscriber in &blocked_only_in(before, &after, account, |subscription| subscription.from) {
         subscription::welcome(decision, account, subscriber);
     }
-    for session in decision.sessions(account, BoundSession::is_available) {
-        presence::probe(decision, &session, |contact| contacts.contains(contact));
+
+    // Events and requests come from the bare JID, so the block of a single session has not stopped them.
+    let is_unblocked = |contact: &BareJid| before.blocks(account, contact) && !after.blocks(account, contact);
+    let available = decision.sessions(account, BoundSession::is_available);
+    for session in &available {
+        presence::probe(decision, session, |contact| contacts.contains(contact));
+
+        let state = decision.state.get(session).and_then(|bound| bound.state.clone()).unwrap_or_default();
+        if !state.wanted.is_empty() {
+            let publishers = contacts.iter().filter(|contact| is_unblocked(contact)).cloned().map(Jid::from);
+            decision.post(&session.jid, publishers, &Content::ItemProbe(state.wanted.clone()));
+        }
+    }
+
+    for (_, request) in after.requests.entries().iter().filter(|(contact, _)| is_unblocked(contact)) {
+        decision.send(&available, Delivery::Account, request);
     }
 }

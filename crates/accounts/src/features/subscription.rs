@@ -133,7 +133,7 @@ pub(crate) fn inbound(
     let (after, is_delivered) = after_receiving(kind, before);
     if after.1
         && !before.1
-        && let Err(error) = check_request(decision, &data)
+        && let Err(error) = admit_request(decision, account)
     {
         return refuse(decision, account, contact, &error);
     }
@@ -156,6 +156,19 @@ pub(crate) fn inbound(
     } else if before.0.from && !after.0.from {
         presence::hide_from(decision, account, contact);
     }
+}
+
+/// A blocked sender's request gives way to a new one, because the user can neither see nor answer it.
+fn admit_request(decision: &mut Decision, account: &BareJid) -> Result<(), StanzaError> {
+    let data = decision.data(account);
+    let requests = data.requests.entries();
+    if requests.len() >= REQUESTS_MAX
+        && let Some((blocked, _)) = requests.iter().find(|(sender, _)| data.blocks(account, sender))
+    {
+        decision.change(account, DataChange::Request(blocked.clone(), None));
+    }
+
+    check_request(decision, &decision.data(account))
 }
 
 pub(super) fn check_request(decision: &Decision, data: &AccountData) -> Result<(), StanzaError> {

@@ -6,9 +6,24 @@ use conclave_accounts::features::export::ExportPage;
 use conclave_accounts::files::FileRecord;
 use conclave_muc::{Letter, Listing, RoomPage};
 use conclave_xmpp::backlog::Outgoing;
-use conclave_xmpp::{BareJid, Encoded, Fragment, Session, Timestamp};
+use conclave_xmpp::{BareJid, Encoded, Fragment, Jid, Session, Timestamp};
 
 use crate::gateway::takeover::RemotePage;
+
+/// A stanza that a session has missed while it moved.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct Replayed {
+    /// The stanza.
+    pub stanza: Outgoing,
+    /// See [`conclave_muc::What::sender`].
+    pub sender: Vec<Jid>,
+}
+
+impl From<Outgoing> for Replayed {
+    fn from(stanza: Outgoing) -> Replayed {
+        Replayed { stanza, sender: Vec::new() }
+    }
+}
 
 /// The answer to one request of one session.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -68,7 +83,7 @@ pub enum Verdict {
         /// The log index up to which the edge has received all frames that concern it.
         upto: u64,
         /// The stanzas sent to the session after its snapshot was made, up to the index `upto`.
-        stanzas: Vec<Outgoing>,
+        stanzas: Vec<Replayed>,
     },
     /// Some stanzas of the session are permanently lost, so it cannot continue. A resumed session has moved nevertheless.
     Missed,

@@ -255,7 +255,12 @@ impl Frame {
             Direct::Spliced(spliced) => size_of::<Direct>() + spliced.stanza.rest.len() + size_of_val(&spliced.to[..]),
             Direct::Profile(..) | Direct::Replaced(_) | Direct::Ended(_) | Direct::Moved { .. } => EFFECT_BYTES,
         };
-        size_of::<Frame>() + effects + self.direct.iter().map(direct).sum::<usize>()
+        // The sessions of an account share one blocklist.
+        let blocklist = self.direct.iter().find_map(|direct| match direct {
+            Direct::Profile(_, profile) => Some(size_of_val(profile.blocklist.entries())),
+            _ => None,
+        });
+        size_of::<Frame>() + effects + blocklist.unwrap_or(0) + self.direct.iter().map(direct).sum::<usize>()
     }
 
     /// What the frame's lists add to its weight when it is encoded for an edge.
@@ -302,7 +307,7 @@ fn said(effect: &Effect) -> usize {
         Effect::Send { what: What::Message { message, .. }, .. } => message.content.as_str().len(),
         Effect::Send { what: What::Private { private, .. }, .. } => private.content.as_str().len(),
         Effect::Send { what: What::Presence(shown), .. } => shown.presence.as_str().len(),
-        Effect::Send { what: What::Stanza(stanza), .. } => stanza.rest.len(),
+        Effect::Send { what: What::Stanza(stanza) | What::Relayed { stanza, .. }, .. } => stanza.rest.len(),
         Effect::List { list: StanzaList::History(messages), .. } => size_of_val(&**messages),
         Effect::List { list: StanzaList::Occupants(list), .. } => size_of::<BareJid>() * list.wearers(),
         Effect::Send { .. } | Effect::Seat(_) => 0,

@@ -6,7 +6,7 @@ use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{BareJid, Encoded, Session, StanzaName};
 
 use super::replies::Reply;
-use super::{Bounce, Edge, EdgeOutput, Sessions, Undelivered};
+use super::{Bounce, Edge, EdgeOutput, Sessions, Undelivered, blocking};
 use crate::delivery::frame::{Direct, Spliced};
 use crate::delivery::{RoomEvent, Views};
 
@@ -81,6 +81,7 @@ impl<H: Clone> Edge<H> {
         parts: impl Iterator<Item = &'a RoomEvent>,
         logged: bool,
         sessions: &impl Sessions<Handle = H>,
+        out: &mut Vec<EdgeOutput>,
     ) {
         let mut seats = self.rooms.remove(room).unwrap_or_default();
         for part in parts {
@@ -105,6 +106,9 @@ impl<H: Clone> Edge<H> {
                 }
                 // Skip a stanza for a single session that was on another node when the frame was made.
                 RoomEvent::Send { only: Some(node), .. } if *node != self.node => {}
+                RoomEvent::Send { to, views: Views::Same(stanza), sender, .. } if !sender.is_empty() => {
+                    blocking::relay(stanza, sender, to, &seats, sessions, out);
+                }
                 RoomEvent::Send { to, shown_nick, views, .. } => {
                     if let Audience::Session(session) = to
                         && seats.get(session).is_none()

@@ -2,7 +2,7 @@
 
 use conclave_accounts::Profile;
 use conclave_xmpp::backlog::{Amount, Outgoing};
-use conclave_xmpp::{BareJid, Encoded, Nick, Session, Stanza};
+use conclave_xmpp::{BareJid, Encoded, Jid, Nick, Session, Stanza};
 
 /// The sessions of this node. The node or the simulation implements this.
 pub trait Sessions {
@@ -34,6 +34,11 @@ pub trait Sessions {
 
     /// Notes the profile of the session's account.
     fn note_profile(&self, _session: &Self::Handle, _profile: &Profile) {}
+
+    /// Whether the blocklist in the session's profile matches any of a sender's addresses.
+    fn blocks(&self, _session: &Self::Handle, _sender: &[Jid]) -> bool {
+        false
+    }
 
     /// Whether a reply of this size fits into the session's queue. If not, the edge refuses the request.
     fn takes_reply(&self, _to: &Self::Handle, _reply: Amount) -> bool {

@@ -82,6 +82,11 @@ pub fn way_back(context: &BounceContext, session: Session, text: &[u8], why: Und
         return remote::way_back(context, &stanza, remote_receiver.is_some(), why);
     }
     let (sender, error) = bounced(stanza, why)?;
+    if matches!(error, Stanza::Iq(_)) && sender.domain() == context.service_domain.domain() {
+        // Only the room's home knows which session has sent an occupant's IQ.
+        let from = context.service_domain.with_resource("node").ok()?;
+        return Some(WayBack { from, at: sender.to_bare(), kind: RequestKind::Room(sender.to_bare(), error.into()) });
+    }
     Some(WayBack { from: session.jid, at: sender.to_bare(), kind: RequestKind::DirectStanza(Jid::from(sender), error) })
 }
 

@@ -10,6 +10,7 @@ use conclave_xmpp::{Attachment, BareJid, Session, TieBreaker};
 
 use super::repeats::Holder;
 use super::{AppliedEntry, Shard};
+use crate::delivery::answer::Replayed;
 use crate::delivery::frame::{Direct, Frame, Routed};
 use crate::planted::{self, Bug};
 
@@ -64,10 +65,10 @@ impl Shard {
     /// `<delay/>` with the time of its entry. Returns `None` if the ring does not reach back to `after`, or if the stanzas
     /// are too many.
     pub fn said_to(&self, session: &Session, after: u64) -> Option<Vec<Outgoing>> {
-        self.replay(session, after, true)
+        Some(self.replay(session, after, true)?.into_iter().map(|replayed| replayed.stanza).collect())
     }
 
-    pub(crate) fn replay(&self, session: &Session, after: u64, is_dated: bool) -> Option<Vec<Outgoing>> {
+    pub(crate) fn replay(&self, session: &Session, after: u64, is_dated: bool) -> Option<Vec<Replayed>> {
         if !self.ring.covers(session, after) {
             return None;
         }
@@ -102,11 +103,11 @@ impl Shard {
             }
             let whole = if Direct::are_copies(&frame.direct) { Outgoing::Copy } else { Outgoing::Whole };
             said.extend(frame.direct.iter().filter_map(|direct| match direct {
-                Direct::Stanza { session: to, bytes, .. } if to == session => Some(whole(bytes.clone().into())),
-                Direct::Spliced(spliced) if spliced.is_for(session) => Some(spliced.for_session(session)),
+                Direct::Stanza { session: to, bytes, .. } if to == session => Some(Replayed::from(whole(bytes.clone().into()))),
+                Direct::Spliced(spliced) if spliced.is_for(session) => Some(spliced.for_session(session).into()),
                 _ => None,
             }));
-            for stanza in &mut said[earlier..] {
+            for Replayed { stanza, .. } in &mut said[earlier..] {
                 if is_dated && let Some(delayed) = stanza.delayed(session.jid.domain(), ties.stamp(frame.time)) {
                     *stanza = delayed;
                 }
@@ -147,15 +148,17 @@ fn seat_of(session: &Session, seated: &Seated) -> Seats<()> {
 
 /// Replays an effect for one session, as an edge would. Updates the session's seat in `seats`, and adds the stanzas for the
 /// session to `said`.
-fn follow(session: &Session, seats: &mut Seats<()>, routed: &Routed, said: &mut Vec<Outgoing>) {
+fn follow(session: &Session, seats: &mut Seats<()>, routed: &Routed, said: &mut Vec<Replayed>) {
     match &routed.effect {
         Effect::Seat(change) => seats.apply(change, |taken| (taken == session).then_some(())),
         Effect::Send { to: Audience::Session(to), what } if to == session && seats.get(session).is_none() => {
-            said.extend(routed.only.map(|_| Outgoing::Stanza(what.encode(View::Plain))));
+            said.extend(routed.only.map(|_| Replayed::from(Outgoing::Stanza(what.encode(View::Plain)))));
         }
-        Effect::List { to, list } => {
-            seats.each(&Audience::Session(to.clone()), None, |(), view| said.extend(list.stanzas(view).map(Outgoing::Stanza)))
-        }
-        Effect::Send { to, what } => seats.each(to, what.shown_nick(), |(), view| said.push(Outgoing::Stanza(what.encode(view)))),
+        Effect::List { to, list } => seats.each(&Audience::Session(to.clone()), None, |(), view| {
+            said.extend(list.stanzas(view).map(Outgoing::Stanza).map(Replayed::from))
+        }),
+        Effect::Send { to, what } => seats.each(to, what.shown_nick(), |(), view| {
+            said.push(Replayed { stanza: Outgoing::Stanza(what.encode(view)), sender: what.sender().to_vec() })
+        }),
     }
 }

@@ -141,6 +141,8 @@ fn encode_envelope(envelope: &Envelope, stanzas: &mut Stanzas) -> proto::Envelop
         Content::Presence(stanza) => To::Presence(stanzas.position(stanza)),
         Content::Unavailable(stanza) => To::Unavailable(stanzas.position(stanza)),
         Content::Probe => To::Probe(Nothing {}),
+        Content::Blocked => To::Blocked(Nothing {}),
+        Content::Withdrawn => To::Withdrawn(Nothing {}),
         Content::ItemProbe(nodes) => To::ItemProbe(nodes.to_string()),
         Content::Event { node, is_explicit, stanza } => {
             To::Event(proto::Event { node: node.to_string(), is_explicit: *is_explicit, stanza: stanzas.position(stanza) })
@@ -160,6 +162,8 @@ fn decode_envelope(envelope: proto::Envelope, stanzas: &[Encoded]) -> Decoded<En
         From::Presence(stanza) => Content::Presence(at(stanzas, stanza)?),
         From::Unavailable(stanza) => Content::Unavailable(at(stanzas, stanza)?),
         From::Probe(_) => Content::Probe,
+        From::Blocked(_) => Content::Blocked,
+        From::Withdrawn(_) => Content::Withdrawn,
         From::ItemProbe(nodes) => Content::ItemProbe(nodes.into()),
         From::Event(proto::Event { node, is_explicit, stanza }) => {
             Content::Event { node: node.into(), is_explicit, stanza: at(stanzas, stanza)? }

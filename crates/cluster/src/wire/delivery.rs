@@ -2,6 +2,7 @@
 
 mod accounts;
 mod answers;
+mod blocking;
 mod letters;
 mod listings;
 mod parts;
@@ -15,6 +16,7 @@ use conclave_xmpp::{
 use prost::Message;
 use prost::encoding::{WireType, encode_key, encode_varint};
 
+use self::blocking::PreviousBlocklist;
 use crate::delivery::frame::Direct;
 use crate::delivery::request::{Request, RequestKind, Resume, Search, WhichSessions};
 use crate::delivery::{EncodedFrame, RoomEvent, SharedFrame};
@@ -215,11 +217,12 @@ pub(crate) fn encode_frame(frame: &EncodedFrame, node: Option<u32>) -> Vec<u8> {
         room: room.to_string(),
         parts: parts.iter().filter(goes).map(encode_event).collect(),
     });
+    let mut previous = PreviousBlocklist::default();
     proto::Frame {
         index: frame.index,
         time_ms: frame.time.0,
         sections: sections.collect(),
-        direct: frame.direct.iter().map(encode_direct).collect(),
+        direct: frame.direct.iter().map(|direct| encode_direct(direct, &mut previous)).collect(),
         answers: frame.answers.iter().map(encode_answer).collect(),
         unseated: frame.unseated.map(|edge| edge.attachment().0),
     }
@@ -231,11 +234,12 @@ fn decode_frame(frame: proto::Frame) -> Decoded<EncodedFrame> {
         let parts = section.parts.into_iter().map(decode_event).collect::<Decoded<_>>()?;
         Ok((BareJid::from_stored(&section.room), parts))
     };
+    let mut previous = PreviousBlocklist::default();
     Ok(EncodedFrame {
         index: frame.index,
         time: Timestamp(frame.time_ms),
         sections: frame.sections.into_iter().map(room).collect::<Decoded<_>>()?,
-        direct: frame.direct.into_iter().map(decode_direct).collect::<Decoded<_>>()?,
+        direct: frame.direct.into_iter().map(|direct| decode_direct(direct, &mut previous)).collect::<Decoded<_>>()?,
         answers: frame.answers.into_iter().map(decode_answer).collect(),
         unseated: frame.unseated.map(|edge| Incarnation::of(Attachment(edge))),
     })
@@ -249,7 +253,7 @@ fn name(name: StanzaName) -> proto::StanzaName {
     }
 }
 
-fn encode_direct(direct: &Direct) -> proto::Direct {
+fn encode_direct(direct: &Direct, previous: &mut PreviousBlocklist) -> proto::Direct {
     let to = |to| proto::Direct { session: Some(session(to)), ..proto::Direct::default() };
     match direct {
         Direct::Stanza { session, node, bytes } => {
@@ -258,9 +262,10 @@ fn encode_direct(direct: &Direct) -> proto::Direct {
         Direct::Spliced(spliced) => {
             proto::Direct { spliced: Some(accounts::encode_spliced(spliced)), ..proto::Direct::default() }
         }
-        Direct::Profile(session, Profile { avatar, has_blocklist, push_sessions }) => {
+        Direct::Profile(session, Profile { avatar, blocklist, has_blocklist, push_sessions }) => {
             let profile = proto::Profile {
                 avatar: avatar.as_deref().map(str::to_owned),
+                blocklist: previous.encode(blocklist),
                 has_blocklist: *has_blocklist,
                 push_sessions: push_sessions.clone(),
             };
@@ -272,13 +277,14 @@ fn encode_direct(direct: &Direct) -> proto::Direct {
     }
 }
 
-fn decode_direct(direct: proto::Direct) -> Decoded<Direct> {
+fn decode_direct(direct: proto::Direct, previous: &mut PreviousBlocklist) -> Decoded<Direct> {
     if let Some(spliced) = direct.spliced {
         return accounts::decode_spliced(spliced).map(Direct::Spliced);
     }
     let session = read_session(direct.session)?;
-    if let Some(proto::Profile { avatar, has_blocklist, push_sessions }) = direct.profile {
-        return Ok(Direct::Profile(session, Profile { avatar: avatar.map(Arc::from), has_blocklist, push_sessions }));
+    if let Some(proto::Profile { avatar, blocklist, has_blocklist, push_sessions }) = direct.profile {
+        let blocklist = previous.decode(blocklist.as_ref());
+        return Ok(Direct::Profile(session, Profile { avatar: avatar.map(Arc::from), blocklist, has_blocklist, push_sessions }));
     }
     Ok(match (direct.stanza, direct.moves) {
         (Some(bytes), _) => Direct::Stanza { session, node: direct.node, bytes: bytes.into() },

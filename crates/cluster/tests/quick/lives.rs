@@ -207,7 +207,7 @@ fn taken(who: &str) -> RoomEvent {
 
 fn said(text: &str) -> RoomEvent {
     let stanza = StanzaWriter::new(StanzaName::Message).attribute("id", text).finish();
-    RoomEvent::Send { to: Audience::Everyone, shown_nick: None, views: Views::Same(stanza), only: None }
+    RoomEvent::Send { to: Audience::Everyone, shown_nick: None, views: Views::Same(stanza), only: None, sender: Vec::new() }
 }
 
 fn frame(index: u64, parts: Vec<RoomEvent>) -> EncodedFrame {

@@ -51,7 +51,8 @@ pub(crate) fn decide(
         .attribute_some("id", stanza.head.id.as_deref())
         .element(&Element::new("x", ns::MUC_USER).with_child(declined))
         .finish();
-    Ok(Outcome::Send(vec![Effect::Send { to: Audience::Sessions(sessions.into()), what: What::Stanza(told) }]))
+    let what = What::Relayed { stanza: told, sender: vec![request.session.jid.clone().into(), room.jid().clone().into()] };
+    Ok(Outcome::Send(vec![Effect::Send { to: Audience::Sessions(sessions.into()), what }]))
 }
 
 /// §7.8.2: tells the inviters that the invitee's server has returned an invitation. Only the error's condition passes, because

@@ -2,8 +2,8 @@
 //! self-ping itself.
 
 use conclave_xmpp::{
-    BareJid, Condition, Encoded, FullJid, Iq, IqKind, Nick, Session, Stanza, StanzaError, StanzaName, StanzaWriter, keyed_hash,
-    ns,
+    BareJid, Condition, Encoded, FullJid, Iq, IqKind, Jid, Nick, Session, Stanza, StanzaError, StanzaName, StanzaWriter,
+    keyed_hash, ns,
 };
 
 use crate::features::{disco, remote_replies};
@@ -56,6 +56,8 @@ fn question(room: &Room, (existing, sender): (&Existing, &Occupant), iq: &Iq, as
         asker: asker.clone(),
         asked: asked.clone(),
         stanza: relayed(room, sender, iq, &id),
+        // A blocked IQ gets an error. If the real JID counted at a moderator, that error could tell who the moderator is.
+        sender: room.public_addresses(&sender.nick),
         id,
         unanswered: Stanza::Iq(iq.clone()).error_reply(&StanzaError::new(Condition::RecipientUnavailable)),
     }
@@ -102,6 +104,8 @@ pub struct RelayedIq {
     pub id: String,
     /// The IQ, as the recipient gets it.
     pub stanza: Encoded,
+    /// The addresses by which the recipient can block the sender.
+    pub sender: Vec<Jid>,
     /// The error for the sender if the recipient leaves before it replies.
     pub unanswered: Option<Encoded>,
 }

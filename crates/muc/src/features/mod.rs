@@ -17,6 +17,7 @@
 //! | §7.4 | groupchat messages | `message` |
 //! | XEP-0500 | slow mode | `slow_mode` |
 //! | §7.5 | private messages | `private_message` |
+//! | XEP-0191 | the addresses by which users block an occupant | `blocking` |
 //! | §7.2.2-7.2.4, §7.7 | presence, and which presences each viewer sees | `presence` |
 //! | §7.8.2, §7.13, §8.6 | messages to the room itself | `non_groupchat` |
 //! | §7.8.2, §7.9 | invitations by occupants | `mediated_invitation` |
@@ -65,6 +66,7 @@ pub(crate) mod announcement;
 pub(crate) mod archive;
 pub(crate) mod audit;
 pub(crate) mod avatar;
+mod blocking;
 pub(crate) mod by_service;
 pub(crate) mod capacity;
 pub(crate) mod commands;

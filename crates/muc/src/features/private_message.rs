@@ -81,15 +81,15 @@ pub(crate) fn decide(room: &Room, stanza: &MessageStanza, to: &Nick, request: &R
 ///
 /// It can instead come from the MUC service, to report an undelivered invitation. Its `from` is then the room's bare JID.
 pub(crate) fn relay_error(room: &Room, stanza: &MessageStanza, to: &Nick, request: &RoomRequest, context: &Context) -> Outcome {
-    let from = match room.seat_with(&request.session.jid) {
-        Some((nick, _)) => room.jid().with_nick(nick).to_string(),
-        None if room.is_asked_by_its_service(request) => room.jid().to_string(),
+    let (from, sender) = match room.seat_with(&request.session.jid) {
+        Some((nick, _)) => (room.jid().with_nick(nick).to_string(), room.addresses_seen_by(nick, to)),
+        None if room.is_asked_by_its_service(request) => (room.jid().to_string(), Vec::new()),
         None => return Outcome::Nothing,
     };
     let error = stanza.payloads.iter().find(|payload| payload.is("error", ns::CLIENT));
     let Some(error) = error.filter(|_| !room.seats_of(to).is_empty()) else { return Outcome::Nothing };
     let error = error_from(&from, stanza.head.id.as_deref(), &remote_replies::relayed(room, error, &request.session, context));
-    Outcome::Send(vec![Effect::Send { to: Audience::Occupant(to.clone()), what: What::Stanza(error) }])
+    Outcome::Send(vec![Effect::Send { to: Audience::Occupant(to.clone()), what: What::Relayed { stanza: error, sender } }])
 }
 
 impl Room {
@@ -134,7 +134,12 @@ pub(crate) fn may_send(existing: &Existing, sender: &BareJid, role: Role) -> boo
 pub(crate) fn apply(room: &Room, private: &Private) -> Vec<Effect> {
     let sender = room.existing.as_deref().and_then(|existing| existing.occupants.get(&private.from));
     let Some(sender) = sender else { return Vec::new() };
-    let what = What::Private { room: room.jid().clone(), private: Box::new(private.clone()), occupant_id: sender.id.clone() };
+    let what = What::Private {
+        room: room.jid().clone(),
+        private: Box::new(private.clone()),
+        occupant_id: sender.id.clone(),
+        sender: room.addresses_seen_by(&private.from, &private.to),
+    };
     let to = if planted::is(Bug::WhisperAstray) { neighbour(room, &private.to) } else { private.to.clone() };
     vec![Effect::Send { to: Audience::Occupant(to), what }]
 }

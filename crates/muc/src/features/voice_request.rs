@@ -68,7 +68,7 @@ fn ask(
         .finish();
     let to_moderator = |moderator: &Arc<Occupant>| Effect::Send {
         to: Audience::Occupant(moderator.nick.clone()),
-        what: What::Stanza(form.clone()),
+        what: What::Relayed { stanza: form.clone(), sender: room.addresses_seen_by(&visitor.nick, &moderator.nick) },
     };
     let effects: Vec<Effect> = existing.occupants.with_role(Role::Moderator).filter(is_there).map(to_moderator).collect();
     if effects.is_empty() {

@@ -1,7 +1,7 @@
 //! Which registrations get a push. While the session of one is bound, only the session's node can tell that its app sleeps.
 
 use conclave_xmpp::urgency::Urgency;
-use conclave_xmpp::{BareJid, Session};
+use conclave_xmpp::{BareJid, Jid, Session};
 
 use super::{is_bound, notifications, pass_on, registrations, remove};
 use crate::Decision;
@@ -15,8 +15,9 @@ pub enum PushRequest {
     Wake(Session, Urgency),
     /// The client has closed its stream, so the end of the session needs no push.
     Closed(Session),
-    /// Somebody has talked in this members-only room, which has these members in the shard.
-    Talk(BareJid, Vec<BareJid>),
+    /// Somebody has talked in this members-only room, which has these members in the shard. The last list has the addresses of each
+    /// speaker; it is empty if the speakers are unknown.
+    Talk(BareJid, Vec<BareJid>, Vec<Vec<Jid>>),
     /// The password of this account was changed, by the session with this id or by an administrator.
     Revoke(BareJid, Option<u64>),
 }
@@ -26,7 +27,7 @@ impl PushRequest {
     pub fn accounts(&self) -> Vec<BareJid> {
         match self {
             PushRequest::Wake(session, _) | PushRequest::Closed(session) => vec![session.jid.to_bare()],
-            PushRequest::Talk(_, members) => members.clone(),
+            PushRequest::Talk(_, members, _) => members.clone(),
             PushRequest::Revoke(account, _) => vec![account.clone()],
         }
     }
@@ -39,8 +40,9 @@ impl Decision {
             PushRequest::Wake(..) if planted::is(Bug::ParkedPhonesGetNoPush) => {}
             PushRequest::Wake(session, urgency) => wake_session(self, session, *urgency),
             PushRequest::Closed(session) => pass_on(self, session, None),
+            PushRequest::Talk(.., speakers) if ignores_all(self, account, speakers) => {}
             // Without the bookmark, a stranger could wake people by making them members.
-            PushRequest::Talk(room, _) => {
+            PushRequest::Talk(room, ..) => {
                 let data = self.data(account);
                 if !data.pushes.entries().is_empty() && !data.blocks(account, room) && bookmarks::wants_all_talk(&data, room) {
                     note_arrival(self, account, Some(Urgency::Message));
@@ -49,6 +51,13 @@ impl Decision {
             PushRequest::Revoke(_, by) => remove(self, account, |_, one| by.is_none() || one.session != *by),
         }
     }
+}
+
+/// Whether each speaker is blocked, or is the account itself.
+fn ignores_all(decision: &Decision, account: &BareJid, speakers: &[Vec<Jid>]) -> bool {
+    let blocklist = decision.data(account).blocked;
+    let is_ignored = |speaker: &Vec<Jid>| speaker.contains(account) || blocklist.blocks(account, speaker);
+    !speakers.is_empty() && speakers.iter().all(is_ignored)
 }
 
 /// Wakes the apps without a session, if the stanza that has arrived is important.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use conclave_accounts::features::push::PushRequest;
 use conclave_muc::{Change, Room};
-use conclave_xmpp::{BareJid, Feature};
+use conclave_xmpp::{BareJid, Feature, Jid};
 
 use super::Rooms;
 use crate::home::HomeOutput;
@@ -16,6 +16,9 @@ use crate::shard::entry::ShardChange;
 /// A room announces its talk at most this often. Each announcement is a request to many shards.
 const PAUSE_MS: u64 = 30_000;
 
+/// An announcement names at most this many speakers. With more, it names none, because hardly a member blocks them all.
+const SPEAKERS_MAX: usize = 8;
+
 #[derive(Debug, Default)]
 pub(super) struct MemberWakes {
     pub pauses: Deadlines,
@@ -23,39 +26,35 @@ pub(super) struct MemberWakes {
     speakers: BTreeMap<BareJid, Speakers>,
 }
 
-#[derive(PartialEq, Eq, Debug)]
-enum Speakers {
-    Nobody,
-    /// This account needs no push for its own messages.
-    Only(BareJid),
-    Several,
-}
+/// Maps each speaker's account to the addresses by which members can block it. It has at most `SPEAKERS_MAX + 1` entries.
+type Speakers = BTreeMap<BareJid, Vec<Jid>>;
 
 impl Rooms {
     pub(super) fn note_talk(&mut self, home: &mut HomeContext, change: &ShardChange) {
         let ShardChange::Room { room, origin: Some(origin), change: Change::Message(said) } = change else { return };
         let domains = &home.shared.directory.domains;
         let has_push = domains.has_gateway && domains.has_accounts && home.has(Feature::Push);
-        let before = self.member_wakes.speakers.get_mut(room);
-        if !has_push
-            || before.as_deref() == Some(&Speakers::Several)
-            || !home.shard.room(room).is_some_and(|room| room.wakes_members(said))
-        {
+        if !has_push {
             return;
         }
 
-        let speaker = Speakers::Only(origin.session.jid.to_bare());
+        let speaker = origin.session.jid.to_bare();
+        let before = self.member_wakes.speakers.get_mut(room);
+        if before.as_deref().is_some_and(|before| before.len() > SPEAKERS_MAX || before.contains_key(&speaker)) {
+            return;
+        }
+
+        let Some(group) = home.shard.room(room).filter(|room| room.wakes_members(said)) else { return };
+        let addresses = group.public_addresses(&said.nick);
         match before {
-            None => self.wake_members(home, room, &speaker),
-            Some(before @ Speakers::Nobody) => *before = speaker,
-            Some(before) if *before != speaker => *before = Speakers::Several,
-            Some(_) => {}
+            None => self.wake_members(home, room, &Speakers::from([(speaker, addresses)])),
+            Some(before) => _ = before.insert(speaker, addresses),
         }
     }
 
     pub(super) fn end_pauses(&mut self, home: &mut HomeContext) {
         while let Some(room) = self.member_wakes.pauses.over(home.shared.clock) {
-            if let Some(speakers) = self.member_wakes.speakers.remove(&room).filter(|speakers| *speakers != Speakers::Nobody) {
+            if let Some(speakers) = self.member_wakes.speakers.remove(&room).filter(|speakers| !speakers.is_empty()) {
                 self.wake_members(home, &room, &speakers);
             }
         }
@@ -63,16 +62,19 @@ impl Rooms {
 
     fn wake_members(&mut self, home: &mut HomeContext, room: &BareJid, speakers: &Speakers) {
         self.member_wakes.pauses.set(room, Some(home.shared.clock.plus(PAUSE_MS)));
-        self.member_wakes.speakers.insert(room.clone(), Speakers::Nobody);
+        self.member_wakes.speakers.insert(room.clone(), Speakers::new());
 
         let mut by_shard = BTreeMap::<u16, Vec<BareJid>>::new();
         for member in home.shard.room(room).into_iter().flat_map(Room::members_to_wake) {
-            if !home.shared.directory.domains.is_remote(member)
-                && !matches!(speakers, Speakers::Only(speaker) if speaker == member)
-            {
+            // An account needs no push for its own messages.
+            if !home.shared.directory.domains.is_remote(member) && speakers.keys().any(|speaker| speaker != member) {
                 by_shard.entry(home.shared.directory.map.shard_of(member)).or_default().push(member.clone());
             }
         }
-        home.out.extend(by_shard.into_iter().map(|(to, members)| HomeOutput::Push(to, PushRequest::Talk(room.clone(), members))));
+
+        let named: Vec<_> = speakers.values().filter(|_| speakers.len() <= SPEAKERS_MAX).cloned().collect();
+        for (shard, members) in by_shard {
+            home.out.push(HomeOutput::Push(shard, PushRequest::Talk(room.clone(), members, named.clone())));
+        }
     }
 }

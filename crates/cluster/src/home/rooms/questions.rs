@@ -1,11 +1,12 @@
 //! Tracks open IQs. An IQ between occupants is open from when the home relays it until the reply arrives.
 //!
-//! The sender gets an error if the addressee leaves or has too many open IQs. Open IQs are not logged, so a failover loses them.
+//! The sender gets an error if the addressee leaves, blocks it, or has too many open IQs. Open IQs are not logged, so a failover
+//! loses them.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use conclave_muc::RelayedIq;
-use conclave_xmpp::{Attachment, BareJid, Encoded, FullJid, Session};
+use conclave_xmpp::{Attachment, BareJid, Encoded, FullJid, IqKind, Session, Stanza};
 
 use super::Rooms;
 use crate::delivery::answer::{Answer, Verdict};
@@ -76,6 +77,15 @@ impl RelayedIqs {
         Some(Settled { asker: iq.asker, at, number, reply: None })
     }
 
+    /// Fails the open IQs with this `id`, whose prefix is unique to a sender and an addressee.
+    fn bounced(&mut self, room: &BareJid, id: &str) -> Vec<Settled> {
+        let mut open = self.open.get(room).into_iter().flat_map(BTreeMap::values).flatten();
+        let Some(question) = open.find(|question| question.iq.id == id) else { return Vec::new() };
+
+        let asked = question.iq.asked.jid.clone();
+        self.take(room, &asked, |question| question.iq.id == id).into_iter().map(unanswered).collect()
+    }
+
     /// Fails the open IQs to every session that matches `is_there`. Call this when IQs to those sessions may have been lost, for
     /// example after an edge reconnects.
     pub fn reconnected(&mut self, is_there: impl Fn(&BareJid, &Session) -> bool) -> Vec<Settled> {
@@ -112,7 +122,20 @@ impl RelayedIqs {
     }
 }
 
+/// The id of the relayed IQ, if `stanza` is its bounce. Only a node can send in the name of the MUC service.
+pub(super) fn bounced_iq<'a>(room: &BareJid, stanza: &'a Stanza, sender: &Session) -> Option<&'a str> {
+    let Stanza::Iq(iq) = stanza else { return None };
+    let is_from_service = sender.jid.local().is_none() && sender.jid.domain() == room.domain();
+    iq.head.id.as_deref().filter(|_| is_from_service && iq.kind == IqKind::Error)
+}
+
 impl Rooms {
+    /// Fails an IQ that the addressee's node has not delivered.
+    pub(super) fn fail_bounced_iq(&mut self, home: &mut HomeContext, room: &BareJid, id: &str) {
+        let settled = self.questions.bounced(room, id);
+        self.settle(home, settled);
+    }
+
     /// Fails the open IQs to `session`.
     pub fn fail_iqs_to(&mut self, home: &mut HomeContext, session: &Session) {
         let settled = self.questions.reconnected(|_, asked| asked == session);
@@ -165,7 +188,7 @@ mod tests {
         let stanza = |id: &str| StanzaWriter::new(StanzaName::Iq).attribute("id", id).finish();
         let id = number.to_string();
         let unanswered = Some(stanza(&id));
-        RelayedIq { asker: session("a@h/1"), asked: session("b@h/1"), stanza: stanza(&id), id, unanswered }
+        RelayedIq { asker: session("a@h/1"), asked: session("b@h/1"), stanza: stanza(&id), id, unanswered, sender: Vec::new() }
     }
 
     const AT: Attachment = Attachment(1 << 32 | 1);

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use conclave_accounts::vcard;
-use conclave_muc::{Change, Context, Effect, Origin, Outcome, RequestBody, Room};
+use conclave_muc::{Change, Context, Effect, Origin, Outcome, RequestBody, Room, What};
 use conclave_xmpp::{BareJid, Element, Feature, Session, Stanza, StanzaError};
 
-use super::questions::Settled;
+use super::questions::{Settled, bounced_iq};
 use super::{Rooms, budgets};
 use crate::delivery::answer::Verdict;
 use crate::delivery::request::Request;
@@ -40,6 +40,11 @@ impl Rooms {
         context: &Context,
     ) {
         let Asking { request, at } = asking;
+        if let Some(id) = bounced_iq(room, stanza, &request.session) {
+            self.fail_bounced_iq(home, room, id);
+            return home.done(asking);
+        }
+
         // Entry times must never decrease, even if the wall clock is set back. The room's rate limit still uses the unadjusted
         // `context.now`.
         home.advance_time(context.now);
@@ -138,7 +143,8 @@ impl Rooms {
             Outcome::Send(effects) => home.answer(room, effects, asking),
             Outcome::Ask(chosen) => {
                 let iq = self.redirected(home, room, stanza, &chosen).unwrap_or(*chosen);
-                let question = Effect::answer(&iq.asked, iq.stanza.clone());
+                let question =
+                    Effect::to_session(&iq.asked, What::Relayed { stanza: iq.stanza.clone(), sender: iq.sender.clone() });
                 let (is_new, given_up) = self.questions.ask(room, iq, request.number, at);
                 let answer = asking.answer(Verdict::Relayed);
                 let question = is_new.then_some(question).into_iter().collect();

@@ -8,6 +8,7 @@ use conclave_accounts::features::push::PushRequest;
 use conclave_xmpp::urgency::Urgency;
 use conclave_xmpp::{BareJid, FullJid, Iq, Jid, Message, Presence, Stanza};
 
+use super::blocking::{decode_addresses, encode_addresses};
 use super::{Decoded, full_jid, proto, read_session, session, stanza};
 use crate::delivery::frame::Spliced;
 use crate::delivery::request::RequestKind;
@@ -74,22 +75,26 @@ pub(super) fn encode_push(request: &PushRequest) -> proto::Push {
         PushRequest::Wake(asleep, Urgency::Message) => of(What::Message(session(asleep))),
         PushRequest::Wake(asleep, Urgency::Call) => of(What::Call(session(asleep))),
         PushRequest::Closed(closed) => of(What::Closed(session(closed))),
-        PushRequest::Talk(room, members) => {
-            proto::Push { members: members.iter().map(BareJid::to_string).collect(), ..of(What::Talk(room.to_string())) }
-        }
+        PushRequest::Talk(room, members, speakers) => proto::Push {
+            members: members.iter().map(BareJid::to_string).collect(),
+            speakers: speakers.iter().map(encode_addresses).collect(),
+            ..of(What::Talk(room.to_string()))
+        },
         PushRequest::Revoke(account, by) => proto::Push { by: *by, ..of(What::Revoke(account.to_string())) },
     }
 }
 
-pub(super) fn decode_push(proto::Push { what, members, by }: proto::Push) -> Decoded<PushRequest> {
+pub(super) fn decode_push(proto::Push { what, members, by, speakers }: proto::Push) -> Decoded<PushRequest> {
     use proto::push::What;
     Ok(match what.ok_or_else(|| Undecodable::lacks("a known request about pushes"))? {
         What::Message(asleep) => PushRequest::Wake(read_session(Some(asleep))?, Urgency::Message),
         What::Call(asleep) => PushRequest::Wake(read_session(Some(asleep))?, Urgency::Call),
         What::Closed(closed) => PushRequest::Closed(read_session(Some(closed))?),
-        What::Talk(room) => {
-            PushRequest::Talk(BareJid::from_stored(&room), members.iter().map(|jid| BareJid::from_stored(jid)).collect())
-        }
+        What::Talk(room) => PushRequest::Talk(
+            BareJid::from_stored(&room),
+            members.iter().map(|jid| BareJid::from_stored(jid)).collect(),
+            speakers.iter().map(decode_addresses).collect(),
+        ),
         What::Revoke(account) => PushRequest::Revoke(BareJid::from_stored(&account), by),
     })
 }

@@ -2,8 +2,9 @@
 
 use conclave_xmpp::{BareJid, Encoded, Fragment, FullJid, Nick, StanzaName, Timestamp};
 
+use super::blocking::{decode_addresses, encode_addresses};
 use super::{Decoded, accounts, card, letters, listings, proto, read_session, session};
-use crate::delivery::answer::{Answer, BoundAt, FoundRoom, RoomLine, Verdict};
+use crate::delivery::answer::{Answer, BoundAt, FoundRoom, Replayed, RoomLine, Verdict};
 use crate::gateway::takeover::{RemotePage, RemoteSeat};
 use crate::wire::account_steps::fast_tokens;
 use crate::wire::file_records;
@@ -30,9 +31,7 @@ pub(super) fn encode_answer(answer: &Answer) -> proto::Answer {
             Some(To::FastTokens(proto::FastTokens { slots: Some(fast_tokens::encode(**slots)), clock_ms: *clock_ms }))
         }
         Verdict::Declined => Some(To::Declined(proto::Nothing {})),
-        Verdict::CaughtUp { upto, stanzas } => {
-            Some(To::CaughtUp(proto::CaughtUp { upto: *upto, stanzas: stanzas.iter().map(encode_stanza).collect() }))
-        }
+        Verdict::CaughtUp { upto, stanzas } => Some(To::CaughtUp(encode_caught_up(*upto, stanzas))),
         Verdict::Heard(number) => Some(To::Heard(*number)),
         Verdict::Unconfirmed(last) => Some(To::Unconfirmed(accounts::encode_last(last))),
         Verdict::File(record) => Some(To::File(file_records::encode_answer(record.as_deref()))),
@@ -87,10 +86,7 @@ pub(super) fn decode_answer(answer: proto::Answer) -> Answer {
         Some(From::FastTokens(proto::FastTokens { slots, clock_ms })) => fast_tokens::decode(slots.unwrap_or_default())
             .map_or(Verdict::Unreadable, |slots| Verdict::FastTokens(Box::new(slots), clock_ms)),
         Some(From::Declined(_)) => Verdict::Declined,
-        Some(From::CaughtUp(proto::CaughtUp { upto, stanzas })) => {
-            let stanzas = stanzas.into_iter().map(decode_stanza).collect::<Decoded<_>>();
-            stanzas.map_or(Verdict::Missed, |stanzas| Verdict::CaughtUp { upto, stanzas })
-        }
+        Some(From::CaughtUp(caught_up)) => decode_caught_up(caught_up).unwrap_or(Verdict::Missed),
         Some(From::Heard(number)) => Verdict::Heard(number),
         Some(From::Unconfirmed(last)) => accounts::decode_last(last).map_or(Verdict::Unreadable, Verdict::Unconfirmed),
         Some(From::File(answer)) => file_records::decode_answer(answer),
@@ -164,4 +160,16 @@ fn decode_remote(proto::RemotePage { bound, seats, next }: proto::RemotePage) ->
         seats: seats.into_iter().map(seat).collect::<Option<_>>()?,
         next: next.as_deref().and_then(FullJid::from_stored),
     })
+}
+
+fn encode_caught_up(upto: u64, missed: &[Replayed]) -> proto::CaughtUp {
+    let stanzas = missed.iter().map(|replayed| encode_stanza(&replayed.stanza)).collect();
+    let senders = missed.iter().map(|replayed| encode_addresses(&replayed.sender)).collect();
+    proto::CaughtUp { upto, stanzas, senders }
+}
+
+fn decode_caught_up(proto::CaughtUp { upto, stanzas, senders }: proto::CaughtUp) -> Decoded<Verdict> {
+    let mut senders = senders.iter().map(decode_addresses);
+    let decode = |stanza| Ok(Replayed { stanza: decode_stanza(stanza)?, sender: senders.next().unwrap_or_default() });
+    Ok(Verdict::CaughtUp { upto, stanzas: stanzas.into_iter().map(decode).collect::<Decoded<_>>()? })
 }

@@ -2,8 +2,9 @@
 
 use bytes::Bytes;
 use conclave_muc::{Audience, SeatChange};
-use conclave_xmpp::{Attachment, Encoded, Nick, StanzaName};
+use conclave_xmpp::{Attachment, Encoded, Jid, Nick, StanzaName};
 
+use super::blocking::{decode_addresses, encode_addresses};
 use super::{Decoded, full_jid, name, proto, read_session, session};
 use crate::delivery::{RoomEvent, Views};
 use crate::wire::Undecodable;
@@ -25,7 +26,9 @@ pub(super) fn encode_event(part: &RoomEvent) -> proto::Part {
             To::Moderator(proto::Moderator { nick: nick.to_string(), moderator: *moderator })
         }
         RoomEvent::Seat(SeatChange::RealJidsForAll(shown)) => To::RealJidsForAll(*shown),
-        RoomEvent::Send { to, shown_nick, views, only: _ } => To::Send(encode_send(to, shown_nick.as_ref(), views)),
+        RoomEvent::Send { to, shown_nick, views, sender, only: _ } => {
+            To::Send(encode_send(to, shown_nick.as_ref(), views, sender))
+        }
     };
     proto::Part { part: Some(part) }
 }
@@ -63,7 +66,7 @@ fn encode_audience(to: &Audience) -> (proto::send::To, Option<bool>) {
     (to, None)
 }
 
-fn encode_send(to: &Audience, shown_nick: Option<&Nick>, views: &Views) -> proto::Send {
+fn encode_send(to: &Audience, shown_nick: Option<&Nick>, views: &Views, sender: &[Jid]) -> proto::Send {
     let (to, versioned) = encode_audience(to);
     let (same, [plain, real_jids, own]) = match views {
         Views::Same(encoded) => (Some(encoded), [None; 3]),
@@ -81,6 +84,7 @@ fn encode_send(to: &Audience, shown_nick: Option<&Nick>, views: &Views) -> proto
         plain: rest(plain),
         real_jids: rest(real_jids),
         own: rest(own),
+        sender: (!sender.is_empty()).then(|| encode_addresses(sender)),
     }
 }
 
@@ -111,5 +115,6 @@ fn decode_send(send: proto::Send) -> Decoded<RoomEvent> {
         Some(same) => Views::Same(same),
         None => Views::Each([encoded(send.plain)?, encoded(send.real_jids)?, encoded(send.own)?]),
     };
-    Ok(RoomEvent::Send { to, shown_nick: send.shown_nick.as_deref().map(Nick::from_stored), views, only: None })
+    let sender = send.sender.as_ref().map(decode_addresses).unwrap_or_default();
+    Ok(RoomEvent::Send { to, shown_nick: send.shown_nick.as_deref().map(Nick::from_stored), views, only: None, sender })
 }

@@ -113,7 +113,7 @@ fn state(d: &mut Dice) -> SessionState {
 
 fn envelope(d: &mut Dice, stanza: Encoded) -> Envelope {
     let content = match d.below(6) {
-        0 => Content::Probe,
+        0 => d.pick([Content::Probe, Content::Blocked, Content::Withdrawn]),
         1 => Content::ItemProbe(d.text()),
         2 => Content::Event { node: d.text(), is_explicit: d.flag(), stanza },
         _ => d.pick([Content::Stanza, Content::Presence, Content::Unavailable])(stanza),

@@ -1,6 +1,7 @@
 //! Accounts on two shards: messages, contacts and PEP, under crashes and delays.
 
 mod appendix_a;
+mod blocking;
 mod codec;
 mod deletion;
 mod import;

@@ -102,9 +102,8 @@ impl View {
             None | Some("headline") => is_subscribed && !is_blocked,
             // The client's own home sends these in the name of a blocked account.
             Some("error") => true,
-            Some("unavailable") if from == sender => true,
-            // An offline message may be older than the block.
-            _ => !is_blocked || stanza.child("delay", ns::DELAY).is_some(),
+            Some("unavailable") if stanza.children().next().is_none() => true,
+            _ => !is_blocked,
         }
     }
 }

@@ -162,7 +162,7 @@ fn a_room_wakes_only_a_member_whose_bookmark_asks_for_all_talk() {
         let bookmark = format!("<conference xmlns='{}' autojoin='{autojoin}'>{extensions}</conference>", ns::BOOKMARKS);
         world.ask("ann/1", &publish(ns::BOOKMARKS, room, &bookmark, &[]));
         world.close_phone();
-        world.tell(PushRequest::Talk(BareJid::from_stored("r@rooms"), vec![account("ann"), account("cat")]));
+        world.tell(PushRequest::Talk(BareJid::from_stored("r@rooms"), vec![account("ann"), account("cat")], Vec::new()));
         assert_eq!(world.pushes().len(), expected, "{room}: {bookmark}");
     }
 }

@@ -9,8 +9,8 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use conclave_accounts::byte_rate::Excess;
-use conclave_accounts::features::avatar;
 use conclave_accounts::features::push::PushRequest;
+use conclave_accounts::features::{avatar, blocking};
 use conclave_accounts::{SessionRequest, rooms, vcard};
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::RequestKind;
@@ -109,6 +109,9 @@ impl Requests {
             && let Some(hash) = &self.handle.profile().avatar
         {
             avatar::add_hash(presence, hash);
+        }
+        if self.handle.profile().blocklist.blocks_private_message(&self.handle.session.jid, &stanza) {
+            return self.reply(blocking::refuse(&stanza).err().and_then(|error| stanza.error_reply(&error)));
         }
         let enters = rooms::may_enter(&stanza);
         if enters && let Err(error) = self.admit(&room, rooms_max).await {

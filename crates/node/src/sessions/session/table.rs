@@ -10,7 +10,7 @@ use bytes::Bytes;
 use conclave_accounts::Profile;
 use conclave_cluster::gateway;
 use conclave_xmpp::backlog::{Amount, Outgoing};
-use conclave_xmpp::{BareJid, Encoded, JidError, Nick, Session, Stanza, Timestamp};
+use conclave_xmpp::{BareJid, Encoded, Jid, JidError, Nick, Session, Stanza, Timestamp};
 
 use crate::locks::Locked;
 use crate::sessions::session::budget::BudgetTable;
@@ -207,6 +207,10 @@ impl conclave_cluster::Sessions for ShardSessions {
             session.mirror_push();
             self.table.new_phones.locked().insert(session.session.id, Arc::downgrade(session));
         }
+    }
+
+    fn blocks(&self, session: &Arc<SessionHandle>, sender: &[Jid]) -> bool {
+        session.profile().blocklist.blocks(&session.session.jid.to_bare(), sender)
     }
 
     fn takes_reply(&self, to: &Arc<SessionHandle>, reply: Amount) -> bool {
