@@ -34,6 +34,16 @@ pub const PLANTED: &[Planted] = &[
         proofs: &[simulated("a_deposed_home_answers_nothing", 0, "I16")],
     },
     Planted {
+        name: "blocked-occupant-heard",
+        what: "An edge delivers what a blocked occupant sends to one session.",
+        proofs: &[simulated("a_blocked_user_gets_through_no_room", 0, "I29")],
+    },
+    Planted {
+        name: "blocked-occupant-replayed",
+        what: "A session that moves catches up on the private messages of a blocked occupant.",
+        proofs: &[simulated("a_blocked_user_gets_through_no_room", 0, "I29")],
+    },
+    Planted {
         name: "blocklist-ignored",
         what: "The receiver's home delivers and archives the stanzas of a blocked sender.",
         proofs: &[Proof::Test { promise: "I29", command: "--test quick a_blocked_sender" }],

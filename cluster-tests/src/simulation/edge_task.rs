@@ -4,6 +4,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
+use conclave_accounts::Profile;
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::Request;
 use conclave_cluster::edge::Bounce;
@@ -11,7 +12,7 @@ use conclave_cluster::edge::driver::{EdgeDriver, EdgeDriverOutput, NewHome};
 use conclave_cluster::wire::delivery::{ToEdge, ToHome};
 use conclave_cluster::{Incarnation, Sessions};
 use conclave_xmpp::backlog::Outgoing;
-use conclave_xmpp::{Encoded, Session};
+use conclave_xmpp::{Encoded, Jid, Session};
 
 use super::net::{AgendaEvent, SimulatedNet};
 
@@ -32,6 +33,12 @@ pub trait Receiver {
     fn moved(&self, _moves: u32) {}
 
     fn caught_up(&self, _stanzas: Vec<Outgoing>) {}
+
+    fn note_profile(&self, _profile: &Profile) {}
+
+    fn blocks(&self, _sender: &[Jid]) -> bool {
+        false
+    }
 
     /// The edge has lost frames for good. It says so before it delivers the next one.
     fn missed(&self) {}
@@ -102,6 +109,14 @@ impl Sessions for SimulatedSessions {
 
     fn caught_up(&self, session: &Self::Handle, stanzas: Vec<Outgoing>) {
         session.caught_up(stanzas);
+    }
+
+    fn note_profile(&self, session: &Self::Handle, profile: &Profile) {
+        session.note_profile(profile);
+    }
+
+    fn blocks(&self, session: &Self::Handle, sender: &[Jid]) -> bool {
+        session.blocks(sender)
     }
 }
 

@@ -10,6 +10,7 @@
 //! fixed order after each step of the clock. The handover between the connections of one node is only a model of the node's.
 
 mod adoption;
+mod blocking;
 mod checks;
 mod client_stream;
 mod cluster;
@@ -30,6 +31,7 @@ mod router;
 mod session;
 mod tasks;
 
+pub(super) use blocking::BlockingPlay;
 pub(super) use contacts::ContactsPlay;
 pub(super) use play::{Play, Talk};
 pub(super) use private_group::PrivateGroup;

@@ -66,6 +66,8 @@ bugs! {
     ring_too_short: "ring-too-short"
     snapshot_without_occupancy: "snapshot-without-occupancy"
     barrier_off: "barrier-off"
+    blocked_occupant_heard: "blocked-occupant-heard"
+    blocked_occupant_replayed: "blocked-occupant-replayed"
     refusal_overtakes: "refusal-overtakes"
     retraction_unwiped: "retraction-unwiped"
     whisper_astray: "whisper-astray"

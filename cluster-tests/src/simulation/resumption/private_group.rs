@@ -62,12 +62,8 @@ impl PrivateGroup {
 
     /// A message reaches the member that it mentions, and wakes one that has logged out. A failover may lose both.
     pub fn check_mention_and_push(&mut self) {
-        let shard = self.log_out_with_push();
-        let pushes = |play: &Play| {
-            let world = play.cluster.shards[usize::from(shard)].borrow();
-            world.outbox().map_or(0, |outbox| outbox.with(remote::LANE).posted)
-        };
-        let pushes_before = pushes(&self.play);
+        let shard = self.play.log_out_with_push(&[GROUP]);
+        let pushes_before = self.play.pushes(shard);
 
         // XEP-0452 §2: only a member with a registered nick hears of mentions.
         let member = self.play.phones[1].session.jid.to_bare();
@@ -80,23 +76,33 @@ impl PrivateGroup {
 
         let is_mention = |stanza: &Element| stanza.child("mentions", ns::MENTIONS).is_some();
         self.play.run_until("the mention", |play| play.phones[1].others.iter().any(is_mention));
-        self.play.run_until("the push", |play| pushes(play) > pushes_before);
+        self.play.run_until("the push", |play| play.pushes(shard) > pushes_before);
+    }
+}
+
+impl Play {
+    /// A number that grows with each push of a shard.
+    pub(super) fn pushes(&self, shard: u16) -> u64 {
+        let world = self.cluster.shards[usize::from(shard)].borrow();
+        world.outbox().map_or(0, |outbox| outbox.with(remote::LANE).posted)
     }
 
-    /// The last phone bookmarks the room, enables push, and logs out. Returns the shard of its account.
-    fn log_out_with_push(&mut self) -> u16 {
-        let item = format!("<item id='{GROUP}'><conference xmlns='{}' autojoin='true'/></item>", ns::BOOKMARKS);
-        let bookmark = format!("<pubsub xmlns='{}'><publish node='{}'>{item}</publish></pubsub>", ns::PUBSUB, ns::BOOKMARKS);
+    /// The last phone bookmarks the rooms, enables push, and logs out. Returns the shard of its account.
+    pub(super) fn log_out_with_push(&mut self, rooms: &[&str]) -> u16 {
+        let bookmark = |room: &&str| {
+            let item = format!("<item id='{room}'><conference xmlns='{}' autojoin='true'/></item>", ns::BOOKMARKS);
+            format!("<pubsub xmlns='{}'><publish node='{}'>{item}</publish></pubsub>", ns::PUBSUB, ns::BOOKMARKS)
+        };
         let enable = format!("<enable xmlns='{}' jid='push.example.net' node='app'/>", ns::PUSH);
-        let last = self.play.phones.len() - 1;
-        for payload in [bookmark, enable] {
-            self.play.phones[last].stream.send(stanza(&format!("<iq type='set' id='set'>{payload}</iq>")));
+        let last = self.phones.len() - 1;
+        for payload in rooms.iter().map(bookmark).chain([enable]) {
+            self.phones[last].stream.send(stanza(&format!("<iq type='set' id='set'>{payload}</iq>")));
         }
-        self.play.settle();
+        self.settle();
 
-        let phone = self.play.phones.remove(last);
+        let phone = self.phones.remove(last);
         phone.stream.log_out();
-        self.play.settle();
+        self.settle();
         shard_of_account(&phone.session)
     }
 }

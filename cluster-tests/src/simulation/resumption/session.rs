@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
+use conclave_accounts::Profile;
 use conclave_cluster::journal::adoption::{Adopted, Ending};
 use conclave_cluster::journal::counts::{Begun, Counts};
 use conclave_cluster::journal::mirror::{Mirror, SessionParts};
@@ -12,7 +13,7 @@ use conclave_cluster::journal::questions::Questions;
 use conclave_cluster::journal::queue::Queue;
 use conclave_cluster::journal::{SnapshotHeader, numbers};
 use conclave_xmpp::backlog::{Amount, Backlog, Outgoing};
-use conclave_xmpp::{Session, Timestamp};
+use conclave_xmpp::{Jid, Session, Timestamp};
 
 use super::meta::shard_of;
 use crate::simulation::edge_task::Receiver;
@@ -27,6 +28,7 @@ pub struct HeldSession {
     pub counts: RefCell<Counts>,
     pub mirror: RefCell<Mirror>,
     questions: RefCell<Questions>,
+    profile: RefCell<Profile>,
     /// The shards to which the session may send requests.
     pub shards: RefCell<BTreeSet<u16>>,
     pub next_number: Cell<u64>,
@@ -62,6 +64,7 @@ impl HeldSession {
             queue: Queue::new(LIMITS, header.jid.as_str().len(), Duration::ZERO).into(),
             counts: RefCell::default(),
             questions: RefCell::default(),
+            profile: RefCell::default(),
             shards: RefCell::new(header.shards.keys().copied().collect()),
             next_number: numbers::of_node(header.moves).into(),
             mirror: Mirror::new(header).into(),
@@ -162,6 +165,14 @@ impl Receiver for FromShard {
         if self.1.moves() < moves {
             self.1.end(End::Moved);
         }
+    }
+
+    fn note_profile(&self, profile: &Profile) {
+        self.1.profile.replace(profile.clone());
+    }
+
+    fn blocks(&self, sender: &[Jid]) -> bool {
+        self.1.profile.borrow().blocklist.blocks(&self.1.session.jid.to_bare(), sender)
     }
 
     fn missed(&self) {

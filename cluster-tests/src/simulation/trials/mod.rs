@@ -3,6 +3,7 @@
 mod absence;
 mod accounts;
 mod answers;
+mod blocking;
 mod gateway;
 mod reach;
 mod resuming;
@@ -73,6 +74,7 @@ pub const TRIALS: &[Trial] = &[
     trial!(accounts::contacts_talk_while_homes_change, 3),
     trial!(accounts::contacts_talk_while_everything_goes_wrong, 3),
     trial!(accounts::a_private_group_reaches_its_absent_members, 5),
+    trial!(blocking::a_blocked_user_gets_through_no_room, 4),
     trial!(resuming::clients_resume_at_any_node_while_homes_change, 15),
     trial!(resuming::sessions_survive_the_crash_of_their_node, 15),
     trial!(resuming::sessions_survive_a_stop_and_the_crash_of_the_target, 15),
