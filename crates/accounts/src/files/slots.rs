@@ -10,7 +10,9 @@ use super::{FileId, FileRecord, FileStage};
 use crate::{AccountStep, Decision, Delivery};
 
 /// The longest name that common file systems can store.
-const NAME: Limit = Limit::bytes("the name of a file", 255);
+const NAME_BYTES_MAX: usize = 255;
+/// The longest ending that a shortened name keeps, from a dot on. It allows for two extensions, as in `.tar.gz`.
+const EXTENSION_BYTES_MAX: usize = 16;
 /// RFC 6838 §4.2 allows 127 characters on each side of the slash.
 const MEDIA_TYPE: Limit = Limit::bytes("the content-type of a file", 255);
 
@@ -49,17 +51,34 @@ fn slot(url: &str, authorization: &str) -> Element {
         .with_child(Element::new("get", NAMESPACE).with("url", url))
 }
 
-fn name(request: &Element) -> Result<&str, StanzaError> {
-    let name = request.attribute("filename").unwrap_or_default();
-    NAME.check(name)?;
-    if matches!(name, "" | "." | "..") {
+fn name(request: &Element) -> Result<String, StanzaError> {
+    let mut name = request.attribute("filename").unwrap_or_default().to_owned();
+    // The range has Unicode's line breaks, and the marks that can make `exe.png` of `gnp.exe`. Honest names in Arabic or Hebrew
+    // have such marks too, and their users cannot see them.
+    name.retain(|char| !matches!(char, '\u{2028}'..='\u{202e}'));
+
+    if matches!(name.as_str(), "" | "." | "..") {
         return Err(bad_request("the request must have a filename, other than . and .."));
     }
-    // The range has Unicode's line breaks, and the marks that can make `exe.png` of `gnp.exe`.
-    if name.chars().any(|char| char.is_control() || matches!(char, '/' | '\\' | '\u{2028}'..='\u{202e}')) {
+    if name.chars().any(|char| char.is_control() || matches!(char, '/' | '\\')) {
         return Err(bad_request("the filename must have no slash, backslash or control character"));
     }
-    Ok(name)
+    Ok(shortened(name))
+}
+
+/// Windows and macOS count characters, and so allow longer names. The extension stays, because clients tell the type by it.
+fn shortened(mut name: String) -> String {
+    if name.len() <= NAME_BYTES_MAX {
+        return name;
+    }
+
+    let mut dots = name.match_indices('.').map(|(at, _)| at);
+    let stem_end = dots.find(|at| name.len() - at <= EXTENSION_BYTES_MAX).unwrap_or(name.len());
+    let extension = name.split_off(stem_end);
+    while name.len() + extension.len() > NAME_BYTES_MAX {
+        name.pop();
+    }
+    name + extension.as_str()
 }
 
 fn size(request: &Element, max: u64) -> Result<u64, StanzaError> {

@@ -75,8 +75,8 @@ fn a_bad_request_gets_its_reason_and_no_slot() {
         ("size='1'", "must have a filename"),
         ("size='1' filename='..'", "must have a filename"),
         ("size='1' filename='..\\a'", "no slash, backslash"),
-        ("size='1' filename='a\u{202e}gnp.exe'", "control character"),
-        (&format!("size='1' filename='{}'", "é".repeat(128)), "at most 255 bytes"),
+        ("size='1' filename='.\u{202e}.'", "must have a filename"),
+        ("size='1' filename='a&#10;b'", "control character"),
         ("filename='a' size='0'", "positive number"),
         ("filename='a' size='-1'", "positive number"),
         ("filename='a' size='99999999999999999999999'", "<max-file-size>100<"),
@@ -87,6 +87,22 @@ fn a_bad_request_gets_its_reason_and_no_slot() {
         assert!(error.contains(reason) && error.contains("type='modify'"), "{attributes}: {error}");
     }
     assert_eq!(bench.files(), FileRecords::default());
+}
+
+#[test]
+fn a_name_loses_its_excess_and_its_marks_of_direction_but_keeps_its_extension() {
+    for (given, kept) in [
+        ("a".repeat(255), "a".repeat(255)),
+        ("é".repeat(128), "é".repeat(127)),
+        ("報".repeat(90) + ".pdf", "報".repeat(83) + ".pdf"),
+        ("a".repeat(300) + ".tar.gz", "a".repeat(248) + ".tar.gz"),
+        (format!("a.{}", "b".repeat(300)), format!("a.{}", "b".repeat(253))),
+        ("a\u{202e}gnp.exe".to_owned(), "agnp.exe".to_owned()),
+    ] {
+        let mut bench = Bench::with_uploads();
+        let id = bench.slot("ann", &format!("size='1' filename='{given}'")).unwrap();
+        assert_eq!(*bench.files().get(&id).unwrap().name, *kept);
+    }
 }
 
 #[test]
