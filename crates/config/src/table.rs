@@ -89,9 +89,13 @@ settings! {
     /// The region of the bucket [default: us-east-1]
     pub files_s3_region: String = "us-east-1".to_owned(),
         text(bucket_word, "the name of a region, such as \"eu-central-1\""), Node, Files + 1;
-    /// The file with the keys for the bucket. The node reads it when it starts [default: none]
+    /// The file with the keys for the bucket. The node reads it again for each request [default: none]
     pub files_s3_keys_file: Option<PathBuf> = None,
-        optional(path("a file with the access key id, a space and the secret key")), Node, Files + 1;
+        optional(path("a file with the access key id, the secret key and an optional session token, separated by spaces")),
+        Node, Files + 1;
+    /// Whether the node reaches `files_s3` through the proxy in the variable `HTTPS_PROXY`, or in `HTTP_PROXY` for an http URL.
+    /// `NO_PROXY` applies
+    pub files_s3_use_proxy: bool = false, switch(), Node, Files + 1;
     /// Addresses to serve /metrics, /healthz and /readyz on, from the moment the node starts. There is no TLS: use an address
     /// that only monitoring can reach. Metrics are in the Prometheus text format, or in OpenMetrics for clients that accept it
     /// [default: none]

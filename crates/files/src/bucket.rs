@@ -1,5 +1,9 @@
 //! An S3 bucket. Requests are signed in their URLs, so no error may quote a URL.
 
+mod answers;
+mod keys;
+mod requests;
+
 use std::error::Error;
 use std::io::{self, ErrorKind};
 use std::ops::Range;
@@ -9,12 +13,13 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use reqwest::header::{CONTENT_LENGTH, RANGE};
-use reqwest::{Body, Client, RequestBuilder, Response, Url, redirect};
-use rusty_s3::actions::ListObjectsV2;
+use reqwest::{Body, Client, Response, Url, redirect};
 use rusty_s3::{Credentials, S3Action, UrlStyle};
-use tokio::time::timeout;
 
 use crate::Draft;
+use answers::Listing;
+use keys::KeysFile;
+use requests::{RETRIES_MAX, pause, read_piece, read_text};
 
 /// The timeout for an answer of the store, and for each piece of a download. Clients wait longer, and so see our error.
 const ANSWER_MAX: Duration = Duration::from_secs(10);
@@ -25,83 +30,87 @@ const BYTES_PER_SECOND_MIN: u64 = 500_000;
 /// How long a signature is valid. S3 allows clocks to differ by as much.
 const SIGNED_FOR: Duration = Duration::from_secs(15 * 60);
 
-/// How much of a listing or an error is read. A file has one object, and few more after failed uploads.
-const TEXT_BYTES_MAX: usize = 1024 * 1024;
-
 /// The connections that stay open between requests. They come out of the node's reserve of file descriptors.
 const IDLE_CONNECTIONS_MAX: usize = 4;
 
 /// Stores close idle connections after about 20 s, and a request that meets the closing fails.
 const IDLE_MAX: Duration = Duration::from_secs(5);
 
-/// The prefix of the objects that probes write. No file has this id.
-const PROBES: &str = "probe/";
+/// Where a bucket is, and how the node reaches it.
+pub struct BucketSettings<'a> {
+    /// The URL of the server.
+    pub url: &'a str,
+    /// The name of the bucket.
+    pub name: &'a str,
+    /// Its region.
+    pub region: &'a str,
+    /// The file with the keys.
+    pub keys_file: &'a Path,
+    /// Whether requests go through the proxy that the environment names.
+    pub uses_proxy: bool,
+}
 
-/// A client of one bucket.
+/// A client of one bucket. Clones share their connections.
+#[derive(Clone)]
 pub struct Bucket {
     bucket: rusty_s3::Bucket,
-    keys: Credentials,
+    keys: Arc<KeysFile>,
     client: Client,
 }
 
 /// The body of a download.
-pub struct Object(Response);
+pub struct Object {
+    bucket: Bucket,
+    key: String,
+    /// The bytes that are still to come.
+    range: Range<u64>,
+    response: Response,
+}
 
 impl Bucket {
     /// Reads the keys, and contacts nobody. The error is for the operator.
-    pub fn new(endpoint: &str, name: &str, region: &str, keys_file: &Path) -> Result<Bucket, String> {
+    pub fn new(settings: &BucketSettings<'_>) -> Result<Bucket, String> {
         let invalid = |cause: &dyn Error| format!("`files_s3` is no URL of an S3 server: {cause}");
-        let endpoint = Url::parse(endpoint).map_err(|cause| invalid(&cause))?;
-        let bucket = rusty_s3::Bucket::new(endpoint, UrlStyle::Path, name.to_owned(), region.to_owned());
+        let endpoint = Url::parse(settings.url).map_err(|cause| invalid(&cause))?;
+        let bucket = rusty_s3::Bucket::new(endpoint, UrlStyle::Path, settings.name.to_owned(), settings.region.to_owned());
         Ok(Bucket {
             bucket: bucket.map_err(|cause| invalid(&cause))?,
-            keys: read_keys(keys_file).map_err(|why| format!("`files_s3_keys_file` {} {why}", keys_file.display()))?,
-            client: client().map_err(|cause| format!("cannot make the client for `files_s3`: {cause}"))?,
+            keys: Arc::new(KeysFile::open(settings.keys_file)?),
+            client: client(settings.uses_proxy).map_err(|cause| format!("cannot make the client for `files_s3`: {cause}"))?,
         })
     }
 
     /// Stores a complete draft as an object.
     pub async fn put(&self, key: &str, draft: &Draft) -> io::Result<()> {
-        let (url, size) = (self.bucket.put_object(Some(&self.keys), key).sign(SIGNED_FOR), draft.blob().size);
-        let request = self.client.put(url).header(CONTENT_LENGTH, size).body(Body::wrap_stream(draft.pieces()));
-        send(request, ANSWER_MAX + Duration::from_secs(size / BYTES_PER_SECOND_MIN)).await.map(drop)
+        self.put_body(key, draft.blob().size, || Body::wrap_stream(draft.pieces())).await
+    }
+
+    pub(crate) async fn put_body(&self, key: &str, size: u64, body: impl Fn() -> Body) -> io::Result<()> {
+        let request = |keys: &Credentials| {
+            let url = self.bucket.put_object(Some(keys), key).sign(SIGNED_FOR);
+            self.client.put(url).header(CONTENT_LENGTH, size).body(body())
+        };
+        self.send(ANSWER_MAX + Duration::from_secs(size / BYTES_PER_SECOND_MIN), request).await.map(drop)
     }
 
     /// Begins to read a range of an object, which must not be empty. A missing object gives `NotFound`.
     pub async fn get(&self, key: &str, range: Range<u64>) -> io::Result<Object> {
-        let url = self.bucket.get_object(Some(&self.keys), key).sign(SIGNED_FOR);
-        let object =
-            send(self.client.get(url).header(RANGE, format!("bytes={}-{}", range.start, range.end - 1)), ANSWER_MAX).await?;
-        if object.0.content_length() != Some(range.end - range.start) {
+        let request = |keys: &Credentials| {
+            let url = self.bucket.get_object(Some(keys), key).sign(SIGNED_FOR);
+            self.client.get(url).header(RANGE, format!("bytes={}-{}", range.start, range.end - 1))
+        };
+
+        let response = self.send(ANSWER_MAX, request).await?;
+        if response.content_length() != Some(range.end - range.start) {
             return Err(io::Error::other("the S3 server answered with another length than the requested one"));
         }
-        Ok(object)
-    }
-
-    /// Checks that the server knows the bucket and accepts the keys. Changes nothing.
-    pub async fn probe_listing(&self) -> io::Result<()> {
-        let mut listing = self.bucket.list_objects_v2(Some(&self.keys));
-        listing.with_prefix(PROBES);
-        send(self.client.get(listing.sign(SIGNED_FOR)), ANSWER_MAX).await.map(drop)
-    }
-
-    /// Writes, reads and deletes a tiny object. Each node has its own, so that their probes do not disturb each other.
-    pub async fn probe_object(&self, node: u32) -> io::Result<()> {
-        const BODY: &str = "probe";
-        let key = format!("{PROBES}{node}");
-
-        let url = self.bucket.put_object(Some(&self.keys), &key).sign(SIGNED_FOR);
-        send(self.client.put(url).body(BODY), ANSWER_MAX).await?;
-
-        let read = async { self.get(&key, 0..BODY.len() as u64).await?.text().await }.await;
-        let deleted = self.delete(&key).await;
-        read.and(deleted)
+        Ok(Object { bucket: self.clone(), key: key.to_owned(), range, response })
     }
 
     /// Deletes an object, if it exists.
     pub async fn delete(&self, key: &str) -> io::Result<()> {
-        let url = self.bucket.delete_object(Some(&self.keys), key).sign(SIGNED_FOR);
-        match send(self.client.delete(url), ANSWER_MAX).await {
+        let request = |keys: &Credentials| self.client.delete(self.bucket.delete_object(Some(keys), key).sign(SIGNED_FOR));
+        match self.send(ANSWER_MAX, request).await {
             Err(cause) if cause.kind() != ErrorKind::NotFound => Err(cause),
             _ => Ok(()),
         }
@@ -109,73 +118,60 @@ impl Bucket {
 
     /// Deletes the objects whose keys begin with `prefix`.
     pub async fn delete_below(&self, prefix: &str) -> io::Result<()> {
-        let mut listing = self.bucket.list_objects_v2(Some(&self.keys));
-        listing.with_prefix(prefix);
-        // Our keys need no encoding, and servers differ in whether they encode a slash.
-        listing.query_mut().remove("encoding-type");
-        let text = send(self.client.get(listing.sign(SIGNED_FOR)), ANSWER_MAX).await?.text().await?;
-        let listed =
-            ListObjectsV2::parse_response(&text).map_err(|_| io::Error::other("the S3 server sent an invalid listing"))?;
-        for object in listed.contents.iter().filter(|object| object.key.starts_with(prefix)) {
-            self.delete(&object.key).await?;
+        let listing = self.list(prefix).await?;
+        for key in listing.keys.iter().filter(|key| key.starts_with(prefix)) {
+            self.delete(key).await?;
         }
-        listed.next_continuation_token.map_or(Ok(()), |_| Err(io::Error::other("the S3 server has more objects of one file")))
+
+        if listing.is_truncated {
+            return Err(io::Error::other("the S3 server has more objects of one file"));
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn list(&self, prefix: &str) -> io::Result<Listing> {
+        let request = |keys: &Credentials| {
+            let mut action = self.bucket.list_objects_v2(Some(keys));
+            action.with_prefix(prefix);
+            // Our keys need no encoding, and servers differ in whether they encode a slash.
+            action.query_mut().remove("encoding-type");
+            self.client.get(action.sign(SIGNED_FOR))
+        };
+
+        let xml = read_text(self.send(ANSWER_MAX, request).await?).await?;
+        Listing::parse(&xml).ok_or_else(|| io::Error::other("the S3 server sent an invalid listing"))
     }
 }
 
 impl Object {
-    /// The next bytes; `None` at the end.
+    /// The next bytes; `None` at the end. If the connection breaks, a new request continues at the same offset. Each piece has
+    /// its own retries, because a server closes the connection of a slow reader again and again.
     pub async fn piece(&mut self) -> io::Result<Option<Bytes>> {
-        in_time(ANSWER_MAX, self.0.chunk()).await
-    }
+        let mut retries = 0;
+        while !self.range.is_empty() {
+            match read_piece(&mut self.response).await {
+                Ok(Some(piece)) => {
+                    self.range.start += piece.len() as u64;
+                    return Ok(Some(piece));
+                }
+                Err(_) if retries < RETRIES_MAX => pause(retries).await,
+                ended => return ended,
+            }
 
-    async fn text(mut self) -> io::Result<String> {
-        let mut text = Vec::new();
-        while text.len() < TEXT_BYTES_MAX
-            && let Some(piece) = self.piece().await?
-        {
-            text.extend_from_slice(&piece);
+            retries += 1;
+            *self = self.bucket.get(&self.key, self.range.clone()).await?;
         }
-        Ok(String::from_utf8_lossy(&text).into_owned())
+        Ok(None)
     }
 }
 
-async fn send(request: RequestBuilder, limit: Duration) -> io::Result<Object> {
-    let object = Object(in_time(limit, request.send()).await?);
-    let status = object.0.status();
-    if status.is_success() {
-        return Ok(object);
-    }
-    // The rest of an error can repeat the signature.
-    let text = object.text().await.unwrap_or_default();
-    let code: String = text.split_once("<Code>").unwrap_or_default().1.chars().take_while(char::is_ascii_alphanumeric).collect();
-    let kind = if code == "NoSuchKey" { ErrorKind::NotFound } else { ErrorKind::Other };
-    Err(io::Error::new(kind, format!("the S3 server answered {status} {code}")))
-}
-
-async fn in_time<T>(limit: Duration, call: impl Future<Output = reqwest::Result<T>>) -> io::Result<T> {
-    let late = |_| io::Error::new(ErrorKind::TimedOut, format!("the S3 server did not answer within {} s", limit.as_secs()));
-    timeout(limit, call).await.map_err(late)?.map_err(|error| {
-        let error = error.without_url();
-        let cause = std::iter::successors(error.source(), |cause| (*cause).source()).last().unwrap_or(&error);
-        io::Error::other(format!("the connection to the S3 server failed: {cause}"))
-    })
-}
-
-fn read_keys(path: &Path) -> Result<Credentials, String> {
-    let text = std::fs::read_to_string(path).map_err(|cause| format!("cannot be read: {cause}"))?;
-    match text.split_whitespace().collect::<Vec<_>>()[..] {
-        [id, secret] => Ok(Credentials::new(id, secret)),
-        _ => Err("must have the access key id, a space and the secret key, and nothing else".to_owned()),
-    }
-}
-
-fn client() -> Result<Client, Box<dyn Error>> {
+fn client(uses_proxy: bool) -> Result<Client, Box<dyn Error>> {
     let mut roots = rustls::RootCertStore::empty();
     roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
     #[expect(deprecated, reason = "ring lacks post-quantum key exchange; see SECURITY.md")]
     let tls = rustls::ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
     let tls = tls.with_safe_default_protocol_versions()?.with_root_certificates(roots).with_no_client_auth();
-    let client = Client::builder().tls_backend_preconfigured(tls).no_proxy().redirect(redirect::Policy::none());
+    let client = Client::builder().tls_backend_preconfigured(tls).redirect(redirect::Policy::none());
+    let client = if uses_proxy { client } else { client.no_proxy() };
     Ok(client.connect_timeout(ANSWER_MAX).pool_max_idle_per_host(IDLE_CONNECTIONS_MAX).pool_idle_timeout(IDLE_MAX).build()?)
 }

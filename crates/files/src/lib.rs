@@ -6,6 +6,7 @@
 mod blob;
 mod bucket;
 mod draft;
+mod probes;
 mod store;
 #[cfg(test)]
 mod tests;
@@ -13,9 +14,10 @@ mod tests;
 use std::io;
 
 pub use blob::Blob;
-pub use bucket::{Bucket, Object};
+pub use bucket::{Bucket, BucketSettings, Object};
 pub use draft::Draft;
-pub use store::{Space, Store, restore_piece};
+pub use probes::probe_folder;
+pub use store::{DRAFTS, Space, Store, restore_piece};
 
 /// How much of a file is read, written or sent at a time. A pulse of Raft waits behind such a piece for 2 ms at 1 Gbit/s.
 pub const PIECE_BYTES: usize = 256 * 1024;

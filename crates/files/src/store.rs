@@ -16,7 +16,7 @@ use tokio::sync::Semaphore;
 use crate::{Blob, PIECE_BYTES, blocking};
 
 /// The subdirectory of the temporary files.
-pub(crate) const DRAFTS: &str = "drafts";
+pub const DRAFTS: &str = "drafts";
 
 /// The maximum number of concurrent reads. Each takes a thread and a file descriptor.
 const READS_MAX: usize = 8;
@@ -72,7 +72,11 @@ impl Index {
 impl Store {
     /// Lists the blobs in `dir`, and deletes the drafts of an earlier process. The first draft creates the directory.
     pub fn open(dir: PathBuf, space: impl Fn() -> Space + Send + Sync + 'static) -> io::Result<Arc<Store>> {
-        entries(&dir.join(DRAFTS))?.iter().try_for_each(fs::remove_file)?;
+        for draft in entries(&dir.join(DRAFTS))? {
+            // The probe of another process deletes its own file.
+            if_present(fs::remove_file(draft))?;
+        }
+
         let mut index = Index::default();
         for shard in entries(&dir)?.iter().filter(|path| path.is_dir()) {
             for path in entries(shard)? {
@@ -189,7 +193,7 @@ pub(crate) fn sync_directories(shard: &Path) -> io::Result<()> {
     shard.ancestors().take(3).try_for_each(|dir| File::open(dir)?.sync_all())
 }
 
-fn entries(dir: &Path) -> io::Result<Vec<PathBuf>> {
+pub(crate) fn entries(dir: &Path) -> io::Result<Vec<PathBuf>> {
     if_present(fs::read_dir(dir))?.into_iter().flatten().map(|entry| Ok(entry?.path())).collect()
 }
 

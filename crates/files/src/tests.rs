@@ -84,7 +84,8 @@ async fn one_slot_cannot_fill_the_disk_with_failed_uploads() {
 async fn a_silent_s3_server_times_out_and_no_error_has_a_key() {
     let (dir, silent) = (tempfile::tempdir().unwrap(), std::net::TcpListener::bind("127.0.0.1:0").unwrap());
     let (keys, url) = (dir.path().join("keys"), format!("http://{}", silent.local_addr().unwrap()));
-    let bucket = |text| fs::write(&keys, text).map(|()| Bucket::new(&url, "b", "r", &keys)).unwrap();
+    let settings = BucketSettings { url: &url, name: "b", region: "r", keys_file: &keys, uses_proxy: false };
+    let bucket = |text| fs::write(&keys, text).map(|()| Bucket::new(&settings)).unwrap();
     let refusal = bucket("hidden").err().unwrap();
     assert!(refusal.contains("must have the access key id") && !refusal.contains("hidden"), "{refusal}");
     let (bucket, began) = (bucket("hidden hidden").unwrap(), tokio::time::Instant::now());

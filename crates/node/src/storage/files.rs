@@ -26,7 +26,7 @@ use std::sync::{Arc, Mutex};
 use bytes::Bytes;
 use conclave_accounts::files::{CopyFate, FileId, FileRecord, FileRecords, FileStage, LogPosition};
 use conclave_config::{Need, Settings};
-use conclave_files::{Blob, Bucket, Space, Store};
+use conclave_files::{Blob, Bucket, BucketSettings, Space, Store};
 use conclave_raft::PeerState;
 use conclave_raft::directory::Volume;
 use conclave_raft::fatal::explained;
@@ -41,6 +41,7 @@ use crate::telemetry::dependencies::Failures;
 use crate::telemetry::logging::Seldom;
 use crate::telemetry::metrics::Metrics;
 use crate::vital;
+pub use conclave_files::{DRAFTS, probe_folder};
 pub use download::Download;
 pub use peers::FilesService;
 pub(crate) use survey::MissingFiles;
@@ -59,7 +60,7 @@ pub struct Files {
     pub(crate) dir: PathBuf,
     /// The setting `disk_reserve_bytes`.
     reserve_setting: u64,
-    cluster: Cluster,
+    pub(crate) cluster: Cluster,
     me: u32,
     replicas: Mutex<BTreeMap<u16, ReplicaFiles>>,
     surveys: tokio::sync::Mutex<BTreeMap<u16, survey::Survey>>,
@@ -189,7 +190,9 @@ pub fn bucket(settings: &Settings) -> Result<Option<Bucket>, String> {
     };
     let refused = |cause| format!("`files_s3_keys_file` {} cannot be read: {}", keys.display(), Need::Read.explain(keys, &cause));
     Need::Read.check(keys).map_err(refused)?;
-    Bucket::new(url, name, &settings.files_s3_region, keys).map(Some)
+
+    let region = &settings.files_s3_region;
+    Bucket::new(&BucketSettings { url, name, region, keys_file: keys, uses_proxy: settings.files_s3_use_proxy }).map(Some)
 }
 
 /// The key of a file's bytes in the bucket. Two uploads to one slot must not overwrite each other.

@@ -7,6 +7,7 @@ mod common;
 
 mod administering;
 mod api;
+mod bucket;
 mod budgets;
 mod busy_reader;
 mod checking;

@@ -72,7 +72,7 @@ fn files_on_disk_stay_readable_and_wrong_keys_are_logged(settings: &[(&str, &str
         let mut command = CONCLAVE.command(&["serve", "--check", "--config"]);
         command.arg(dir.path().join("conclave.toml")).envs(settings.iter().copied()).execute().success()
     };
-    assert!(check().contains("bucket: the S3 server lets the node list it"));
+    assert!(check().contains("bucket: wrote, read, listed and deleted an object"));
     std::fs::write(keys, "unknown keys").unwrap();
     assert!(check().contains("warning  bucket: the S3 server answered 403"));
 

@@ -1,12 +1,11 @@
 //! Counts the failures of the directory and of the bucket, and probes both. The error of a probe is the text of an alarm.
 
-use std::fs::{self, File};
-use std::io::{self, ErrorKind, Write};
-use std::path::Path;
+use std::fs;
+use std::io::{self, ErrorKind};
 
 use conclave_config::Need;
 
-use super::{DIR, Files};
+use super::{DIR, Files, probe_folder};
 use crate::telemetry::dependencies::{Dependency, Occasion};
 
 impl Files {
@@ -31,25 +30,16 @@ impl Files {
 
         bucket.probe_listing().await.map_err(explain)?;
         if occasion == Occasion::AfterFailure {
-            bucket.probe_object(self.me).await.map_err(explain)?;
+            bucket.probe_object(&self.me.to_string()).await.map_err(explain)?;
         }
         Ok(())
     }
 
-    /// Writes and deletes a tiny file. The call blocks.
+    /// Writes, reads, lists and deletes a tiny file. The call blocks.
     pub fn probe_directory(&self) -> Result<(), String> {
         let dir = self.dir.join(DIR);
-        write_and_delete(&dir).map_err(|cause| {
+        fs::create_dir_all(&dir).and_then(|()| probe_folder(&dir, "probe")).map_err(|cause| {
             format!("cannot store uploaded files in {}: {}", dir.display(), Need::Own(&self.dir).explain(&dir, &cause))
         })
     }
-}
-
-fn write_and_delete(dir: &Path) -> io::Result<()> {
-    let path = dir.join("probe");
-    fs::create_dir_all(dir)?;
-
-    let mut file = File::create(&path)?;
-    let written = file.write_all(b"probe").and_then(|()| file.sync_data());
-    written.and(fs::remove_file(path))
 }

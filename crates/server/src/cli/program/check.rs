@@ -1,8 +1,9 @@
-//! `conclave serve --check`: prints the effective settings, and checks that a node could start with them. It writes no file.
+//! `conclave serve --check`: prints the effective settings, and checks that a node could start with them. It leaves no file.
 
 mod directory;
 mod ports;
 mod running_node;
+mod uploads;
 
 use std::error::Error;
 use std::fmt::Display;
@@ -74,7 +75,7 @@ pub(super) fn run(settings: &Settings, out: &mut impl Write) -> Result<(), Box<d
         Some(Err(cause)) => findings.fail("secret", cause),
         None => {}
     }
-    bucket(settings, &mut findings)?;
+    uploads::check(settings, &mut findings)?;
     peers(settings, &mut findings);
     ports::check(settings, member.as_ref(), running.as_ref(), &mut findings)?;
     open_files(settings, &mut findings);
@@ -150,19 +151,6 @@ fn peers(settings: &Settings, findings: &mut Findings) {
         }
         Ok(setup) => setup.warnings.iter().for_each(|warning| findings.warn(TOPIC, warning)),
     }
-}
-
-/// Contacts the bucket. Its failure is only a warning, because the node would start.
-fn bucket(settings: &Settings, findings: &mut Findings) -> std::io::Result<()> {
-    const TOPIC: &str = "bucket";
-    let bucket = conclave_node::storage::files::bucket(settings).inspect_err(|cause| findings.fail(TOPIC, cause));
-    let Ok(Some(bucket)) = bucket else { return Ok(()) };
-
-    match block_on(bucket.probe_listing())? {
-        Ok(()) => findings.ok(TOPIC, "the S3 server lets the node list it; nothing was written"),
-        Err(cause) => findings.warn(TOPIC, format!("{cause}; check the S3 server and the `files_s3` settings")),
-    }
-    Ok(())
 }
 
 fn block_on<T>(probe: impl Future<Output = T>) -> std::io::Result<T> {
