@@ -5,6 +5,7 @@
 mod id;
 mod presentation;
 mod records;
+mod shares;
 mod slots;
 
 use std::sync::Arc;
@@ -14,6 +15,7 @@ use conclave_xmpp::BareJid;
 use crate::{AccountStep, Decision};
 pub use id::FileId;
 pub use records::{CopyFate, FileRecords};
+pub use shares::{Admission, Transfer};
 
 /// How long a slot waits for its file, in milliseconds. In an hour, 100 MiB pass a line of 256 kbit/s.
 pub const SLOT_MS: u64 = 3_600_000;
@@ -30,7 +32,7 @@ pub struct FileRecord {
     pub slot: LogPosition,
     /// The size in bytes.
     pub size: u64,
-    /// The name that the uploader gave.
+    /// The name that the uploader gave, shortened if need be.
     pub name: Arc<str>,
     /// The media type that the uploader gave, without parameters; empty if it gave none.
     pub media_type: Arc<str>,

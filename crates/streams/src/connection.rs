@@ -62,7 +62,7 @@ pub async fn serve(tcp: TcpStream, client: impl Into<RemoteEnd>, terms: Arc<Term
 }
 
 async fn served(tcp: TcpStream, client: RemoteEnd, terms: Arc<Terms>) -> io::Result<()> {
-    let deadline = Instant::now() + terms.unauthenticated_max;
+    let mut deadline = Instant::now() + terms.unauthenticated_max;
     // The connection batches its writes itself, so Nagle's algorithm would gain nothing.
     tcp.set_nodelay(true)?;
     silence::bound_it(&tcp)?;
@@ -71,7 +71,11 @@ async fn served(tcp: TcpStream, client: RemoteEnd, terms: Arc<Terms>) -> io::Res
     Box::pin(handshake::warn_of_proxy_header(&tcp, client, deadline, &terms)).await;
     let (io, stream) = match Box::pin(handshake::begin(tcp, deadline, &terms, &mut early)).await? {
         ControlFlow::Continue(begun) => begun,
-        ControlFlow::Break(call) => return Box::pin(call.serve(&terms)).await,
+        ControlFlow::Break(call) => {
+            let Some(upgraded) = Box::pin(handshake::serve_files(call, &terms, &mut early)).await? else { return Ok(()) };
+            deadline = Instant::now() + terms.unauthenticated_max;
+            upgraded
+        }
     };
     let (actions, silence, meter) = (early.into(), Silence::since(Instant::now()), Meter::new(terms.pace));
     let farewell = SessionEnd::Error;

@@ -1,11 +1,15 @@
 //! Answers HTTP requests on the `websocket` listener. A request either upgrades the connection (RFC 6455 §4.2) or asks for the
 //! WebSocket URL (XEP-0156).
 //!
-//! A connection sends only one request, which has no body, so a header parser is enough.
+//! Such a request is the last on its connection and has no body, so a header parser is enough.
 
+use bytes::BytesMut;
 use conclave_config::WebSocket;
+use conclave_xmpp::sasl::ChannelBinding;
 use conclave_xmpp::web_socket;
 use httparse::{EMPTY_HEADER, Request, Status};
+
+use crate::connection::Io;
 
 const PATH: &str = "/xmpp-websocket";
 const RELATION: &str = "urn:xmpp:alt-connections:websocket";
@@ -15,6 +19,17 @@ const HEAD_BYTES_MAX: usize = 16 * 1024;
 
 /// The maximum number of header fields in a request. Each proxy adds some.
 pub(crate) const FIELDS_MAX: usize = 100;
+
+/// A connection that speaks HTTP.
+pub(crate) struct WebConnection {
+    pub io: Io,
+    /// The received bytes that no request has taken yet.
+    pub input: BytesMut,
+    /// `None` if the connection is not secure.
+    pub binding: Option<ChannelBinding>,
+    /// How many requests have begun.
+    pub requests: usize,
+}
 
 pub struct Response {
     pub text: String,

@@ -9,28 +9,24 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use conclave_accounts::files::{FileAction, FileId, FileRecord, FileStage};
+use conclave_accounts::files::{FileAction, FileId, FileRecord, FileStage, Transfer};
 use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::RequestKind;
 use conclave_files::Blob;
 use futures_util::{StreamExt, stream};
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::Semaphore;
 use tokio::time::{sleep, sleep_until, timeout};
+use tokio_util::sync::CancellationToken;
 
-use crate::listeners::descriptors::{Descriptor, Purpose};
 use crate::sessions::hub::Hub;
 use crate::storage::files::{Download, Files, blob_of, object_key};
 use crate::{ticks, vital};
 pub use conclave_files::PIECE_BYTES;
-use shares::Shares;
+use shares::{NODE_FULL, Permit, Shares};
 pub use upload::Upload;
 
-/// The maximum number of transfers at a node. Each holds one piece in memory, so all hold 256 MiB.
-const TRANSFERS_MAX: usize = 1024;
-
-/// The part of `TRANSFERS_MAX` for the files of one account. A client sends an album at once, and a room fetches a picture at once.
-const ACCOUNT_UPLOADS_MAX: usize = 64;
-const ACCOUNT_DOWNLOADS_MAX: usize = 512;
+/// The maximum number of transfers that wait for their records. As many may be under way.
+const LOOKUPS_MAX: usize = 1024;
 
 /// The maximum number of open requests to homes. Anybody who has a URL can cause them, and the rooms need the homes too.
 const REQUESTS_MAX: usize = 64;
@@ -49,10 +45,9 @@ const FORGET_AT_ONCE: usize = 8;
 pub struct Transfers {
     pub files: Arc<Files>,
     hub: Arc<Hub>,
-    transfers: Arc<Semaphore>,
+    lookups: Semaphore,
     requests: Semaphore,
-    uploads: Shares,
-    downloads: Shares,
+    shares: Shares,
 }
 
 /// Why a transfer fails. The texts are for strangers; the log has the causes.
@@ -62,9 +57,11 @@ pub enum TransferError {
     Absent,
     #[error("the Authorization header is not that of this slot")]
     Forbidden,
-    #[error("the slot is for {0} bytes, but the Content-Length is less")]
+    #[error("the account of this slot is suspended")]
+    Suspended,
+    #[error("the slot is for {0} bytes, but the body has fewer")]
     TooShort(u64),
-    #[error("the slot is for {0} bytes, but the Content-Length is more")]
+    #[error("the slot is for {0} bytes, but the body has more")]
     TooLong(u64),
     #[error("{0}")]
     Conflict(&'static str),
@@ -80,30 +77,33 @@ pub struct StoredFile {
     pub blob: Blob,
     /// Its key, if it is in the bucket.
     object: Option<String>,
-    _permit: Permit,
-    _share: OwnedSemaphorePermit,
+    permit: Permit,
 }
 
-/// The right to one transfer, with file descriptors for its temporary file and its connection to the bucket.
-type Permit = (OwnedSemaphorePermit, Descriptor, Descriptor);
+impl StoredFile {
+    /// Cancelled when the download must end, because another transfer has taken its place.
+    pub fn evicted(&self) -> &CancellationToken {
+        &self.permit.ended
+    }
+}
 
 impl Transfers {
     pub fn start(files: Arc<Files>, hub: Arc<Hub>) -> Arc<Transfers> {
-        let (transfers, requests) = (Arc::new(Semaphore::new(TRANSFERS_MAX)), Semaphore::new(REQUESTS_MAX));
-        let [uploads, downloads] = [ACCOUNT_UPLOADS_MAX, ACCOUNT_DOWNLOADS_MAX].map(Shares::new);
-        let started = Arc::new(Transfers { files, hub, transfers, requests, uploads, downloads });
+        let lookups = Semaphore::new(LOOKUPS_MAX);
+        let requests = Semaphore::new(REQUESTS_MAX);
+        let started = Arc::new(Transfers { files, hub, lookups, requests, shares: Shares::default() });
         vital::spawn("the removal of ended files", started.clone().forget_ended());
         started
     }
 
     /// Looks a file up. Here and below, `path` is `<id>/<name>`.
     pub async fn find(&self, path: &str) -> Result<StoredFile, TransferError> {
-        let ((id, shard), _permit) = (self.locate(path)?, self.permit()?);
-        let record = self.ask(id, shard, FileAction::Find).await?.ok_or(TransferError::Absent)?;
+        let (id, shard) = self.locate(path)?;
+        let record = self.look_up(id, shard).await?.ok_or(TransferError::Absent)?;
         let FileStage::Stored(content) = record.stage else { return Err(TransferError::Absent) };
         let blob = blob_of(shard, &record, content.hash);
-        let _share = self.downloads.take(&record.owner)?;
-        Ok(StoredFile { record, blob, object: content.is_in_bucket.then(|| object_key(id, &blob)), _permit, _share })
+        let permit = self.shares.take(Transfer { owner: record.owner.clone(), file: id, is_download: true })?;
+        Ok(StoredFile { record, blob, object: content.is_in_bucket.then(|| object_key(id, &blob)), permit })
     }
 
     /// The first piece of a range, and the rest. The piece proves that the bytes exist, before the caller promises them.
@@ -164,10 +164,9 @@ impl Transfers {
         found.filter(|(_, shard)| self.hub.shards().contains(shard)).ok_or(TransferError::Absent)
     }
 
-    fn permit(&self) -> Result<Permit, TransferError> {
-        let descriptor = || Descriptor::take(Purpose::Client);
-        let take = || Some((self.transfers.clone().try_acquire_owned().ok()?, descriptor()?, descriptor()?));
-        take().ok_or(TransferError::Unavailable("the server has too many transfers under way"))
+    async fn look_up(&self, id: FileId, shard: u16) -> Result<Option<FileRecord>, TransferError> {
+        let _waiting = self.lookups.try_acquire().map_err(|_| NODE_FULL)?;
+        self.ask(id, shard, FileAction::Find).await
     }
 
     async fn ask(&self, id: FileId, shard: u16, action: FileAction) -> Result<Option<FileRecord>, TransferError> {

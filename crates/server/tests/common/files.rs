@@ -72,8 +72,12 @@ impl RawClient {
 }
 
 impl Slot {
-    /// The head of a request. Each of the `fields` ends with a line break.
+    /// The head of the last request on a connection. Each of the `fields` ends with a line break.
     pub fn head(&self, method: &str, fields: &str) -> String {
+        self.keep_alive_head(method, &format!("Connection: close\r\n{fields}"))
+    }
+
+    pub fn keep_alive_head(&self, method: &str, fields: &str) -> String {
         format!("{method} /{} HTTP/1.1\r\nHost: localhost\r\n{fields}\r\n", self.url.splitn(4, '/').last().unwrap())
     }
 
@@ -119,7 +123,9 @@ impl Response {
         stream.write_all(rest).and_then(|()| stream.read_to_end(&mut all)).unwrap();
         let body = all.split_off(all.windows(4).position(|window| window == b"\r\n\r\n").unwrap() + 4);
         let head = String::from_utf8(all).unwrap();
-        for field in ["Allow-Origin: *\r", "X-Content-Type-Options: nosniff\r", "Policy: default-src 'none'; sandbox\r"] {
+        for field in
+            ["Allow-Origin: *\r", "X-Content-Type-Options: nosniff\r", "Policy: default-src 'none'; media-src 'self'; sandbox\r"]
+        {
             assert!(head.contains(field), "{head}");
         }
         Response { head, body }

@@ -1,10 +1,12 @@
 //! Uploads and downloads over HTTP (XEP-0363).
 
-use std::io::Write;
-use std::net::Shutdown;
+use std::io::{Read, Write};
+use std::net::{Shutdown, TcpStream};
 
+use conclave_testkit::net::talk;
 use conclave_testkit::{STEP_LIMIT, is_gone, send_signal, within};
-use rustix::process::Signal;
+use rustix::process::{Resource, Rlimit, Signal, getrlimit, setrlimit};
+use socket2::{Domain, Socket, Type};
 use tokio_rustls::rustls::StreamOwned;
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
@@ -87,6 +89,99 @@ fn a_file_is_served_as_its_record_says_until_it_is_deleted() {
     within(STEP_LIMIT, "the end of uploads", || client.slot(1, "").err());
     CONCLAVE.run(&node.dir, &["user", "del", "user"]).success();
     within(STEP_LIMIT, "the deletion of the bytes", || on_disk(&node.dir).is_empty().then_some(()));
+}
+
+#[test]
+fn chunks_must_fill_their_slot_exactly() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = serve(dir.path(), "", &[]);
+    let web = web(&node);
+    let slot = uploader(&node).slot(300_001, "audio/ogg").unwrap();
+    let head = slot.head("PUT", &format!("Authorization: {}\r\nTransfer-Encoding: chunked\r\n", slot.authorization));
+    let first = "a".repeat(300_000);
+
+    for (second, status) in [("", 400), ("2\r\nbc\r\n", 413), ("1\r\nbc\r\n", 400), ("1\r\nb\r\n", 201)] {
+        let request = format!("{head}{:x}\r\n{first}\r\n{second}0\r\n\r\n", first.len());
+        Response::after(connect(web), request.as_bytes()).is(status, "Date: ");
+        assert_eq!(on_disk(&node.dir).len(), usize::from(status == 201));
+    }
+    slot.get(web).has((first + "b").as_bytes());
+}
+
+#[test]
+fn a_connection_serves_a_hundred_requests_or_becomes_a_web_socket() {
+    const UPGRADE: &str = "GET /xmpp-websocket HTTP/1.1\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n\
+                           Sec-WebSocket-Version: 13\r\nSec-WebSocket-Protocol: xmpp\r\n\
+                           Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n";
+    let dir = tempfile::tempdir().unwrap();
+    let node = serve(dir.path(), "", &[]);
+    let slot = uploader(&node).slot(5, "").unwrap();
+    let put = slot.keep_alive_head("PUT", &format!("Authorization: {}\r\nContent-Length: 5\r\n", slot.authorization));
+    let preflight = slot.keep_alive_head("OPTIONS", "");
+
+    let mut tcp = connect(web(&node));
+    talk(&mut tcp, &preflight, "Connection: keep-alive");
+    talk(&mut tcp, &format!("{put}hello{}", slot.keep_alive_head("GET", "")), "\r\n\r\nhello");
+    talk(&mut tcp, UPGRADE, "101 Switching Protocols");
+
+    let first = Response::after(connect(web(&node)), preflight.repeat(101).as_bytes());
+    let others = String::from_utf8(first.body).unwrap();
+    assert_eq!(others.matches("204 No Content").count(), 99);
+    assert!(others.ends_with("Connection: close\r\n\r\n"));
+}
+
+#[test]
+fn slow_readers_of_one_file_give_way_to_the_reader_of_another() {
+    let open_files = getrlimit(Resource::Nofile);
+    setrlimit(Resource::Nofile, Rlimit { current: open_files.maximum, ..open_files }).unwrap();
+
+    let dir = tempfile::tempdir().unwrap();
+    let node = serve(dir.path(), "limits.connections_per_address_max = 0", &[]);
+    let (mut client, web) = (uploader(&node), web(&node));
+    let film = bytes(2_000_000);
+    let [film_slot, note_slot] = [&film[..], b"note"].map(|content| client.upload(web, content));
+
+    let mut readers = [(); 512].map(|()| {
+        // With small segments, the kernel buffers only a part of the film.
+        let socket = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
+        socket.set_tcp_mss(536).unwrap();
+        socket.set_read_timeout(Some(STEP_LIMIT)).unwrap();
+        socket.connect(&web.into()).unwrap();
+
+        let mut tcp = TcpStream::from(socket);
+        tcp.write_all(film_slot.head("GET", "Range: bytes=1-\r\n").as_bytes()).unwrap();
+        tcp.peek(&mut [0]).unwrap();
+        tcp
+    });
+    film_slot.get(web).is(503, "too many transfers");
+    note_slot.get(web).is(200, "note");
+
+    let [oldest, .., newest] = &mut readers;
+    Response::after(oldest, b"").has(&film[1..]);
+    assert!(newest.read_to_end(&mut Vec::new()).unwrap() < film.len());
+}
+
+#[test]
+fn a_suspended_or_deleted_account_fills_no_slot() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = serve(dir.path(), "", &[]);
+    let (mut client, web) = (uploader(&node), web(&node));
+    let [slot, other] = [(); 2].map(|()| client.slot(5, "").unwrap());
+    let user = |verb| CONCLAVE.run(&node.dir, &["user", verb, "user"]).success();
+
+    let under_way = slot.begin_put(web, 5);
+    user("suspend");
+    Response::after(under_way, b"hello").is(403, "suspended");
+    slot.put(web, b"hello").is(403, "suspended");
+    slot.get(web).is(404, "");
+
+    user("unsuspend");
+    slot.put(web, b"hello").is(201, "");
+
+    let under_way = other.begin_put(web, 5);
+    user("del");
+    Response::after(under_way, b"hello").is(409, "deleted");
+    other.get(web).is(404, "");
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use std::io;
 use std::ops::ControlFlow;
 
+use bytes::BytesMut;
 use conclave_cluster::routing;
 use conclave_config::WebSocket;
 use conclave_node::seed;
@@ -11,12 +12,13 @@ use conclave_xmpp::sasl::ChannelBinding;
 use conclave_xmpp::stream::{Action, Stream};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio::time::{Instant, sleep_until, timeout_at};
+use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
 use super::{Entrance, Io, Terms};
 use crate::client::RemoteEnd;
 use crate::files::{FileCall, FileRequest};
 use crate::tls::Acceptor;
+use crate::web::WebConnection;
 use crate::{proxy_protocol, web};
 
 /// The first byte of a TLS handshake. No HTTP request begins with it.
@@ -51,6 +53,21 @@ pub(crate) async fn begin(tcp: TcpStream, deadline: Instant, terms: &Terms, out:
     Ok(ControlFlow::Continue((io, configured(Stream::new(terms.stream.clone(), seed::fresh(), binding), terms))))
 }
 
+/// Serves files until the connection closes, or becomes a WebSocket. A proxy uses one connection for requests of any kind.
+pub(super) async fn serve_files(mut call: FileCall, terms: &Terms, out: &mut Vec<Action>) -> io::Result<Option<(Io, Stream)>> {
+    let Entrance::Web(web) = &terms.entrance else { return Ok(None) };
+
+    while let Some(connection) = call.serve(terms).await? {
+        let next = timeout(terms.unauthenticated_max, next_request(connection, web, terms, out));
+        let next = terms.shutdown.run_until_cancelled(next).await.ok_or(io::ErrorKind::ConnectionAborted)?;
+        call = match next?? {
+            ControlFlow::Break(call) => call,
+            ControlFlow::Continue(upgraded) => return Ok(Some(upgraded)),
+        };
+    }
+    Ok(None)
+}
+
 fn configured(stream: Stream, terms: &Terms) -> Stream {
     let idle_seconds = terms.pings.and_then(|pings| pings.after.as_secs().try_into().ok());
     let stream = stream.offering(super::login::offer(terms));
@@ -62,33 +79,54 @@ async fn upgrade(tcp: TcpStream, web: &WebSocket, deadline: Instant, terms: &Ter
     tcp.peek(&mut first).await?;
     let has_proxy_header = proxy_protocol::is_next(&tcp).await;
     let acceptor = terms.tls.as_ref().filter(|_| first == [TLS_HANDSHAKE]).map(|tls| tls.borrow().starttls.clone());
-    let (mut io, binding) = match acceptor {
+    let (io, binding) = match acceptor {
         Some(acceptor) => accept_tls(tcp, &acceptor, deadline, terms).await.map(|(io, binding)| (io, Some(binding)))?,
         None => (Io::Left(tcp), None),
     };
     // Browsers cannot use channel binding, but other WebSocket clients can. Behind a proxy there is no channel binding data,
     // because the client's TLS ends at the proxy.
     let binding = if web.is_behind_proxy { Some(ChannelBinding::default()) } else { binding };
-    let is_secure = binding.is_some();
-    let mut request = Vec::with_capacity(1024);
+    let mut connection = WebConnection { io, input: BytesMut::with_capacity(1024), binding, requests: 0 };
+
+    if has_proxy_header {
+        connection.io.read_buf(&mut connection.input).await?;
+        let refusal = web::refusal("400 Bad Request", "", "unexpected PROXY header; check `proxy_protocol_from`");
+        return send_last(connection, refusal, terms, out).await;
+    }
+    next_request(connection, web, terms, out).await
+}
+
+/// Reads the head of a request, and answers it unless it is for a file.
+async fn next_request(mut connection: WebConnection, web: &WebSocket, terms: &Terms, out: &mut Vec<Action>) -> io::Result<Begun> {
+    let is_secure = connection.binding.is_some();
     let response = loop {
-        if io.read_buf(&mut request).await? == 0 {
+        if let Some(response) = web::respond(&connection.input, web, is_secure) {
+            break response;
+        }
+        if connection.io.read_buf(&mut connection.input).await? == 0 {
             return Err(io::ErrorKind::UnexpectedEof.into());
         }
-        if has_proxy_header {
-            break web::refusal("400 Bad Request", "", "unexpected PROXY header; check `proxy_protocol_from`");
-        }
-        match web::respond(&request, web, is_secure) {
-            Some(response) if is_secure || terms.stream.plain_without_tls => match FileRequest::parse(&request) {
-                Some(request) => return Ok(ControlFlow::Break(FileCall { io, request })),
-                None => break response,
-            },
-            Some(_) => {
-                break web::refusal("400 Bad Request", "", "this port needs TLS: use wss://, or set `websocket_behind_proxy`");
-            }
-            None => {}
-        }
     };
+    connection.requests += 1;
+
+    if !is_secure && !terms.stream.plain_without_tls {
+        let refusal = web::refusal("400 Bad Request", "", "this port needs TLS: use wss://, or set `websocket_behind_proxy`");
+        return send_last(connection, refusal, terms, out).await;
+    }
+    match FileRequest::take(&mut connection.input) {
+        Some(request) => Ok(ControlFlow::Break(FileCall { connection, request })),
+        None => send_last(connection, response, terms, out).await,
+    }
+}
+
+/// Sends a response after which the connection closes, or is a WebSocket.
+async fn send_last(
+    connection: WebConnection,
+    response: web::Response,
+    terms: &Terms,
+    out: &mut Vec<Action>,
+) -> io::Result<Begun> {
+    let WebConnection { mut io, input, binding, .. } = connection;
     io.write_all(response.text.as_bytes()).await?;
     io.flush().await?;
     let Some(frames_at) = response.frames_at else {
@@ -99,7 +137,7 @@ async fn upgrade(tcp: TcpStream, web: &WebSocket, deadline: Instant, terms: &Ter
         )));
     };
     let mut stream = configured(Stream::over_web(terms.stream.clone(), seed::fresh(), binding), terms);
-    stream.received(&request[frames_at..], out);
+    stream.received(&input[frames_at..], out);
     Ok(ControlFlow::Continue((io, stream)))
 }
 

@@ -2,9 +2,11 @@
 
 use std::ops::Range;
 
+use bytes::{Buf, BytesMut};
 use httparse::{EMPTY_HEADER, Request, Status};
 
 use super::Failure;
+use super::body::Body;
 use crate::web::FIELDS_MAX;
 
 pub(crate) struct FileRequest {
@@ -12,8 +14,7 @@ pub(crate) struct FileRequest {
     /// The path below `/files/`.
     pub(super) path: String,
     fields: Vec<(String, String)>,
-    /// The bytes that arrived together with the head.
-    pub(super) body_start: Vec<u8>,
+    is_http_1_1: bool,
 }
 
 #[derive(PartialEq, Eq, Debug)]
@@ -27,20 +28,19 @@ pub(super) enum Wanted {
 }
 
 impl FileRequest {
-    /// The request in `bytes`; `None` if its head is incomplete or invalid, or if it is not for a file.
-    pub fn parse(bytes: &[u8]) -> Option<FileRequest> {
+    /// Takes the head of a request from `input`; `None` if it is incomplete or invalid, or if it is not for a file.
+    pub fn take(input: &mut BytesMut) -> Option<FileRequest> {
         let mut fields = [EMPTY_HEADER; FIELDS_MAX];
         let mut request = Request::new(&mut fields);
-        let Ok(Status::Complete(length)) = request.parse(bytes) else { return None };
+        let Ok(Status::Complete(length)) = request.parse(input) else { return None };
         let path = request.path?.strip_prefix("/files/")?.to_owned();
         let fields =
             request.headers.iter().map(|field| (field.name.to_owned(), String::from_utf8_lossy(field.value).into_owned()));
-        Some(FileRequest {
-            method: request.method?.to_owned(),
-            path,
-            fields: fields.collect(),
-            body_start: bytes[length..].to_vec(),
-        })
+        let is_http_1_1 = request.version == Some(1);
+        let taken = FileRequest { method: request.method?.to_owned(), path, fields: fields.collect(), is_http_1_1 };
+
+        input.advance(length);
+        Some(taken)
     }
 
     pub(super) fn field(&self, name: &'static str) -> Option<&str> {
@@ -48,15 +48,30 @@ impl FileRequest {
     }
 
     fn values(&self, name: &'static str) -> impl Iterator<Item = &str> {
-        self.fields.iter().filter(move |(other, _)| other.eq_ignore_ascii_case(name)).map(|(_, value)| value.trim())
+        self.fields.iter().filter(move |(other, _)| other.eq_ignore_ascii_case(name)).map(|(_, value)| value.trim_ascii())
     }
 
-    /// The length of the body (RFC 9112 §6.3). XEP-0363 §7 requires it, so there are no chunks.
-    pub(super) fn length(&self) -> Result<u64, Failure> {
-        let given = self.field("Content-Length").filter(|_| self.field("Transfer-Encoding").is_none());
-        let given = given.ok_or_else(Failure::without_length)?;
-        let is_unambiguous = self.values("Content-Length").all(|other| other == given);
-        number(given).filter(|_| is_unambiguous).ok_or_else(|| Failure::bad_request("Content-Length must be one number"))
+    /// How the body is framed (RFC 9112 §6.3).
+    pub(super) fn body(&self) -> Result<Body, Failure> {
+        let codings: Vec<&str> = self.values("Transfer-Encoding").collect();
+        match (self.field("Content-Length"), &codings[..]) {
+            (Some(given), []) => {
+                let is_unambiguous = self.values("Content-Length").all(|other| other == given);
+                let length = number(given).filter(|_| is_unambiguous);
+                length.map(Body::Rest).ok_or_else(|| Failure::bad_request("Content-Length must be one number"))
+            }
+            (None, [coding]) if self.is_http_1_1 && coding.eq_ignore_ascii_case("chunked") => Ok(Body::ChunkSize),
+            (None, []) if self.method != "PUT" => Ok(Body::ENDED),
+            _ => Err(Failure::without_length()),
+        }
+    }
+
+    /// Whether another request may follow on the connection (RFC 9112 §9.3). The node reads only the body of an upload.
+    pub(super) fn allows_another(&self) -> bool {
+        let mut options = self.values("Connection").flat_map(|value| value.split(','));
+        let asks_to_close = options.any(|option| option.trim().eq_ignore_ascii_case("close"));
+        let is_read_whole = self.method == "PUT" || matches!(self.body(), Ok(Body::ENDED));
+        self.is_http_1_1 && is_read_whole && !asks_to_close
     }
 
     /// What to send of a file with this size and entity tag (RFC 9110 §13.2.2).

@@ -2,21 +2,45 @@
 
 use std::io;
 use std::ops::Range;
+use std::time::SystemTime;
 
 use conclave_accounts::files::FileRecord;
 use conclave_node::sessions::transfers::TransferError;
 
-/// Pages of any origin may use the files, but no file may run as a page (XEP-0363 §8 and §9).
+use super::IDLE_MAX;
+
+/// Pages of any origin may use the files, but no file may run as a page (XEP-0363 §8 and §9). A browser's player fetches
+/// its file again, under this policy.
 const ALWAYS: &str = "Access-Control-Allow-Origin: *\r\n\
                       Access-Control-Expose-Headers: Accept-Ranges, Content-Disposition, Content-Range, ETag\r\n\
                       X-Content-Type-Options: nosniff\r\n\
-                      Content-Security-Policy: default-src 'none'; sandbox\r\n\
-                      Connection: close\r\n";
+                      Content-Security-Policy: default-src 'none'; media-src 'self'; sandbox\r\n";
 
 const METHODS: &str = "GET, HEAD, PUT, OPTIONS";
 
 /// A shared cache would go on serving a deleted file.
 const CACHING: &str = "Cache-Control: private, max-age=86400\r\n";
+
+/// The head of a response, without the fields that all responses have.
+pub(super) struct Head(String);
+
+/// What becomes of a connection after a response.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Persistence {
+    KeepAlive,
+    Close,
+}
+
+impl Head {
+    pub fn text(&self, persistence: Persistence) -> String {
+        let date = httpdate::fmt_http_date(SystemTime::now());
+        let connection = match persistence {
+            Persistence::KeepAlive => format!("keep-alive\r\nKeep-Alive: timeout={}", IDLE_MAX.as_secs()),
+            Persistence::Close => "close".to_owned(),
+        };
+        format!("{}{ALWAYS}Date: {date}\r\nConnection: {connection}\r\n\r\n", self.0)
+    }
+}
 
 #[derive(Debug)]
 pub(crate) enum Failure {
@@ -44,7 +68,7 @@ impl Failure {
     }
 
     pub(super) fn without_length() -> Failure {
-        Failure::new("411 Length Required", "an upload must have a Content-Length, and no Transfer-Encoding")
+        Failure::new("411 Length Required", "an upload must have either a Content-Length or the Transfer-Encoding chunked")
     }
 
     pub(super) fn wrong_method() -> Failure {
@@ -67,7 +91,7 @@ impl Failure {
         let length = body.len();
         let fields =
             format!("{fields}Cache-Control: no-store\r\nContent-Type: text/plain; charset=utf-8\r\nContent-Length: {length}\r\n");
-        Ok(head(status, &fields) + if has_body { body.as_str() } else { "" })
+        Ok(head(status, &fields).text(Persistence::Close) + if has_body { body.as_str() } else { "" })
     }
 }
 
@@ -82,7 +106,7 @@ impl From<TransferError> for Failure {
         let text = &error.to_string();
         match error {
             TransferError::TooShort(_) => Failure::bad_request(text),
-            TransferError::Forbidden => Failure::new("403 Forbidden", text),
+            TransferError::Forbidden | TransferError::Suspended => Failure::new("403 Forbidden", text),
             TransferError::Absent => Failure::new("404 Not Found", text),
             TransferError::Conflict(_) => Failure::new("409 Conflict", text),
             TransferError::TooLong(_) => Failure::new("413 Content Too Large", text),
@@ -92,21 +116,21 @@ impl From<TransferError> for Failure {
     }
 }
 
-pub(super) fn preflight() -> String {
+pub(super) fn preflight() -> Head {
     let headers = "Authorization, Content-Type, If-Range, Range";
     head("204 No Content", &format!("Access-Control-Allow-Methods: {METHODS}\r\nAccess-Control-Allow-Headers: {headers}\r\n"))
 }
 
-pub(super) fn created() -> String {
+pub(super) fn created() -> Head {
     head("201 Created", "Content-Length: 0\r\n")
 }
 
-pub(super) fn not_modified(tag: &str) -> String {
+pub(super) fn not_modified(tag: &str) -> Head {
     head("304 Not Modified", &format!("ETag: {tag}\r\n{CACHING}"))
 }
 
 /// The head for a whole file, or for a `part` of it.
-pub(super) fn file(record: &FileRecord, tag: &str, part: Option<Range<u64>>) -> String {
+pub(super) fn file(record: &FileRecord, tag: &str, part: Option<Range<u64>>) -> Head {
     let ((media_type, disposition), size) = (record.presentation(), record.size);
     let fields = format!(
         "Content-Type: {media_type}\r\nContent-Disposition: {disposition}\r\nETag: {tag}\r\nAccept-Ranges: bytes\r\n{CACHING}"
@@ -116,6 +140,6 @@ pub(super) fn file(record: &FileRecord, tag: &str, part: Option<Range<u64>>) -> 
     head("206 Partial Content", &format!("{fields}Content-Range: bytes {start}-{last}/{size}\r\nContent-Length: {length}\r\n"))
 }
 
-fn head(status: &str, fields: &str) -> String {
-    format!("HTTP/1.1 {status}\r\n{fields}{ALWAYS}\r\n")
+fn head(status: &str, fields: &str) -> Head {
+    Head(format!("HTTP/1.1 {status}\r\n{fields}"))
 }

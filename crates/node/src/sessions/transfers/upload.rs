@@ -4,9 +4,9 @@ use std::io;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use conclave_accounts::files::{FileAction, FileContent, FileId, FileStage, LogPosition};
+use conclave_accounts::files::{FileAction, FileContent, FileId, FileStage, LogPosition, Transfer};
 use conclave_files::{Bucket, Draft};
-use tokio::sync::OwnedSemaphorePermit;
+use conclave_xmpp::BareJid;
 
 use super::{Permit, TransferError, Transfers};
 use crate::locks::Locked;
@@ -26,34 +26,49 @@ struct TakenSlot<'a> {
     id: FileId,
     shard: u16,
     position: LogPosition,
+    owner: BareJid,
     /// The stage when the upload began.
     stage: FileStage,
-    permit: Arc<(Permit, OwnedSemaphorePermit)>,
+    permit: Arc<Permit>,
 }
 
 impl Transfers {
-    /// Begins the upload of `length` bytes. A client that missed its answer may upload the same bytes again.
-    pub async fn upload(&self, path: &str, authorization: &str, length: u64) -> Result<Upload<'_>, TransferError> {
+    /// Begins an upload; one in chunks has no `length`. A client that missed its answer may upload the same bytes again.
+    pub async fn upload(&self, path: &str, authorization: &str, length: Option<u64>) -> Result<Upload<'_>, TransferError> {
         let (id, shard) = self.locate(path)?;
         if !id.is_authorized_by(&self.hub.service().uploads.key, authorization) {
             return Err(TransferError::Forbidden);
         }
-        let permit = self.permit()?;
-        let record =
-            self.ask(id, shard, FileAction::Find).await?.filter(|record| record.stage != FileStage::Ended).ok_or(ENDED)?;
-        match record.size {
-            size if length < size => return Err(TransferError::TooShort(size)),
-            size if length > size => return Err(TransferError::TooLong(size)),
+
+        let record = self.look_up(id, shard).await?.filter(|record| record.stage != FileStage::Ended).ok_or(ENDED)?;
+        let owner = record.owner.clone();
+        self.check_uploader(&owner)?;
+        match length {
+            Some(length) if length < record.size => return Err(TransferError::TooShort(record.size)),
+            Some(length) if length > record.size => return Err(TransferError::TooLong(record.size)),
             _ => {}
         }
-        let permit = Arc::new((permit, self.uploads.take(&record.owner)?));
+
+        let permit = Arc::new(self.shares.take(Transfer { owner: owner.clone(), file: id, is_download: false })?);
         if !self.files.uploading.locked().insert((shard, record.slot)) {
             return Err(TransferError::Conflict("another upload to this slot is under way"));
         }
-        let slot = TakenSlot { transfers: self, id, shard, position: record.slot, stage: record.stage, permit };
+        let slot = TakenSlot { transfers: self, id, shard, position: record.slot, owner, stage: record.stage, permit };
         let draft =
             Draft::begin(&self.files.store, blob_of(shard, &record, [0; 32])).await.map_err(|cause| slot.failed(&cause))?;
         Ok(Upload { draft, slot })
+    }
+
+    /// A slot outlives the sessions of its account. The home ends the slots of a deleted account, but not at once.
+    fn check_uploader(&self, owner: &BareJid) -> Result<(), TransferError> {
+        let meta = self.files.cluster.meta().borrow().clone();
+        if meta.is_being_deleted(owner) {
+            return Err(ENDED);
+        }
+        if meta.accounts().get(owner).is_some_and(|account| account.is_suspended) {
+            return Err(TransferError::Suspended);
+        }
+        Ok(())
     }
 }
 
@@ -64,12 +79,20 @@ impl Upload<'_> {
     }
 
     pub async fn write(&mut self, piece: Bytes) -> Result<(), TransferError> {
+        self.slot.transfers.check_uploader(&self.slot.owner)?;
+        if piece.len() as u64 > self.missing() {
+            return Err(TransferError::TooLong(self.draft.blob().size));
+        }
         self.draft.write(piece).await.map_err(|cause| self.slot.failed(&cause))
     }
 
     /// Stores the complete file. After `Ok`, every node serves it.
     pub async fn finish(self) -> Result<(), TransferError> {
         let Upload { draft, slot } = self;
+        if draft.missing() > 0 {
+            return Err(TransferError::TooShort(draft.blob().size));
+        }
+
         let hash = draft.blob().hash;
         let stage = match (slot.stage, &slot.transfers.files.bucket) {
             (FileStage::Slot, Some(bucket)) => slot.store_in_bucket(bucket, &draft).await?,
@@ -103,7 +126,7 @@ impl TakenSlot<'_> {
                 let is_refused = ![FileStage::Slot, FileStage::Stored(content)].contains(&stage);
                 return if is_refused { Ok(stage) } else { Err(self.failed(&cause)) };
             }
-            let stage = self.ask(FileAction::Store(content)).await?;
+            let stage = self.publish(content).await?;
             // A move that has begun meanwhile may not wait for this file.
             if stage != FileStage::Stored(content) || quorum == files.quorum(self.shard) {
                 return Ok(stage);
@@ -115,7 +138,7 @@ impl TakenSlot<'_> {
         let (key, content) = (object_key(self.id, &draft.blob()), FileContent { hash: draft.blob().hash, is_in_bucket: true });
         let stored = bucket.put(&key, draft).await.inspect_err(|cause| self.transfers.files.count_bucket_failure(cause));
         stored.map_err(|cause| self.failed(&cause))?;
-        let stage = self.ask(FileAction::Store(content)).await?;
+        let stage = self.publish(content).await?;
         if stage != FileStage::Stored(content) {
             bucket
                 .delete(&key)
@@ -123,6 +146,11 @@ impl TakenSlot<'_> {
                 .unwrap_or_else(|cause| self.transfers.files.note_failure("delete a refused upload", &cause));
         }
         Ok(stage)
+    }
+
+    async fn publish(&self, content: FileContent) -> Result<FileStage, TransferError> {
+        self.transfers.check_uploader(&self.owner)?;
+        self.ask(FileAction::Store(content)).await
     }
 
     async fn ask(&self, action: FileAction) -> Result<FileStage, TransferError> {
