@@ -16,6 +16,11 @@ impl Message {
         let states = self.payloads.iter().filter(|payload| payload.namespace() == ns::CHAT_STATES).count();
         states == 1 && self.payloads.iter().all(is_harmless)
     }
+
+    /// Whether the message is only a chat state, and has no hint to store it (XEP-0334 §4.4).
+    pub fn is_unstored_chat_state(&self) -> bool {
+        self.is_only_chat_state() && !self.payloads.iter().any(|hint| hint.is("store", ns::HINTS))
+    }
 }
 
 fn is_harmless(payload: &Element) -> bool {

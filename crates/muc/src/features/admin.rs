@@ -246,10 +246,9 @@ pub(crate) fn nick(item: &Element) -> Result<Option<Nick>, Refusal> {
 }
 
 /// Answers an admin's request for a role list or an affiliation list. `set` is the request's paging element (XEP-0059), if any.
-/// Paging applies to affiliation lists, and limits the size of the reply.
 fn list(existing: &Existing, asker: &Asker, items: &[&Element], set: Option<&Element>) -> Result<Element, Refusal> {
     let [item] = items else { return Err(bad_item("a list request must have exactly one item")) };
-    let listed = match (item.attribute("role"), item.attribute("affiliation")) {
+    let mut listed = match (item.attribute("role"), item.attribute("affiliation")) {
         (Some(role), None) => {
             let role = Role::parse(role).filter(|role| *role != Role::None);
             role_change::list(existing, asker, role.ok_or_else(|| Refusal::bad_request("that role cannot be listed"))?)?
@@ -258,10 +257,13 @@ fn list(existing: &Existing, asker: &Asker, items: &[&Element], set: Option<&Ele
         _ => return Err(bad_item("an item must have either a role or an affiliation")),
     };
     let query = Element::new("query", ns::MUC_ADMIN);
-    if set.is_none() || item.attribute("role").is_some() {
+    if set.is_none() {
         return Ok(query.with_children(listed));
     }
-    let page = result_set::page(&listed, |item| item.attribute("jid").unwrap_or_default(), set, usize::MAX);
+
+    let key = if item.attribute("role").is_some() { "nick" } else { "jid" };
+    listed.sort_by(|one, other| one.attribute(key).cmp(&other.attribute(key)));
+    let page = result_set::page(&listed, |item| item.attribute(key).unwrap_or_default(), set, usize::MAX);
     let page = page.map_err(|error| Refusal::bad_request(error.text.unwrap_or_default()))?;
     Ok(query.with_children(page.items.iter().cloned()).with_children(page.set))
 }

@@ -31,7 +31,7 @@ pub(crate) fn decide(room: &Room, stanza: &MessageStanza, request: &RoomRequest,
         return subject::decide(existing, occupant, stanza, said);
     }
     let may_speak = check_voice(existing, occupant);
-    if stanza.is_only_chat_state() {
+    if stanza.is_unstored_chat_state() {
         return may_speak.map(|()| Outcome::Send(vec![unlogged(room, occupant, &said)]));
     }
     let turn = may_speak.and_then(|()| slow_mode::check(existing, occupant, stanza, context));
@@ -79,7 +79,7 @@ pub(crate) fn said(existing: &Existing, occupant: &Occupant, stanza: &MessageSta
         keyed_id: true,
         retracts: None,
         revisions: Vec::new(),
-        skips_history: is_signal(stanza),
+        skips_history: is_signal(stanza) || stanza.is_only_chat_state(),
         names_session: true,
         slowed: None,
     }

@@ -344,6 +344,20 @@ fn markers_and_reactions_are_archived_and_leave_the_history_to_the_talk() {
 }
 
 #[test]
+fn a_chat_state_is_archived_only_with_a_hint_and_stays_out_of_the_history() {
+    let mut stage = talked();
+    let before = stage.kept.len();
+    let gone = "<gone xmlns='http://jabber.org/protocol/chatstates'/>";
+
+    stage.play(&say("ann", gone));
+    assert_eq!(stage.kept.len(), before);
+
+    stage.play(&say("ann", &format!("{gone}<store xmlns='urn:xmpp:hints'/>")));
+    assert_eq!(stage.kept.len(), before + 1);
+    assert!(!stage.play(&join("bob", "Bob")).contains("<gone"));
+}
+
+#[test]
 fn the_next_account_of_a_name_has_no_claim_on_the_messages_of_the_former_one() {
     let mut stage = talked();
     let (said, former) = (stage.kept[1].message.stanza_id.clone(), stage.kept[1].message.occupant_id.clone().unwrap());

@@ -69,6 +69,18 @@ fn a_list_of_affiliates_comes_in_pages_if_a_client_asks_so() {
 }
 
 #[test]
+fn a_list_of_a_role_comes_in_pages_if_a_client_asks_so() {
+    let mut stage = Stage::opened();
+    stage.play(&[join("ann", "Zoe"), join("bob", "Bob"), join("cat", "Cat")].concat());
+
+    let set = "<set xmlns='http://jabber.org/protocol/rsm'><max>1</max><after>Bob</after></set>";
+    let query = format!("<query xmlns='http://jabber.org/protocol/muc#admin'><item role='participant'/>{set}</query>");
+    let sent = stage.play(&format!("owner: <iq id='l' type='get' to='r@c'>{query}</iq>"));
+    assert_eq!(sent.matches("<item ").count(), 1, "{sent}");
+    assert!(sent.contains("<first index='1'>Cat</first><last>Cat</last><count>3</count>"), "{sent}");
+}
+
+#[test]
 fn long_reasons_fill_a_large_room_sooner() {
     let mut stage = with_affiliates(2000);
     let bans = |set: usize| {
