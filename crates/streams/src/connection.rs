@@ -320,6 +320,7 @@ impl Connection {
                         session.requests.reply(reply);
                     }
                 }
+                Action::Skipped { stanzas } => self.meter.count_skipped(stanzas),
                 Action::Manage(step) => {
                     if let Err(error) = self.manage(step).await {
                         return Ok(ControlFlow::Break(Stop::End(error)));

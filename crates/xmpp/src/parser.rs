@@ -20,6 +20,7 @@ mod of_peer;
 mod open_elements;
 mod scanner;
 mod skipper;
+mod skipping;
 #[cfg(test)]
 mod tests;
 mod tree;
@@ -38,8 +39,10 @@ use fault::Fault;
 use namespaces::Namespaces;
 use open_elements::OpenElements;
 use scanner::{ScanContext, Scanner, Token, TokenKind};
+use skipping::Skipping;
 
-pub(crate) use of_peer::{PeerParser, PeerXml};
+pub(crate) use of_peer::PeerParser;
+pub(crate) use skipping::{Parsed, Skip, Skipped};
 
 /// Parses the successive XML streams of one connection.
 pub struct Parser {
@@ -53,6 +56,8 @@ pub struct Parser {
     namespaces: Namespaces,
     /// The stream element's name as written, including its prefix.
     stream_name: CompactString,
+    /// The stanza that is being skipped.
+    skipping: Option<Box<Skipping>>,
 }
 
 /// What the parser yields: the stream header, a complete top-level element, or the stream's closing tag.
@@ -134,6 +139,7 @@ impl Parser {
             open: OpenElements::default(),
             namespaces: Namespaces::new(limits.namespaces_max),
             stream_name: CompactString::default(),
+            skipping: None,
         }
     }
 

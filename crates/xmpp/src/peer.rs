@@ -8,7 +8,7 @@ mod wire;
 
 use std::fmt;
 
-use crate::parser::PeerXml;
+use crate::parser::{Parsed, Skipped};
 use crate::s2s::Claim;
 use crate::{BareJid, Element, Encoded, Jid, ParserLimits, Stanza, StreamCondition, StreamError, StreamHeader, XmlEvent, ns};
 
@@ -146,18 +146,18 @@ impl<R: Role> Machine<R> {
         self.wire.peer_bytes_max
     }
 
-    fn handle(&mut self, xml: PeerXml) -> Result<(), End> {
+    fn handle(&mut self, xml: Parsed) -> Result<(), End> {
         let Machine { role, wire } = self;
         let (element, skipped) = match xml {
-            PeerXml::Read(XmlEvent::StreamOpen(header)) => return wire.check(&header).and_then(|()| role.header(&header, wire)),
-            PeerXml::Read(XmlEvent::StreamClose) => return Err(End::Closed),
-            PeerXml::Read(XmlEvent::Element(error)) if error.is("error", ns::STREAM) => {
+            Parsed::Read(XmlEvent::StreamOpen(header)) => return wire.check(&header).and_then(|()| role.header(&header, wire)),
+            Parsed::Read(XmlEvent::StreamClose) => return Err(End::Closed),
+            Parsed::Read(XmlEvent::Element(error)) if error.is("error", ns::STREAM) => {
                 let condition = error.children().find_map(|child| StreamCondition::parse(child.name()));
                 return Err(End::Theirs(condition.unwrap_or(StreamCondition::UndefinedCondition), reason(&error)));
             }
-            PeerXml::Read(XmlEvent::Element(element)) if !Stanza::is_named(&element) => return role.element(&element, wire),
-            PeerXml::Read(XmlEvent::Element(element)) => (Some(element), None),
-            PeerXml::Skipped { start, why } => (start.filter(Stanza::is_named), Some(why)),
+            Parsed::Read(XmlEvent::Element(element)) if !Stanza::is_named(&element) => return role.element(&element, wire),
+            Parsed::Read(XmlEvent::Element(element)) => (Some(element), None),
+            Parsed::Skipped(Skipped { start, why, .. }) => (start.filter(Stanza::is_named), Some(why)),
         };
         if !wire.is_proven {
             return Err(End::ours(StreamCondition::NotAuthorized, "authenticate before sending stanzas"));

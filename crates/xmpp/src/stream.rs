@@ -28,6 +28,7 @@ mod inline;
 mod management;
 mod nonces;
 mod offer;
+mod oversized;
 mod registration;
 mod session;
 #[cfg(test)]
@@ -41,7 +42,7 @@ use compact_str::CompactString;
 use crate::element::Element;
 use crate::jid::{BareJid, FullJid};
 use crate::ns;
-use crate::parser::{Parser, ParserLimits, StreamHeader, XmlEvent};
+use crate::parser::{Parsed, Parser, ParserLimits, StreamHeader, XmlEvent};
 use crate::sasl::{ChannelBinding, Credentials, Exchange, Failure, Hidden, SaslStep};
 use crate::stanza_error::StanzaError;
 use crate::stream_error::{StreamCondition, StreamError};
@@ -319,7 +320,8 @@ impl Stream {
         while matches!(self.stage, Stage::Header | Stage::Elements) {
             let done = match self.next_event(out) {
                 Ok(None) => return,
-                Ok(Some(event)) => self.event(event, out),
+                Ok(Some(Parsed::Read(event))) => self.event(event, out),
+                Ok(Some(Parsed::Skipped(skipped))) => self.refuse_oversized(skipped, out),
                 Err(error) => Err(error),
             };
             if let Err(error) = done {

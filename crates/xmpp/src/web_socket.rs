@@ -101,18 +101,63 @@ pub fn accept(key: &str) -> Option<String> {
 #[derive(PartialEq, Eq, Debug)]
 pub(crate) enum Received {
     Text(Vec<u8>),
+    /// A message of `bytes` bytes, of which only the `beginning` was kept.
+    Oversized {
+        beginning: Vec<u8>,
+        bytes: usize,
+    },
     Ping(Vec<u8>),
     Close,
+}
+
+#[derive(Clone, Copy)]
+pub(crate) struct MessageLimits {
+    /// The most bytes of a message that are kept.
+    pub bytes_max: usize,
+    /// The size up to which a longer message is [`Received::Oversized`], and no error.
+    pub skipped_bytes_max: Option<usize>,
+}
+
+/// A frame whose header has been read.
+struct Frame {
+    opcode: u8,
+    is_final: bool,
+    /// The bytes of its payload that are still unread.
+    left: usize,
+    /// The mask, rotated so that it begins at the next byte.
+    mask: [u8; 4],
+}
+
+impl Frame {
+    fn unmasked(&self, masked: &[u8]) -> impl Iterator<Item = u8> {
+        masked.iter().zip(self.mask.iter().cycle()).map(|(byte, mask)| byte ^ mask)
+    }
+}
+
+/// What has come of a message so far.
+#[derive(Default)]
+struct Message {
+    kept: Vec<u8>,
+    bytes: usize,
+}
+
+impl Message {
+    fn finish(self) -> Received {
+        let Message { kept, bytes } = self;
+        if kept.len() == bytes { Received::Text(kept) } else { Received::Oversized { beginning: kept, bytes } }
+    }
 }
 
 /// Parses a client's WebSocket frames from input that arrives in chunks of any size.
 #[derive(Default)]
 pub(crate) struct Frames {
     buffer: Vec<u8>,
-    /// Where the next WebSocket frame begins in the buffer.
+    /// Where the unread bytes begin in the buffer.
     at: usize,
-    /// The payload received so far of a fragmented WebSocket message; `None` between messages.
-    message: Option<Vec<u8>>,
+    /// `None` between frames.
+    frame: Option<Frame>,
+    /// `None` between messages.
+    message: Option<Message>,
     /// How many received bytes were WebSocket overhead rather than XML. The XML parser's limits do not count them.
     pub overhead: usize,
     /// The status code for the WebSocket close frame. The first error sets it.
@@ -148,22 +193,22 @@ impl Frames {
         frame(CLOSE, 2, &[&(self.status.unwrap_or(Status::Normal) as u16).to_be_bytes()])
     }
 
-    /// Returns the next WebSocket message or control frame; `None` if more bytes are needed. A message longer than `bytes_max` is
-    /// rejected as soon as a header announces that length, before the payload is buffered.
-    pub fn next(&mut self, bytes_max: usize) -> Result<Option<Received>, StreamError> {
-        while let Some((first, payload)) = self.next_frame(bytes_max)? {
-            match first & !FINAL {
-                PING => return Ok(Some(Received::Ping(payload))),
-                PONG => {}
-                CLOSE => return Ok(Some(Received::Close)),
-                _ => {
-                    self.message.get_or_insert_default().extend(payload);
-                    if first & FINAL != 0 {
-                        return Ok(self.message.take().map(Received::Text));
-                    }
-                }
+    /// Returns the next WebSocket message or control frame; `None` if more bytes are needed. A message above both limits is
+    /// rejected as soon as a header announces that length.
+    pub fn next(&mut self, limits: MessageLimits) -> Result<Option<Received>, StreamError> {
+        while let Some(mut frame) = self.current_frame(limits)? {
+            if frame.opcode < CLOSE {
+                self.read_data(&mut frame, limits.bytes_max);
+            }
+            if frame.left > self.unread() {
+                self.frame = Some(frame);
+                break;
+            }
+            if let Some(received) = self.finish(&frame) {
+                return Ok(Some(received));
             }
         }
+
         if self.unread() == 0 {
             // Free the buffer, so that an idle connection uses no memory for it.
             (self.buffer, self.at) = (Vec::new(), 0);
@@ -171,8 +216,40 @@ impl Frames {
         Ok(None)
     }
 
-    /// The first byte (flags and opcode) and the unmasked payload of the next WebSocket frame. `None` if more bytes are needed.
-    fn next_frame(&mut self, bytes_max: usize) -> Result<Option<(u8, Vec<u8>)>, StreamError> {
+    /// Moves the buffered part of a data frame to the message, and drops what exceeds `bytes_max`.
+    fn read_data(&mut self, frame: &mut Frame, bytes_max: usize) {
+        let count = frame.left.min(self.unread());
+        let message = self.message.get_or_insert_default();
+        let kept = count.min(bytes_max.saturating_sub(message.bytes));
+
+        message.kept.extend(frame.unmasked(&self.buffer[self.at..][..kept]));
+        message.bytes += count;
+
+        frame.mask.rotate_left(count % 4);
+        frame.left -= count;
+        self.at += count;
+    }
+
+    /// Consumes the rest of a frame that has come completely. Only a control frame has such a rest.
+    fn finish(&mut self, frame: &Frame) -> Option<Received> {
+        let rest = &self.buffer[self.at..][..frame.left];
+        self.at += rest.len();
+        self.overhead = self.overhead.saturating_add(rest.len());
+
+        match frame.opcode {
+            PING => Some(Received::Ping(frame.unmasked(rest).collect())),
+            PONG => None,
+            CLOSE => Some(Received::Close),
+            _ => self.message.take_if(|_| frame.is_final).map(Message::finish),
+        }
+    }
+
+    /// Takes the incomplete frame, or reads the next header. `None` if more bytes are needed.
+    fn current_frame(&mut self, limits: MessageLimits) -> Result<Option<Frame>, StreamError> {
+        if let Some(frame) = self.frame.take() {
+            return Ok(Some(frame));
+        }
+
         let [first, second, ref rest @ ..] = self.buffer[self.at..] else { return Ok(None) };
         if let Err(text) = self.check(first, second) {
             let is_binary = first & !FINAL == BINARY && second & MASKED != 0;
@@ -185,19 +262,21 @@ impl Frames {
             short => Some((short.into(), rest)),
         };
         let Some((length, rest)) = length else { return Ok(None) };
-        let left = bytes_max.saturating_sub(self.message.as_ref().map_or(0, Vec::len));
-        if first & !FINAL < CLOSE && length > left as u64 {
+
+        let MessageLimits { bytes_max, skipped_bytes_max } = limits;
+        let opcode = first & !FINAL;
+        let so_far = self.message.as_ref().map_or(0, |message| message.bytes);
+        let allowed = skipped_bytes_max.unwrap_or(bytes_max).saturating_sub(so_far);
+        if opcode < CLOSE && length > allowed as u64 {
             let text = format!("WebSocket: the message exceeds the maximum of {bytes_max} bytes");
             return Err(StreamError::new(StreamCondition::PolicyViolation).text(text));
         }
+
         let Some((mask, rest)) = rest.split_first_chunk::<4>() else { return Ok(None) };
-        let Some((masked, rest)) = rest.split_at_checked(length as usize) else { return Ok(None) };
-        let payload = masked.iter().zip(mask.iter().cycle()).map(|(byte, mask)| byte ^ mask).collect();
         let end = self.buffer.len() - rest.len();
-        let of_message = if first & !FINAL < CLOSE { masked.len() } else { 0 };
-        self.overhead = self.overhead.saturating_add(end - self.at - of_message);
+        self.overhead = self.overhead.saturating_add(end - self.at);
         self.at = end;
-        Ok(Some((first, payload)))
+        Ok(Some(Frame { opcode, is_final: first & FINAL != 0, left: length as usize, mask: *mask }))
     }
 
     /// Validates the first two bytes of a WebSocket frame (RFC 6455 §5.1, §5.2, §5.4, §5.5; RFC 7395 §3.2).
@@ -229,11 +308,16 @@ pub(crate) mod tests {
         frame
     }
 
+    /// The bytes of the client that `frames` holds.
+    pub(crate) fn held(frames: &Frames) -> usize {
+        frames.unread() + frames.message.as_ref().map_or(0, |message| message.kept.len())
+    }
+
     fn read(bytes: &[u8], piece: usize) -> Result<Vec<Received>, StreamError> {
         let (mut frames, mut all) = (Frames::default(), Vec::new());
         for piece in bytes.chunks(piece) {
             frames.push(piece);
-            while let Some(received) = frames.next(70_000)? {
+            while let Some(received) = frames.next(MessageLimits { bytes_max: 70_000, skipped_bytes_max: None })? {
                 all.push(received);
             }
         }

@@ -61,6 +61,13 @@ impl Meter {
         }
     }
 
+    /// Counts an oversized stanza as this many `stanzas`, so that it buys no more bytes a second than others do.
+    pub fn count_skipped(&mut self, stanzas: u32) {
+        if let Some(cost) = Duration::from_secs(stanzas.into()).checked_div(self.pace.per_second) {
+            self.level = self.level.max(Instant::now()) + cost;
+        }
+    }
+
     /// The time until which the server must not read from the session; `None` if the session is within its rate limit.
     pub fn pause(&self) -> Option<Instant> {
         if self.pace.per_second == 0 {

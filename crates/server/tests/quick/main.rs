@@ -34,6 +34,7 @@ mod monitoring;
 mod moving_accounts;
 mod moving_rooms;
 mod outside_logins;
+mod oversized;
 mod passwords;
 mod peer_listeners;
 mod permissions;

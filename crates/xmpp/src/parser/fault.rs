@@ -37,6 +37,10 @@ impl Fault {
         Fault { is_too_big: true, ..Fault::limit(what) }
     }
 
+    pub fn is_too_big(&self) -> bool {
+        self.is_too_big
+    }
+
     pub fn is_limit(&self) -> bool {
         self.at.is_none()
     }

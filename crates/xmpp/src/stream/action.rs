@@ -48,6 +48,11 @@ pub enum Action {
     /// The client sent an invalid stanza while XEP-0198 is enabled. Count the stanza as handled. If the variant holds an error
     /// reply, queue that reply as an ordinary stanza.
     Refused(Option<Encoded>),
+    /// The stream has skipped an oversized stanza. Count it against the session's rate limit.
+    Skipped {
+        /// How many stanzas of the maximum size its bytes would take.
+        stanzas: u32,
+    },
     /// Handle a step of stream management (XEP-0198).
     Manage(Managing),
     /// The client reports that it is active (`true`) or inactive (`false`), as in XEP-0352.

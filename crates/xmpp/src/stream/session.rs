@@ -35,7 +35,7 @@ impl Stream {
         Ok(())
     }
 
-    fn refuse(&self, reply: Option<Encoded>, session: &FullJid) -> Option<Action> {
+    pub(super) fn refuse(&self, reply: Option<Encoded>, session: &FullJid) -> Option<Action> {
         if self.is_managed {
             Some(Action::Refused(reply))
         } else {

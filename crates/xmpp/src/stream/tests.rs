@@ -32,6 +32,7 @@ mod limits;
 mod login;
 mod offers;
 mod order;
+mod oversized;
 mod stanzas;
 mod web;
 

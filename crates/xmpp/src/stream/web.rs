@@ -5,10 +5,10 @@ use std::sync::Arc;
 use super::{Action, Stream, StreamSettings, error};
 use crate::element::Element;
 use crate::ns;
-use crate::parser::{StreamHeader, XmlEvent};
+use crate::parser::{Parsed, Skip, StreamHeader, XmlEvent};
 use crate::sasl::ChannelBinding;
 use crate::stream_error::{StreamCondition, StreamError};
-use crate::web_socket::{self, Framing, Received};
+use crate::web_socket::{self, Framing, MessageLimits, Received};
 
 /// A synthetic stream header. The parser reads each WebSocket message as a child of this element.
 const HEADER: &[u8] = b"<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams'>";
@@ -30,10 +30,12 @@ impl Stream {
     }
 
     /// The next event from the TCP stream or the WebSocket; `None` if more bytes are needed.
-    pub(super) fn next_event(&mut self, out: &mut Vec<Action>) -> Result<Option<XmlEvent>, StreamError> {
+    pub(super) fn next_event(&mut self, out: &mut Vec<Action>) -> Result<Option<Parsed>, StreamError> {
         let limits = if self.is_authenticated() { self.settings.authenticated } else { self.settings.before_authentication };
+        let skipped_bytes_max = self.skipped_bytes_max();
+
         while let Some(frames) = &mut self.frames {
-            let received = frames.next(limits.stanza_bytes_max);
+            let received = frames.next(MessageLimits { bytes_max: limits.stanza_bytes_max, skipped_bytes_max });
             // Count the WebSocket framing bytes separately from the XML bytes. The stream features announce the limit, so the
             // client may use all of it for XML.
             if let Some(max) = limits.stream_bytes_max.filter(|max| frames.overhead > *max) {
@@ -48,17 +50,22 @@ impl Stream {
                     self.end(out);
                     return Ok(None);
                 }
+                Some(Received::Oversized { beginning, bytes }) => {
+                    let skipped = self.parser.truncated(without_declaration(&beginning).trim_ascii_start(), bytes);
+                    return Ok(Some(Parsed::Skipped(skipped)));
+                }
                 Some(Received::Text(message)) => {
                     let xml = without_declaration(&message).trim_ascii();
                     frames.overhead = frames.overhead.saturating_add(message.len() - xml.len());
                     // RFC 7395 §3.8 forbids white space keepalives, but they do no harm.
                     if !message.trim_ascii().is_empty() {
-                        return self.only_element(xml).and_then(event).map(Some);
+                        return self.only_element(xml).and_then(event).map(Parsed::Read).map(Some);
                     }
                 }
             }
         }
-        self.parser.next()
+
+        self.parser.next_or_skip(skipped_bytes_max.map_or(Skip::Nothing, |bytes_max| Skip::Oversized { bytes_max }))
     }
 
     /// Parses a WebSocket message, which must be exactly one complete element (RFC 7395 §3.3.3).

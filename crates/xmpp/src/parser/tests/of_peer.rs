@@ -12,15 +12,15 @@ const TIGHT: ParserLimits = ParserLimits { stanza_bytes_max: 200, depth_max: 3, 
 fn read(namespace: &str, limits: ParserLimits, stanzas: &[u8], chunk: usize) -> Vec<String> {
     let mut parser = PeerParser::new(ParserLimits { namespaces_max: limits.namespaces_max, ..LIMITS });
     parser.push(HEADER.replace(ns::CLIENT, namespace).as_bytes());
-    assert!(matches!(parser.next(), Ok(Some(PeerXml::Read(XmlEvent::StreamOpen(open)))) if open.default_namespace == namespace));
+    assert!(matches!(parser.next(), Ok(Some(Parsed::Read(XmlEvent::StreamOpen(open)))) if open.default_namespace == namespace));
     parser.skip_above(limits);
     let mut lines = Vec::new();
     for piece in stanzas.chunks(chunk) {
         parser.push(piece);
         while let Some(xml) = parser.next().transpose() {
             lines.push(match xml {
-                Ok(PeerXml::Read(event)) => line(&event),
-                Ok(PeerXml::Skipped { start, .. }) => format!("skipped {start:?}"),
+                Ok(Parsed::Read(event)) => line(&event),
+                Ok(Parsed::Skipped(Skipped { start, .. })) => format!("skipped {start:?}"),
                 Err(error) => return [lines, vec![error.condition.as_str().to_owned()]].concat(),
             });
         }
@@ -71,7 +71,7 @@ proptest! {
     #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(114), ..ProptestConfig::default() })]
 
     #[test]
-    fn just_the_stanzas_that_would_end_a_clients_stream_are_skipped(all in prop::collection::vec(element(), 1..5), chunk in 1..300_usize) {
+    fn just_the_stanzas_that_exceed_a_limit_are_skipped(all in prop::collection::vec(element(), 1..5), chunk in 1..300_usize) {
         let written: Vec<String> = all.iter().map(Element::to_string).collect();
         let lines = read(ns::SERVER, TIGHT, written.concat().as_bytes(), chunk);
         prop_assert_eq!(lines.len(), written.len());
