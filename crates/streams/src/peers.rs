@@ -19,6 +19,7 @@ mod names;
 mod policy;
 mod quotas;
 mod remote_stream;
+mod resolver;
 mod setup;
 mod streams;
 #[cfg(test)]

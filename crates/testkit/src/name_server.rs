@@ -5,17 +5,29 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-const A: u8 = 1;
-const AAAA: u8 = 28;
+/// The types of records.
+pub const A: u8 = 1;
+pub const AAAA: u8 = 28;
 const SRV: u8 = 33;
 
 /// The response code SERVFAIL.
 const SERVER_FAILURE: u8 = 2;
 
+const REFUSED: u8 = 5;
+
 const HEADER_BYTES: usize = 12;
 
 /// The question that a record answers, and its data, both as on the wire (RFC 1035 §4.1).
 type Record = (Vec<u8>, Vec<u8>);
+
+/// What is wrong with a name server.
+#[derive(Clone, Copy, Debug)]
+pub enum Flaw {
+    Refuses,
+    /// It drops the queries for this type of record.
+    Drops(u8),
+    Delays(Duration),
+}
 
 /// Its thread ends soon after this is dropped.
 pub struct NameServer {
@@ -26,6 +38,10 @@ pub struct NameServer {
 
 impl NameServer {
     pub fn start() -> NameServer {
+        NameServer::start_with(None)
+    }
+
+    pub fn start_with(flaw: Option<Flaw>) -> NameServer {
         let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
         socket.set_read_timeout(Some(Duration::from_millis(200))).unwrap();
         let server = NameServer { address: socket.local_addr().unwrap(), records: Arc::default(), is_failing: Arc::default() };
@@ -38,6 +54,12 @@ impl NameServer {
                     let mut response = answer(&query[..length], &records.lock().unwrap());
                     if is_failing.load(Ordering::Relaxed) {
                         response[3] |= SERVER_FAILURE;
+                    }
+                    match flaw {
+                        Some(Flaw::Refuses) => response[3] |= REFUSED,
+                        Some(Flaw::Drops(kind)) if question(&query).ends_with(&[0, kind, 0, 1]) => continue,
+                        Some(Flaw::Delays(delay)) => std::thread::sleep(delay),
+                        _ => {}
                     }
                     socket.send_to(&response, client).unwrap();
                 }
@@ -80,9 +102,15 @@ fn labels(name: &str) -> Vec<u8> {
     labels.flat_map(|label| [label.len() as u8].into_iter().chain(label.bytes())).chain([0]).collect()
 }
 
-fn answer(query: &[u8], records: &[Record]) -> Vec<u8> {
+/// A name, followed by four bytes of type and class.
+fn question(query: &[u8]) -> &[u8] {
     let name_bytes = query[HEADER_BYTES..].iter().position(|byte| *byte == 0).unwrap() + 1;
-    let question = &query[HEADER_BYTES..][..name_bytes + 4];
+    &query[HEADER_BYTES..][..name_bytes + 4]
+}
+
+fn answer(query: &[u8], records: &[Record]) -> Vec<u8> {
+    let question = question(query);
+    let name_bytes = question.len() - 4;
     let found: Vec<_> = records.iter().filter(|(answered, _)| answered.eq_ignore_ascii_case(question)).collect();
     let mut out = [&query[..2], &[0x85, 0x80, 0, 1, 0, found.len() as u8, 0, 0, 0, 0], question].concat();
     for (_, data) in found {

@@ -6,15 +6,13 @@ use conclave_config::Network;
 use conclave_node::seed;
 use conclave_node::telemetry::dependencies::{Dependency, Failures};
 use conclave_xmpp::peer::End;
-use hickory_resolver::TokioResolver;
-use hickory_resolver::config::{LookupIpStrategy, NameServerConfig, ResolverConfig};
-use hickory_resolver::net::runtime::TokioRuntimeProvider;
 use hickory_resolver::proto::rr::rdata::SRV;
 use hickory_resolver::proto::rr::{Name, RData, RecordType};
 
 use super::connection::{ADDRESS_MAX, within};
 use super::guard;
 use super::policy::a_labels;
+use super::resolver::{Cache, Resolver};
 
 /// The port of a domain without SRV records (RFC 6120 §3.2.2).
 const PORT_DEFAULT: u16 = 5269;
@@ -23,9 +21,9 @@ const PORT_DEFAULT: u16 = 5269;
 const ATTEMPTS_MAX: usize = 8;
 
 pub(super) struct Names {
-    resolver: TokioResolver,
+    resolver: Resolver,
     /// For probes, which neither a cached answer nor the lookups of users may decide.
-    uncached: TokioResolver,
+    uncached: Resolver,
     pub failures: Failures,
 }
 
@@ -36,22 +34,8 @@ impl Names {
     /// Without `servers`, uses those of the system.
     pub fn new(servers: &[SocketAddr]) -> Result<Names, String> {
         let unusable = |cause| format!("cannot use the name servers in /etc/resolv.conf: {cause}; set `s2s_name_servers`");
-        let new_builder = || {
-            if servers.is_empty() {
-                return TokioResolver::builder_tokio().map_err(unusable);
-            }
-            let config = ResolverConfig::from_name_servers(servers.iter().map(name_server).collect());
-            Ok(TokioResolver::builder_with_config(config, TokioRuntimeProvider::default()))
-        };
-
-        let mut builder = new_builder()?;
-        // IPv4 goes first: a broken route for IPv6 is common, and would cost a timeout for each stream.
-        builder.options_mut().ip_strategy = LookupIpStrategy::Ipv4AndIpv6;
-        let resolver = builder.build().map_err(unusable)?;
-
-        let mut builder = new_builder()?;
-        builder.options_mut().cache_size = 0;
-        let uncached = builder.build().map_err(unusable)?;
+        let resolver = Resolver::new(servers, Cache::On).map_err(unusable)?;
+        let uncached = Resolver::new(servers, Cache::Off).map_err(unusable)?;
 
         Ok(Names { resolver, uncached, failures: Failures::default() })
     }
@@ -62,12 +46,12 @@ impl Names {
         // The resolver asks no server about `localhost` (RFC 6761 §6.3).
         let name = own.filter(|name| !name.is_localhost()).unwrap_or_else(Name::root);
 
-        match self.uncached.lookup(name.clone(), RecordType::SRV).await {
-            Err(cause) if !cause.is_no_records_found() => Err(format!(
+        match self.uncached.records(&name, RecordType::SRV).await {
+            Err(cause) => Err(format!(
                 "DNS fails, so the node cannot find other servers: looking up {name}: {cause}; check the name servers in \
                  `s2s_name_servers` or /etc/resolv.conf"
             )),
-            _ => Ok(()),
+            Ok(_) => Ok(()),
         }
     }
 
@@ -125,33 +109,25 @@ impl Names {
     async fn records(&self, domain: &str, is_direct_tls: bool) -> Vec<Target> {
         let service = if is_direct_tls { "_xmpps-server" } else { "_xmpp-server" };
         let Ok(name) = Name::from_ascii(format!("{service}._tcp.{domain}.")) else { return Vec::new() };
-        let found = self.resolver.srv_lookup(name).await;
-        if found.as_ref().is_err_and(|cause| !cause.is_no_records_found()) {
+        let Ok(records) = self.resolver.records(&name, RecordType::SRV).await else {
             self.failures.note(Dependency::Dns);
-        }
+            return Vec::new();
+        };
 
-        let records = found.iter().flat_map(|found| found.answers());
-        records
-            .filter_map(|record| if let RData::SRV(srv) = &record.data { Some((srv.clone(), is_direct_tls)) } else { None })
-            .collect()
+        let target = |record| if let RData::SRV(srv) = record { Some((srv, is_direct_tls)) } else { None };
+        records.into_iter().filter_map(target).collect()
     }
 
     async fn addresses(&self, name: &Name) -> Result<Vec<IpAddr>, End> {
-        match self.resolver.lookup_ip(name.clone()).await {
-            Ok(found) => Ok(found.iter().collect()),
-            Err(cause) if cause.is_no_records_found() => Err(End::Broken("DNS has no address for it".to_owned())),
+        match self.resolver.addresses(name).await {
+            Ok(found) if found.is_empty() => Err(End::Broken("DNS has no address for it".to_owned())),
+            Ok(found) => Ok(found),
             Err(cause) => {
                 self.failures.note(Dependency::Dns);
                 Err(End::Broken(format!("{cause}; check the name servers")))
             }
         }
     }
-}
-
-fn name_server(address: &SocketAddr) -> NameServerConfig {
-    let mut server = NameServerConfig::udp_and_tcp(address.ip());
-    server.connections.iter_mut().for_each(|connection| connection.port = address.port());
-    server
 }
 
 /// The address, if a JID's domain is one (RFC 7622 §3.2).

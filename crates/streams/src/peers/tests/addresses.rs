@@ -1,9 +1,11 @@
 //! The guard, and the order of a domain's addresses. These tests connect nowhere: their connector only notes addresses.
 
 use std::cell::RefCell;
+use std::net::SocketAddr;
+use std::time::Duration;
 
 use conclave_config::Network;
-use conclave_testkit::name_server::NameServer;
+use conclave_testkit::name_server::{A, AAAA, Flaw, NameServer};
 use conclave_xmpp::peer::End;
 use hickory_resolver::proto::rr::Name;
 use hickory_resolver::proto::rr::rdata::SRV;
@@ -31,14 +33,15 @@ fn the_guard_permits_only_public_addresses_however_they_are_wrapped() {
     assert_eq!(judged.map(|address| refusal(address.parse().unwrap(), &allowed).is_none()), [true, true, true, false, false]);
 }
 
-/// The addresses that the connector is given, if it fails each time. Only a range for documentation is allowed.
-async fn noted(server: &NameServer, domain: &str) -> Vec<String> {
-    let (noted, allowed): (_, [Network; 1]) = (RefCell::new(Vec::new()), ["192.0.2.0/24".parse().unwrap()]);
+/// The addresses that the connector is given, if it fails each time. Only ranges for documentation are allowed.
+async fn noted(servers: &[SocketAddr], domain: &str) -> Vec<String> {
+    let noted = RefCell::new(Vec::new());
+    let allowed: [Network; 2] = ["192.0.2.0/24", "2001:db8::/32"].map(|network| network.parse().unwrap());
     let note = |address, is_direct_tls| {
         noted.borrow_mut().push(format!("{address}{}", if is_direct_tls { " TLS" } else { "" }));
         async { Err::<(), _>(End::Closed) }
     };
-    Names::new(&[server.address]).unwrap().reach(domain, &allowed, note).await.unwrap_err();
+    Names::new(servers).unwrap().reach(domain, &allowed, note).await.unwrap_err();
     noted.into_inner()
 }
 
@@ -53,13 +56,36 @@ async fn the_connector_gets_only_permitted_addresses_in_the_order_of_both_kinds_
     }
     server.add_srv("xmpp-server", "none.example", 0, ".", 0);
     (1..20).for_each(|last| server.add_address("many.example", [192, 0, 2, last].into()));
-    assert_eq!(noted(&server, "srv.example").await, ["192.0.2.1:1", "192.0.2.1:2 TLS", "192.0.2.1:3"]);
-    assert_eq!(noted(&server, "many.example").await.len(), 8);
+    assert_eq!(noted(&[server.address], "srv.example").await, ["192.0.2.1:1", "192.0.2.1:2 TLS", "192.0.2.1:3"]);
+    assert_eq!(noted(&[server.address], "many.example").await.len(), 8);
     for domain in ["plain.example", "bücher.example", "192.0.2.1"] {
-        assert_eq!(noted(&server, domain).await, ["192.0.2.1:5269"], "{domain}");
+        assert_eq!(noted(&[server.address], domain).await, ["192.0.2.1:5269"], "{domain}");
     }
     for domain in ["none.example", "unknown.example", "localhost", "127.0.0.1", "[::ffff:10.0.0.1]", "2130706433"] {
-        assert_eq!(noted(&server, domain).await, [""; 0], "{domain}");
+        assert_eq!(noted(&[server.address], domain).await, [""; 0], "{domain}");
+    }
+}
+
+#[tokio::test]
+async fn a_refusal_or_a_dropped_query_does_not_hide_the_other_answers() {
+    let [v4, v6] = ["192.0.2.1:1", "[2001:db8::1]:1"];
+    let slow = Flaw::Delays(Duration::from_millis(30));
+
+    for (flaws, expected) in [
+        (vec![slow, Flaw::Refuses], vec![v4, v6]),
+        (vec![Flaw::Refuses, Flaw::Refuses, slow], vec![v4, v6]),
+        (vec![Flaw::Drops(AAAA)], vec![v4]),
+        (vec![Flaw::Drops(A)], vec![v6]),
+        (vec![Flaw::Refuses], vec![]),
+    ] {
+        let servers: Vec<_> = flaws.iter().map(|flaw| NameServer::start_with(Some(*flaw))).collect();
+        for server in &servers {
+            server.point("xmpp-server", "b.example", v4.parse().unwrap());
+            server.add_address("port1.b.example", "2001:db8::1".parse().unwrap());
+        }
+
+        let addresses: Vec<_> = servers.iter().map(|server| server.address).collect();
+        assert_eq!(noted(&addresses, "b.example").await, expected, "{flaws:?}");
     }
 }
 
