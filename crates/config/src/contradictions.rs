@@ -25,9 +25,11 @@ impl Settings {
             let idle = self.given.iter().filter(|name| name.starts_with("websocket_"));
             found.extend(idle.map(|name| format!("`{name}` has no effect without `websocket`")));
         }
-        for (prefix, main, is_set) in
-            [("ldap_", "ldap_urls", !self.ldap_urls.is_empty()), ("token_", "token_issuer", self.token_issuer.is_some())]
-        {
+        for (prefix, main, is_set) in [
+            ("proxy_protocol_", "proxy_protocol_from", !self.proxy_protocol_from.is_empty()),
+            ("ldap_", "ldap_urls", !self.ldap_urls.is_empty()),
+            ("token_", "token_issuer", self.token_issuer.is_some()),
+        ] {
             let idle = self.given.iter().filter(|name| !is_set && name.starts_with(prefix) && **name != main);
             found.extend(idle.map(|name| format!("`{name}` has no effect without `{main}`")));
         }

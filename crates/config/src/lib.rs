@@ -23,6 +23,7 @@ mod named_files;
 mod network;
 mod parser;
 mod permissions;
+mod proxy_protocol;
 #[cfg(test)]
 mod reference;
 mod service_terms;
@@ -46,6 +47,7 @@ pub use in_force::InForce;
 pub use named_files::{read_lines, read_secret};
 pub use network::Network;
 pub use permissions::Need;
+pub use proxy_protocol::ProxiedListener;
 pub use service_terms::{check as check_service_setting, check_in_cluster, service_keys};
 pub use syntax::{check_directives, is_host_and_port};
 pub use table::{Limits, ServiceTerms, Settings};

@@ -27,6 +27,7 @@ use crate::key::{Key, Scope};
 use crate::parser::{
     accounts, choice, either_number, label_or_blank, list, number, optional, path, switch, text, text_or_blank, whole_list,
 };
+use crate::proxy_protocol::ProxiedListener;
 use crate::syntax::{
     address, domain, host_and_port, ldap_url, log_filter, mechanisms, network, one_address, origin, parent_domain, room_defaults,
     seed, web_chat, websocket_url, word,
@@ -108,6 +109,10 @@ settings! {
     /// Load balancers that send the client's address by the PROXY protocol, version 1 or 2. Connections from these addresses must
     /// start with a PROXY header; all others must not [default: none]
     pub proxy_protocol_from: Vec<Network> = vec![], list(network, NETWORKS), Node, Listeners;
+    /// The listeners to which `proxy_protocol_from` applies. The others take no PROXY header. Leave one out if a web server or a
+    /// component connects to it from a load balancer's address [default: all listeners]
+    pub proxy_protocol_listeners: Vec<ProxiedListener> = ProxiedListener::ALL.to_vec(),
+        list(ProxiedListener::parse, "a list of c2s, c2s_tls, websocket, s2s, s2s_tls and component_listen"), Node, Listeners;
     /// Which server has the accounts of `domain`: here or host. With host, the cluster serves only rooms, as a component
     /// (XEP-0114) of your XMPP server. Nobody logs in here then, and there are no components and no federation of its own
     /// [default: here]
@@ -326,7 +331,7 @@ settings! {
     [limits]
 
     /// Maximum size of a stanza from a logged-in client. The node buffers up to this much per client. RFC 6120 §13.12 requires at
-    /// least 10000.
+    /// least 10000. A larger stanza gets an error. Above 32 times this size, it ends the stream.
     stanza_bytes_max: usize = 262_144, number(10_000..=16_777_216, "bytes"), Node, Sizes;
     /// Maximum size of a groupchat stanza. Every occupant gets a copy, and the history stores it.
     groupchat_bytes_max: usize = 65_536, number(10_000..=16_777_216, "bytes"), Service, Sizes;

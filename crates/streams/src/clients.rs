@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use conclave_accounts::Account;
-use conclave_config::{Limits, PlainWithoutTls};
+use conclave_config::{Limits, PlainWithoutTls, ProxiedListener};
 use conclave_node::listeners::descriptors;
 use conclave_node::node::Node;
 use conclave_node::sessions::pace::Pace;
@@ -115,8 +115,14 @@ pub fn terms(
     parking: Arc<Parking>,
 ) -> Terms {
     let limits = &node.settings.limits;
-    let balancers = node.settings.proxy_protocol_from.clone();
-    let trial = loopback && balancers.is_empty() && node.settings.plain_without_tls == PlainWithoutTls::Loopback;
+    let listener = match entrance {
+        Entrance::StartTls => ProxiedListener::C2s,
+        Entrance::DirectTls => ProxiedListener::C2sTls,
+        Entrance::Web(_) => ProxiedListener::WebSocket,
+    };
+    let balancers = node.settings.balancers(listener).to_vec();
+    let trial =
+        loopback && node.settings.proxy_protocol_from.is_empty() && node.settings.plain_without_tls == PlainWithoutTls::Loopback;
     let is_web = matches!(entrance, Entrance::Web(_));
     let seconds = |seconds: u32| Duration::from_secs(seconds.into());
     let pings = Pings { after: seconds(limits.ping_after_seconds), answer_max: seconds(limits.ping_answer_seconds_max) };

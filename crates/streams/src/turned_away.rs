@@ -175,7 +175,8 @@ fn log_no_header((address, cause): &(IpAddr, String), number: u64) {
         %address,
         setting = "proxy_protocol_from",
         number,
-        "connection rejected: this load balancer is in `proxy_protocol_from`, but did not send a PROXY protocol header: {cause}"
+        "connection rejected: this load balancer is in `proxy_protocol_from`, but did not send a PROXY protocol header: {cause}. \
+         If it cannot send one to this port, set `proxy_protocol_listeners`"
     );
 }
 
@@ -186,6 +187,6 @@ fn log_unexpected_header(address: &IpAddr, number: u64) {
         setting = "proxy_protocol_from",
         number,
         "connection rejected: this address sent a PROXY protocol header. If it is your load balancer, add it to \
-         `proxy_protocol_from`. A chain of proxies must pass on only one header"
+         `proxy_protocol_from`, and check `proxy_protocol_listeners`. A chain of proxies must pass on only one header"
     );
 }

@@ -10,6 +10,7 @@ use conclave_xmpp::component::handshake;
 use conclave_xmpp::ns;
 use rustix::process::Signal;
 
+use crate::common::files::web;
 use crate::common::{CONCLAVE, DevServer, LIMIT, RawClient, Reach};
 
 fn header(namespace: &str, to: &str) -> String {
@@ -77,4 +78,23 @@ fn a_missing_file_stops_the_start_and_a_wrong_secret_is_logged_with_the_address_
     let node = CONCLAVE.serve(dir.path(), &settings);
     component(node.status().addresses.component[0], "PROXY TCP4 192.0.2.7 127.0.0.1 1 2\r\n", "wrong").rest();
     assert!(node.await_said("wrong secret for bot.localhost").contains("192.0.2.7"));
+}
+
+#[test]
+fn only_the_named_listeners_expect_a_proxy_header() {
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::write(dir.path().join("bots"), "bot.localhost sesame").unwrap();
+    let settings = format!(
+        "{WITHOUT_TLS}component_listen = ['127.0.0.1:0']\ncomponents_file = 'bots'\n\
+         websocket = ['127.0.0.1:0']\nwebsocket_behind_proxy = true\n\
+         proxy_protocol_from = ['127.0.0.1']\nproxy_protocol_listeners = ['c2s']"
+    );
+    let node = CONCLAVE.serve(dir.path(), &settings);
+    let addresses = node.status().addresses;
+
+    component(addresses.component[0], "", "sesame").until("<handshake");
+    RawClient::connect(web(&node)).ask("GET /.well-known/host-meta HTTP/1.1\r\nHost: localhost\r\n\r\n", "200 OK");
+
+    let proxied = format!("PROXY TCP4 192.0.2.7 127.0.0.1 1 2\r\n{}", header(ns::CLIENT, "localhost"));
+    RawClient::connect(addresses.c2s[0]).ask(&proxied, "<stream:features");
 }

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use conclave_config::Network;
+use conclave_config::{Network, ProxiedListener};
 use conclave_node::Node;
 use conclave_node::listeners::forwarding::{Call, Forwarding};
 use conclave_node::membership::Cluster;
@@ -66,7 +66,11 @@ impl Service for Port {
     }
 
     fn balancers(&self) -> &[Network] {
-        &self.transport.settings.proxy_protocol_from
+        self.transport.settings.balancers(match self.listener {
+            Listener::Component => ProxiedListener::Component,
+            Listener::Server => ProxiedListener::S2s,
+            Listener::ServerTls => ProxiedListener::S2sTls,
+        })
     }
 
     async fn serve(self: Arc<Self>, tcp: TcpStream, remote: RemoteEnd, slot: ConnectionSlot) {
