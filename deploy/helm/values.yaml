@@ -57,6 +57,10 @@ persistence:
   # A storage class without a CSI driver needs ReadWriteOnce.
   accessMode: ReadWriteOncePod
 
+# "[::]", which includes IPv4, or "0.0.0.0". Empty means "[::]", unless image.tag names a version before 0.15.
+# The ports c2s, c2s-tls and 7401 always take both families.
+listenAddress: ""
+
 # `port` is the port of the Service.
 ports:
   # These are on the Service NAME-clients.

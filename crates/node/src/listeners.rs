@@ -13,12 +13,11 @@ use tracing::info;
 /// the other nodes at once. If the queue overflows, a client loses a second before it retries.
 const BACKLOG: u32 = 65_535;
 
-/// Listens on `address`. `is_default` means that the operator has not configured it. The default `[::]` includes IPv4, and falls
-/// back to `0.0.0.0` where IPv6 is disabled. A configured address has no fallback.
-pub async fn listen(address: SocketAddr, is_default: bool) -> io::Result<TcpListener> {
+/// Listens on `address`. `[::]` includes IPv4, and falls back to `0.0.0.0` where IPv6 is disabled.
+pub async fn listen(address: SocketAddr) -> io::Result<TcpListener> {
     let listening = bind(address);
     let cause = match listening {
-        Err(cause) if is_default && address.is_ipv6() && address.ip().is_unspecified() => cause,
+        Err(cause) if address.is_ipv6() && address.ip().is_unspecified() => cause,
         listening => return listening,
     };
     if matches!(cause.kind(), io::ErrorKind::AddrInUse | io::ErrorKind::PermissionDenied) {
@@ -47,7 +46,7 @@ mod tests {
 
     #[tokio::test]
     async fn hundreds_of_connections_can_wait_to_be_accepted() {
-        let listener = listen((Ipv4Addr::LOCALHOST, 0).into(), false).await.unwrap();
+        let listener = listen((Ipv4Addr::LOCALHOST, 0).into()).await.unwrap();
         for number in 0..300 {
             let connected = TcpStream::connect_timeout(&listener.local_addr().unwrap(), Duration::from_secs(5));
             assert!(connected.is_ok(), "connection {number}: {connected:?}");

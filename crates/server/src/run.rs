@@ -46,6 +46,7 @@ use crate::{admin, restart};
 use parts::Parts;
 use signals::{closed, stdin_pipe};
 
+pub(crate) use error::LOW_PORTS_ADVICE;
 pub use error::StartError;
 pub use signals::Signals;
 
@@ -148,10 +149,10 @@ impl Running {
         let setup = Setup::load(&settings, tls.as_ref()).map_err(StartError::Peers)?;
         setup.warnings.iter().for_each(|warning| warn!("{warning}"));
         root_certificates::findings(&settings, &sources).into_iter().filter_map(Result::err).for_each(|text| warn!("{text}"));
-        let c2s = listen(&settings, "c2s", &settings.c2s).await?;
-        let c2s_tls = listen(&settings, "c2s_tls", &settings.c2s_tls).await?;
-        let websocket = listen(&settings, "websocket", &settings.websocket.addresses).await?;
-        let http = listen(&settings, "http", &settings.http).await?;
+        let c2s = listen(&settings.c2s).await?;
+        let c2s_tls = listen(&settings.c2s_tls).await?;
+        let websocket = listen(&settings.websocket.addresses).await?;
+        let http = listen(&settings.http).await?;
         let of = |listeners: &[TcpListener]| listeners.iter().filter_map(|listener| listener.local_addr().ok()).collect();
         let mut addresses = Addresses {
             c2s: of(&c2s),
@@ -220,7 +221,7 @@ impl Running {
         };
         let running = Running { node: Arc::new(node), _socket: socket };
         tasks::spawn(admin::listener::serve(admin, running.node.clone()));
-        for listener in listen(&running.node.settings, "api", &running.node.settings.api).await? {
+        for listener in listen(&running.node.settings.api).await? {
             api::start(listener, &running.node, tls.as_ref());
         }
         vital::spawn("the account deletion watcher", clients::end_deleted(running.node.clone()));
@@ -303,11 +304,10 @@ impl Running {
     }
 }
 
-/// Listens on the addresses of the setting `key`.
-async fn listen(settings: &Settings, key: &str, addresses: &[SocketAddr]) -> Result<Vec<TcpListener>, StartError> {
+async fn listen(addresses: &[SocketAddr]) -> Result<Vec<TcpListener>, StartError> {
     let mut listeners = Vec::new();
     for address in addresses {
-        let listening = listeners::listen(*address, !settings.given.contains(key));
+        let listening = listeners::listen(*address);
         listeners.push(listening.await.map_err(|cause| StartError::Listen(*address, cause))?);
     }
     Ok(listeners)
@@ -316,12 +316,12 @@ async fn listen(settings: &Settings, key: &str, addresses: &[SocketAddr]) -> Res
 /// Listens for components and other servers, and notes where in `bound`.
 async fn listen_for_peers(settings: &Settings, bound: &mut Addresses) -> Result<Vec<(TcpListener, Listener)>, StartError> {
     let mut listeners = Vec::new();
-    for (key, wanted, bound, kind) in [
-        ("component_listen", &settings.component_listen, &mut bound.component, Listener::Component),
-        ("s2s", &settings.s2s, &mut bound.s2s, Listener::Server),
-        ("s2s_tls", &settings.s2s_tls, &mut bound.s2s_tls, Listener::ServerTls),
+    for (wanted, bound, kind) in [
+        (&settings.component_listen, &mut bound.component, Listener::Component),
+        (&settings.s2s, &mut bound.s2s, Listener::Server),
+        (&settings.s2s_tls, &mut bound.s2s_tls, Listener::ServerTls),
     ] {
-        for listener in listen(settings, key, wanted).await? {
+        for listener in listen(wanted).await? {
             bound.extend(listener.local_addr());
             listeners.push((listener, kind));
         }

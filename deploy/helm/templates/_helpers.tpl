@@ -76,3 +76,9 @@ resources: {requests: {storage: {{ .size }}}}
 {{- end }}
 {{- toJson $ports }}
 {{- end }}
+
+{{/* A program before 0.15 does not start with [::] if the kernel has no IPv6. */}}
+{{- define "conclave.listenAddress" -}}
+{{- $isOlder := regexMatch "^v?0\\.([0-9]|1[0-4])([^0-9]|$)" (toString .Values.image.tag) }}
+{{- .Values.listenAddress | default (ternary "0.0.0.0" "[::]" $isOlder) }}
+{{- end }}

@@ -13,7 +13,7 @@ initial_nodes: 1
 {{- $ports := include "conclave.ports" . | fromJson }}
 {{- range concat $ports.clients $ports.internal }}
 {{- if not .standard }}
-{{ .setting }}: "0.0.0.0:{{ .containerPort }}"
+{{ .setting }}: "{{ include "conclave.listenAddress" $ }}:{{ .containerPort }}"
 {{- end }}
 {{- end }}
 {{- if .Values.ingress.enabled }}

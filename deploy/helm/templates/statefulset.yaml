@@ -60,13 +60,13 @@ spec:
           envFrom: [{configMapRef: {name: {{ $name }}}}]
           env:
             - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
-            - {name: CONCLAVE_PEER_LISTEN, value: "0.0.0.0:7400"}
+            - {name: CONCLAVE_PEER_LISTEN, value: "{{ include "conclave.listenAddress" . }}:7400"}
             - {name: CONCLAVE_PEER_ADVERTISE, value: "$(POD_NAME).{{ $name }}-peers:7400"}
             - {name: CONCLAVE_SEEDS, value: {{ join "," $seeds | quote }}}
             - {name: CONCLAVE_CLUSTER_SECRET_FILE, value: /run/secrets/conclave/cluster/secret}
             - {name: CONCLAVE_CERTIFICATE, value: /run/secrets/conclave/tls/tls.crt}
             - {name: CONCLAVE_KEY, value: /run/secrets/conclave/tls/tls.key}
-            - {name: CONCLAVE_HTTP, value: "0.0.0.0:9222"}
+            - {name: CONCLAVE_HTTP, value: "{{ include "conclave.listenAddress" . }}:9222"}
             - {name: CONCLAVE_LOG_FORMAT, value: {{ (.Values.settings).log_format | default "json" | quote }}}
             {{- if $topology.enabled }}
             - {name: CONCLAVE_MACHINE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}

@@ -85,7 +85,7 @@ async fn open(
     }
     let address = asked_for(&settings, &identity);
     let failed = |cause| ClusterError::Listen(address, cause);
-    let listener = crate::listeners::listen(address, false).await.map_err(failed)?;
+    let listener = crate::listeners::listen(address).await.map_err(failed)?;
     let listening = listener.local_addr().map_err(failed)?;
     let advertised = advertised(&settings, &identity, listening)?;
     info!(node = identity.record.node, "listening for other nodes on {listening}; advertising {advertised}");

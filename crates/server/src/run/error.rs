@@ -35,14 +35,17 @@ pub enum StartError {
     Failed(String),
 }
 
+pub(crate) const LOW_PORTS_ADVICE: &str = ". Ports below 1024 need the capability CAP_NET_BIND_SERVICE. Under systemd, copy the \
+    package's /usr/share/conclave/low-ports.conf into /etc/systemd/system/conclave.service.d/, and run `systemctl daemon-reload`";
+
 fn listen_advice(address: &SocketAddr, cause: &io::Error) -> &'static str {
     match cause.kind() {
         io::ErrorKind::AddrInUse if address.ip().is_unspecified() => {
             ". Another process uses this port, or another address in `c2s` or `c2s_tls` overlaps it: [::] includes IPv4"
         }
         io::ErrorKind::AddrInUse => ". Another process uses this port; stop it, or choose another port",
-        io::ErrorKind::PermissionDenied => ". Ports below 1024 need privileges; choose another port",
-        _ if address.is_ipv6() => ". On a machine without IPv6, use 0.0.0.0 in place of [::]",
+        io::ErrorKind::PermissionDenied => LOW_PORTS_ADVICE,
+        _ if address.is_ipv6() => ". On a machine without IPv6, use an IPv4 address",
         _ => "",
     }
 }

@@ -78,7 +78,7 @@ impl Door {
         }
         let address = entering.address();
         let failed = |cause| ClusterError::EnterListen(address, cause);
-        let listener = listen(address, entering.listen.is_none()).await.map_err(failed)?;
+        let listener = listen(address).await.map_err(failed)?;
         let listening = listener.local_addr().map_err(failed)?;
         let door = Arc::new(Door {
             secret_file: entering.secret_file.clone(),

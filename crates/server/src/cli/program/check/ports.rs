@@ -2,6 +2,7 @@
 
 use std::io;
 use std::net::{Ipv6Addr, SocketAddr};
+use std::ops::Range;
 
 use conclave_config::{Member, Settings};
 use conclave_node::listeners::listen;
@@ -9,7 +10,10 @@ use conclave_node::membership::ClusterError;
 
 use super::Findings;
 use super::running_node::RunningNode;
-use crate::run::StartError;
+use crate::run::{LOW_PORTS_ADVICE, StartError};
+
+/// Root may listen on these ports, but the user of a service may not.
+const LOW_PORTS: Range<u16> = 1..1024;
 
 pub(super) fn check(
     settings: &Settings,
@@ -18,33 +22,46 @@ pub(super) fn check(
     findings: &mut Findings,
 ) -> io::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
-    let bind = |key: &str, address| runtime.block_on(async { listen(address, !settings.given.contains(key)).await.map(drop) });
+    let bind = |address| runtime.block_on(async { listen(address).await.map(drop) });
     let is_in_use = |bound: &io::Result<()>| bound.as_ref().is_err_and(|cause| cause.kind() == io::ErrorKind::AddrInUse);
     let all = addresses(settings, member);
     // A new node may already be running in this directory, waiting for its seeds. It has no lock file yet. Assume that there is
     // such a node if the directory exists and the `enter_listen` port is in use.
     let may_wait = member.is_none()
         && settings.dir.is_dir()
-        && settings
-            .entering
-            .as_ref()
-            .is_some_and(|entering| !entering.seeds.is_empty() && is_in_use(&bind("enter_listen", entering.address())));
+        && settings.entering.as_ref().is_some_and(|entering| !entering.seeds.is_empty() && is_in_use(&bind(entering.address())));
     for (at, &(key, address)) in all.iter().enumerate() {
         if let Some((other, taken)) = all[..at].iter().find(|(_, earlier)| overlap(*earlier, address)) {
             findings.fail(key, format!("{address} overlaps {taken} of `{other}`; give each its own port"));
             continue;
         }
-        let bound = bind(key, address);
         let is_own = running.map_or((!may_wait).then_some(false), |running| running.listens_on(address.port()));
-        match (is_in_use(&bound), is_own, bound) {
-            (_, _, Ok(())) => findings.ok(key, format!("{address} is free")),
-            (true, Some(true), _) => findings.ok(key, format!("{address} is in use by this node")),
-            (true, None, _) => findings.warn(key, format!("{address} is in use, presumably by this node")),
-            (_, _, Err(cause)) => findings.fail(key, StartError::Listen(address, cause)),
+        match judge(address, bind(address), is_own) {
+            Ok(finding) => findings.ok_or_warn(key, finding),
+            Err(cause) => findings.fail(key, StartError::Listen(address, cause)),
         }
     }
     reachable(settings, member, findings);
     Ok(())
+}
+
+/// What an attempt to listen means. The inner error is a warning. `is_own` says whether this node listens there, if that is known.
+fn judge(address: SocketAddr, bound: io::Result<()>, is_own: Option<bool>) -> io::Result<Result<String, String>> {
+    let cause = match bound {
+        Ok(()) if LOW_PORTS.contains(&address.port()) => return Ok(Err(format!("{address} is free{LOW_PORTS_ADVICE}"))),
+        Ok(()) => return Ok(Ok(format!("{address} is free"))),
+        Err(cause) => cause,
+    };
+
+    // A running node may have a capability that this command lacks.
+    match (cause.kind(), is_own) {
+        (io::ErrorKind::AddrInUse | io::ErrorKind::PermissionDenied, Some(true)) => {
+            Ok(Ok(format!("{address} is in use by this node")))
+        }
+        (io::ErrorKind::AddrInUse, None) => Ok(Err(format!("{address} is in use, presumably by this node"))),
+        (io::ErrorKind::PermissionDenied, None) => Ok(Err(format!("this user cannot try {address}{LOW_PORTS_ADVICE}"))),
+        _ => Err(cause),
+    }
 }
 
 /// All addresses on which the node would listen, each with the name of the setting that configures it.
@@ -103,6 +120,20 @@ fn overlap(one: SocketAddr, other: SocketAddr) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_low_port_names_the_drop_in_unless_the_node_listens_there() {
+        let address = "[::]:443".parse().unwrap();
+        let denied = || Err(io::ErrorKind::PermissionDenied.into());
+
+        let warning = judge(address, Ok(()), Some(false)).unwrap().unwrap_err();
+        assert!(warning.contains("low-ports.conf"), "{warning}");
+
+        let error = StartError::Listen(address, judge(address, denied(), Some(false)).unwrap_err());
+        assert!(error.to_string().contains("low-ports.conf"), "{error}");
+
+        assert_eq!(judge(address, denied(), Some(true)).unwrap().unwrap(), "[::]:443 is in use by this node");
+    }
 
     #[test]
     fn a_wildcard_overlaps_the_addresses_that_it_includes() {
