@@ -18,6 +18,8 @@ x-container: &container
 
 x-node: &node
   <<: *container
+  # The service `prepare` pulls or builds the image.
+  pull_policy: never
   depends_on:
     prepare: {condition: service_completed_successfully}
   restart: unless-stopped
