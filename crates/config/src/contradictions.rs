@@ -33,6 +33,9 @@ impl Settings {
             let idle = self.given.iter().filter(|name| !is_set && name.starts_with(prefix) && **name != main);
             found.extend(idle.map(|name| format!("`{name}` has no effect without `{main}`")));
         }
+        if self.ldap_id_attribute.as_ref().is_some_and(|id| id.eq_ignore_ascii_case(&self.ldap_name_attribute)) {
+            found.push("`ldap_id_attribute` equals `ldap_name_attribute`: the next holder of a name gets its account".to_owned());
+        }
         found.extend(self.file_contradictions(&terms));
         if self.peer_advertise.as_ref().is_some_and(|peer| peer.starts_with("0.0.0.0:") || peer.starts_with("[::]:")) {
             found.push("`peer_advertise` is a wildcard address, which other machines cannot connect to".to_owned());

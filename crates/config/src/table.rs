@@ -237,7 +237,7 @@ settings! {
     /// The LDAP servers that verify passwords; the first one that answers is used. ldap:// uses StartTLS, except on loopback
     /// without `ldap_ca_file` [default: none]
     pub ldap_urls: Vec<String> = vec![], list(ldap_url, "a list of URLs, such as \"ldaps://ldap.example.org\""), Node, Logins;
-    /// The CA certificates to trust for `ldap_urls` [default: the system's]
+    /// The CA certificates to trust for `ldap_urls`, or the servers' own certificates [default: the system's]
     pub ldap_ca_file: Option<PathBuf> = None, optional(path("a PEM file with CA certificates")), Node, Logins;
     /// The DN with which the node searches the directory [default: none; it searches anonymously]
     pub ldap_bind_dn: Option<String> = None, text_or_blank("a DN, such as \"cn=conclave,dc=example,dc=org\""), Node, Logins;
@@ -250,6 +250,9 @@ settings! {
         text_or_blank("an LDAP filter, such as \"(memberOf=cn=chat,ou=groups,dc=example,dc=org)\""), Node, Logins;
     /// The attribute that holds the name of a user's account [default: uid]
     pub ldap_name_attribute: String = "uid".to_owned(), text(word, "an attribute, such as \"sAMAccountName\""), Node, Logins;
+    /// The attribute that holds the lasting id of a user's entry. Users must not be able to edit it [default: entryUUID, or else
+    /// objectGUID]
+    pub ldap_id_attribute: Option<String> = None, optional(text(word, "an attribute, such as \"nsUniqueId\"")), Node, Logins;
     /// The issuer whose tokens log users in, exactly as in their claim `iss`. Without `token_key_file` and `token_secret_file`, the
     /// node finds the issuer's keys by OpenID Connect Discovery [default: none]
     pub token_issuer: Option<String> = None,
@@ -258,15 +261,21 @@ settings! {
     pub token_audience: Option<String> = None, text_or_blank("a URL or a name, such as \"conclave\""), Node, Logins;
     /// The claim that holds the name or the JID of a user's account [default: sub]
     pub token_name_claim: String = "sub".to_owned(), text(word, "a claim, such as \"preferred_username\""), Node, Logins;
+    /// The mail domain of the names in tokens. NAME@ this domain logs in as the account NAME, and every other name is refused
+    /// [default: none]
+    pub token_name_domain: Option<String> = None, optional(text(word, "a domain, such as \"example.org\"")), Node, Logins;
     /// The file with the issuer's public keys. The node rereads it for every login [default: none]
     pub token_key_file: Option<PathBuf> = None, optional(path("a file with public keys, as PEM or as a JWK set")), Node, Logins;
     /// The file with the secret of tokens that use HS256, HS384 or HS512. The node rereads it for every login [default: none]
     pub token_secret_file: Option<PathBuf> = None,
         optional(path("a file with a secret of at least 32 bytes in one line")), Node, Logins;
-    /// The CA certificates to trust for the issuer [default: the system's]
+    /// The CA certificates to trust for the issuer, or its own certificate [default: the system's]
     pub token_ca_file: Option<PathBuf> = None, optional(path("a PEM file with CA certificates")), Node, Logins;
     /// The issuer's endpoint that verifies tokens other than JWTs (RFC 7662) [default: none; such tokens are refused]
     pub token_introspection_url: Option<String> = None, optional(text(word, "an https URL")), Node, Logins;
+    /// Whether `token_introspection_url` must confirm JWTs too. A revoked JWT then fails, and so does every JWT while the issuer
+    /// is down
+    pub token_introspect_jwts: bool = false, switch(), Node, Logins;
     /// The node's client id at `token_introspection_url` [default: none]
     pub token_client_id: Option<String> = None, text_or_blank("a client id, such as \"conclave\""), Node, Logins;
     /// The file with the secret of `token_client_id`. The node rereads it for every login [default: none]

@@ -2,9 +2,11 @@
 
 use std::time::Duration;
 
+use conclave_config::Settings;
 use serde_json::Value;
 
-use crate::SUBJECT_BYTES_MAX;
+use crate::setup::required;
+use crate::{SUBJECT_BYTES_MAX, kind};
 
 /// How far the issuer's clock may differ from the node's.
 const LEEWAY_SECONDS: u64 = 60;
@@ -12,7 +14,7 @@ const LEEWAY_SECONDS: u64 = 60;
 /// The person for whom a token stands.
 #[derive(PartialEq, Eq, Debug)]
 pub struct Bearer {
-    /// The value of the name claim, not yet prepared as a JID.
+    /// The value of the name claim without `token_name_domain`, not yet prepared as a JID.
     pub name: String,
     /// The issuer, a space, and the claim `sub`.
     pub subject: String,
@@ -22,11 +24,22 @@ pub struct Bearer {
 
 pub(crate) struct Expected {
     pub issuer: String,
-    pub audience: String,
-    pub name_claim: String,
+    audience: String,
+    name_claim: String,
+    name_domain: Option<String>,
 }
 
 impl Expected {
+    pub fn new(issuer: &str, settings: &Settings) -> Result<Expected, String> {
+        let name_domain = settings.token_name_domain.clone();
+        if let Some(wrong) = name_domain.as_ref().filter(|domain| domain.contains(['@', '*', ',', '/'])) {
+            return Err(format!("`token_name_domain`: {wrong:?} is not one domain; give what follows the @"));
+        }
+
+        let audience = required(&settings.token_audience, "token_audience", "token_issuer")?.clone();
+        Ok(Expected { issuer: issuer.to_owned(), audience, name_claim: settings.token_name_claim.clone(), name_domain })
+    }
+
     /// Checks the claims of a JWT. `now` is in seconds since 1970.
     pub fn check_signed(&self, claims: &Value, now: u64) -> Result<Bearer, String> {
         match ["iss", "exp"].into_iter().find(|name| claims.get(name).is_none()) {
@@ -37,11 +50,18 @@ impl Expected {
 
     /// Checks the response of an introspection, which may lack `iss` and `exp`.
     pub fn check_introspected(&self, claims: &Value, now: u64) -> Result<Bearer, String> {
-        if claims["active"] == true {
-            self.check(claims, now)
-        } else {
-            Err("the issuer says that the token is not active".to_owned())
-        }
+        check_active(claims)?;
+        self.check(claims, now)
+    }
+
+    /// Checks a JWT and its introspection. The response adds the claims that a lightweight token lacks, and overrides none.
+    pub fn check_both(&self, signed: &Value, response: &Value, now: u64) -> Result<Bearer, String> {
+        check_active(response)?;
+        kind::check_claims(response)?;
+
+        let mut claims = response.as_object().cloned().unwrap_or_default();
+        claims.extend(signed.as_object().cloned().unwrap_or_default());
+        self.check_signed(&Value::Object(claims), now)
     }
 
     pub fn subject(&self, sub: &str) -> String {
@@ -49,6 +69,7 @@ impl Expected {
     }
 
     fn check(&self, claims: &Value, now: u64) -> Result<Bearer, String> {
+        kind::check_claims(claims)?;
         if let Some(other) = claims.get("iss").filter(|issuer| **issuer != self.issuer) {
             return Err(format!("the token's issuer is {other}, but `token_issuer` is {:?}", self.issuer));
         }
@@ -63,9 +84,26 @@ impl Expected {
         if self.name_claim == "email" && claims.get("email_verified").is_some_and(|said| *said != true && *said != "true") {
             return Err("the issuer has not verified the token's `email`".to_owned());
         }
-        let (name, subject) = (text(claims, &self.name_claim)?.to_owned(), self.subject(text(claims, "sub")?));
+        let name = self.name(claims)?.to_owned();
+        let subject = self.subject(text(claims, "sub")?);
         Ok(Bearer { name, subject, valid_for: remaining_time(claims, now)? })
     }
+
+    /// With `token_name_domain`, no other form passes: at the issuer, `romeo` and `romeo@example.org` can be two people.
+    fn name<'a>(&self, claims: &'a Value) -> Result<&'a str, String> {
+        let name = text(claims, &self.name_claim)?;
+        let Some(expected) = &self.name_domain else { return Ok(name) };
+
+        // The preparation of a JID would also equate domains that have different owners.
+        match name.split_once('@') {
+            Some((local, domain)) if domain.eq_ignore_ascii_case(expected) => Ok(local),
+            _ => Err(format!("the token's name is {name:?}, but `token_name_domain` is {expected:?}")),
+        }
+    }
+}
+
+fn check_active(response: &Value) -> Result<(), String> {
+    if response["active"] == true { Ok(()) } else { Err("the issuer says that the token is not active".to_owned()) }
 }
 
 fn text<'a>(claims: &'a Value, name: &str) -> Result<&'a str, String> {

@@ -4,14 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jsonwebtoken::Header;
-use reqwest::{Client, Url};
+use reqwest::Url;
 use serde_json::Value;
-use tokio::sync::{Mutex, watch};
+use tokio::sync::{Mutex, OwnedMutexGuard, watch};
 use tokio::time::{Instant, timeout};
 use tracing::warn;
 
 use crate::gate::CALLS_MAX;
-use crate::http;
+use crate::http::{self, Http};
 use crate::keys::{self, Key};
 
 /// Older keys are fetched again before a login uses them. A withdrawn key works this long at most.
@@ -26,10 +26,10 @@ const PAUSE_WITHOUT_KEYS: Duration = Duration::from_secs(1);
 pub(crate) struct Discovery {
     issuer: String,
     pub url: Url,
-    client: Client,
+    http: Http,
     cache: watch::Sender<Cache>,
     /// When an unknown key may next cause a fetch. The task that fetches holds this lock.
-    next_search: Mutex<Instant>,
+    next_search: Arc<Mutex<Instant>>,
 }
 
 #[derive(Clone)]
@@ -43,25 +43,29 @@ struct Cache {
 }
 
 impl Discovery {
-    pub fn new(issuer: &str, client: Client) -> Result<Discovery, String> {
+    pub fn new(issuer: &str, http: Http) -> Result<Discovery, String> {
         let mut url = http::secure_url("token_issuer", issuer)
             .map_err(|what| format!("{what}; without discovery, set `token_key_file` or `token_secret_file`"))?;
         url.set_path(&format!("{}/.well-known/openid-configuration", url.path().trim_end_matches('/')));
         let cache =
             watch::Sender::new(Cache { keys: Arc::new([]), settled: Vec::new(), next_fetch: Instant::now(), failure: None });
-        Ok(Discovery { issuer: issuer.to_owned(), url, client, cache, next_search: Mutex::new(Instant::now()) })
+        Ok(Discovery { issuer: issuer.to_owned(), url, http, cache, next_search: Arc::new(Mutex::new(Instant::now())) })
     }
 
     /// The claims of a JWT, if the issuer has signed it. Fails if its key is unknown and the issuer cannot be asked now.
-    pub async fn signed_claims(&self, header: &Header, token: &str) -> Result<Option<Value>, String> {
+    pub async fn signed_claims(self: &Arc<Self>, header: &Header, token: &str) -> Result<Option<Value>, String> {
         let known = self.keys().await?;
         let claims = keys::signed_claims(&known, header, token);
-        if claims.is_some() || header.kid.is_some() && known.iter().any(|key| key.id == header.kid) {
+        if claims.is_some() {
             return Ok(claims);
         }
-        self.search(header).await;
+
+        // Some issuers give a new key the id of the old one, so a known id causes a fetch too.
+        let is_known = header.kid.is_some() && known.iter().any(|key| key.id == header.kid);
+        let late = self.wait_for(self.search(header)).await.err();
         let Cache { keys, settled, failure, .. } = self.cache.borrow().clone();
-        match (keys::signed_claims(&keys, header, token), failure) {
+        match (keys::signed_claims(&keys, header, token), late.or(failure)) {
+            (None, _) if is_known => Ok(None),
             (None, Some(cause)) => Err(cause),
             // A refusal would count against the users of a new key, if another token has caused this minute's fetch.
             (None, None) if header.kid.as_ref().is_some_and(|id| !settled.contains(id)) => {
@@ -71,29 +75,48 @@ impl Discovery {
         }
     }
 
-    pub async fn keys(&self) -> Result<Arc<[Key]>, String> {
+    pub async fn keys(self: &Arc<Self>) -> Result<Arc<[Key]>, String> {
+        let late = self.wait_for(self.refresh_if_due()).await.err();
+        let Cache { keys, failure, .. } = self.cache.borrow().clone();
+        late.or(failure).filter(|_| keys.is_empty()).map_or(Ok(keys), Err)
+    }
+
+    async fn wait_for(&self, fetch: impl Future<Output = ()>) -> Result<(), String> {
+        timeout(CALLS_MAX, fetch).await.map_err(|_| format!("{} or its `jwks_uri` did not answer in {CALLS_MAX:?}", self.url))
+    }
+
+    async fn refresh_if_due(self: &Arc<Self>) {
         let is_due = || self.cache.borrow().next_fetch <= Instant::now();
         if is_due() {
-            let _fetching = self.next_search.lock().await;
+            let lock = self.next_search.clone().lock_owned().await;
             if is_due() {
-                self.refresh(None).await;
+                self.refresh(lock, None).await;
             }
         }
-        let Cache { keys, failure, .. } = self.cache.borrow().clone();
-        failure.filter(|_| keys.is_empty()).map_or(Ok(keys), Err)
     }
 
-    async fn search(&self, header: &Header) {
-        let mut next = self.next_search.lock().await;
+    async fn search(self: &Arc<Self>, header: &Header) {
+        let mut next = self.next_search.clone().lock_owned().await;
         if *next <= Instant::now() {
             *next = Instant::now() + PAUSE;
-            self.refresh(header.kid.clone()).await;
+            self.refresh(next, header.kid.clone()).await;
         }
     }
 
-    async fn refresh(&self, wanted: Option<String>) {
-        let late = |_| Err(format!("{} or its `jwks_uri` did not answer in {CALLS_MAX:?}", self.url));
-        let (fetched, now) = (timeout(CALLS_MAX, self.fetch()).await.unwrap_or_else(late), Instant::now());
+    /// The fetch goes on when its login times out, so that the next login has the keys of a slow issuer.
+    async fn refresh(self: &Arc<Self>, lock: OwnedMutexGuard<Instant>, wanted: Option<String>) {
+        let discovery = self.clone();
+        let task = tokio::spawn(async move {
+            let fetched = discovery.fetch().await;
+            discovery.store(fetched, wanted);
+            drop(lock);
+        });
+        // A task that was cancelled leaves the cache as it is.
+        let _ = task.await;
+    }
+
+    fn store(&self, fetched: Result<Vec<Key>, String>, wanted: Option<String>) {
+        let now = Instant::now();
         self.cache.send_modify(|cache| match fetched {
             Ok(keys) => {
                 let settled = cache.keys.iter().filter_map(|key| key.id.clone()).chain(wanted).collect();
@@ -109,13 +132,13 @@ impl Discovery {
 
     /// Asks the issuer, and leaves the cache alone.
     pub async fn fetch(&self) -> Result<Vec<Key>, String> {
-        let document = http::json(&self.url, self.client.get(self.url.clone())).await?;
+        let document = self.http.get(&self.url).await?;
         if document["issuer"] != self.issuer {
             return Err(format!("{} names the issuer {}, but `token_issuer` is {:?}", self.url, document["issuer"], self.issuer));
         }
         let url = http::secure_url("jwks_uri", document["jwks_uri"].as_str().unwrap_or_default());
         let url = url.ok().filter(|url| ["https", self.url.scheme()].contains(&url.scheme()));
         let url = url.ok_or_else(|| format!("{} has no https URL in `jwks_uri`", self.url))?;
-        keys::from_set(&http::json(&url, self.client.get(url.clone())).await?).map_err(|what| format!("{url} {what}"))
+        keys::from_set(&self.http.get(&url).await?).map_err(|what| format!("{url} {what}"))
     }
 }

@@ -1,23 +1,74 @@
 //! Calls to the issuer.
 
+use std::collections::BTreeMap;
 use std::error::Error;
+use std::net::SocketAddr;
 
 use conclave_config::Settings;
 use reqwest::redirect::Policy;
-use reqwest::{Client, RequestBuilder, Url};
+use reqwest::{Client, RequestBuilder, StatusCode, Url};
+use rustls::ClientConfig;
 use serde_json::Value;
+use tokio::sync::Mutex;
+use tokio::time::Instant;
 
+use crate::addresses::Failure;
+use crate::failover::Failover;
 use crate::gate::CALLS_MAX;
-use crate::setup;
+use crate::{pinning, setup};
 
 /// The maximum size of a response. A key set with certificate chains has a few dozen KiB.
 const BODY_BYTES_MAX: usize = 256 * 1024;
 
-/// The client follows no redirect, which could take a token to another host or out of TLS.
-pub(crate) fn client(settings: &Settings) -> Result<Client, String> {
-    let tls = setup::tls("token_ca_file", settings.token_ca_file.as_deref())?;
-    let builder = Client::builder().tls_backend_preconfigured(tls).redirect(Policy::none()).no_proxy().timeout(CALLS_MAX);
-    builder.user_agent("conclave").build().map_err(|cause| format!("cannot create the client for `token_issuer`: {cause}"))
+/// The maximum number of addresses to which connections stay open. The addresses of a cloud service keep changing.
+const CLIENTS_MAX: usize = 16;
+
+pub(crate) struct Http {
+    tls: ClientConfig,
+    addresses: Failover<SocketAddr>,
+    /// A client for each host and address. A single one would wait for a dead address until the login has timed out.
+    clients: Mutex<BTreeMap<(String, SocketAddr), Client>>,
+}
+
+impl Http {
+    pub fn new(settings: &Settings) -> Result<Http, String> {
+        let tls = setup::tls("token_ca_file", settings.token_ca_file.as_deref())?;
+        Ok(Http { tls, addresses: Failover::new(), clients: Mutex::default() })
+    }
+
+    pub async fn get(&self, url: &Url) -> Result<Value, String> {
+        self.json(url, |client| client.get(url.clone())).await
+    }
+
+    /// Sends a request to `url`, perhaps several times, and returns the JSON of the response.
+    pub async fn json(&self, url: &Url, request: impl Fn(Client) -> RequestBuilder) -> Result<Value, String> {
+        let request = &request;
+        let attempt = |address| async move {
+            let client = self.client(url, address).await?;
+            send(url, request(client)).await
+        };
+        self.addresses.ask_host(url, Instant::now() + CALLS_MAX, attempt).await
+    }
+
+    /// The client follows no redirect, which could take a token to another host or out of TLS.
+    async fn client(&self, url: &Url, address: SocketAddr) -> Result<Client, Failure> {
+        let host = url.host_str().unwrap_or_default();
+        let key = (host.to_owned(), address);
+        let mut clients = self.clients.lock().await;
+        if let Some(client) = clients.get(&key) {
+            return Ok(client.clone());
+        }
+
+        let builder = Client::builder().tls_backend_preconfigured(self.tls.clone()).redirect(Policy::none()).no_proxy();
+        let client = builder.resolve(host, address).connect_timeout(CALLS_MAX).user_agent("conclave").build();
+        let client = client.map_err(|cause| Failure::Permanent(format!("cannot create the client for {url}: {cause}")))?;
+
+        if clients.len() >= CLIENTS_MAX {
+            clients.clear();
+        }
+        clients.insert(key, client.clone());
+        Ok(client)
+    }
 }
 
 pub(crate) fn secure_url(key: &str, text: &str) -> Result<Url, String> {
@@ -26,22 +77,26 @@ pub(crate) fn secure_url(key: &str, text: &str) -> Result<Url, String> {
     if is_secure { Ok(url) } else { Err(format!("`{key}`: {text:?} must use https, because its host is not on loopback")) }
 }
 
-/// Sends a request to `url`, and returns the JSON of its response.
-pub(crate) async fn json(url: &Url, request: RequestBuilder) -> Result<Value, String> {
+async fn send(url: &Url, request: RequestBuilder) -> Result<Value, Failure> {
     let failed = |error: reqwest::Error| {
         let cause = std::iter::successors(Some(&error as &dyn Error), |&error| error.source()).last();
-        format!("{url}: {}", cause.unwrap_or(&error))
+        Failure::Transient(pinning::with_advice(format!("{url}: {}", cause.unwrap_or(&error)), "token_ca_file"))
     };
     let mut response = request.header("accept", "application/json, */*").send().await.map_err(failed)?;
-    if !response.status().is_success() {
-        return Err(format!("{url} answers with the status {}", response.status()));
+
+    let status = response.status();
+    if !status.is_success() {
+        let cause = format!("{url} answers with the status {status}");
+        let is_transient = status.is_server_error() || status == StatusCode::REQUEST_TIMEOUT;
+        return Err(if is_transient { Failure::Transient(cause) } else { Failure::Permanent(cause) });
     }
+
     let mut body = Vec::new();
     while let Some(chunk) = response.chunk().await.map_err(failed)? {
         body.extend_from_slice(&chunk);
         if body.len() > BODY_BYTES_MAX {
-            return Err(format!("{url} answers with more than {BODY_BYTES_MAX} bytes"));
+            return Err(Failure::Permanent(format!("{url} answers with more than {BODY_BYTES_MAX} bytes")));
         }
     }
-    serde_json::from_slice(&body).map_err(|cause| format!("{url} does not answer with JSON: {cause}"))
+    serde_json::from_slice(&body).map_err(|cause| Failure::Permanent(format!("{url} does not answer with JSON: {cause}")))
 }

@@ -1,4 +1,6 @@
-//! Verifies tokens: a JWT by its signature, any other token by introspection (RFC 7662). No URL or key in a token is used.
+//! Verifies tokens: by their signature, by introspection (RFC 7662), or by both. No URL or key in a token is used.
+
+use std::sync::Arc;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -10,9 +12,10 @@ use serde_json::Value;
 use crate::claims::{Bearer, Expected};
 use crate::discovery::Discovery;
 use crate::gate::Gate;
+use crate::http::Http;
 use crate::keys::{self, Key};
 use crate::setup::{LiveFile, required};
-use crate::{LoginError, http, signatures};
+use crate::{LoginError, http, kind, signatures};
 
 /// What a client escapes in its id and its secret (RFC 6749 §2.3.1).
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
@@ -21,8 +24,9 @@ pub struct Issuer {
     expected: Expected,
     key_files: Vec<LiveFile<Vec<Key>>>,
     /// Present if there are no key files.
-    discovery: Option<Discovery>,
+    discovery: Option<Arc<Discovery>>,
     introspection: Option<Introspection>,
+    introspects_jwts: bool,
     gate: Gate,
 }
 
@@ -36,15 +40,19 @@ pub fn is_jwt(text: &str) -> bool {
 impl Issuer {
     pub(crate) fn load(name: &str, settings: &Settings) -> Result<Issuer, String> {
         signatures::install();
-        let audience = required(&settings.token_audience, "token_audience", "token_issuer")?.clone();
-        let expected = Expected { issuer: name.to_owned(), audience, name_claim: settings.token_name_claim.clone() };
+        let expected = Expected::new(name, settings)?;
         let public = settings.token_key_file.iter().map(|path| LiveFile::open("token_key_file", path, keys::read_public));
         let shared = settings.token_secret_file.iter().map(|path| LiveFile::open("token_secret_file", path, keys::read_shared));
         let key_files = public.chain(shared).collect::<Result<Vec<_>, _>>()?;
-        let discovery = key_files.is_empty().then(|| Discovery::new(name, http::client(settings)?)).transpose()?;
+        let discovery = key_files.is_empty().then(|| Discovery::new(name, Http::new(settings)?).map(Arc::new)).transpose()?;
         let introspection =
             settings.token_introspection_url.as_deref().map(|url| Introspection::load(url, settings)).transpose()?;
-        Ok(Issuer { expected, key_files, discovery, introspection, gate: Gate::new() })
+
+        let introspects_jwts = settings.token_introspect_jwts;
+        if introspects_jwts {
+            required(&introspection, "token_introspection_url", "token_introspect_jwts")?;
+        }
+        Ok(Issuer { expected, key_files, discovery, introspection, introspects_jwts, gate: Gate::new() })
     }
 
     /// The URL of the issuer's OpenID configuration, if the node uses it.
@@ -62,6 +70,12 @@ impl Issuer {
         let login = async {
             let verdict = match &self.introspection {
                 _ if token.is_empty() => Err("the token is empty".to_owned()),
+                Some(endpoint) if self.introspects_jwts && is_jwt(token) => {
+                    // The signature comes first, so that the issuer never sees a token of another issuer.
+                    let signed = self.signed_claims(token).await?;
+                    let response = endpoint.ask(token).await.map_err(LoginError::TryLater)?;
+                    self.expected.check_both(&signed, &response, now)
+                }
                 _ if is_jwt(token) => self.expected.check_signed(&self.signed_claims(token).await?, now),
                 Some(endpoint) => {
                     self.expected.check_introspected(&endpoint.ask(token).await.map_err(LoginError::TryLater)?, now)
@@ -101,6 +115,8 @@ impl Issuer {
     async fn signed_claims(&self, token: &str) -> Result<Value, LoginError> {
         let unsupported = |_| LoginError::refused("the token is unsigned, or its header or algorithm is not supported");
         let header = jsonwebtoken::decode_header(token).map_err(unsupported)?;
+        kind::check_header(header.typ.as_deref()).map_err(LoginError::Refused)?;
+
         let claims = match &self.discovery {
             Some(discovery) => discovery.signed_claims(&header, token).await,
             None => self.keys_in_files().await.map(|keys| keys::signed_claims(&keys, &header, token)),
@@ -120,7 +136,7 @@ impl Issuer {
 
 struct Introspection {
     url: Url,
-    client: Client,
+    http: Http,
     id: String,
     secret: LiveFile<String>,
 }
@@ -133,15 +149,17 @@ impl Introspection {
             url: http::secure_url(KEY, url)?,
             id: required(&settings.token_client_id, "token_client_id", KEY)?.clone(),
             secret: LiveFile::open(SECRET, required(&settings.token_client_secret_file, SECRET, KEY)?, read_secret)?,
-            client: http::client(settings)?,
+            http: Http::new(settings)?,
         })
     }
 
     async fn ask(&self, token: &str) -> Result<Value, String> {
         let secret = self.secret.read().await?;
-        let request = self.client.post(self.url.clone()).form(&[("token", token), ("token_type_hint", "access_token")]);
-        let request = request.basic_auth(utf8_percent_encode(&self.id, ESCAPED), Some(utf8_percent_encode(&secret, ESCAPED)));
-        let response = http::json(&self.url, request).await?;
+        let request = |client: Client| {
+            let request = client.post(self.url.clone()).form(&[("token", token), ("token_type_hint", "access_token")]);
+            request.basic_auth(utf8_percent_encode(&self.id, ESCAPED), Some(utf8_percent_encode(&secret, ESCAPED)))
+        };
+        let response = self.http.json(&self.url, request).await?;
         if response["active"].is_boolean() { Ok(response) } else { Err(format!("{} answers without `active`", self.url)) }
     }
 }

@@ -2,13 +2,17 @@
 //!
 //! The crate says who a person is, and knows nothing of accounts. It caches no password, and no error quotes a password or a token.
 
+mod addresses;
 mod claims;
 mod discovery;
+mod failover;
 mod gate;
 mod http;
 mod issuer;
 mod keys;
+mod kind;
 mod ldap;
+mod pinning;
 #[cfg(not(debug_assertions))]
 mod planted;
 #[cfg(debug_assertions)]

@@ -6,9 +6,13 @@ use std::sync::Arc;
 
 use conclave_config::{Need, decode_text};
 use reqwest::Url;
+use rustls::client::WebPkiServerVerifier;
+use rustls::crypto::CryptoProvider;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 use rustls::{ClientConfig, RootCertStore};
+
+use crate::pinning::Pinning;
 
 type Reader<T> = fn(&str, &Path) -> Result<T, String>;
 
@@ -51,26 +55,51 @@ pub(crate) fn is_loopback(url: &Url) -> bool {
 /// The CAs in `file`, or else the system's. An error names the setting or flag `key`.
 pub fn authorities(key: &str, file: Option<&Path>) -> Result<RootCertStore, String> {
     let mut roots = RootCertStore::empty();
-    match file {
-        Some(path) => add_authorities(path, &mut roots).map_err(|what| format!("`{key}`: {} {what}", path.display()))?,
-        None => _ = roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs),
-    }
+    let certificates = match file {
+        Some(path) => certificates(key, path)?,
+        None => rustls_native_certs::load_native_certs().certs,
+    };
+    roots.add_parsable_certificates(certificates);
     Ok(roots)
 }
 
-/// A TLS client that trusts the CAs in `file`, or else the system's.
+/// A TLS client that trusts the CAs and the servers in `file`, or else the system's CAs.
 pub(crate) fn tls(key: &str, file: Option<&Path>) -> Result<ClientConfig, String> {
-    #[expect(deprecated, reason = "ring lacks post-quantum key exchange; see SECURITY.md")]
-    let builder = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
+    let builder = ClientConfig::builder_with_provider(provider());
     let builder = builder.with_safe_default_protocol_versions().map_err(|cause| cause.to_string())?;
-    Ok(builder.with_root_certificates(authorities(key, file)?).with_no_client_auth())
+    let builder = match file {
+        Some(path) => builder.dangerous().with_custom_certificate_verifier(Arc::new(pinning(key, path)?)),
+        None => builder.with_root_certificates(authorities(key, None)?),
+    };
+    Ok(builder.with_no_client_auth())
 }
 
-fn add_authorities(path: &Path, roots: &mut RootCertStore) -> Result<(), String> {
+pub(crate) fn pinning(key: &str, path: &Path) -> Result<Pinning, String> {
+    let pinned = certificates(key, path)?;
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(pinned.clone());
+
+    let usual = WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider()).build();
+    Ok(Pinning { pinned, usual: usual.map_err(|cause| format!("`{key}`: {cause}"))? })
+}
+
+#[expect(deprecated, reason = "ring lacks post-quantum key exchange; see SECURITY.md")]
+fn provider() -> Arc<CryptoProvider> {
+    Arc::new(rustls::crypto::ring::default_provider())
+}
+
+fn certificates(key: &str, path: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
+    read_pem(path).map_err(|what| format!("`{key}`: {} {what}", path.display()))
+}
+
+fn read_pem(path: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
     let bytes = std::fs::read(path).map_err(|cause| format!("cannot be read: {}", Need::Read.explain(path, &cause)))?;
     let text = decode_text(&bytes).map_err(|cause| format!("is not PEM: it {cause}"))?;
+
+    let mut all = Vec::new();
     for (certificate, number) in CertificateDer::pem_slice_iter(text.as_bytes()).zip(1..) {
-        certificate.ok().and_then(|der| roots.add(der).ok()).ok_or_else(|| format!("is damaged in certificate {number}"))?;
+        let usable = certificate.ok().filter(|der| RootCertStore::empty().add(der.clone()).is_ok());
+        all.push(usable.ok_or_else(|| format!("is damaged in certificate {number}"))?);
     }
-    if roots.is_empty() { Err("holds no PEM certificate".to_owned()) } else { Ok(()) }
+    if all.is_empty() { Err("holds no PEM certificate".to_owned()) } else { Ok(all) }
 }

@@ -1,5 +1,7 @@
 //! Both sources, against files and mock servers.
 
+pub mod addresses;
+mod certificates;
 mod directory;
 mod discovery;
 mod tokens;
@@ -63,6 +65,7 @@ fn a_wrong_setting_is_named_and_no_secret_is_quoted() {
         (&ldap("ldap_filter = '(a=b'"), "", "`ldap_filter`: \"(a=b\" is not one filter"),
         (&ldap("ldap_filter = 'a=b'"), "", "in parentheses"),
         (&ldap("ldap_name_attribute = 'uid='"), "", "`ldap_name_attribute`"),
+        (&ldap("ldap_id_attribute = '*'"), "", "`ldap_id_attribute`"),
         (&ldap("ldap_ca_file = 'file'"), "hidden", "file holds no PEM certificate"),
         ("token_issuer = 'app'", "", "`token_audience` must be set"),
         (&issuer("app", ""), "", "without discovery, set `token_key_file`"),
@@ -70,6 +73,8 @@ fn a_wrong_setting_is_named_and_no_secret_is_quoted() {
         (&token("token_introspection_url = 'http://login.invalid'"), "", "must use https"),
         (&token("token_introspection_url = 'http://127.0.0.1'"), "", "`token_client_id` must be set"),
         (&token("token_ca_file = 'absent'"), "", "absent cannot be read"),
+        (&token("token_introspect_jwts = true"), "", "`token_introspection_url` must be set"),
+        (&token("token_name_domain = '@example.org'"), "", "is not one domain"),
         (&token("token_secret_file = 'file'"), "hidden", "fewer than 32 bytes"),
         (&token("token_secret_file = 'file'"), &pair.public_key_pem(), "has more text in line 2"),
         (&keys, "hidden", "a shared secret belongs in `token_secret_file`"),

@@ -25,6 +25,7 @@ pub struct DirectoryState {
 #[derive(Clone, Copy, Debug)]
 pub enum Fault {
     Closes,
+    ClosesOnce,
     Silent,
     Busy,
     Malformed,
@@ -70,6 +71,10 @@ impl DirectoryState {
         let result = |tag, code| element(tag, &[0x0a, 1, code, 4, 0, 4, 0]);
         Some(match (self.fault, operation) {
             (Some(Fault::Closes), _) => return None,
+            (Some(Fault::ClosesOnce), _) => {
+                self.fault = None;
+                return None;
+            }
             (Some(Fault::Silent), _) => Vec::new(),
             (Some(Fault::Malformed), SEARCH) => vec![element(0x64, &[]), result(0x65, 0)],
             (Some(Fault::Busy), BIND) => vec![result(0x61, 51)],

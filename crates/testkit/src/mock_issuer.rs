@@ -46,6 +46,7 @@ pub struct MockIssuer {
 #[derive(Default)]
 struct State {
     responses: BTreeMap<String, String>,
+    next_response: Option<&'static str>,
     requests: Vec<String>,
 }
 
@@ -80,6 +81,11 @@ impl MockIssuer {
         self.state.lock().unwrap().responses.insert(path.to_owned(), response);
     }
 
+    /// Answers the next request with exactly this text, whatever its path.
+    pub fn answer_once(&self, response: &'static str) {
+        self.state.lock().unwrap().next_response = Some(response);
+    }
+
     /// The requests so far that contain `text` in their head or body.
     pub fn requests_with(&self, text: &str) -> usize {
         self.state.lock().unwrap().requests.iter().filter(|request| request.contains(text)).count()
@@ -92,6 +98,9 @@ fn answer(mut stream: &TcpStream, state: &Mutex<State>) -> Option<()> {
     let length = request.lines().find_map(|line| line.strip_prefix("content-length: ")?.parse().ok());
     reader.take(length.unwrap_or(0)).read_to_string(&mut request).ok()?;
     state.lock().unwrap().requests.push(request.clone());
+    if let Some(response) = state.lock().unwrap().next_response.take() {
+        return stream.write_all(response.as_bytes()).ok();
+    }
     let response = state.lock().unwrap().responses.get(request.split(' ').nth(1)?)?.clone();
     stream.write_all(response.as_bytes()).ok()
 }

@@ -1,5 +1,6 @@
 //! The search for a user's entry, and the checks of the entry found.
 
+use conclave_config::Settings;
 use conclave_xmpp::BareJid;
 use ldap3::{SearchEntry, ldap_escape, parse_filter};
 
@@ -10,23 +11,25 @@ const UUID: &str = "entryUUID";
 const GUID: &str = "objectGUID";
 
 pub(super) struct Query {
+    domain: BareJid,
     attribute: String,
+    /// `None` stands for `UUID`, or else `GUID`.
+    id_attribute: Option<String>,
     /// The setting `ldap_filter`, or nothing.
     condition: String,
 }
 
 impl Query {
-    pub fn new(attribute: &str, condition: Option<&str>) -> Result<Query, String> {
-        if !attribute.starts_with(|c: char| c.is_ascii_alphabetic())
-            || attribute.contains(|c: char| !c.is_ascii_alphanumeric() && c != '-')
-        {
-            return Err(format!("`ldap_name_attribute`: {attribute:?} is not the name of an attribute"));
-        }
-        let condition = condition.unwrap_or_default().trim().to_owned();
+    pub fn new(settings: &Settings) -> Result<Query, String> {
+        let attribute = attribute_name("ldap_name_attribute", &settings.ldap_name_attribute)?;
+        let id_attribute =
+            settings.ldap_id_attribute.as_deref().map(|name| attribute_name("ldap_id_attribute", name)).transpose()?;
+
+        let condition = settings.ldap_filter.as_deref().unwrap_or_default().trim().to_owned();
         if !condition.is_empty() && (!condition.starts_with('(') || parse_filter(&condition).is_err()) {
             return Err(format!("`ldap_filter`: {condition:?} is not one filter in parentheses (RFC 4515)"));
         }
-        Ok(Query { attribute: attribute.to_owned(), condition })
+        Ok(Query { domain: settings.domain.clone(), attribute, id_attribute, condition })
     }
 
     pub fn filter(&self, name: &str) -> String {
@@ -43,20 +46,69 @@ impl Query {
     }
 
     pub fn attributes(&self) -> Vec<&str> {
-        vec![&self.attribute, UUID, GUID]
+        match &self.id_attribute {
+            Some(id) => vec![&self.attribute, id],
+            None => vec![&self.attribute, UUID, GUID],
+        }
+    }
+
+    /// The accounts that the entry's names stand for.
+    pub fn accounts(&self, entry: &SearchEntry) -> Vec<BareJid> {
+        texts(entry, &self.attribute).filter_map(|name| BareJid::parse(&format!("{name}@{}", self.domain)).ok()).collect()
     }
 
     /// The entry's lasting id. A directory matches names loosely, so without the comparison one entry could get many accounts.
     pub fn subject(&self, entry: &SearchEntry, account: &BareJid) -> Result<String, String> {
-        let texts = |attribute| values(entry, attribute).filter_map(|value| str::from_utf8(value).ok());
-        let is_account = |name| BareJid::parse(&format!("{name}@{}", account.domain())).is_ok_and(|jid| jid == *account);
-        if entry.dn.is_empty() || !texts(&self.attribute).any(is_account) {
+        if entry.dn.is_empty() || !self.accounts(entry).contains(account) {
             return Err(format!("the `{}` of {:?} is unreadable, or is not the name of {account}", self.attribute, entry.dn));
         }
-        let uuid = texts(UUID).find(|id| (1..=SUBJECT_BYTES_MAX).contains(&id.len())).map(str::to_ascii_lowercase);
-        uuid.or_else(|| values(entry, GUID).find_map(guid))
-            .ok_or_else(|| format!("{:?} shows neither `{UUID}` nor `{GUID}`; let `ldap_bind_dn` read one of them", entry.dn))
+        self.id(entry)
     }
+
+    pub fn id(&self, entry: &SearchEntry) -> Result<String, String> {
+        let dn = &entry.dn;
+        match &self.id_attribute {
+            Some(attribute) => chosen_id(entry, attribute).ok_or_else(|| {
+                format!("{dn:?} shows no single, usable `{attribute}`; let `ldap_bind_dn` read it, or change `ldap_id_attribute`")
+            }),
+            None => usual_id(entry).ok_or_else(|| {
+                format!("{dn:?} shows neither `{UUID}` nor `{GUID}`; let `ldap_bind_dn` read one, or set `ldap_id_attribute`")
+            }),
+        }
+    }
+}
+
+fn attribute_name(key: &str, name: &str) -> Result<String, String> {
+    if !name.starts_with(|c: char| c.is_ascii_alphabetic()) || name.contains(|c: char| !c.is_ascii_alphanumeric() && c != '-') {
+        return Err(format!("`{key}`: {name:?} is not the name of an attribute"));
+    }
+    Ok(name.to_owned())
+}
+
+fn usual_id(entry: &SearchEntry) -> Option<String> {
+    let uuid = texts(entry, UUID).find(|id| fits_subject(id)).map(str::to_ascii_lowercase);
+    uuid.or_else(|| values(entry, GUID).find_map(guid))
+}
+
+/// The attribute must have one value, because several come in any order (RFC 4511 §4.1.7).
+fn chosen_id(entry: &SearchEntry, attribute: &str) -> Option<String> {
+    let all: Vec<&[u8]> = values(entry, attribute).collect();
+    let [value] = all[..] else { return None };
+
+    let id = match str::from_utf8(value) {
+        _ if attribute.eq_ignore_ascii_case(GUID) => guid(value)?,
+        Ok(text) if !text.contains(char::is_control) => text.to_ascii_lowercase(),
+        _ => value.iter().map(|byte| format!("{byte:02x}")).collect(),
+    };
+    fits_subject(&id).then_some(id)
+}
+
+fn fits_subject(id: &str) -> bool {
+    (1..=SUBJECT_BYTES_MAX).contains(&id.len())
+}
+
+fn texts<'a>(entry: &'a SearchEntry, attribute: &'a str) -> impl Iterator<Item = &'a str> {
+    values(entry, attribute).filter_map(|value| str::from_utf8(value).ok())
 }
 
 /// `ldap3` sorts values by whether they happen to be UTF-8. The names of attributes ignore case (RFC 4512 §2.5).
@@ -83,7 +135,9 @@ mod tests {
     proptest! {
         #[test]
         fn any_name_is_the_value_of_one_equality(name in r"[a*()\\=&|\x00é]{1,12}") {
-            let filter = parse_filter(Query::new("uid", None).unwrap().filter(&name)).unwrap();
+            let domain = BareJid::from_stored("localhost");
+            let query = Query { domain, attribute: "uid".to_owned(), id_attribute: None, condition: String::new() };
+            let filter = parse_filter(query.filter(&name)).unwrap();
             let [equality] = filter.into_structure().expect_constructed().unwrap().try_into().unwrap();
             let value = equality.match_id(3).unwrap().expect_constructed().unwrap().remove(1).expect_primitive().unwrap();
             prop_assert_eq!(value, name.into_bytes());

@@ -4,11 +4,11 @@ use conclave_xmpp::BareJid;
 use super::{assert_verdict, load, skip};
 use crate::{Directory, LoginError};
 
-fn directory(settings: &str) -> Directory {
+pub(super) fn directory(settings: &str) -> Directory {
     load(settings, "").unwrap().0.directory.unwrap()
 }
 
-async fn log_in(directory: &Directory, password: &str) -> Result<String, LoginError> {
+pub(super) async fn log_in(directory: &Directory, password: &str) -> Result<String, LoginError> {
     directory.verify(&BareJid::parse("ann@localhost").unwrap(), password).await
 }
 
@@ -96,4 +96,37 @@ async fn a_silent_server_delays_one_login_and_only_one_server_gets_a_password() 
     assert_verdict(log_in(&directory, "wrong").await, "later: cannot bind as the user");
     assert_verdict(log_in(&directory, "secret").await, "ok");
     assert_eq!(silent.state().passwords, ["secret"]);
+}
+
+#[tokio::test]
+async fn only_the_chosen_attribute_gives_the_id() {
+    let mock = MockDirectory::start(Vec::new());
+    for (attribute, value, expected) in [
+        ("nsUniqueId", &b"1564-AB"[..], Some("1564-ab")),
+        ("GUID", b"\x01\xff", Some("01ff")),
+        ("GUID", b"\x01A", Some("0141")),
+        ("objectguid", b"0123456789abcdef", Some("33323130-3534-3736-3839-616263646566")),
+        ("nsUniqueId", b"", None),
+        ("GUID", &[0xff; 128], None),
+    ] {
+        mock.state().entries = vec![[person("ann", "1"), vec![(attribute, value)]].concat()];
+        let directory = directory(&format!("{}ldap_id_attribute = '{attribute}'", mock.settings()));
+        assert_eq!(log_in(&directory, "secret").await.ok().as_deref(), expected, "{attribute}");
+    }
+}
+
+#[tokio::test]
+async fn the_probe_fails_where_a_login_would_and_binds_as_no_user() {
+    let mock = MockDirectory::start(Vec::new());
+    let directory = directory(&mock.settings());
+    for (entries, expected) in [
+        (vec![person("ann", "1")], "ok"),
+        (vec![person("ann", "")], "refused: set `ldap_id_attribute`"),
+        (vec![person("ann@example.org", "1")], "refused: check `ldap_name_attribute`"),
+        (vec![person("ann", "1"), person("ann", "2")], "refused: several entries"),
+    ] {
+        mock.state().entries = entries;
+        assert_verdict(directory.probe().await.remove(0).map_err(LoginError::Refused), expected);
+    }
+    assert!(mock.state().passwords.is_empty());
 }

@@ -1,4 +1,5 @@
 use conclave_testkit::mock_issuer::{DISCOVERY, MockIssuer, TokenKey};
+use futures_util::FutureExt;
 use serde_json::json;
 
 use super::{NOW, assert_verdict, load, skip};
@@ -46,8 +47,9 @@ async fn the_last_good_keys_stay_while_the_issuer_is_down() {
     skip(3600).await;
     assert_verdict(log_in(&key).await, "ok");
     assert_verdict(log_in(&TokenKey::generate("1")).await, "refused: no key");
-    assert_eq!(mock.requests_with("GET /keys"), 3);
     assert_verdict(log_in(&TokenKey::generate("2")).await, "later: status 503");
+    assert_verdict(log_in(&key).await, "ok");
+    assert_eq!(mock.requests_with("GET /keys"), 7, "one good fetch, and three failed ones with a retry each");
 }
 
 #[tokio::test]
@@ -67,4 +69,29 @@ async fn a_wrong_response_of_the_issuer_is_named() {
         skip(1).await;
         assert_verdict(log_in(&key).await, expected);
     }
+}
+
+#[tokio::test]
+async fn a_new_key_may_have_the_id_of_the_old_one() {
+    let [old, new] = ["1", "1"].map(TokenKey::generate);
+    let mock = MockIssuer::start(&old);
+    let log_in = logins(&mock);
+    assert_verdict(log_in(&old).await, "ok");
+
+    mock.publish(&new);
+    assert_verdict(log_in(&new).await, "ok");
+    assert_verdict(log_in(&old).await, "refused: no key");
+    assert_eq!(mock.requests_with("GET /keys"), 2);
+}
+
+#[tokio::test]
+async fn a_fetch_outlives_the_login_that_began_it() {
+    let [old, new] = ["1", "2"].map(TokenKey::generate);
+    let mock = MockIssuer::start(&old);
+    let log_in = logins(&mock);
+    assert_verdict(log_in(&old).await, "ok");
+
+    mock.publish(&new);
+    assert!(log_in(&new).now_or_never().is_none());
+    assert_verdict(log_in(&new).await, "ok");
 }

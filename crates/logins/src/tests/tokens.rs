@@ -78,6 +78,10 @@ async fn the_claims_are_checked() {
         (json!({"sub": ""}), "refused: claim `sub`"),
         (json!({"sub": "a".repeat(256)}), "refused: claim `sub`"),
         (json!({"cnf": {"jkt": "a"}}), "refused: bound to a key"),
+        (json!({"events": {"http://schemas.openid.net/event/backchannel-logout": {}}}), "refused: not for logins"),
+        (json!({"typ": "Refresh"}), "refused: not for logins"),
+        (json!({"token_use": "refresh_token"}), "refused: not for logins"),
+        (json!({"typ": "Bearer", "events": {"ball": "guest"}}), "ok"),
     ] {
         assert_verdict(with(PUBLIC, changes).await, expected);
     }
@@ -104,6 +108,62 @@ async fn an_opaque_token_must_be_active_and_for_this_audience() {
         assert_verdict(sources.issuer.as_ref().unwrap().verify("a&b", NOW).await, expected);
     }
     assert_eq!([mock.requests_with("token=a%26b&"), mock.requests_with(&STANDARD.encode("a%3Ab:c%2Bd"))], [5, 5]);
+}
+
+#[tokio::test]
+async fn a_jwt_of_another_type_is_no_login() {
+    let secret = "x".repeat(32);
+    let key = hmac::Key::new(hmac::HMAC_SHA256, secret.as_bytes());
+    for (typ, expected) in [
+        ("JWT", "ok"),
+        ("at+jwt", "ok"),
+        ("logout+jwt", "refused: not for logins"),
+        ("application/SecEvent+JWT", "refused: not for logins"),
+    ] {
+        let header = json!({"alg": "HS256", "typ": typ});
+        let token = jwt(&header, &claims(&Value::Null), |message| hmac::sign(&key, message).as_ref().to_vec());
+        assert_verdict(verify("token_secret_file = 'file'", &secret, &token).await, expected);
+    }
+}
+
+#[tokio::test]
+async fn with_a_name_domain_only_its_addresses_log_in() {
+    let key = TokenKey::generate("1");
+    let settings = format!("{PUBLIC}\ntoken_name_domain = 'strasse.example'");
+    let with = async |name: &str| verify(&settings, &key.pair.public_key_pem(), &key.sign(&claims(&json!({"sub": name})))).await;
+
+    assert_eq!(with("Ann@Strasse.example").await.unwrap().name, "Ann");
+    for name in ["ann", "ann@localhost", "ann@straße.example", "ann@a.strasse.example", "ann@localhost@strasse.example"] {
+        assert_verdict(with(name).await, "refused: `token_name_domain`");
+    }
+}
+
+#[tokio::test]
+async fn an_introspected_jwt_needs_its_signature_and_the_word_of_the_issuer() {
+    let key = TokenKey::generate("1");
+    let mock = MockIssuer::start(&key);
+    let client = "token_client_id = 'node'\ntoken_client_secret_file = 'file'\ntoken_introspect_jwts = true";
+    let (sources, _dir) =
+        load(&format!("{}token_introspection_url = '{}/ask'\n{client}", mock.settings(), mock.url), "a").unwrap();
+    let issuer = sources.issuer.unwrap();
+
+    assert_verdict(issuer.verify(&TokenKey::generate("1").sign(&mock.claims("ann")), NOW).await, "refused: no key");
+    assert_eq!(mock.requests_with("POST /ask"), 0);
+
+    let active = || json!({"active": true, "aud": "chat", "sub": "ann"});
+    for (mut changes, response, expected) in [
+        (json!({}), json!({"active": true}), "ok"),
+        (json!({"aud": null, "sub": null}), active(), "ok"),
+        (json!({"aud": null}), json!({"active": true}), "refused: audience is null"),
+        (json!({"aud": "mail"}), active(), "refused: audience is \"mail\""),
+        (json!({"exp": 1}), active(), "refused: expired"),
+        (json!({"active": true}), json!({"active": false}), "refused: not active"),
+        (json!({}), json!({}), "later: without `active`"),
+    ] {
+        changes["iss"] = json!(mock.url);
+        mock.set("/ask", "200 OK", response);
+        assert_verdict(issuer.verify(&key.sign(&claims(&changes)), NOW).await, expected);
+    }
 }
 
 proptest! {

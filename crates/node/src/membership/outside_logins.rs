@@ -164,7 +164,11 @@ impl OutsideLogins {
             return Err(LoginError::TryLater("the node cannot check the expiry of tokens while its clock is wrong".to_owned()));
         }
         let bearer = issuer.verify(token, now()).await.inspect_err(|error| self.count(Dependency::Issuer, error))?;
-        let unusable = |cause| LoginError::Refused(format!("the token's name is unusable: {cause}; check `token_name_claim`"));
+        let unusable = |cause| {
+            LoginError::Refused(format!(
+                "the token's name is unusable: {cause}; check `token_name_claim` and `token_name_domain`"
+            ))
+        };
         let jid = self.accounts.account(&bearer.name).map_err(unusable)?;
         if claimed.is_some_and(|claimed| *claimed != jid) {
             return Err(LoginError::Refused(format!("the token is for {jid}, but the client names another account")));

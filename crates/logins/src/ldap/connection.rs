@@ -1,0 +1,129 @@
+//! The calls on one connection to a directory server.
+
+use std::net::SocketAddr;
+use std::panic::AssertUnwindSafe;
+
+use futures_util::FutureExt;
+use ldap3::{Ldap, LdapConnAsync, LdapConnSettings, LdapError, LdapResult, Scope, SearchEntry, SearchOptions, StdStream};
+use reqwest::Url;
+use tokio::net::TcpStream;
+use tokio::time::{Instant, timeout_at};
+
+use super::Directory;
+use crate::addresses::Failure;
+use crate::gate::CALLS_MAX;
+use crate::{LoginError, pinning};
+
+/// The result codes with which directories refuse a wrong password or a locked user (RFC 4511 §4.1.9): constraintViolation,
+/// noSuchObject, inappropriateAuthentication, invalidCredentials, insufficientAccessRights and unwillingToPerform.
+const REFUSALS: [u32; 6] = [19, 32, 48, 49, 50, 53];
+
+/// The result codes busy and unavailable.
+const TRANSIENT: [u32; 2] = [51, 52];
+
+const SIZE_LIMIT_EXCEEDED: u32 = 4;
+
+/// `ldap3` panics on such a response.
+const MALFORMED: &str = "its response is not valid LDAP";
+
+pub(super) struct Search {
+    pub filter: String,
+    entries_max: i32,
+    /// Also holds for the bind that follows.
+    pub deadline: Instant,
+}
+
+/// The result of a search, and its connection.
+pub(super) struct Found {
+    pub entries: Vec<SearchEntry>,
+    /// Whether further entries match.
+    pub has_more: bool,
+    /// An index into the directory's servers.
+    pub server: usize,
+    pub address: SocketAddr,
+    ldap: Ldap,
+}
+
+impl Search {
+    pub fn new(filter: String, entries_max: i32) -> Search {
+        Search { filter, entries_max, deadline: Instant::now() + CALLS_MAX }
+    }
+}
+
+impl Directory {
+    pub(super) async fn search_at_address(&self, server: usize, address: SocketAddr, search: &Search) -> Result<Found, Failure> {
+        let url = &self.servers[server].url;
+        let calls = async {
+            let unsearched = |error| failure(url, "cannot search `ldap_base`", error);
+            let mut ldap = self.connect(url, address).await.map_err(|error| failure(url, "cannot connect", error))?;
+            self.bind_as_service(url, &mut ldap).await?;
+
+            ldap.with_search_options(SearchOptions::new().sizelimit(search.entries_max));
+            let found = ldap.search(&self.base, Scope::Subtree, &search.filter, self.query.attributes()).await;
+            let ldap3::SearchResult(entries, result) = found.map_err(unsearched)?;
+            let has_more = result.rc == SIZE_LIMIT_EXCEEDED;
+            if !has_more {
+                result.success().map_err(unsearched)?;
+            }
+
+            let entries = entries.into_iter().map(SearchEntry::construct).collect();
+            Ok(Found { entries, has_more, server, address, ldap })
+        };
+        AssertUnwindSafe(calls).catch_unwind().await.unwrap_or_else(|_| Err(Failure::Permanent(format!("{url}: {MALFORMED}"))))
+    }
+
+    pub(super) async fn bind(&self, found: &mut Found, dn: &str, password: &str, deadline: Instant) -> Result<(), LoginError> {
+        let url = &self.servers[found.server].url;
+        let calls = async {
+            let bound = found.ldap.simple_bind(dn, password).await.and_then(LdapResult::success);
+            // The verdict stands even if the server has closed the connection.
+            let _ = found.ldap.unbind().await;
+            bound
+        };
+
+        let cause = match timeout_at(deadline, AssertUnwindSafe(calls).catch_unwind()).await {
+            Ok(Ok(Ok(_))) => return Ok(()),
+            Ok(Ok(Err(LdapError::LdapResult { result }))) if REFUSALS.contains(&result.rc) => {
+                return Err(LoginError::Refused(format!("the directory refuses the bind as {dn:?}: {result}")));
+            }
+            Ok(Ok(Err(error))) => describe(&error),
+            Ok(Err(_)) => MALFORMED.to_owned(),
+            Err(_) => format!("timed out after {CALLS_MAX:?}"),
+        };
+        Err(LoginError::TryLater(format!("{url}: cannot bind as the user: {cause}")))
+    }
+
+    async fn connect(&self, url: &Url, address: SocketAddr) -> Result<Ldap, LdapError> {
+        let stream = StdStream::Tcp(TcpStream::connect(address).await?.into_std()?);
+        let settings = LdapConnSettings::new().set_config(self.tls.clone()).set_starttls(self.needs_tls(url));
+        let (connection, ldap) = LdapConnAsync::from_url_with_settings(settings.set_std_stream(stream), url).await?;
+
+        // The task ends when `ldap` is dropped.
+        tokio::spawn(connection.drive());
+        Ok(ldap)
+    }
+
+    async fn bind_as_service(&self, url: &Url, ldap: &mut Ldap) -> Result<(), Failure> {
+        let Some((dn, password)) = &self.service else { return Ok(()) };
+        let password = password.read().await.map_err(|cause| Failure::Permanent(format!("{url}: {cause}")))?;
+
+        let bound = ldap.simple_bind(dn, &password).await.and_then(LdapResult::success);
+        bound.map(drop).map_err(|error| failure(url, "cannot bind as `ldap_bind_dn`", error))
+    }
+}
+
+fn failure(url: &Url, step: &str, error: LdapError) -> Failure {
+    let cause = format!("{url}: {step}: {}", describe(&error));
+    match error {
+        LdapError::LdapResult { result } if !TRANSIENT.contains(&result.rc) => Failure::Permanent(cause),
+        _ => Failure::Transient(cause),
+    }
+}
+
+fn describe(error: &LdapError) -> String {
+    match error {
+        LdapError::LdapResult { result } => result.to_string(),
+        LdapError::OpSend { .. } | LdapError::ResultRecv { .. } => "the connection was closed".to_owned(),
+        error => pinning::with_advice(error.to_string(), "ldap_ca_file"),
+    }
+}
