@@ -1,5 +1,6 @@
 //! The credentials of all accounts. Meta's leader decides each request once and logs the decision; every replica applies it.
 
+use std::collections::BTreeSet;
 use std::fmt;
 use std::ops::Bound;
 use std::sync::Arc;
@@ -13,6 +14,8 @@ use sha2::{Digest, Sha256};
 pub struct Accounts {
     secret: Option<Secret>,
     accounts: RedBlackTreeMapSync<BareJid, Account>,
+    /// An index into `accounts`.
+    suspended: Arc<BTreeSet<BareJid>>,
 }
 
 /// One account.
@@ -175,11 +178,29 @@ impl Accounts {
     pub fn apply(&mut self, change: &AccountChange) {
         match change {
             AccountChange::Begin(secret) => self.secret = Some(secret.clone()),
-            AccountChange::Put(jid, account) => self.accounts.insert_mut(jid.clone(), account.clone()),
+            AccountChange::Put(jid, account) => {
+                self.accounts.insert_mut(jid.clone(), account.clone());
+                self.index_suspension(jid, account.is_suspended);
+            }
             AccountChange::Delete(jid) => {
                 self.accounts.remove_mut(jid);
+                self.index_suspension(jid, false);
             }
         }
+    }
+
+    /// Copies the shared index only if it changes.
+    fn index_suspension(&mut self, jid: &BareJid, is_suspended: bool) {
+        match (self.suspended.contains(jid), is_suspended) {
+            (false, true) => _ = Arc::make_mut(&mut self.suspended).insert(jid.clone()),
+            (true, false) => _ = Arc::make_mut(&mut self.suspended).remove(jid),
+            _ => {}
+        }
+    }
+
+    /// The suspended accounts.
+    pub fn suspended(&self) -> Arc<BTreeSet<BareJid>> {
+        self.suspended.clone()
     }
 
     /// The credentials of an account, if it exists.

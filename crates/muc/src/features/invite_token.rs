@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use compact_str::CompactString;
-use conclave_xmpp::{Condition, Element, Feature, IqKind, Presence, Timestamp, keyed_hash, ns};
+use conclave_xmpp::{BareJid, Condition, Element, Feature, IqKind, Presence, Timestamp, keyed_hash, ns};
 
 use crate::affiliation::Affiliation;
 use crate::change::{Admission, Change, Entry, InviteToken, Join, Moderation, TokenChange};
@@ -106,7 +106,7 @@ fn valid(existing: &Existing, now: Timestamp) -> impl Iterator<Item = &InviteTok
 }
 
 /// Returns the invite token given in the join presence, if the token is valid and the user has no affiliation. A token becomes
-/// invalid when its creator loses the right to invite.
+/// invalid when its creator loses the right to invite, and while its creator is suspended.
 pub(crate) fn given<'a>(
     existing: &'a Existing,
     stanza: &Presence,
@@ -115,8 +115,17 @@ pub(crate) fn given<'a>(
 ) -> Option<&'a InviteToken> {
     let takes_tokens = existing.config.secret.is_none() && admin::check_places(existing, 1).is_ok();
     let password = password::given(stanza).filter(|_| authority == Affiliation::None && takes_tokens)?;
-    let may_still_invite = |token: &&InviteToken| may_invite(existing, existing.authority(&token.creator, &context.service));
-    valid(existing, context.now).find(|token| token.token == password).filter(may_still_invite)
+    let token = valid(existing, context.now).find(|token| token.token == password)?;
+
+    let is_suspended = context.service.suspended.contains(&token.creator);
+    let may_still_invite = may_invite(existing, existing.authority(&token.creator, &context.service));
+    (may_still_invite && !is_suspended).then_some(token)
+}
+
+/// Revokes one token of a deleted account. It would work again once the next holder of the name may invite.
+pub(crate) fn forgetting(existing: &Existing, account: &BareJid) -> Option<Change> {
+    let token = existing.invite_tokens.iter().find(|token| token.creator == *account)?;
+    Some(Change::Token(TokenChange::Revoked(token.token.clone())))
 }
 
 /// Builds the `Change` for a join with an invite token. It makes the user a member and seats the session.

@@ -1,13 +1,14 @@
 //! The settings that the homes of this node use. They follow the cluster-wide service settings in meta.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use conclave_cluster::home::HomeSettings;
 use conclave_cluster::meta::{Meta, ServiceSettings};
 use conclave_muc::{Budgets, ClockGaps, OwnDomains, Service};
-use conclave_xmpp::Feature;
 use conclave_xmpp::upload::UploadTerms;
+use conclave_xmpp::{BareJid, Feature};
 use tokio::sync::watch;
 use tracing::{info, warn};
 
@@ -60,12 +61,14 @@ struct Inputs {
     feature_level: u32,
     gaps: ClockGaps,
     upload_key: [u8; 32],
+    suspended: Arc<BTreeSet<BareJid>>,
 }
 
 impl Inputs {
     fn of(meta: &Meta, gaps: &ClockGaps) -> Inputs {
         let upload_key = meta.accounts().secret("upload").unwrap_or_default();
-        Inputs { upload_key, service: meta.service().clone(), feature_level: meta.feature_level(), gaps: gaps.clone() }
+        let suspended = meta.accounts().suspended();
+        Inputs { upload_key, suspended, service: meta.service().clone(), feature_level: meta.feature_level(), gaps: gaps.clone() }
     }
 }
 
@@ -92,6 +95,7 @@ impl HomeTerms {
             foreigners_create: terms.room_creation == RoomCreation::World,
             admins,
             admins_own_rooms: admins_in_rooms == AdminsInRooms::Owners,
+            suspended: inputs.suspended.clone(),
             guests: terms.guests,
             sasl_mechanisms: terms.sasl_mechanisms,
             creation_restricted: terms.room_creation == RoomCreation::Admins,
