@@ -1,11 +1,13 @@
 //! Invitations to create an account (XEP-0401, XEP-0445). Meta stores only the digests of their tokens. One entry removes an
 //! invitation and creates its account, so no token creates two.
 
-use conclave_accounts::{AccountRefusal, AccountRequest};
-use conclave_xmpp::{BareJid, Credentials};
+use std::fmt;
+
+use conclave_accounts::{Account, AccountRefusal, AccountRequest};
+use conclave_xmpp::{BareJid, Credentials, Feature};
 
 use super::decide::Decided;
-use super::{Meta, MetaChange, MetaDone};
+use super::{Meta, MetaChange, MetaDone, MetaRefusal};
 use crate::planted::{self, Bug};
 
 /// The lifetime of an invitation: a week, so that a forgotten link does not stay open.
@@ -30,6 +32,10 @@ const REMOVED_MAX: usize = 100;
 /// The SHA-256 digest of an invitation's token.
 pub type InvitationDigest = [u8; 32];
 
+/// Names an invitation to operators. It is the start of the digest, and so reveals no token.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct InvitationId(pub(crate) u64);
+
 /// An invitation as meta stores it, without its token.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct AccountInvitation {
@@ -52,6 +58,34 @@ pub struct InvitationUse {
     pub now: u64,
     /// The account to create; `None` only checks the token.
     pub account: Option<(BareJid, Credentials)>,
+}
+
+/// An invitation that may yet create an account.
+pub struct PendingInvitation {
+    /// Its name for a withdrawal.
+    pub id: InvitationId,
+    /// What meta stores of it.
+    pub invitation: AccountInvitation,
+    /// Whether a client can present its token now.
+    pub is_open: bool,
+}
+
+impl InvitationId {
+    /// The id of the invitation with this digest.
+    pub fn of(digest: &InvitationDigest) -> InvitationId {
+        InvitationId(u64::from_be_bytes(std::array::from_fn(|index| digest[index])))
+    }
+
+    /// Reads what `Display` writes.
+    pub fn parse(text: &str) -> Option<InvitationId> {
+        u64::from_str_radix(text, 16).ok().map(InvitationId)
+    }
+}
+
+impl fmt::Display for InvitationId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:016x}", self.0)
+    }
 }
 
 impl AccountInvitation {
@@ -82,6 +116,31 @@ impl Meta {
             None if self.is_admin(account) || is_held() => Err(AccountRefusal::Reserved(account.clone())),
             _ => self.check_free(account).map(|()| invitation),
         }
+    }
+
+    /// Includes the invitations of a suspended inviter, which work again after the suspension, and those within `GRACE_SECONDS`.
+    pub fn pending_invitations(&self, now: u64) -> impl Iterator<Item = PendingInvitation> {
+        let pending = self.invitations.iter().filter(move |(_, invitation)| {
+            let has_lost_inviter = invitation.inviter.is_some() && self.inviter_of(invitation).is_none();
+            !has_lost_inviter && now.saturating_sub(GRACE_SECONDS) < invitation.until()
+        });
+        pending.map(move |(digest, invitation)| PendingInvitation {
+            id: InvitationId::of(digest),
+            invitation: invitation.clone(),
+            is_open: self.is_open(invitation, now),
+        })
+    }
+
+    /// Fails unless the cluster's feature level has the withdrawal of invitations.
+    pub fn check_level_of_withdrawal(&self) -> Result<(), MetaRefusal> {
+        self.check_level(Feature::InvitationWithdrawal)
+    }
+
+    pub(super) fn withdraw_invitation(&self, id: InvitationId) -> Decided {
+        self.check_level_of_withdrawal()?;
+        let digest =
+            self.invitations.keys().find(|digest| InvitationId::of(digest) == id).ok_or(AccountRefusal::BadInvitation)?;
+        Ok((vec![MetaChange::Invitation(*digest, None)], MetaDone::Done))
     }
 
     pub(super) fn add_invitation(&self, digest: &InvitationDigest, new: &AccountInvitation) -> Decided {
@@ -151,9 +210,14 @@ impl Meta {
     /// Whether the inviter exists and could create this invitation now. Only admins may choose the invitee's name: it could be
     /// listed in `admins`.
     fn is_authorized(&self, invitation: &AccountInvitation) -> bool {
-        let Some((inviter, generation)) = &invitation.inviter else { return true };
-        let is_active =
-            self.accounts.get(inviter).is_some_and(|account| account.generation == *generation && !account.is_suspended);
+        let Some((inviter, _)) = &invitation.inviter else { return true };
+        let is_active = self.inviter_of(invitation).is_some_and(|account| !account.is_suspended);
         is_active && if invitation.account.is_some() { self.is_admin(inviter) } else { self.may_invite(inviter) }
+    }
+
+    /// The inviter's account, and not a later one of the same name.
+    fn inviter_of(&self, invitation: &AccountInvitation) -> Option<&Account> {
+        let (inviter, generation) = invitation.inviter.as_ref()?;
+        self.accounts.get(inviter).filter(|account| account.generation == *generation)
     }
 }

@@ -46,6 +46,7 @@ impl Meta {
             MetaRequest::Account(request) => return self.decide_account(request),
             MetaRequest::AddInvitation(digest, invitation) => return self.add_invitation(digest, invitation),
             MetaRequest::UseInvitation(used) => return self.use_invitation(used),
+            MetaRequest::WithdrawInvitation(id) => return self.withdraw_invitation(*id),
         };
         self.follow_up(&mut changes);
         Ok((changes, MetaDone::Done))

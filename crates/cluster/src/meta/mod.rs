@@ -43,7 +43,7 @@ use crate::incarnation::Incarnation;
 use crate::meta::lives::Lives;
 
 pub use absence::{Absence, AbsenceTimers, DueAbsences};
-pub use account_invitations::{AccountInvitation, InvitationDigest, InvitationUse};
+pub use account_invitations::{AccountInvitation, InvitationDigest, InvitationId, InvitationUse, PendingInvitation};
 pub use api_tokens::{ApiRight, ApiToken, TOKENS_MAX};
 pub use deleted_accounts::{DeletedAccount, Deletion};
 pub use drain::StopWishes;

@@ -5,7 +5,10 @@ use std::fmt;
 use conclave_accounts::{AccountRefusal, AccountRequest, Secret};
 use conclave_xmpp::BareJid;
 
-use super::{AccountInvitation, ApiToken, Authority, Deletion, InvitationDigest, InvitationUse, Location, Move, ServiceSettings};
+use super::{
+    AccountInvitation, ApiToken, Authority, Deletion, InvitationDigest, InvitationId, InvitationUse, Location, Move,
+    ServiceSettings,
+};
 use crate::incarnation::Incarnation;
 
 /// The requests of nodes and administrators to meta. Each is safe to retry if its outcome is unknown. A repeated `Register` is
@@ -115,6 +118,8 @@ pub enum MetaRequest {
     AddInvitation(InvitationDigest, AccountInvitation),
     /// Checks such an invitation, or uses it.
     UseInvitation(InvitationUse),
+    /// Withdraws such an invitation.
+    WithdrawInvitation(InvitationId),
     /// Reports that shards have removed a deleted account from all their rooms.
     Cleared {
         /// The deleted account.

@@ -1,10 +1,10 @@
-//! Creates, checks and uses the invitations with which people create their own accounts. Meta has the rules.
+//! Creates, checks, uses and withdraws the invitations with which people create their own accounts. Meta has the rules.
 
 use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use conclave_cluster::meta::{AccountInvitation, ApiToken, InvitationUse, MetaRequest};
+use conclave_cluster::meta::{AccountInvitation, ApiToken, InvitationId, InvitationUse, MetaRequest, PendingInvitation};
 use conclave_xmpp::BareJid;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use tokio::sync::SemaphorePermit;
@@ -34,6 +34,7 @@ pub struct InvitationTerms {
 }
 
 pub struct NewInvitation {
+    pub id: InvitationId,
     pub token: String,
     /// The link that clients open (XEP-0401).
     pub uri: String,
@@ -65,10 +66,26 @@ impl AccountStore {
         let _turn = self.turn().await?;
         let token = URL_SAFE_NO_PAD.encode(&seed::fresh()[..TOKEN_BYTES]);
         let invitation = AccountInvitation { created: now(), inviter, account, subscribes };
-        self.ask(MetaRequest::AddInvitation(ApiToken::digest_of(&token), invitation.clone())).await?;
+        let digest = ApiToken::digest_of(&token);
+        self.ask(MetaRequest::AddInvitation(digest, invitation.clone())).await?;
+
+        let id = InvitationId::of(&digest);
         let account = invitation.account.as_ref().map(|account| account.as_str());
-        info!(name: "account_invited", inviter = inviter_of(&invitation), account, "invitation created");
-        Ok(NewInvitation { uri: uri(&invitation, &self.domain, &token), until: invitation.until(), token })
+        info!(name: "account_invited", inviter = inviter_of(&invitation), account, %id, "invitation created");
+        Ok(NewInvitation { id, uri: uri(&invitation, &self.domain, &token), until: invitation.until(), token })
+    }
+
+    pub fn pending_invitations(&self) -> Vec<PendingInvitation> {
+        self.meta().pending_invitations(now()).collect()
+    }
+
+    /// Takes no turn, so that clients cannot keep an operator waiting.
+    pub async fn withdraw_invitation(&self, id: InvitationId) -> Result<(), AccountError> {
+        // An older leader could not decode the request.
+        self.meta().check_level_of_withdrawal().map_err(|refusal| AccountError::Unreachable(refusal.to_string()))?;
+        self.ask(MetaRequest::WithdrawInvitation(id)).await?;
+        info!(name: "account_uninvited", %id, "invitation withdrawn");
+        Ok(())
     }
 
     /// Asks meta's leader, because this node may not know yet that the token was created or used.

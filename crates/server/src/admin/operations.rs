@@ -11,6 +11,7 @@ pub mod accounts;
 pub mod affiliations;
 pub mod cluster;
 pub mod files;
+pub mod invitations;
 pub mod logins;
 pub mod messages;
 pub mod occupants;

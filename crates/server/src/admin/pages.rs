@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 
+use super::operations::invitations::InvitationLine;
 use super::operations::sessions::SessionLine;
 use super::operations::suspensions::AccountLine;
 use super::rooms::{AffiliationLine, IdleRoomLine, ModerationLine, OccupantLine, RoomRow, UserRoomLine};
@@ -41,6 +42,7 @@ rows! {
     ModerationLine.id in Moderations.moderations,
     SessionLine.jid in Sessions.sessions,
     AccountLine.account in AccountLines.accounts,
+    InvitationLine.id in Invitations.invitations,
     String in Accounts.accounts,
 }
 

@@ -11,8 +11,8 @@ use super::operations::files::FileDelete;
 use super::operations::sessions::SessionLine;
 use super::operations::tokens::TokenLine;
 use super::operations::{
-    account_moves, accounts, affiliations, cluster, in_time, logins, messages, occupants, room_moves, rooms, sessions, settings,
-    suspensions, tokens, undrain, upkeep,
+    account_moves, accounts, affiliations, cluster, in_time, invitations, logins, messages, occupants, room_moves, rooms,
+    sessions, settings, suspensions, tokens, undrain, upkeep,
 };
 use super::rooms::{
     AffiliationLine, IdleRoomLine, ModerationLine, OccupantLine, OptionLine, RoomRow, RoomShown, Rooms, UserRoomLine,
@@ -36,6 +36,8 @@ pub enum AdminRequest {
     UserSource(logins::UserSource),
     UserSetSource(logins::UserSetSource),
     UserInvite(logins::UserInvite),
+    UserInvitations(invitations::UserInvitations),
+    UserUninvite(invitations::UserUninvite),
     ClusterStatus,
     Invite(cluster::Invite),
     Drain(cluster::DrainNode),
@@ -168,6 +170,10 @@ pub enum AdminResponse {
     Source(logins::SourceShown),
     /// A new invitation to create an account. Only this response reveals its token.
     Invitation(logins::InvitationMade),
+    /// A page of invitations, sorted by id.
+    Invitations { invitations: Vec<invitations::InvitationLine>, more: bool },
+    /// The response to `UserUninvite`.
+    InvitationWithdrawn { id: String },
     /// The response to `ImportTerms`.
     ImportTerms(room_moves::ImportTerms),
     /// The response to `ImportRoom`.
@@ -249,6 +255,8 @@ impl AdminRequest {
             Self::UserSource(request) => request.run(target.node()),
             Self::UserSetSource(request) => request.run(target.node()).await,
             Self::UserInvite(request) => request.run(target.node()).await,
+            Self::UserInvitations(request) => Ok(request.run(target.node())),
+            Self::UserUninvite(request) => request.run(target.node()).await,
             Self::ClusterStatus => in_time(target.membership().status()).await.map(AdminResponse::Cluster),
             Self::Invite(request) => request.run(target.membership()).await,
             Self::Drain(request) => request.run(target.membership()).await,

@@ -1,5 +1,6 @@
 //! `conclave user`: the accounts of a running node.
 
+mod invitations;
 #[cfg(test)]
 mod tests;
 
@@ -58,6 +59,10 @@ pub enum UserCommand {
     Source(WithJson<WithSource>),
     /// Print a link with which one person can create an account within 7 days
     Invite(WithJson<UserInvite>),
+    /// List the unused invitations, without their links
+    Invitations(AsJson),
+    /// Withdraw an invitation, so that its link creates no account
+    Uninvite(invitations::Uninvite),
 }
 
 #[derive(Args, Clone, Debug)]
@@ -66,7 +71,7 @@ pub struct WithSource {
     pub name: String,
     /// The new source. A change removes the stored password; ldap and token create the account if needed
     pub source: Option<SourceKind>,
-    /// The person's entryUUID or objectGUID, or the claim `sub` [default: that of the next login]
+    /// The id of the person's LDAP entry, or the claim `sub` [default: that of the next login]
     #[arg(long, value_name = "ID", requires = "source")]
     pub subject: Option<String>,
 }
@@ -104,6 +109,8 @@ pub fn run(User { command, node }: &User, out: &mut impl Write) -> Result<(), Cl
         UserCommand::Rooms(asked) => rooms(asked, node)?,
         UserCommand::Source(asked) => source(asked, node)?,
         UserCommand::Invite(asked) => invite(asked, node)?,
+        UserCommand::Invitations(form) => invitations::list(form, node)?,
+        UserCommand::Uninvite(asked) => invitations::withdraw(asked, node)?,
     };
     out.write_all(text.as_bytes()).map_err(CliError::Output)
 }

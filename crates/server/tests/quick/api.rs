@@ -110,6 +110,35 @@ fn a_program_sets_sources_and_invites_users() {
 }
 
 #[test]
+fn only_a_token_for_accounts_lists_and_withdraws_invitations() {
+    let api = Api::start();
+    let accounts = api.token("accounts", "accounts");
+    let others = api.token("others", "rooms,messages,cluster");
+    let list = |query: &str| api.ask(&format!("GET /v1/invitations{query}"), &[&accounts], b"").json();
+
+    let mut made = [(); 2].map(|()| api.ask("POST /v1/invitations", &[&accounts, JSON], b"{}").json());
+    made.sort_by_key(|made| made["id"].to_string());
+    let [first, second] =
+        made.map(|made| json!({"id": made["id"], "account": null, "inviter": null, "until": made["until"], "usable": true}));
+    let id = first["id"].as_str().unwrap();
+    let last_page = json!({"invitations": [second], "next": null});
+    assert_eq!(list("?limit=1"), json!({"invitations": [first], "next": id}));
+    assert_eq!(list(&format!("?after={id}")), last_page);
+
+    let withdrawal = format!("DELETE /v1/invitations/{id}");
+    for (request, token, status) in [
+        ("GET /v1/invitations", &others, 403),
+        (&withdrawal, &others, 403),
+        (&withdrawal, &accounts, 204),
+        (&withdrawal, &accounts, 404),
+        ("DELETE /v1/invitations/juliet", &accounts, 404),
+    ] {
+        assert_eq!(api.ask(request, &[token], b"").status, status, "{request}");
+    }
+    assert_eq!(list(""), last_page);
+}
+
+#[test]
 fn calls_that_cannot_be_carried_out_say_why() {
     let api = Api::start();
     let accounts = api.token("accounts", "accounts");

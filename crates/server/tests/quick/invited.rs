@@ -99,3 +99,54 @@ fn an_invitee_chooses_only_a_name_that_the_directory_is_known_to_lack() {
     let answer = attempt(&for_anybody, "bob");
     assert!(answer.contains("type='result'"), "{answer}");
 }
+
+#[test]
+fn a_withdrawal_by_id_or_link_stops_even_an_invitee_who_has_shown_the_token() {
+    let server = DevServer::start();
+    for is_by_link in [false, true] {
+        let link = server.dev.user(&["invite", "ann"]);
+        let token = between(&link, "preauth=", "\n");
+        let mut invitee = present(&server, 0, &token, "type='result'/>");
+
+        let list = server.dev.user(&["invitations"]);
+        let (id, _) = list.split_once(": for ann@localhost, from an operator, until 2").unwrap();
+        assert!(!server.dev.user(&["invitations", "--json"]).contains(&token));
+        present(&server, 0, id, "item-not-found");
+
+        let said = server.dev.user(&["uninvite", if is_by_link { &link } else { id }]);
+        assert_eq!(said, format!("invitation {id} withdrawn\n"));
+        invitee.ask(&register("ann"), "item-not-found");
+    }
+}
+
+#[test]
+fn the_invite_token_of_a_suspended_or_deleted_account_admits_nobody_to_a_room() {
+    let server = DevServer::start();
+    let make_owner = |jid| server.dev.on(1, &["room", "affiliate", "vault", jid, "owner"]);
+    server.dev.on(1, &["room", "create", "vault"]);
+    make_owner("admin@localhost");
+    make_owner("user@localhost");
+
+    let request = "<iq type='set' id='t' to='vault@conference.localhost'><request xmlns='urn:xmpp:muc-token-invite:0'/></iq>";
+    let issued = between(&server.bind("user", "desk").ask(request, "</iq>"), "<token", "</token>");
+    let (_, token) = issued.split_once('>').unwrap();
+
+    let mut stranger = server.bind("user2", "desk");
+    let mut becomes_member = || {
+        let x = format!("<x xmlns='http://jabber.org/protocol/muc'><password>{token}</password></x>");
+        let joined = stranger.ask(&format!("<presence to='vault@conference.localhost/Two'>{x}</presence>"), "<subject");
+        stranger.ask("<presence type='unavailable' to='vault@conference.localhost/Two'/>", "</presence>");
+        server.dev.on(1, &["room", "affiliate", "vault", "user2@localhost", "none"]);
+        joined.contains("affiliation='member'")
+    };
+
+    server.dev.user(&["suspend", "user"]);
+    assert!(!becomes_member(), "suspended");
+    server.dev.user(&["unsuspend", "user"]);
+    assert!(becomes_member());
+
+    server.dev.user(&["del", "user"]);
+    server.dev.user(&["source", "user", "ldap"]);
+    make_owner("user@localhost");
+    assert!(!becomes_member(), "deleted");
+}

@@ -226,3 +226,42 @@ fn older_nodes_get_no_records_of_sources_or_invitations() {
         assert_eq!(ask(&mut meta, request), Err(MetaRefusal::LevelTooLow { is: 11, needs: 12 }));
     }
 }
+
+fn withdrawal(token: u32) -> MetaRequest {
+    MetaRequest::WithdrawInvitation(InvitationId::of(&digest(token)))
+}
+
+#[test]
+fn a_withdrawal_ends_one_invitation_and_frees_its_name() {
+    let mut site = Site::new();
+    site.invite(1, None, Some("ann")).unwrap();
+    site.invite(2, None, None).unwrap();
+
+    site.ask(withdrawal(1)).unwrap();
+    assert_eq!(site.redeem(1, "ann", 0), Err(BadInvitation));
+    site.redeem(2, "ann", 0).unwrap();
+    assert_eq!(site.ask(withdrawal(2)), Err(BadInvitation));
+
+    site.0.apply(&MetaChange::FeatureLevel(14));
+    assert_eq!(ask(&mut site.0, withdrawal(1)), Err(MetaRefusal::LevelTooLow { is: 14, needs: 15 }));
+}
+
+#[test]
+fn an_invitation_is_listed_while_it_may_yet_create_an_account() {
+    let listed = |site: &Site, now| Vec::from_iter(site.0.pending_invitations(now).map(|pending| pending.is_open));
+    let mut site = Site::new();
+    (1..=2).for_each(|token| site.invite(token, Some("admin"), None).unwrap());
+    assert_eq!(listed(&site, WEEK), [false, false]);
+    assert!(listed(&site, WEEK + 3600).is_empty());
+
+    site.account(AccountRequest::SetSuspended(jid("admin"), true)).unwrap();
+    assert_eq!(site.redeem(1, "ann", 0), Err(BadInvitation));
+    assert_eq!(listed(&site, 0), [false, false]);
+    site.ask(withdrawal(1)).unwrap();
+
+    site.account(AccountRequest::SetSuspended(jid("admin"), false)).unwrap();
+    assert_eq!([1, 2].map(|token| site.check(token, 0)), [Err(BadInvitation), Ok(())]);
+
+    site.account(Delete(jid("admin"))).unwrap();
+    assert!(listed(&site, 0).is_empty());
+}

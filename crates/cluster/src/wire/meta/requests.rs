@@ -9,7 +9,9 @@ use super::{
     encode_node, encode_service, logins, proto, shard,
 };
 use crate::incarnation::Incarnation;
-use crate::meta::{EndReason, FEATURE_LEVEL_FIRST, Location, MetaDone, MetaRefusal, MetaRequest, Move, NewNode, NodeEntry};
+use crate::meta::{
+    EndReason, FEATURE_LEVEL_FIRST, InvitationId, Location, MetaDone, MetaRefusal, MetaRequest, Move, NewNode, NodeEntry,
+};
 use crate::wire::{Decoded, Undecodable};
 
 /// Encodes a request, which a node sends to the leader of meta.
@@ -62,6 +64,7 @@ pub fn encode_request(request: &MetaRequest) -> Vec<u8> {
         MetaRequest::Account(request) => logins::encode_account(request),
         MetaRequest::AddInvitation(digest, invitation) => To::AddInvitation(logins::encode_invitation(digest, invitation)),
         MetaRequest::UseInvitation(used) => To::UseInvitation(logins::encode_use(used)),
+        MetaRequest::WithdrawInvitation(id) => To::WithdrawInvitation(id.0),
         MetaRequest::Cleared { account, cleared } => To::Cleared(encode_deletion(account, cleared)),
         MetaRequest::RaiseFeatureLevel { to } => To::RaiseFeatureLevel(*to),
         MetaRequest::Set { key, value } => To::Set(proto::ServiceSetting { key: key.clone(), value: value.clone() }),
@@ -131,6 +134,7 @@ pub fn decode_request(bytes: &[u8]) -> Decoded<MetaRequest> {
             MetaRequest::AddInvitation(digest, invitation)
         }
         From::UseInvitation(used) => MetaRequest::UseInvitation(logins::decode_use(used)?),
+        From::WithdrawInvitation(id) => MetaRequest::WithdrawInvitation(InvitationId(id)),
         From::Cleared(cleared) => {
             let (account, cleared) = decode_deletion(cleared)?;
             MetaRequest::Cleared { account, cleared }

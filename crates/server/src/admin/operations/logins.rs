@@ -66,7 +66,7 @@ pub struct UserSetSource {
     /// Who verifies the logins from now on. A change removes the stored password
     #[schemars(with = "SourceName")]
     pub source: SourceKind,
-    /// The person's entryUUID or objectGUID, or the claim `sub`. If omitted, the next login sets it
+    /// The id of the person's LDAP entry, or the claim `sub`. If omitted, the next login sets it
     #[schemars(with = "Option<Subject>")]
     pub subject: Option<String>,
 }
@@ -91,6 +91,10 @@ impl UserSetSource {
 
 #[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
 pub struct InvitationMade {
+    /// Names the invitation in the list, and for its withdrawal
+    // An older node sends none to the command.
+    #[serde(default)]
+    pub id: String,
     /// The link for the invitee's client (XEP-0401). It cannot be shown again
     pub uri: String,
     /// The secret in the link (XEP-0445)
@@ -113,14 +117,15 @@ impl UserInvite {
             return Err(AdminError::invalid("nobody can register here while `accounts` is \"host\"; invite users at the host"));
         }
         let terms = InvitationTerms { name: self.name, ..InvitationTerms::default() };
-        let NewInvitation { token, uri, until } = node.accounts.invite(terms).await?;
-        Ok(AdminResponse::Invitation(InvitationMade { uri, token, until }))
+        let NewInvitation { id, token, uri, until } = node.accounts.invite(terms).await?;
+        Ok(AdminResponse::Invitation(InvitationMade { id: id.to_string(), uri, token, until }))
     }
 }
 
 pub(crate) fn calls() -> Vec<Call> {
     let shown = json!({"account": "romeo@example.org", "source": "ldap", "subject": null, "issuer": null});
-    let made = json!({"uri": "xmpp:romeo@example.org?register;preauth=TOKEN", "token": "TOKEN", "until": 1_800_000_000});
+    let uri = "xmpp:romeo@example.org?register;preauth=TOKEN";
+    let made = json!({"id": "5f1c0a7be2d94e63", "uri": uri, "token": "TOKEN", "until": 1_800_000_000});
     vec![
         Call::new(Verb::Get, "/accounts/{account}/source", ApiRight::Accounts, AdminRequest::UserSource)
             .named("show_source", "user source", "Show who verifies the logins of an account")

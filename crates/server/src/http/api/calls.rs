@@ -13,7 +13,9 @@ use super::reply::Cursor;
 use super::schema::{CallField, fields_of, schema_of};
 use super::validate::CallArgs;
 use super::work::Work;
-use crate::admin::operations::{accounts, affiliations, cluster, logins, messages, occupants, rooms, sessions, suspensions};
+use crate::admin::operations::{
+    accounts, affiliations, cluster, invitations, logins, messages, occupants, rooms, sessions, suspensions,
+};
 
 /// The maximum number of items in a page. The admin socket has the same limit.
 const LIMIT_MAX: usize = crate::admin::LIST_MAX;
@@ -75,6 +77,7 @@ pub fn all() -> impl Iterator<Item = &'static Call> {
             occupants::calls,
             messages::calls,
             accounts::calls,
+            invitations::calls,
             logins::calls,
             suspensions::calls,
             sessions::calls,

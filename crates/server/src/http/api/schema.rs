@@ -52,6 +52,8 @@ schemas! {
     Password = text(JID_CHARS_MAX), {"format": "password", "example": "correct horse battery"};
     SourceName = one_of(&["password", "ldap", "token"]), {"example": "ldap"};
     Subject = text(conclave_logins::SUBJECT_BYTES_MAX), {};
+    /// The id of an invitation. It is not logged, because a caller could pass the token by mistake.
+    Invitation = text(JID_CHARS_MAX), {"example": "5f1c0a7be2d94e63"};
     ReasonText = text(REASON.max()), {"description": "The reason shown to the affected users", "example": "spring cleaning"};
     MessageText = text(BODY_CHARS_MAX), {"example": "The garden closes at ten."};
     MessageId = text(SAY_ID.max()), {"example": "closing-2026-12-24"};

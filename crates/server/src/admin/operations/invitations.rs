@@ -1,0 +1,92 @@
+//! Lists and withdraws the invitations to create an account.
+
+use conclave_accounts::AccountRefusal;
+use conclave_cluster::meta::{ApiRight, InvitationId, PendingInvitation};
+use conclave_node::Node;
+use conclave_node::membership::accounts::AccountError;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+
+use crate::admin::pages::page;
+use crate::admin::{AdminError, AdminRequest, AdminResponse, AdminResult, Reason};
+use crate::http::api::calls::{Call, Verb};
+use crate::http::api::schema::{After, Invitation};
+
+#[derive(Serialize, Deserialize, JsonSchema, PartialEq, Eq, Debug)]
+pub struct InvitationLine {
+    /// Names the invitation. The link cannot be derived from it
+    pub id: String,
+    /// The only account that it creates. Null if the invitee chooses the name
+    pub account: Option<String>,
+    /// The account that created it. Null for a command and for the API
+    pub inviter: Option<String>,
+    /// When it expires, in Unix seconds
+    pub until: u64,
+    /// False while the inviter is suspended or may not invite, and after the expiry
+    pub usable: bool,
+}
+
+impl From<PendingInvitation> for InvitationLine {
+    fn from(PendingInvitation { id, invitation, is_open }: PendingInvitation) -> InvitationLine {
+        InvitationLine {
+            id: id.to_string(),
+            until: invitation.until(),
+            account: invitation.account.map(|account| account.to_string()),
+            inviter: invitation.inviter.map(|(inviter, _)| inviter.to_string()),
+            usable: is_open,
+        }
+    }
+}
+
+#[derive(Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct UserInvitations {
+    #[schemars(with = "Option<After>")]
+    pub after: Option<String>,
+}
+
+impl UserInvitations {
+    pub(crate) fn run(self, node: &Node) -> AdminResponse {
+        let lines = node.accounts.pending_invitations().into_iter().map(InvitationLine::from);
+        let (invitations, more) = page(lines, self.after.as_deref());
+        AdminResponse::Invitations { invitations, more }
+    }
+}
+
+#[derive(Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct UserUninvite {
+    /// The id of the invitation
+    #[schemars(with = "Invitation")]
+    pub invitation: String,
+}
+
+impl UserUninvite {
+    pub(crate) async fn run(self, node: &Node) -> AdminResult {
+        let absent = || AdminError {
+            reason: Reason::Absent,
+            text: "there is no such invitation; it may have been used. `conclave user invitations` lists the ids".to_owned(),
+        };
+        let id = InvitationId::parse(&self.invitation).ok_or_else(absent)?;
+
+        match node.accounts.withdraw_invitation(id).await {
+            Ok(()) => Ok(AdminResponse::InvitationWithdrawn { id: id.to_string() }),
+            Err(AccountError::Refused(AccountRefusal::BadInvitation)) => Err(absent()),
+            Err(error) => Err(error.into()),
+        }
+    }
+}
+
+pub(crate) fn calls() -> Vec<Call> {
+    let line = json!({"id": "5f1c0a7be2d94e63", "account": null, "inviter": null, "until": 1_800_000_000, "usable": true});
+    vec![
+        Call::new(Verb::Get, "/invitations", ApiRight::Accounts, AdminRequest::UserInvitations)
+            .named("list_invitations", "user invitations", "List the unused invitations without their links, sorted by id")
+            .lists::<InvitationLine>("invitations", line)
+            .fails(&[]),
+        Call::new(Verb::Delete, "/invitations/{invitation}", ApiRight::Accounts, AdminRequest::UserUninvite)
+            .named("withdraw_invitation", "user uninvite", "Withdraw an invitation, so that its link creates no account")
+            .fails(&[404]),
+    ]
+}

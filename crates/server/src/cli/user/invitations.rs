@@ -1,0 +1,44 @@
+//! `conclave user invitations` and `conclave user uninvite`.
+
+use clap::Args;
+use conclave_cluster::meta::{ApiToken, InvitationId};
+use conclave_xmpp::Timestamp;
+
+use crate::admin::call::{CliError, obtain};
+use crate::admin::operations::invitations::{InvitationLine, UserInvitations, UserUninvite};
+use crate::admin::{AdminRequest, AdminResponse};
+use crate::args::{AsJson, WhichNode};
+use crate::cli::listing;
+use crate::terminal;
+
+#[derive(Args, Debug)]
+pub struct Uninvite {
+    /// An id from `conclave user invitations`, or the link in quotes
+    pub invitation: String,
+}
+
+/// Lists the oldest invitation first.
+pub(super) fn list(form: &AsJson, node: &WhichNode) -> Result<String, CliError> {
+    let mut lines: Vec<InvitationLine> = listing::all(node, |after| AdminRequest::UserInvitations(UserInvitations { after }))?;
+    lines.sort_by_key(|line| line.until);
+
+    listing::print(&lines, form, "there are no unused invitations", |line| {
+        let account = line.account.as_deref().unwrap_or("any name");
+        let inviter = line.inviter.as_deref().unwrap_or("an operator");
+        let until = Timestamp(line.until.saturating_mul(1000));
+        let remark = if line.usable { "" } else { "; not usable now" };
+        format!("{}: for {account}, from {inviter}, until {until}{remark}", line.id)
+    })
+}
+
+pub(super) fn withdraw(asked: &Uninvite, node: &WhichNode) -> Result<String, CliError> {
+    let given = asked.invitation.trim();
+    let invitation = match given.split(';').find_map(|part| part.strip_prefix("preauth=")) {
+        Some(token) => InvitationId::of(&ApiToken::digest_of(token)).to_string(),
+        None => given.to_owned(),
+    };
+
+    let request = AdminRequest::UserUninvite(UserUninvite { invitation });
+    let AdminResponse::InvitationWithdrawn { id } = obtain(node, &request)? else { return Err(CliError::strange()) };
+    Ok(terminal::line(&format!("invitation {id} withdrawn")))
+}
