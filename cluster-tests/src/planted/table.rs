@@ -354,6 +354,11 @@ pub const PLANTED: &[Planted] = &[
         proofs: &[Proof::Test { promise: "I27", command: "--test quick a_dead_nodes_sessions" }],
     },
     Planted {
+        name: "unread-counts-as-taken",
+        what: "A client that acknowledges one message counts as having taken all in its queue.",
+        proofs: &[simulated("direct_messages_are_taken_or_go_back", 0, "I34")],
+    },
+    Planted {
         name: "untaken-after-resume",
         what: "A message that a resumed session has received is also treated as undelivered.",
         proofs: &[Proof::Test { promise: "I17", command: "--test quick one_way" }],

@@ -1,6 +1,6 @@
 //! An edge of the simulation. It carries out the outputs of the edge's driver over the simulated network.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
@@ -9,6 +9,7 @@ use conclave_cluster::delivery::answer::Verdict;
 use conclave_cluster::delivery::request::Request;
 use conclave_cluster::edge::Bounce;
 use conclave_cluster::edge::driver::{EdgeDriver, EdgeDriverOutput, NewHome};
+use conclave_cluster::journal::marks::Progress;
 use conclave_cluster::wire::delivery::{ToEdge, ToHome};
 use conclave_cluster::{Incarnation, Sessions};
 use conclave_xmpp::backlog::Outgoing;
@@ -30,6 +31,12 @@ pub trait Receiver {
 
     fn replaced(&self);
 
+    fn mark(&self, _index: u64) {}
+
+    fn progress(&self) -> Progress {
+        Progress::default()
+    }
+
     fn moved(&self, _moves: u32) {}
 
     fn caught_up(&self, _stanzas: Vec<Outgoing>) {}
@@ -50,6 +57,8 @@ pub struct Bound {
     pub inbox: Rc<RefCell<Vec<Vec<u8>>>>,
     /// Whether its full JID has a newer holder.
     pub replaced: Rc<RefCell<bool>>,
+    /// The last mark. The client takes each stanza at once.
+    pub taken: Cell<u64>,
 }
 
 /// A stanza as the client of `session` reads it.
@@ -67,6 +76,14 @@ impl Receiver for Bound {
 
     fn push(&self, stanza: Outgoing) {
         self.inbox.borrow_mut().push(bytes_for(&self.session, &stanza));
+    }
+
+    fn mark(&self, index: u64) {
+        self.taken.set(index);
+    }
+
+    fn progress(&self) -> Progress {
+        Progress { taken: self.taken.get(), has_more: false }
     }
 
     fn replaced(&self) {
@@ -97,6 +114,14 @@ impl Sessions for SimulatedSessions {
 
     fn queue(&self, to: &Self::Handle, stanza: Outgoing) {
         to.push(stanza);
+    }
+
+    fn mark(&self, session: &Self::Handle, index: u64) {
+        session.mark(index);
+    }
+
+    fn progress(&self, session: &Self::Handle) -> Progress {
+        session.progress()
     }
 
     fn replaced(&self, session: &Self::Handle) {

@@ -20,6 +20,7 @@ mod device;
 mod dispatch;
 mod faults;
 mod lifetime;
+mod mailboxes;
 mod meta;
 mod moves;
 mod phone;
@@ -33,6 +34,7 @@ mod tasks;
 
 pub(super) use blocking::BlockingPlay;
 pub(super) use contacts::ContactsPlay;
+pub(super) use mailboxes::Mailboxes;
 pub(super) use play::{Play, Talk};
 pub(super) use private_group::PrivateGroup;
 

@@ -50,6 +50,7 @@ trials! {
     answers_come_in_the_order_of_what_was_asked
     a_deposed_home_answers_nothing
     contacts_talk_while_homes_change
+    direct_messages_are_taken_or_go_back
     contacts_talk_while_everything_goes_wrong
     a_private_group_reaches_its_absent_members
     a_blocked_user_gets_through_no_room

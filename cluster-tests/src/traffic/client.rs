@@ -148,6 +148,15 @@ impl ClusterClient {
         answer
     }
 
+    /// Subscribes to the presence of `contact`. This client's later messages to it are no longer a stranger's.
+    pub async fn subscribe_to(&mut self, contact: &mut ClusterClient) {
+        let own = self.connection.jid().to_bare();
+        let other = contact.connection.jid().to_bare();
+        contact.send(&format!("<presence type='subscribed' to='{own}'/>")).await;
+        contact.ask(other.as_str(), "get", &format!("<prefs xmlns='{}'/>", ns::MAM)).await;
+        self.send(&format!("<presence type='subscribe' to='{other}'/>")).await;
+    }
+
     /// Sends a message to a room, and does not wait for it. Its text is its id.
     pub async fn say(&mut self, room: &str, id: &str) {
         self.send(&groupchat(room, id)).await;

@@ -73,6 +73,7 @@ bugs! {
     whisper_astray: "whisper-astray"
     snapshot_without_repeats: "snapshot-without-repeats"
     heard_ignored: "heard-ignored"
+    unread_counts_as_taken: "unread-counts-as-taken"
     carbons_forgotten: "carbons-forgotten"
     acknowledged_unkept: "acknowledged-unkept"
     written_unkept: "written-unkept"

@@ -8,6 +8,7 @@ use crate::blocklist::Blocklist;
 use crate::fast::TokenSlots;
 use crate::features::archive::Preferences;
 use crate::features::last_activity::LastActivity;
+use crate::features::pending::Pending;
 use crate::features::pep::{Item, NodeConfig};
 use crate::features::push::{PushRegistration, PushTarget};
 use crate::features::roster::Contact;
@@ -42,8 +43,12 @@ pub struct AccountData {
     pub archive: Option<u64>,
     /// Which messages the archive takes; `None` means all.
     pub preferences: Option<Arc<Preferences>>,
-    /// The offline messages: archived messages that no session has received. Maps the log index of each to its size in bytes.
+    /// The offline messages from before feature level 15. Maps the log index of each to its size in bytes.
     pub offline: SharedMap<u64, u32>,
+    /// The received messages that no client has taken, by log index.
+    pub pending: SharedMap<u64, Pending>,
+    /// The log index of the first message that was ever pending.
+    pub tracked_since: Option<u64>,
     /// The log index of the last Bind2 login. Its client fetches all earlier messages from the archive.
     pub synced: Option<u64>,
     /// The last unavailable presence.
@@ -71,6 +76,10 @@ pub enum DataChange {
     Archive(Option<u64>),
     Preferences(Option<Arc<Preferences>>),
     Offline(u64, Option<u32>),
+    /// Since feature level 15.
+    Pending(u64, Option<Pending>),
+    /// Since feature level 15.
+    TrackedSince(Option<u64>),
     Synced(Option<u64>),
     LastActivity(Option<LastActivity>),
 }
@@ -98,6 +107,8 @@ impl AccountData {
             DataChange::Archive(archive) => self.archive = archive,
             DataChange::Preferences(preferences) => self.preferences = preferences,
             DataChange::Offline(index, bytes) => self.offline.set(&index, bytes),
+            DataChange::Pending(index, pending) => self.pending.set(&index, pending),
+            DataChange::TrackedSince(index) => self.tracked_since = index,
             DataChange::Synced(index) => self.synced = index,
             DataChange::LastActivity(activity) => self.last_activity = activity,
         }
@@ -122,6 +133,8 @@ impl AccountData {
             archive,
             preferences,
             offline,
+            pending,
+            tracked_since,
             synced,
             last_activity,
         } = target;
@@ -138,6 +151,8 @@ impl AccountData {
         all.extend(changed(&self.archive, archive).map(DataChange::Archive));
         all.extend(changed(&self.preferences, preferences).map(DataChange::Preferences));
         all.extend(self.offline.changes_to(offline).map(|(index, bytes)| DataChange::Offline(index, bytes)));
+        all.extend(self.pending.changes_to(pending).map(|(index, pending)| DataChange::Pending(index, pending)));
+        all.extend(changed(&self.tracked_since, tracked_since).map(DataChange::TrackedSince));
         all.extend(changed(&self.synced, synced).map(DataChange::Synced));
         all.extend(changed(&self.last_activity, last_activity).map(DataChange::LastActivity));
         all

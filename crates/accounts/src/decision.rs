@@ -64,6 +64,8 @@ pub struct Decision {
     pub state: BoundSessions,
     /// The steps so far.
     pub steps: Vec<AccountStep>,
+    /// How many messages of strangers were dropped, because they could neither be delivered nor stored.
+    pub dropped: u64,
     pub(crate) at: Circumstances,
 }
 
@@ -75,7 +77,7 @@ pub fn disk_full() -> StanzaError {
 impl Decision {
     /// Begins a decision on `state`, which includes all entries in flight.
     pub fn new(state: BoundSessions, at: Circumstances) -> Decision {
-        Decision { state, steps: Vec::new(), at }
+        Decision { state, steps: Vec::new(), dropped: 0, at }
     }
 
     /// Adds a step, and applies it to the decision's state.

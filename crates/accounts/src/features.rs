@@ -14,6 +14,7 @@ pub mod invitation;
 pub mod last_activity;
 pub mod messages;
 pub mod offline;
+pub mod pending;
 pub mod pep;
 pub(crate) mod presence;
 pub mod private_xml;

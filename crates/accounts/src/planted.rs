@@ -37,6 +37,8 @@ switch::bugs! {
         PushSkipped = "push-skipped",
         /// Planted bug: contacts are not told when a session ends without an unavailable presence.
         UnavailableUnsent = "unavailable-unsent",
+        /// Planted bug: a client that acknowledges one message counts as having taken all in its queue.
+        UnreadCountsAsTaken = "unread-counts-as-taken",
         /// Planted bug: a message that an ended session did not take is not delivered again.
         UntakenForgotten = "untaken-forgotten",
     }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use conclave_xmpp::{BareJid, Encoded, Fragment, Jid, Session, StanzaName};
 
 use crate::features::messages::FiledMessage;
+use crate::features::pending::PendingChange;
 use crate::files::{FileId, FileRecord};
 use crate::{AccountData, BoundSession, BoundSessions, Content, DataChange, Envelope, Replaced, SessionChange, SessionState};
 
@@ -34,7 +35,7 @@ pub enum AccountStep {
     Value(Serial, Fragment),
     /// Removes the oldest items of a PEP node, so that at most this many remain.
     Trim(BareJid, Arc<str>, u32),
-    /// Drops an account's offline messages, because a client now fetches them from the archive.
+    /// Drops an account's archived offline messages, because a client now fetches them from the archive.
     Sync(BareJid),
     /// Drops an account's data, and wipes its archive.
     Erase(BareJid),
@@ -44,6 +45,8 @@ pub enum AccountStep {
     Send(Vec<Session>, Delivery, Encoded),
     /// Archives, delivers and copies a message. An entry has at most one, because its index identifies the message.
     Message(Box<FiledMessage>),
+    /// Changes an account's pending messages. Since feature level 15.
+    Pending(BareJid, PendingChange),
     /// Puts an envelope for this shard into the outbox.
     Post(u16, Envelope),
     /// The envelopes from this shard are handled up to this number.
@@ -62,7 +65,7 @@ pub enum Delivery {
     Account,
     /// The result of the IQ that caused the entry. The edge drops it if the client already has a timeout error.
     Reply,
-    /// An archived message with this `to`. If the session ends without it, it becomes an offline message.
+    /// An archived or pending message with this `to`. If the session ends without it, its home decides what happens.
     Archived {
         /// The address that the sender gave.
         to: Jid,
@@ -71,6 +74,13 @@ pub enum Delivery {
     },
     /// Another user's stanza with this `to`. It bounces if the receiver's queue is crowded.
     Refusable(Jid),
+}
+
+impl Delivery {
+    /// The delivery of a pending message. It counts as a copy, because nodes bounce no copies.
+    pub(crate) fn pending(to: &Jid) -> Delivery {
+        Delivery::Archived { to: to.clone(), is_copy: true }
+    }
 }
 
 /// The estimated size of a step or an address in the log, without its strings.
@@ -103,6 +113,7 @@ impl AccountStep {
                 ) => probe.bytes() + probe.to.len() * ANSWER_BYTES,
                 AccountStep::Post(_, envelope) => envelope.bytes(),
                 AccountStep::State(.., state) => state.bytes(),
+                AccountStep::Pending(account, _) => account.as_str().len(),
                 AccountStep::Data(_, DataChange::Push((service, node), Some(push))) => {
                     service.as_str().len() + node.len() + push.options.as_str().len()
                 }
@@ -123,12 +134,11 @@ impl BoundSessions {
             }
             AccountStep::Data(account, change) => self.change_data(account, |data| data.apply(change)),
             AccountStep::Trim(account, node, kept) => self.change_data(account, |data| data.trim(node, *kept)),
-            AccountStep::Sync(account) => {
-                self.change_data(account, |data| (data.offline, data.synced) = (Default::default(), Some(index)))
-            }
+            AccountStep::Sync(account) => self.change_data(account, |data| data.sync(index)),
             AccountStep::Erase(account) => self.change_data(account, |data| *data = AccountData::default()),
             AccountStep::File(id, record) => self.files.set(*id, record.clone()),
             AccountStep::Message(filed) => filed.apply(self, index),
+            AccountStep::Pending(account, change) => self.change_pending(account, change, index),
             AccountStep::Post(shard, envelope) => self.outbox.post(*shard, envelope.clone()),
             AccountStep::Heard(shard, number) => self.outbox.note_heard(*shard, *number),
             AccountStep::Delivered(shard, number) => self.outbox.note_delivered(*shard, *number),

@@ -8,10 +8,12 @@ mod fan_out;
 mod replies;
 mod sessions;
 mod shutdown;
+mod taken;
 
 use std::collections::BTreeMap;
 
 use conclave_accounts::SessionRequest;
+use conclave_accounts::features::pending::Taken;
 use conclave_muc::Seats;
 use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{BareJid, Condition, Session, StanzaError, StanzaName};
@@ -23,6 +25,7 @@ use crate::planted;
 use astray::Astray;
 pub use replies::crowded;
 pub use sessions::Sessions;
+use taken::TakenReports;
 
 /// The timeout of a request, in milliseconds. After it, the edge tells the session that the outcome is unknown.
 pub const PATIENCE_MS: u64 = 4_500;
@@ -38,6 +41,8 @@ pub enum EdgeOutput {
     Ask(Request),
     /// Tell the home that the edge has all frames up to an index.
     Acknowledge(u64),
+    /// Tell the home that clients have taken pending messages.
+    Taken(Vec<Taken>),
     /// Return an undeliverable user-to-user stanza to its sender.
     Bounce(Bounce),
     /// A request has been answered, or the edge has given up on it.
@@ -119,6 +124,7 @@ pub struct Edge<H> {
     places: BTreeMap<(u64, u64), u64>,
     /// The relayed IQs that still await a reply from another session. The key is the sender's session id and request number.
     relayed: BTreeMap<(u64, u64), Request>,
+    reports: TakenReports<H>,
 }
 
 #[derive(Debug)]
@@ -144,6 +150,7 @@ impl<H: Clone> Edge<H> {
             next: 0,
             places: BTreeMap::new(),
             relayed: BTreeMap::new(),
+            reports: TakenReports::new(),
         }
     }
 
@@ -218,6 +225,9 @@ impl<H: Clone> Edge<H> {
         self.epoch = epoch;
         self.is_subscribed = true;
 
+        self.reports.repeat();
+        self.reports.send(out);
+
         let places: Vec<u64> = self.waiting.keys().copied().collect();
         places.into_iter().for_each(|place| self.send(place, out));
     }
@@ -274,6 +284,7 @@ impl<H: Clone> Edge<H> {
         }
 
         self.deliver_direct(&frame.direct, reply, sessions, out);
+        self.watch_holders(frame, sessions, out);
         for answer in &frame.answers {
             self.answered(answer, sessions, out);
         }

@@ -28,6 +28,7 @@ mod unlogged_answers;
 
 use std::sync::Arc;
 
+use conclave_accounts::features::pending::Taken;
 use conclave_accounts::features::push::PushRequest;
 use conclave_muc::{ClockGaps, ClockTime, Letter};
 use conclave_xmpp::{BareJid, Feature, Timestamp};
@@ -249,6 +250,11 @@ impl Home {
     /// Records that the edge on `node` has received all its frames up to the log index `index`.
     pub fn acknowledged(&mut self, node: u32, index: u64) {
         self.shared.acknowledged.insert(node, index);
+    }
+
+    /// Logs that clients have taken pending messages.
+    pub fn taken(&mut self, shard: &Shard, reports: &[Taken], out: &mut Vec<HomeOutput>) {
+        self.parts.accounts.note_taken(&mut self.shared.context(shard, out), reports);
     }
 
     /// Runs the timers of all parts.

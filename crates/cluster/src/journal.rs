@@ -13,6 +13,7 @@ pub mod arrival;
 pub mod counts;
 pub mod fetch;
 pub mod holder;
+pub mod marks;
 pub mod migration;
 pub mod mirror;
 pub mod numbers;

@@ -6,6 +6,7 @@ pub mod driver;
 
 use std::sync::Arc;
 
+use conclave_accounts::features::pending::Taken;
 use conclave_accounts::features::push::PushOutcome;
 use conclave_muc::archive::{Archived, Revision};
 use conclave_muc::{ClockGaps, Context, Service};
@@ -335,6 +336,13 @@ impl Replica {
     pub fn acknowledged(&mut self, node: u32, index: u64) {
         if let Some(home) = &mut self.home {
             home.acknowledged(node, index);
+        }
+    }
+
+    /// Passes an edge's reports of taken messages to the home.
+    pub fn taken(&mut self, reports: &[Taken], out: &mut Vec<HomeOutput>) {
+        if let Some(home) = &mut self.home {
+            home.taken(&self.shard, reports, out);
         }
     }
 

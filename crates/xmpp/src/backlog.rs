@@ -15,6 +15,7 @@ mod tests;
 
 use std::borrow::Cow;
 use std::collections::VecDeque;
+use std::ops::Range;
 
 use bytes::Bytes;
 
@@ -143,6 +144,8 @@ impl Excerpt {
 pub struct Backlog {
     stanzas: VecDeque<(Outgoing, Timestamp)>,
     capacity: Capacity,
+    /// How many stanzas were written before stream management began to count.
+    uncounted: u64,
     before: u64,
     written: u64,
     /// The highest stanza count (`h` of XEP-0198) that the client has acknowledged.
@@ -190,6 +193,7 @@ impl Backlog {
         Backlog {
             stanzas: VecDeque::new(),
             capacity: Capacity::default(),
+            uncounted: 0,
             before: 0,
             written: 0,
             acknowledged: 0,
@@ -266,6 +270,7 @@ impl Backlog {
 
     /// Starts counting for stream management, from the next stanza that is written.
     pub fn begin_counting(&mut self) {
+        self.uncounted += self.before;
         (self.is_counted, self.before, self.written) = (true, 0, 0);
     }
 
@@ -311,6 +316,11 @@ impl Backlog {
             Err(Miscount::High(sent)) if self.is_proven() => Some(sent),
             _ => None,
         }
+    }
+
+    /// The positions of the kept stanzas among all that the backlog has ever had. The client has taken those before.
+    pub fn positions(&self) -> Range<u64> {
+        self.uncounted + self.before..self.uncounted + self.end()
     }
 
     /// The stanzas that are not written yet.

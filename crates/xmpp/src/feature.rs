@@ -171,8 +171,8 @@ features! {
     /// The adoption of a dead node's sessions without push.
     Adoption = 14,
 
-    /// Offline messages that are not archived.
-    UnarchivedOffline = 15,
+    /// Direct messages that are pending until a client takes them, also outside the archive.
+    PendingMessages = 15,
     /// Blocking of what a person sends through a room.
     BlockingInRooms = 15,
     /// Retractions that follow a mention, and end later corrections.

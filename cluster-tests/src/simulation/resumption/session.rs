@@ -8,6 +8,7 @@ use std::time::Duration;
 use conclave_accounts::Profile;
 use conclave_cluster::journal::adoption::{Adopted, Ending};
 use conclave_cluster::journal::counts::{Begun, Counts};
+use conclave_cluster::journal::marks::Progress;
 use conclave_cluster::journal::mirror::{Mirror, SessionParts};
 use conclave_cluster::journal::questions::Questions;
 use conclave_cluster::journal::queue::Queue;
@@ -155,6 +156,16 @@ impl Receiver for FromShard {
 
     fn push(&self, stanza: Outgoing) {
         self.1.push(Some(self.0), stanza);
+    }
+
+    fn mark(&self, index: u64) {
+        if !self.1.is_ended() {
+            self.1.queue.borrow_mut().mark(self.0, index);
+        }
+    }
+
+    fn progress(&self) -> Progress {
+        self.1.queue.borrow_mut().progress()
     }
 
     fn replaced(&self) {

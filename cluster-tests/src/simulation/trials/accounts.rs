@@ -1,12 +1,18 @@
 //! Accounts on two shards, whose phones resume their sessions.
 
-use crate::simulation::resumption::{ContactsPlay, Play, PrivateGroup};
+use crate::simulation::resumption::{ContactsPlay, Mailboxes, Play, PrivateGroup};
 
 /// No fault ends a session, so no login makes up for a stanza that a session has missed.
 pub fn contacts_talk_while_homes_change(seed: u64) {
     let mut contacts = ContactsPlay::start(seed);
     contacts.endure(&[Play::disturb_shard]);
     contacts.check();
+}
+
+pub fn direct_messages_are_taken_or_go_back(seed: u64) {
+    let mut mailboxes = Mailboxes::start(seed);
+    mailboxes.endure(&[Play::strike_any, Play::strike_any, Play::crash, Play::delay_shard]);
+    mailboxes.check();
 }
 
 pub fn contacts_talk_while_everything_goes_wrong(seed: u64) {

@@ -72,6 +72,7 @@ pub const TRIALS: &[Trial] = &[
     trial!(answers::answers_come_in_the_order_of_what_was_asked, 100),
     trial!(answers::a_deposed_home_answers_nothing, 100),
     trial!(accounts::contacts_talk_while_homes_change, 3),
+    trial!(accounts::direct_messages_are_taken_or_go_back, 4),
     trial!(accounts::contacts_talk_while_everything_goes_wrong, 3),
     trial!(accounts::a_private_group_reaches_its_absent_members, 5),
     trial!(blocking::a_blocked_user_gets_through_no_room, 4),

@@ -163,7 +163,8 @@ async fn who_was_given_up_with_a_frozen_node_is_told_when_it_is_back() {
 async fn what_is_said_to_one_person_whose_node_has_just_died_goes_back() {
     for victim_is_home in [false, true] {
         let mut scene = Scene::set(Duration::from_secs(60), victim_is_home).await;
-        let _cut = scene.enter(scene.victim).await;
+        let mut cut = scene.enter(scene.victim).await;
+        scene.one.subscribe_to(&mut cut).await;
         scene.everybody_hears("before").await;
         scene.cluster.kill(scene.victim);
         let addresses = [format!("{ROOM}@{SERVICE}/Victim"), "user3@localhost/edge".to_owned()];

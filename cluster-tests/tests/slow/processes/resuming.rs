@@ -267,6 +267,7 @@ async fn a_target_waits_beyond_the_grace_and_homes_do_not_if_no_standby_adopts()
     train.cluster.await_end(train.nodes[0]);
     train.cluster.restart(train.nodes[0]);
     train.cluster.await_whole();
+    train.desk.subscribe_to(&mut train.phone).await;
     train.cluster.kill(train.nodes[1]);
     for (id, hint) in [("archived", ""), ("unread", "<no-store xmlns='urn:xmpp:hints'/>")] {
         let message = format!("<message type='chat' id='{id}' to='user@localhost/phone'><body>there?</body>{hint}</message>");

@@ -91,6 +91,7 @@ async fn sessions_end_with_their_node() {
     let mut other = cluster.client(1, "user", "other").await;
     other.send("<presence/>").await;
     let mut sender = cluster.client(2, "user4", "sender").await;
+    sender.subscribe_to(&mut lost[1]).await;
     cluster.kill(3);
 
     let start = Instant::now();

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use conclave_xmpp::archive::{self, AccountMessage, ArchiveQuery, ArchiveRequest, Selection};
-use conclave_xmpp::{BareJid, Element, Iq, Jid, Limit, Message, MessageKind, StanzaError, ns};
+use conclave_xmpp::{BareJid, Element, Iq, Jid, Limit, Message, StanzaError, ns};
 
 use super::{AccountFeature, bad_request, check_name, messages, parse_jid};
 use crate::query::AccountQuery;
@@ -20,7 +20,7 @@ pub(super) const FEATURE: AccountFeature = AccountFeature {
 /// The home searches both lists for each message.
 const EXCEPTIONS: Limit = Limit::items("a list in the archive preferences", 100, "addresses");
 
-/// Which messages an account's archive takes. An offline message is archived in any case, because there is no other store.
+/// Which messages an account's archive takes.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Preferences {
     /// The rule for addresses that are in neither list.
@@ -57,12 +57,14 @@ impl Archiving {
     }
 }
 
-/// Whether the type and the hints (XEP-0334) of a message allow storing it.
+/// Whether the type and the hints of a message allow archiving it (XEP-0334 §4.1).
 pub(super) fn is_storable(message: &Message) -> bool {
-    let forbids = |hint: &Element| hint.is("no-store", ns::HINTS) || hint.is("no-permanent-store", ns::HINTS);
-    matches!(message.kind, MessageKind::Chat | MessageKind::Normal)
-        && !messages::is_transient(message)
-        && !message.payloads.iter().any(forbids)
+    may_wait(message) && !message.payloads.iter().any(|hint| hint.is("no-permanent-store", ns::HINTS))
+}
+
+/// Whether the type and the hints of a message allow keeping it for an offline user (XEP-0334 §4.2).
+pub(super) fn may_wait(message: &Message) -> bool {
+    messages::must_arrive(message) && !message.payloads.iter().any(|hint| hint.is("no-store", ns::HINTS))
 }
 
 /// A bare `pattern` matches all its resources.

@@ -1,8 +1,9 @@
 //! Direct messages: which sessions get them (RFC 6121 §8.5), which get a carbon, and which the archive takes.
 
 use conclave_xmpp::archive::AccountMessage;
-use conclave_xmpp::{BareJid, Element, Encoded, Jid, Message, MessageKind, Session, StanzaError, Timestamp, ns};
+use conclave_xmpp::{BareJid, Element, Encoded, Feature, Jid, Message, MessageKind, Session, StanzaError, Timestamp, ns};
 
+use super::pending::Tracking;
 use super::{archive, carbons};
 use crate::inbound::undeliverable_message;
 use crate::outbound::check_size;
@@ -29,12 +30,19 @@ pub struct FiledMessage {
     pub receivers: Vec<Session>,
     /// The sessions that get a carbon.
     pub carbons: Vec<Session>,
+    /// `Some` if the message becomes pending. Since feature level 15.
+    pub tracking: Option<Tracking>,
 }
 
 /// Whether a message is only a chat state, without the hint to store it (XEP-0334 §4.4). It is not archived, not copied, and never
 /// answered with an error, which clients would show.
 pub fn is_transient(message: &Message) -> bool {
-    message.is_only_chat_state() && !message.payloads.iter().any(|hint| hint.is("store", ns::HINTS))
+    message.is_unstored_chat_state()
+}
+
+/// Whether a message must be taken by a client, wait for one, or go back.
+pub(super) fn must_arrive(message: &Message) -> bool {
+    matches!(message.kind, MessageKind::Chat | MessageKind::Normal) && !is_transient(message)
 }
 
 /// Files a message at its sender's account.
@@ -51,7 +59,8 @@ pub(crate) fn file_sent(
     let carbons = decision.sessions(&account, |bound| carbons::goes_to(bound, from, message));
     if is_archived || !carbons.is_empty() {
         let (salt, from, to, stanza) = (is_archived.then(|| decision.random() as u32), from.clone(), to.clone(), stanza.clone());
-        let filed = FiledMessage { account, from, to, stanza, salt, waits: false, receivers: Vec::new(), carbons };
+        let filed =
+            FiledMessage { account, from, to, stanza, salt, waits: false, receivers: Vec::new(), carbons, tracking: None };
         decision.push(AccountStep::Message(Box::new(filed)));
     }
     Ok(())
@@ -72,26 +81,55 @@ pub(crate) fn file_received(
     let is_for_session = has(&|bound| bound.session.jid == *to);
     let is_for_account = !is_for_session && goes_to_account(message, from, to);
     let is_receiver = |bound: &BoundSession| bound.session.jid == *to || (is_for_account && bound.takes_messages());
-    let is_storable = archive::is_storable(message) && (is_for_session || is_for_account);
-    if !is_storable && !has(&is_receiver) {
+    if !is_for_session && !is_for_account {
         return undeliverable_message(message);
     }
+
+    let is_tracked = decision.has(Feature::PendingMessages) && must_arrive(message);
+    let may_wait = if is_tracked { archive::may_wait(message) } else { archive::is_storable(message) };
+    if !may_wait && !has(&is_receiver) {
+        return refuse_absent(decision, &account, from, message);
+    }
     // A message that has not passed the outbox may be too long for the entry that delivers it as an offline message.
-    if is_storable {
+    if may_wait {
         check_size(stanza)?;
     }
+
     let gets_carbon = |bound: &BoundSession| !is_receiver(bound) && carbons::goes_to(bound, from, message);
     let is_fetching = |bound: &BoundSession| bound.is(|state| state.is_fetching) && !planted::is(Bug::OfflineOvertaken);
     // The message must not overtake the offline messages that a receiver is fetching.
-    let waits =
-        is_storable && (has(&|bound| is_receiver(bound) && is_fetching(bound)) || !(has(&is_receiver) || has(&gets_carbon)));
+    let is_fetched = may_wait && has(&|bound| is_receiver(bound) && is_fetching(bound));
+    let waits = is_fetched || (may_wait && !has(&is_receiver) && !has(&gets_carbon));
     let gets_it_now = |bound: &BoundSession| !(waits && is_fetching(bound));
-    let receivers = decision.sessions(&account, |bound| is_receiver(bound) && gets_it_now(bound));
-    let carbons = decision.sessions(&account, |bound| gets_carbon(bound) && gets_it_now(bound));
-    let is_archived = waits || (is_storable && decision.data(&account).archives(from));
-    let (salt, from, to, stanza) = (is_archived.then(|| decision.random() as u32), from.clone(), to.clone(), stanza.clone());
-    decision.push(AccountStep::Message(Box::new(FiledMessage { account, from, to, stanza, salt, waits, receivers, carbons })));
+
+    // Only a pending message can wait outside the archive.
+    let is_archived = (archive::is_storable(message) && decision.data(&account).archives(from)) || (waits && !is_tracked);
+    let mut filed = FiledMessage {
+        receivers: decision.sessions(&account, |bound| is_receiver(bound) && gets_it_now(bound)),
+        carbons: decision.sessions(&account, |bound| gets_carbon(bound) && gets_it_now(bound)),
+        account,
+        from: from.clone(),
+        to: to.clone(),
+        stanza: stanza.clone(),
+        salt: is_archived.then(|| decision.random() as u32),
+        waits,
+        tracking: None,
+    };
+    if is_tracked {
+        filed.tracking = Some(decision.tracking(&filed, message, is_fetched)?);
+    }
+
+    decision.push(AccountStep::Message(Box::new(filed)));
     Ok(())
+}
+
+/// Handles a message that no session gets, and that cannot wait. An error would tell a stranger who is offline (RFC 6121 §11).
+fn refuse_absent(decision: &mut Decision, account: &BareJid, from: &Jid, message: &Message) -> Result<(), StanzaError> {
+    if must_arrive(message) && !archive::may_wait(message) && decision.is_stranger(account, from) {
+        decision.dropped += 1;
+        return Ok(());
+    }
+    undeliverable_message(message)
 }
 
 fn check_disk(decision: &Decision, message: &Message) -> Result<(), StanzaError> {
@@ -107,13 +145,15 @@ pub(crate) fn with_stanza_id(record: &AccountMessage) -> Encoded {
 
 impl FiledMessage {
     pub(crate) fn apply(&self, state: &mut BoundSessions, index: u64) {
-        if self.salt.is_some() && (self.waits || state.data(&self.account).archive.is_none()) {
-            state.change_data(&self.account, |data| {
-                data.archive.get_or_insert(index);
-                if self.waits {
-                    data.keep_offline(index, self.stanza.rest.len());
-                }
-            });
+        let is_archived = self.salt.is_some();
+        if is_archived && state.data(&self.account).archive.is_none() {
+            state.change_data(&self.account, |data| data.archive = Some(index));
+        }
+
+        if let Some(tracking) = &self.tracking {
+            state.change_data(&self.account, |data| data.track(index, tracking));
+        } else if is_archived && self.waits {
+            state.change_data(&self.account, |data| data.keep_offline(index, self.stanza.rest.len()));
         }
     }
 
@@ -131,6 +171,7 @@ impl FiledMessage {
             _ if sessions == 0 => return,
             Some(_) if planted::is(Bug::MessageSkipped) && self.salt.is_some_and(|salt| salt.is_multiple_of(8)) => return,
             Some(record) => (Delivery::Archived { to, is_copy: sessions > 1 || self.waits }, with_stanza_id(record)),
+            None if self.tracking.is_some() => (Delivery::pending(&to), self.stanza.clone()),
             None => (Delivery::Refusable(to), self.stanza.clone()),
         };
         send(&self.receivers, &delivery, &stanza);

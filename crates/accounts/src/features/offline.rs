@@ -1,5 +1,7 @@
-//! Offline messages (XEP-0160). They are archived like all others, and the account lists their indexes. A session that becomes
-//! available is marked as *fetching* until the home has read them from the archive.
+//! Offline messages (XEP-0160). A session that becomes available is marked as *fetching* until the home has read them.
+//!
+//! From feature level 15 on, they are [pending messages](super::pending). Before, they were all archived, the account listed their
+//! indexes, and a node reported each message that an ended session had not taken. This file serves those lists.
 
 use conclave_xmpp::archive::{AccountMessage, place_of};
 use conclave_xmpp::delay::delay;
@@ -65,7 +67,7 @@ impl BoundSessions {
     }
 
     /// The sessions that wait for the offline messages of `account`.
-    fn fetching(&self, account: &BareJid) -> Vec<Session> {
+    pub(super) fn fetching(&self, account: &BareJid) -> Vec<Session> {
         self.of(account).filter(|bound| bound.is(|state| state.is_fetching)).map(|bound| bound.session.clone()).collect()
     }
 }
@@ -74,10 +76,11 @@ impl Decision {
     /// Makes an untaken message an offline message. It keeps its stanza id, and is not archived again.
     pub fn keep_untaken(&mut self, account: &BareJid, untaken: Untaken) {
         let before = self.data(account);
-        let takers = self.sessions(account, |bound: &BoundSession| bound.takes_messages() && !bound.is_orphaned());
+        let takers = self.takers(account);
         // An index below the archive's id belongs to a deleted account of this name.
         let is_due = before.archive.is_some_and(|first| untaken.index >= first)
             && Some(untaken.index) > before.synced
+            && before.tracked_since.is_none_or(|first| untaken.index < first)
             && !planted::is(Bug::UntakenForgotten);
         if !is_due || before.offline.get(&untaken.index).is_some() || (untaken.is_copy && !takers.is_empty()) {
             return;
@@ -85,7 +88,22 @@ impl Decision {
         let mut after = before.clone();
         after.keep_offline(untaken.index, untaken.bytes as usize);
         before.changes_to(&after).into_iter().for_each(|change| self.change(account, change));
-        takers.iter().for_each(|session| self.change_session(session, |state| state.is_fetching = true));
+        self.begin_fetching(account);
+    }
+
+    /// Lets the available sessions of `account` fetch its offline messages, if it has any.
+    pub fn begin_fetching(&mut self, account: &BareJid) {
+        if !self.state.has_offline(account) {
+            return;
+        }
+
+        for session in self.takers(account) {
+            self.change_session(&session, |state| state.is_fetching = true);
+        }
+    }
+
+    fn takers(&self, account: &BareJid) -> Vec<Session> {
+        self.sessions(account, |bound: &BoundSession| bound.takes_messages() && !bound.is_orphaned())
     }
 
     /// Sends the offline message at `index` to the fetching sessions. `record` is `None` if the archive no longer has it.

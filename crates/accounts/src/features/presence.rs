@@ -53,7 +53,7 @@ fn announce(decision: &mut Decision, before: &BoundSession, sent: &Presence, pri
 
     let mut state = before.state.as_deref().cloned().unwrap_or_default();
     state.presence = Some((stanza.clone(), decision.at.now));
-    state.is_fetching = priority >= 0 && !data.offline.entries().is_empty();
+    state.is_fetching = priority >= 0 && decision.state.has_offline(&account);
     let caps_query = caps::query(&mut state, &account, sent);
     decision.push(AccountStep::State(session.clone(), Some(priority), Arc::new(state)));
 

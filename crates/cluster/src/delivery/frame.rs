@@ -79,6 +79,8 @@ pub enum Direct {
     Replaced(Session),
     /// An administrator ends this session.
     Ended(Session),
+    /// This session holds pending messages. Its edge reports when the client has taken all up to this frame.
+    HoldsPending(Session),
     /// The session has moved to another node.
     Moved {
         /// The session that has moved to another node.
@@ -253,7 +255,9 @@ impl Frame {
         let direct = |direct: &Direct| match direct {
             Direct::Stanza { bytes, .. } => EFFECT_BYTES + bytes.len(),
             Direct::Spliced(spliced) => size_of::<Direct>() + spliced.stanza.rest.len() + size_of_val(&spliced.to[..]),
-            Direct::Profile(..) | Direct::Replaced(_) | Direct::Ended(_) | Direct::Moved { .. } => EFFECT_BYTES,
+            Direct::Profile(..) | Direct::Replaced(_) | Direct::Ended(_) | Direct::HoldsPending(_) | Direct::Moved { .. } => {
+                EFFECT_BYTES
+            }
         };
         // The sessions of an account share one blocklist.
         let blocklist = self.direct.iter().find_map(|direct| match direct {

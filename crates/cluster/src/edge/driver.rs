@@ -175,6 +175,7 @@ impl<S: Sessions> EdgeDriver<S> {
         finds_home
             .into_iter()
             .chain(unanswered.map(|link| link.since + ANSWER_MAX))
+            .chain(self.edge.next_report_at())
             .chain(coarse.map(|at| at.next_multiple_of(GRID)))
             .min()
     }
@@ -201,6 +202,7 @@ impl<S: Sessions> EdgeDriver<S> {
 
     /// Queues a request of a session.
     pub fn ask(&mut self, request: Request, now: u64) {
+        self.edge.report_before(&request, &self.sessions, &mut self.decided);
         self.edge.ask(request, now, &mut self.decided);
         self.pass_on();
     }
@@ -219,6 +221,7 @@ impl<S: Sessions> EdgeDriver<S> {
 
     /// Handles a message from a replica.
     pub fn hear(&mut self, link: u64, said: ToEdge, now: u64) {
+        self.edge.report_taken(now, &self.sessions, &mut self.decided);
         for open in [&mut self.home, &mut self.away].into_iter().flatten().filter(|open| open.id == link) {
             open.answers = true;
         }
@@ -274,6 +277,7 @@ impl<S: Sessions> EdgeDriver<S> {
 
     /// Does the work that is due at the deadline. `replicas` are the nodes that have a replica of the shard.
     pub fn wake(&mut self, replicas: &[u32], now: u64) {
+        self.edge.report_taken(now, &self.sessions, &mut self.decided);
         self.edge.tick(now, &self.sessions, &mut self.decided);
         let is_mute = |link: &Link| !link.answers && now >= link.since + ANSWER_MAX;
         if self.home.as_ref().is_some_and(is_mute) {
@@ -444,6 +448,7 @@ impl<S: Sessions> EdgeDriver<S> {
         self.out.extend(self.decided.drain(..).filter_map(|said| match said {
             edge::EdgeOutput::Ask(request) => say(ToHome::Request(Box::new(request))),
             edge::EdgeOutput::Acknowledge(index) => say(ToHome::Acknowledge(index)),
+            edge::EdgeOutput::Taken(reports) => say(ToHome::Taken(reports)),
             edge::EdgeOutput::Answered { session, number, verdict } => {
                 Some(EdgeDriverOutput::Answered { session, number, verdict })
             }

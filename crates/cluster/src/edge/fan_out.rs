@@ -58,6 +58,7 @@ impl<H: Clone> Edge<H> {
                 }
                 Direct::Replaced(session) => sessions.find(session).iter().for_each(|handle| sessions.replaced(handle)),
                 Direct::Ended(session) => sessions.find(session).iter().for_each(|handle| sessions.ended(handle)),
+                Direct::HoldsPending(_) => {}
                 Direct::Moved { session, moves } => {
                     sessions.find(session).iter().for_each(|handle| sessions.moved(handle, *moves))
                 }

@@ -4,6 +4,8 @@ use conclave_accounts::Profile;
 use conclave_xmpp::backlog::{Amount, Outgoing};
 use conclave_xmpp::{BareJid, Encoded, Jid, Nick, Session, Stanza};
 
+use crate::journal::marks::Progress;
+
 /// The sessions of this node. The node or the simulation implements this.
 pub trait Sessions {
     /// The edge's reference to a session, through which it sends stanzas.
@@ -30,6 +32,14 @@ pub trait Sessions {
             Outgoing::Stanza(stanza) => self.send(to, &stanza),
             Outgoing::Whole(bytes) | Outgoing::Copy(bytes) => _ = self.send_whole(to, &bytes),
         }
+    }
+
+    /// Marks the end of the session's queue with a log index of its account's shard.
+    fn mark(&self, _session: &Self::Handle, _index: u64) {}
+
+    /// Which marks the client has passed.
+    fn progress(&self, _session: &Self::Handle) -> Progress {
+        Progress::default()
     }
 
     /// Notes the profile of the session's account.

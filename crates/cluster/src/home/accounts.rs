@@ -10,6 +10,7 @@ mod inbox;
 mod item_expiry;
 mod offline_messages;
 mod outbox;
+mod pending_messages;
 mod pushes;
 pub(super) mod queries;
 mod vcards;
@@ -35,6 +36,8 @@ pub(super) struct Accounts {
     sending: Sending,
     confirmations: VecDeque<Confirmation>,
     fetches: Fetches,
+    /// When to look at the accounts whose pending messages have lost their holders.
+    reviews: Deadlines,
     pushes: Pushes,
     /// When to look for the expired PEP items of each account.
     item_expiries: Deadlines,
@@ -52,6 +55,7 @@ impl Accounts {
             sending: Sending::default(),
             confirmations: VecDeque::new(),
             fetches: Fetches::default(),
+            reviews: Deadlines::default(),
             pushes: Pushes::default(),
             item_expiries: Deadlines::default(),
             deleted_accounts: DeletedAccounts::default(),
@@ -73,6 +77,7 @@ impl Accounts {
         if commit.is_ours {
             self.note_pushes(home, commit.change);
             self.note_items(home, commit.change);
+            self.note_ended_holders(home, commit.change);
         }
 
         self.confirm_envelopes(home);
@@ -83,6 +88,7 @@ impl Accounts {
 
     pub fn tick(&mut self, home: &mut HomeContext, now: u64) {
         self.tend_outbox(home, now);
+        self.review_pending(home);
         self.tend_pushes(home);
         self.expire_items(home);
         self.charges.forget_rested(home.shared.clock.0);
@@ -92,6 +98,7 @@ impl Accounts {
     pub fn next_deadline(&self) -> Option<ClockTime> {
         let Accounts {
             sending,
+            reviews,
             pushes,
             item_expiries,
             deleted_accounts,
@@ -105,6 +112,6 @@ impl Accounts {
         if !sending.is_idle() || !deleted_accounts.is_empty() {
             return Some(NEXT_TICK);
         }
-        pushes.deadlines.next().into_iter().chain(item_expiries.next()).min()
+        [reviews.next(), pushes.deadlines.next(), item_expiries.next()].into_iter().flatten().min()
     }
 }

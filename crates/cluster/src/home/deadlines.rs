@@ -32,6 +32,13 @@ impl Deadlines {
         debug_assert_eq!(self.by_time.len(), self.by_jid.len());
     }
 
+    /// Sets a deadline, unless an earlier one is set.
+    pub fn set_at_latest(&mut self, jid: &BareJid, end: ClockTime) {
+        if self.by_jid.get(jid).is_none_or(|former| end < *former) {
+            self.set(jid, Some(end));
+        }
+    }
+
     /// The earliest deadline.
     pub fn next(&self) -> Option<ClockTime> {
         self.by_time.first().map(|(end, _)| *end)

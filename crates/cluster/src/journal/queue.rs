@@ -1,12 +1,13 @@
 //! The bounded queue of a session's outgoing stanzas, through the session's arrival from another node and its departure to one.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use conclave_xmpp::Timestamp;
 use conclave_xmpp::backlog::{Amount, Backlog, Excerpt, Outgoing};
 use conclave_xmpp::management::Miscount;
 
+use super::marks::{Marks, Progress};
 use crate::planted::{self, Bug};
 
 /// How long a client may read nothing while its queue is above the limits. After that, the node ends the session as a slow
@@ -44,6 +45,7 @@ pub struct Queue {
     pub is_paused: bool,
     /// The bytes queued so far, modulo `STEP_BYTES`. Each wrap-around may trigger a check of the account's queue memory.
     step_bytes: usize,
+    marks: Marks,
 }
 
 #[derive(Debug)]
@@ -60,6 +62,9 @@ enum Stage {
 struct Early {
     by_shard: BTreeMap<Option<u16>, Vec<(Outgoing, Timestamp)>>,
     amount: Amount,
+    /// The log index for the mark behind these stanzas, by shard.
+    marks: BTreeMap<u16, u64>,
+    caught_up: BTreeSet<u16>,
 }
 
 /// The queue has overflowed, so the session must be ended as a slow reader.
@@ -71,7 +76,18 @@ impl Queue {
     pub fn new(limits: Amount, to_len: usize, now: Duration) -> Queue {
         let backlog = Backlog::new(to_len);
         let under_way = Amount::default();
-        Queue { backlog, under_way, limits, to_len, moved: now, stage: Stage::Open, given: None, is_paused: false, step_bytes: 0 }
+        Queue {
+            backlog,
+            under_way,
+            limits,
+            to_len,
+            moved: now,
+            stage: Stage::Open,
+            given: None,
+            is_paused: false,
+            step_bytes: 0,
+            marks: Marks::default(),
+        }
     }
 
     /// Queues a stanza that was sent at `time`. `shard` is `None` for a stanza from this node. Returns true if it is time to
@@ -107,6 +123,21 @@ impl Queue {
             Stage::Open => self.backlog.push(outgoing, time),
         }
         Ok(self.completes_step(added.bytes))
+    }
+
+    /// Marks the end of the queue with a log index of the account's shard. A closed queue has missed stanzas, and gets no mark.
+    pub fn mark(&mut self, shard: u16, index: u64) {
+        match &mut self.stage {
+            Stage::Open => self.marks.add(self.backlog.positions().end, index),
+            Stage::Arriving(arrived) => _ = arrived.marks.insert(shard, index),
+            Stage::Closed => {}
+        }
+    }
+
+    /// Which marks the client has passed. Without stream management, a written stanza counts as taken.
+    pub fn progress(&mut self) -> Progress {
+        let progress = self.marks.advance(self.backlog.positions().start);
+        Progress { has_more: progress.has_more || matches!(self.stage, Stage::Arriving(_)), ..progress }
     }
 
     /// Notes that the batch `under_way` has been written, or that its write has failed.
@@ -149,6 +180,7 @@ impl Queue {
     /// session snapshot. It includes the stanzas already received from `shard`, so it replaces them.
     pub fn caught_up(&mut self, shard: u16, missed: Vec<Outgoing>, time: Timestamp) {
         if let Stage::Arriving(arrived) = &mut self.stage {
+            arrived.caught_up.insert(shard);
             let early = arrived.by_shard.insert(Some(shard), missed.into_iter().map(|stanza| (stanza, time)).collect());
             if planted::is(Bug::NewBeforeOld) {
                 arrived.by_shard.entry(None).or_default().extend(early.unwrap_or_default());
@@ -160,10 +192,15 @@ impl Queue {
     /// when all shards have replayed what the session missed.
     pub fn end_arrival(&mut self, now: Duration) {
         if let Stage::Arriving(arrived) = &mut self.stage {
-            let arrived = std::mem::take(&mut arrived.by_shard);
-            arrived.into_values().flatten().for_each(|(outgoing, time)| self.backlog.push(outgoing, time));
+            let Early { by_shard, marks, caught_up, .. } = std::mem::take(&mut **arrived);
+            by_shard.into_values().flatten().for_each(|(outgoing, time)| self.backlog.push(outgoing, time));
             self.stage = Stage::Open;
             self.moved = now;
+
+            // After a failed arrival, the queue may lack the stanzas that a mark stands for.
+            for (shard, index) in marks.into_iter().filter(|(shard, _)| caught_up.contains(shard)) {
+                self.mark(shard, index);
+            }
         }
     }
 
@@ -175,6 +212,8 @@ impl Queue {
     /// Refuses further stanzas. Returns those that the client may not have received.
     pub fn close(&mut self) -> VecDeque<Outgoing> {
         self.shut();
+        self.marks.advance(self.backlog.positions().start);
+        self.marks.discard();
         self.backlog.take()
     }
 
@@ -183,7 +222,7 @@ impl Queue {
     pub fn restart(&mut self, now: Duration) -> VecDeque<Outgoing> {
         self.end_arrival(now);
         let unread = self.close();
-        *self = Queue::new(self.limits, self.to_len, now);
+        *self = Queue { marks: std::mem::take(&mut self.marks), ..Queue::new(self.limits, self.to_len, now) };
         unread
     }
 
@@ -231,6 +270,42 @@ impl Queue {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    const LIMITS: Amount = Amount { stanzas: 10, bytes: 1000 };
+
+    fn push_marked(queue: &mut Queue, index: u64) {
+        queue.push(Some(0), Outgoing::Copy("<message/>".into()), Timestamp(0), || Duration::ZERO).unwrap();
+        queue.mark(0, index);
+    }
+
+    #[test]
+    fn a_stanza_is_taken_when_it_is_written_or_with_stream_management_when_it_is_acknowledged() {
+        let mut queue = Queue::new(LIMITS, 3, Duration::ZERO);
+        [10, 20, 30].into_iter().for_each(|index| push_marked(&mut queue, index));
+        queue.backlog.write_next(LIMITS);
+        queue.backlog.begin_counting();
+        while queue.backlog.write_next(LIMITS).is_some() {}
+        assert_eq!(queue.progress(), Progress { taken: 10, has_more: true });
+
+        queue.backlog.acknowledge(1).unwrap();
+        queue.close();
+        push_marked(&mut queue, 40);
+        assert_eq!(queue.progress(), Progress { taken: 20, has_more: false });
+    }
+
+    #[test]
+    fn an_arrival_keeps_its_mark_only_if_the_shard_has_replayed_the_missed_stanzas() {
+        for (is_caught_up, taken) in [(false, 0), (true, 10)] {
+            let mut queue = Queue::new(LIMITS, 3, Duration::ZERO);
+            queue.begin_arrival(Excerpt::default());
+            queue.mark(0, 10);
+            if is_caught_up {
+                queue.caught_up(0, Vec::new(), Timestamp(0));
+            }
+            queue.end_arrival(Duration::ZERO);
+            assert_eq!(queue.progress().taken, taken);
+        }
+    }
 
     #[test]
     fn a_push_reads_the_clock_only_if_the_queue_is_empty_or_above_its_limits() {

@@ -296,6 +296,7 @@ impl<O: Copy + PartialEq> ReplicaDriver<O> {
                 }
             }
             ToHome::Acknowledge(index) => self.replica.acknowledged(edge.node, index),
+            ToHome::Taken(reports) => self.replica.taken(&reports, &mut self.decided),
         }
         self.work(at);
     }

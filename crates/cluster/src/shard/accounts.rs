@@ -2,9 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use conclave_accounts::features::messages::FiledMessage;
+use conclave_accounts::features::pending::{PendingChange, Tracking};
 use conclave_accounts::{AccountStep, BoundSession, DataChange, Delivery, Profile, SessionChange};
 use conclave_muc::archive::Archived;
-use conclave_xmpp::{BareJid, Encoded, Session};
+use conclave_xmpp::{BareJid, Encoded, Fragment, Session};
 
 use super::{AppliedEntry, Shard};
 use crate::delivery::frame::{Direct, Frame, Spliced};
@@ -29,6 +31,7 @@ impl Shard {
                 AccountStep::Value(serial, xml) => self.values.add(*serial, xml.clone()),
                 AccountStep::Send(to, delivery, stanza) => self.send(to, delivery, stanza, frame),
                 AccountStep::Message(filed) => {
+                    self.store_unarchived(filed);
                     let record = filed.record(&self.sessions, index, time);
                     filed.deliver(record.as_ref(), |to, delivery, stanza| self.send(to, delivery, stanza, frame));
                     applied.archived.extend(record.map(Box::new).map(Archived::OfAccount));
@@ -36,10 +39,29 @@ impl Shard {
                 _ => {}
             }
         }
+        self.tell_holders(steps, frame);
         for (account, before) in profiles {
             let now = self.sessions.data(account).profile();
             // The profile goes first, so that the node has it before the client gets the result and sends its next stanza.
             self.sessions.of(account).filter(|_| now != before).for_each(|bound| put_profile(bound, now.clone(), frame));
+        }
+    }
+
+    fn store_unarchived(&mut self, filed: &FiledMessage) {
+        if let Some(serial) = filed.tracking.as_ref().and_then(Tracking::value) {
+            self.values.add(serial, Fragment::from_stored(&String::from_utf8_lossy(&filed.stanza.rest)));
+        }
+    }
+
+    /// Tells the edges which sessions have got pending messages by these steps.
+    fn tell_holders(&self, steps: &[AccountStep], frame: &mut Frame) {
+        let mut told = BTreeSet::new();
+        for (account, holders) in steps.iter().filter_map(new_holders) {
+            for bound in self.sessions.of(account) {
+                if holders.contains(&bound.session.id) && told.insert(bound.session.id) {
+                    frame.direct.push(Direct::HoldsPending(bound.session.clone()));
+                }
+            }
         }
     }
 
@@ -51,6 +73,7 @@ impl Shard {
             AccountStep::State(session, ..) => _ = dirty.insert(session.jid.to_bare()),
             AccountStep::Message(filed) => _ = dirty.insert(filed.account.clone()),
             AccountStep::Data(account, _)
+            | AccountStep::Pending(account, _)
             | AccountStep::Trim(account, ..)
             | AccountStep::Sync(account)
             | AccountStep::Erase(account) => _ = dirty.insert(account.clone()),
@@ -80,6 +103,14 @@ impl Shard {
         } else if !to.is_empty() {
             frame.direct.push(Direct::Spliced(Spliced { to, delivery: delivery.clone(), stanza: stanza.clone() }));
         }
+    }
+}
+
+fn new_holders(step: &AccountStep) -> Option<(&BareJid, &[u64])> {
+    match step {
+        AccountStep::Message(filed) => Some((&filed.account, &filed.tracking.as_ref()?.holders)),
+        AccountStep::Pending(account, PendingChange::Resent { holders, .. }) => Some((account, holders)),
+        _ => None,
     }
 }
 

@@ -41,6 +41,11 @@ impl Shard {
             self.apply_session(&change, frame);
         }
         self.send_profile(session, frame);
+
+        if self.sessions.holds_pending(session) {
+            frame.concern(attachment);
+            frame.direct.push(Direct::HoldsPending(session.clone()));
+        }
     }
 
     /// Forgets the old requests of moved sessions that have ended.

@@ -1,11 +1,12 @@
-//! The large payloads of items. Each is a record of its own in the state store, which never changes.
+//! The large payloads of items, and unarchived offline messages. Each is a record of its own in the state store, which never
+//! changes.
 //!
 //! A value stays in memory until the node reports that a checkpoint has stored it. Without such reports, all values stay.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use conclave_accounts::features::pep::{Item, Payload};
-use conclave_accounts::{BoundSessions, DataChange, Serial};
+use conclave_accounts::{AccountData, BoundSessions, DataChange, Serial};
 use conclave_xmpp::{BareJid, Fragment};
 
 use super::stored::{RecordChange, StoredPair};
@@ -34,6 +35,34 @@ fn value_of(item: &Item) -> Option<Serial> {
     matches!(item.payload, Payload::Value { .. }).then_some(item.serial)
 }
 
+fn values_of(data: &AccountData) -> impl Iterator<Item = Serial> {
+    let of_items = data.items.entries().iter().filter_map(|(_, item)| value_of(item));
+    of_items.chain(data.pending.entries().iter().filter_map(|(_, pending)| pending.tracking.value()))
+}
+
+/// The values that a record names before and after a change.
+#[derive(Default)]
+struct Replacement {
+    former: Option<Serial>,
+    next: Option<Serial>,
+}
+
+impl Replacement {
+    fn of(before: &BoundSessions, account: &BareJid, change: &DataChange) -> Replacement {
+        match change {
+            DataChange::Item(id, item) => Replacement {
+                former: before.data(account).items.get(id).and_then(value_of),
+                next: item.as_ref().and_then(value_of),
+            },
+            DataChange::Pending(index, pending) => Replacement {
+                former: before.data(account).pending.get(index).and_then(|pending| pending.tracking.value()),
+                next: pending.as_ref().and_then(|pending| pending.tracking.value()),
+            },
+            _ => Replacement::default(),
+        }
+    }
+}
+
 impl Values {
     pub fn add(&mut self, serial: Serial, xml: Fragment) {
         self.held.insert(key(serial), xml);
@@ -49,13 +78,17 @@ impl Values {
     pub fn changes(&mut self, index: u64, before: &BoundSessions, changes: &[(BareJid, DataChange)]) -> Vec<RecordChange> {
         let (mut records, mut unused) = (Vec::new(), std::mem::take(&mut self.unsaved));
         for (account, change) in changes {
-            let DataChange::Item(id, item) = change else { continue };
-            if let Some(former) = before.data(account).items.get(id).and_then(value_of) {
+            let Replacement { former, next } = Replacement::of(before, account, change);
+            if former == next {
+                continue;
+            }
+
+            if let Some(former) = former {
                 records.push((key(former), None));
                 unused.insert(former);
                 self.saving.remove(&former);
             }
-            if let Some(serial) = item.as_ref().and_then(value_of) {
+            if let Some(serial) = next {
                 records.push((key(serial), self.get(serial).map(|xml| xml.as_str().into())));
                 unused.remove(&serial);
                 self.saving.insert(serial, index);
@@ -75,13 +108,11 @@ impl Values {
         });
     }
 
-    /// The records of all values that the items of `accounts` name. The record of a value that is only on disk is empty, and the
+    /// The records of all values that `accounts` name. The record of a value that is only on disk is empty, and the
     /// state store fills it in.
     pub fn freeze(&self, accounts: &BoundSessions) -> impl Iterator<Item = StoredPair> + Send + use<> {
         let (accounts, held) = (accounts.clone(), self.held.clone());
-        let serials = std::iter::once_with(move || {
-            Vec::from_iter(accounts.all_data().flat_map(|(_, data)| data.items.entries()).filter_map(|(_, item)| value_of(item)))
-        });
+        let serials = std::iter::once_with(move || Vec::from_iter(accounts.all_data().flat_map(|(_, data)| values_of(data))));
         serials.flatten().map(key).map(move |key| {
             let xml = held.get(&key).map_or("", Fragment::as_str);
             (key, xml.into())

@@ -1,6 +1,7 @@
 //! The steps of decisions about accounts as bytes (`proto/account_steps.proto`). The generated types never leave `wire`.
 
 pub(super) mod fast_tokens;
+mod pending;
 mod records;
 
 use std::collections::BTreeMap;
@@ -75,11 +76,13 @@ fn encode_step(step: &AccountStep, stanzas: &mut Stanzas) -> proto::Step {
             plain(To::Send(proto::Send { to, delivery: encode_delivery(delivery), stanza: stanzas.position(stanza) }))
         }
         AccountStep::Message(filed) => {
-            let FiledMessage { account, from, to, stanza, salt, waits, receivers, carbons } = &**filed;
+            let FiledMessage { account, from, to, stanza, salt, waits, receivers, carbons, tracking } = &**filed;
+            let tracking = tracking.as_ref().map(pending::encode_tracking);
             let [receivers, carbons] = [receivers, carbons].map(|all| all.iter().map(encode_session).collect());
             let (from, to, stanza) = (from.to_string(), to.to_string(), stanzas.position(stanza));
-            of(account, To::Message(proto::Filed { from, to, stanza, salt: *salt, waits: *waits, receivers, carbons }))
+            of(account, To::Message(proto::Filed { from, to, stanza, salt: *salt, waits: *waits, receivers, carbons, tracking }))
         }
+        AccountStep::Pending(account, change) => of(account, To::Pending(pending::encode_change(change))),
         AccountStep::Post(shard, envelope) => with(shard, To::Post(encode_envelope(envelope, stanzas))),
         AccountStep::Heard(shard, number) => with(shard, To::Heard(*number)),
         AccountStep::Delivered(shard, number) => with(shard, To::Delivered(*number)),
@@ -104,11 +107,13 @@ fn decode_step(step: proto::Step, stanzas: &[Encoded]) -> Decoded<AccountStep> {
         From::Erase(_) => AccountStep::Erase(account()),
         From::File(change) => file_records::decode_change(change)?,
         From::Send(send) => AccountStep::Send(all(send.to)?, decode_delivery(send.delivery), at(stanzas, send.stanza)?),
-        From::Message(proto::Filed { from, to, stanza, salt, waits, receivers, carbons }) => {
+        From::Message(proto::Filed { from, to, stanza, salt, waits, receivers, carbons, tracking }) => {
+            let tracking = tracking.map(pending::decode_tracking).transpose()?;
             let (account, from, to) = (account(), Jid::from_stored(&from), Jid::from_stored(&to));
             let (stanza, receivers, carbons) = (at(stanzas, stanza)?, all(receivers)?, all(carbons)?);
-            AccountStep::Message(Box::new(FiledMessage { account, from, to, stanza, salt, waits, receivers, carbons }))
+            AccountStep::Message(Box::new(FiledMessage { account, from, to, stanza, salt, waits, receivers, carbons, tracking }))
         }
+        From::Pending(change) => AccountStep::Pending(account(), pending::decode_change(change)?),
         From::Post(envelope) => AccountStep::Post(shard, decode_envelope(envelope, stanzas)?),
         From::Heard(number) => AccountStep::Heard(shard, number),
         From::Delivered(number) => AccountStep::Delivered(shard, number),

@@ -9,6 +9,7 @@ mod parts;
 
 use std::sync::Arc;
 
+use conclave_accounts::features::pending::Taken;
 use conclave_accounts::{BindOptions, Profile, RemoteStanza, SessionRequest};
 use conclave_xmpp::{
     Attachment, BareJid, Fragment, FullJid, Jid, Presence, PresenceKind, Session, Stanza, StanzaName, Timestamp,
@@ -42,6 +43,8 @@ pub enum ToHome {
     Request(Box<Request>),
     /// The edge confirms that it has received its frames up to this log index.
     Acknowledge(u64),
+    /// Clients have taken pending messages. Since feature level 15.
+    Taken(Vec<Taken>),
 }
 
 /// The first message on an edge's stream.
@@ -137,6 +140,7 @@ impl ToHome {
             }),
             ToHome::Request(request) => What::Request(encode_request(request)),
             ToHome::Acknowledge(index) => What::Acknowledge(*index),
+            ToHome::Taken(reports) => What::Taken(accounts::encode_taken(reports)),
         };
         proto::ToHome { what: Some(what) }.encode_to_vec()
     }
@@ -161,6 +165,7 @@ impl ToHome {
                 }),
                 What::Request(request) => ToHome::Request(Box::new(decode_request(request)?)),
                 What::Acknowledge(index) => ToHome::Acknowledge(index),
+                What::Taken(reports) => ToHome::Taken(accounts::decode_taken(reports)?),
             },
         )
     }
@@ -273,6 +278,7 @@ fn encode_direct(direct: &Direct, previous: &mut PreviousBlocklist) -> proto::Di
         }
         Direct::Replaced(session) => to(session),
         Direct::Ended(session) => proto::Direct { ended: true, ..to(session) },
+        Direct::HoldsPending(session) => proto::Direct { holds_pending: true, ..to(session) },
         Direct::Moved { session, moves } => proto::Direct { moves: Some(*moves), ..to(session) },
     }
 }
@@ -290,6 +296,7 @@ fn decode_direct(direct: proto::Direct, previous: &mut PreviousBlocklist) -> Dec
         (Some(bytes), _) => Direct::Stanza { session, node: direct.node, bytes: bytes.into() },
         (None, Some(moves)) => Direct::Moved { session, moves },
         (None, None) if direct.ended => Direct::Ended(session),
+        (None, None) if direct.holds_pending => Direct::HoldsPending(session),
         (None, None) => Direct::Replaced(session),
     })
 }

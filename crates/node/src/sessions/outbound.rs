@@ -8,6 +8,7 @@ mod outflow;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard};
 
+use conclave_cluster::journal::marks::Progress;
 pub use conclave_cluster::journal::queue::Full;
 use conclave_cluster::journal::queue::Queue;
 use conclave_xmpp::Timestamp;
@@ -97,6 +98,14 @@ impl Outbound {
     /// Resumes the stream for a client that has received `has` stanzas. `domain` is the server's domain.
     pub fn resume(&self, has: u32, domain: &str) -> Result<(), Miscount> {
         self.queue().resume(has, domain)
+    }
+
+    pub(crate) fn mark(&self, shard: u16, index: u64) {
+        self.queue().mark(shard, index);
+    }
+
+    pub(crate) fn progress(&self) -> Progress {
+        self.queue().progress()
     }
 
     pub(crate) fn begin_arrival(&self, backlog: Excerpt) {

@@ -62,6 +62,7 @@ pub struct Metrics {
     pub peer_streams: Gauge,
     pub remote_sessions: Gauge,
     pub remote_removals: Counter,
+    pub messages_dropped: Counter,
     pub unconfirmed_age_seconds: Gauge,
     pub alarms: Alarms,
     pub dependency_failures: Failures,
@@ -90,7 +91,8 @@ impl Metrics {
     }
 
     pub fn count_refused(&self, by_home: conclave_cluster::home::RefusalCounts) {
-        let conclave_cluster::home::RefusalCounts { full, pace, size, disk, budget } = by_home;
+        let conclave_cluster::home::RefusalCounts { full, pace, size, disk, budget, dropped } = by_home;
+        self.messages_dropped.inc_by(dropped);
         for (why, number) in [
             (Refused::Full, full),
             (Refused::Pace, pace),
@@ -241,6 +243,7 @@ impl Metrics {
             ("commits", "Entries that this node proposed and that were committed", &self.commits),
             ("login_failures", "Logins with a wrong password or an unknown account", &self.login_failures),
             ("remote_removals", "Seats that remote occupants lost with their session (status 333)", &self.remote_removals),
+            ("messages_dropped", "Messages of strangers with the hint no-store that no client took", &self.messages_dropped),
         ] {
             registry.register(name, help, counter.clone());
         }

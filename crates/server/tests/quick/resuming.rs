@@ -138,6 +138,8 @@ fn a_parked_session_ends_with_its_time_and_unread_messages_go_back() {
     let server = DevServer::start_with(&[("CONCLAVE_RESUME_SECONDS_MAX", "1")]);
     let (mut desk, mut phone, token) = train(&server);
     let mut friend = server.bind("user3", "r");
+    phone.send("<presence to='user3@localhost/r'/>");
+    friend.until("<presence");
     friend.send("<message type='chat' to='user@localhost/phone'><body>archived</body></message>");
     phone.until("archived</body><stanza-id");
     let stanza_id = phone.until("/>");
@@ -156,7 +158,7 @@ fn a_parked_session_ends_with_its_time_and_unread_messages_go_back() {
     server.bind("user", "next").ask("<presence/>", &format!("archived</body><stanza-id{stanza_id}<delay"));
 }
 
-/// Only such a message bounces. An archived one becomes an offline message.
+/// Only such a message bounces, and only to a sender that may see the presence. Others become offline messages.
 fn unarchived(id: &str, to: &str, text: &str) -> String {
     format!("<message type='chat' id='{id}' to='{to}'><body>{text}</body><no-store xmlns='urn:xmpp:hints'/></message>")
 }
@@ -169,6 +171,8 @@ fn a_message_that_another_session_of_the_account_gets_does_not_go_back() {
     for client in [&mut phone, &mut tablet] {
         client.ask(&format!("<presence/>{PING}"), "type='result'/>");
     }
+    phone.send("<presence id='directed' to='user2@localhost/desk'/>");
+    desk.until("directed");
     desk.send(&unarchived("both", "user@localhost", "one"));
     desk.send(&unarchived("phone", "user@localhost/phone", "two"));
     phone.until("two");

@@ -44,6 +44,12 @@ impl Charges {
         self.offline.retain(|_, rate| !rate.is_rested(OFFLINE_BYTES_PER_MINUTE, now));
     }
 
+    /// Whether `account` may fetch another page of offline messages.
+    pub fn allows_page(&self, account: &BareJid, now: u64) -> bool {
+        let mut rate = self.offline.get(account).copied().unwrap_or_default();
+        rate.count_bytes(OFFLINE_BYTES_PER_MINUTE, OFFLINE_BYTES_PER_MINUTE, now).is_ok()
+    }
+
     /// Counts a delivery of offline messages. Returns false if they must wait for a later presence.
     pub fn allows_offline(&mut self, account: &BareJid, bytes: u64, now: u64) -> bool {
         self.offline.entry(account.clone()).or_default().count_bytes(bytes, OFFLINE_BYTES_PER_MINUTE, now).is_ok()
@@ -75,7 +81,8 @@ impl Accounts {
 
     /// Proposes the steps of a decision. Returns false if they are too large, and nothing was proposed.
     pub fn log_decision(&mut self, home: &mut HomeContext, decision: Decision, origin: Option<Origin>) -> bool {
-        let Decision { state, steps, .. } = decision;
+        let Decision { state, steps, dropped, .. } = decision;
+        home.shared.refused.dropped += dropped;
         if steps.is_empty() {
             return true;
         }
@@ -229,7 +236,10 @@ impl Accounts {
     ) {
         let error = match decided {
             Ok(decision) => match &decision.steps[..] {
-                [] => return home.done(asking),
+                [] => {
+                    home.shared.refused.dropped += decision.dropped;
+                    return home.done(asking);
+                }
                 [AccountStep::Send(_, Delivery::Reply, result)] => return home.answer_user(Some(result.clone()), asking),
                 _ if home.is_overtaken(asking.request) => {
                     StanzaError::wait("the stanza was not delivered, and the original error was lost; send it again")

@@ -1,9 +1,10 @@
-//! Reads offline messages from the archive, and logs their delivery to the sessions that are marked as fetching. The marks are
+//! Reads offline messages from the disk, and logs their delivery to the sessions that are marked as fetching. The marks are
 //! replicated, so the next home continues after a failover.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use conclave_accounts::features::offline::Untaken;
+use conclave_accounts::features::pending::OfflinePage;
 use conclave_xmpp::archive::AccountMessage;
 use conclave_xmpp::{BareJid, TieBreaker};
 
@@ -15,8 +16,12 @@ use crate::home::context::HomeContext;
 
 /// The maximum number of accounts that fetch at once. Each can put 1 MiB into the log.
 const RUNNING_MAX: usize = 8;
-/// Messages that arrive during a read need another round. After this many, the rest waits for the next presence.
+/// Messages that arrive during a read need another round. After this many, the rest waits for a retry.
 const ROUNDS_MAX: u32 = 5;
+/// The pause after a fetch that has left messages, in milliseconds. The account's rate limit then allows another page.
+const RETRY_MS: u64 = 15_000;
+/// A page is spread over this many log entries. Clients take whole entries, so a broken connection repeats at most one.
+const PAGE_ENTRIES: usize = 16;
 
 /// The accounts that have fetching sessions.
 #[derive(Debug, Default)]
@@ -70,6 +75,10 @@ impl Accounts {
 
     pub(super) fn read_offline(&mut self, home: &mut HomeContext, account: BareJid) {
         let data = home.shard.sessions.data(&account);
+        if data.offline.entries().is_empty() && data.tracked_since.is_some() {
+            return self.read_offline_page(home, account, data.archive.unwrap_or(0));
+        }
+
         let bytes = data.offline.entries().iter().map(|(_, bytes)| u64::from(*bytes)).sum();
         if !self.charges.allows_offline(&account, bytes, home.shared.clock.0) {
             return self.end_fetch(home, &account);
@@ -78,6 +87,56 @@ impl Accounts {
         let wanted = ArchiveWanted::Indexes(data.offline.entries().iter().map(|(index, _)| *index).collect());
         let job = ArchiveJob { account: account.clone(), archive: data.archive.unwrap_or(0), wanted };
         self.read_for(home, Reader::Offline(account), ReadJob::Archive(job));
+    }
+
+    fn read_offline_page(&mut self, home: &mut HomeContext, account: BareJid, archive: u64) {
+        if !self.charges.allows_page(&account, home.shared.clock.0) {
+            return self.end_fetch(home, &account);
+        }
+
+        let wanted = ArchiveWanted::Offline(OfflinePage::of(&home.shard.sessions, &account));
+        let job = ArchiveJob { account: account.clone(), archive, wanted };
+        self.read_for(home, Reader::Offline(account), ReadJob::Archive(job));
+    }
+
+    /// Adds the unarchived messages to a page that was read from the archive.
+    pub(super) fn complete_page(&mut self, home: &mut HomeContext, mut page: OfflinePage) {
+        page.fill_in(page.unread_values().into_iter().map(|serial| (serial, home.shard.values.get(serial))));
+
+        match page.unread_values() {
+            on_disk if on_disk.is_empty() => self.deliver_page(home, page),
+            on_disk => self.read_for(home, Reader::OfflineValues(Box::new(page)), ReadJob::Values(on_disk)),
+        }
+    }
+
+    pub(super) fn deliver_page(&mut self, home: &mut HomeContext, mut page: OfflinePage) {
+        page.retain_offline(&home.shard.sessions);
+        let OfflinePage { account, messages, has_more, bytes, .. } = page;
+        if !self.charges.allows_offline(&account, bytes as u64, home.shared.clock.0) {
+            return self.end_fetch(home, &account);
+        }
+
+        let per_entry = messages.len().div_ceil(PAGE_ENTRIES);
+        let mut messages = messages.iter().peekable();
+        let mut ties = TieBreaker::default();
+        let mut has_sent = false;
+
+        while messages.peek().is_some() {
+            self.decide(home, |decision| {
+                for message in messages.by_ref().take(per_entry) {
+                    has_sent |= decision.resend(&account, message, &mut ties);
+                    if decision.weight() >= BATCH_BYTES {
+                        break;
+                    }
+                }
+            });
+        }
+
+        // The sessions stay marked as fetching. The first that takes this page starts the next fetch.
+        if has_more && has_sent {
+            return self.start_next_fetch(home, &account);
+        }
+        self.end_round(home, account);
     }
 
     pub(super) fn deliver_offline(
@@ -101,9 +160,13 @@ impl Accounts {
             });
         }
 
+        self.end_round(home, account);
+    }
+
+    fn end_round(&mut self, home: &mut HomeContext, account: BareJid) {
         let ahead = home.speculative_accounts();
         let rounds = self.fetches.running.get(&account).map_or(ROUNDS_MAX, |rounds| rounds + 1);
-        if rounds < ROUNDS_MAX && !ahead.data(&account).offline.entries().is_empty() && ahead.awaits_offline(&account) {
+        if rounds < ROUNDS_MAX && ahead.has_offline(&account) && ahead.awaits_offline(&account) {
             return self.begin_round(home, account, rounds);
         }
         self.end_fetch(home, &account);
@@ -111,7 +174,14 @@ impl Accounts {
 
     pub(super) fn end_fetch(&mut self, home: &mut HomeContext, account: &BareJid) {
         self.decide(home, |decision| decision.end_fetching(account));
-        self.fetches.running.remove(account);
+        if home.speculative_accounts().has_offline(account) {
+            self.reviews.set_at_latest(account, home.shared.clock.plus(RETRY_MS));
+        }
+        self.start_next_fetch(home, account);
+    }
+
+    fn start_next_fetch(&mut self, home: &mut HomeContext, finished: &BareJid) {
+        self.fetches.running.remove(finished);
         if let Some(next) = self.fetches.queued.pop_front() {
             self.fetch_offline(home, next);
         }

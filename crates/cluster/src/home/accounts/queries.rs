@@ -6,6 +6,7 @@ use std::ops::ControlFlow;
 
 use conclave_accounts::features::archive::OwnArchiveQuery;
 use conclave_accounts::features::export::{ExportCursor, ExportPage};
+use conclave_accounts::features::pending::OfflinePage;
 use conclave_accounts::{AccountIq, Payloads, QueryOutcome, Serial};
 use conclave_xmpp::archive::{self, AccountMessage, ArchiveRequest, InMemory, MessageSource, Retention};
 use conclave_xmpp::{Attachment, BareJid, Encoded, Fragment, Jid, Session, Stanza, StanzaError};
@@ -69,6 +70,7 @@ impl QueryReply {
 pub(in crate::home) enum Reader {
     Query(Box<OpenQuery>),
     Offline(BareJid),
+    OfflineValues(Box<OfflinePage>),
 }
 
 /// Something that the home's node must read from its disk.
@@ -103,6 +105,7 @@ pub struct ArchiveJob {
 pub(super) enum ArchiveWanted {
     Page(Box<AccountIq>, ArchiveRequest),
     Indexes(Vec<u64>),
+    Offline(OfflinePage),
     ExportAfter(u64),
 }
 
@@ -115,6 +118,8 @@ pub enum ReadResult {
     Exported(ExportPage),
     /// Each wanted index, with its message if the archive still has it.
     Messages(Vec<(u64, Option<AccountMessage>)>),
+    /// The archived messages of a page of offline messages.
+    Offline(OfflinePage),
     /// Each wanted serial, with its value if the store still has it.
     Values(Vec<(Serial, Option<Fragment>)>),
 }
@@ -132,6 +137,7 @@ impl ArchiveJob {
                     .map(ReadResult::Page)
             }
             ArchiveWanted::ExportAfter(after) => ExportPage::archive(source, *after, retention).map(ReadResult::Exported),
+            ArchiveWanted::Offline(page) => page.clone().read(source, retention).map(ReadResult::Offline),
             ArchiveWanted::Indexes(indexes) => {
                 let read = |index: &u64| Ok((*index, source.at(*index)?.filter(|message| Some(message.time) >= retention.since)));
                 indexes.iter().map(read).collect::<Result<_, _>>().map(ReadResult::Messages)
@@ -167,6 +173,7 @@ impl Accounts {
         match reader {
             Reader::Query(open) => self.run_query(home, open),
             Reader::Offline(account) => self.read_offline(home, account),
+            Reader::OfflineValues(page) => self.complete_page(home, *page),
         }
     }
 
@@ -193,7 +200,13 @@ impl Accounts {
         self.disk_reads = self.disk_reads.saturating_sub(1);
         match (read.reader, result) {
             (Reader::Offline(account), Ok(ReadResult::Messages(messages))) => self.deliver_offline(home, account, &messages),
+            (Reader::Offline(_), Ok(ReadResult::Offline(page))) => self.complete_page(home, page),
             (Reader::Offline(account), _) => self.end_fetch(home, &account),
+            (Reader::OfflineValues(mut page), Ok(ReadResult::Values(values))) => {
+                page.fill_in(values);
+                self.deliver_page(home, *page);
+            }
+            (Reader::OfflineValues(page), _) => self.end_fetch(home, &page.account),
             (Reader::Query(mut open), Ok(ReadResult::Values(values))) => {
                 open.values.extend(values);
                 self.run_query(home, open);

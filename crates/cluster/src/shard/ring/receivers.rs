@@ -35,7 +35,7 @@ pub(super) fn each<'a>(frame: &'a Frame, mut note: impl FnMut(&Jid)) {
         match direct {
             Direct::Stanza { session, .. } => note(&session.jid),
             Direct::Spliced(spliced) => spliced.to.iter().for_each(|(session, _)| note(&session.jid)),
-            Direct::Profile(..) | Direct::Replaced(_) | Direct::Ended(_) | Direct::Moved { .. } => {}
+            Direct::Profile(..) | Direct::Replaced(_) | Direct::Ended(_) | Direct::HoldsPending(_) | Direct::Moved { .. } => {}
         }
     }
 }

@@ -13,7 +13,7 @@ use conclave_xmpp::{BareJid, Encoded, Fragment, Jid, StanzaName, Timestamp};
 
 use super::proto::record::Value;
 use super::proto::{Kind, Nothing};
-use super::{fast_tokens, jids, proto, texts};
+use super::{fast_tokens, jids, pending, proto, texts};
 use crate::wire::{Decoded, Undecodable};
 
 /// The position of each value is its number in the stored format.
@@ -59,6 +59,10 @@ pub(super) fn encode_record(change: &DataChange) -> proto::Record {
         DataChange::Offline(index, bytes) => {
             proto::Record { index: *index, ..single(Kind::Offline, bytes.map(|bytes| Value::Number(bytes.into()))) }
         }
+        DataChange::Pending(index, messages) => {
+            proto::Record { index: *index, ..single(Kind::Pending, messages.as_ref().map(pending::encode).map(Value::Pending)) }
+        }
+        DataChange::TrackedSince(index) => single(Kind::TrackedSince, index.map(Value::Number)),
         DataChange::Synced(index) => single(Kind::Synced, index.map(Value::Number)),
         DataChange::LastActivity(last) => {
             let last = last.as_ref().map(|last| proto::LastActivity { time_ms: last.time.0, status: last.status.to_string() });
@@ -95,6 +99,8 @@ pub(super) fn decode_record(record: proto::Record) -> Decoded<DataChange> {
         Kind::Archive => DataChange::Archive(value!(Number)),
         Kind::Preferences => DataChange::Preferences(value!(Preferences).map(decode_preferences).transpose()?),
         Kind::Offline => DataChange::Offline(index, value!(Number).map(|bytes| bytes as u32)),
+        Kind::Pending => DataChange::Pending(index, value!(Pending).map(pending::decode).transpose()?),
+        Kind::TrackedSince => DataChange::TrackedSince(value!(Number)),
         Kind::Synced => DataChange::Synced(value!(Number)),
         Kind::LastActivity => DataChange::LastActivity(
             value!(LastActivity).map(|last| LastActivity { time: Timestamp(last.time_ms), status: last.status.into() }),

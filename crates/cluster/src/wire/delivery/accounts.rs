@@ -4,6 +4,7 @@ use conclave_accounts::AccountIq;
 use conclave_accounts::features::export::{ExportCursor, ExportPage};
 use conclave_accounts::features::import::ImportRequest;
 use conclave_accounts::features::offline::Untaken;
+use conclave_accounts::features::pending::Taken;
 use conclave_accounts::features::push::PushRequest;
 use conclave_xmpp::urgency::Urgency;
 use conclave_xmpp::{BareJid, FullJid, Iq, Jid, Message, Presence, Stanza};
@@ -58,6 +59,16 @@ pub(super) fn decode_spliced(proto::Spliced { sessions, nodes, delivery, stanza 
         delivery: account_steps::decode_delivery(delivery),
         stanza: account_steps::decode_stanza(stanza.unwrap_or_default())?,
     })
+}
+
+pub(super) fn encode_taken(reports: &[Taken]) -> proto::TakenReports {
+    let (sessions, indexes) = reports.iter().map(|taken| (session(&taken.session), taken.upto)).unzip();
+    proto::TakenReports { sessions, indexes }
+}
+
+pub(super) fn decode_taken(proto::TakenReports { sessions, indexes }: proto::TakenReports) -> Decoded<Vec<Taken>> {
+    let report = |(session, upto)| Ok(Taken { session: read_session(Some(session))?, upto });
+    sessions.into_iter().zip(indexes).map(report).collect()
 }
 
 pub(super) fn encode_untaken(account: &BareJid, Untaken { index, bytes, is_copy }: Untaken) -> proto::Untaken {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use conclave_accounts::features::archive::{Archiving, Preferences};
 use conclave_accounts::features::last_activity::LastActivity;
 use conclave_accounts::features::messages::FiledMessage;
+use conclave_accounts::features::pending::{Fallback, Pending, PendingChange, Quota, Tracking, Unarchived};
 use conclave_accounts::features::pep::{Access, Item, LastItem, NodeConfig, Payload};
 use conclave_accounts::features::push::PushRegistration;
 use conclave_accounts::features::roster::Contact;
@@ -79,7 +80,12 @@ fn record(d: &mut Dice) -> DataChange {
         description: d.text(),
         payload_type: d.text(),
     };
-    match d.below(14) {
+    match d.below(16) {
+        15 => DataChange::TrackedSince(d.some(Dice::number)),
+        14 => {
+            let pending = Pending { last: d.number(), resent: d.some(Dice::number), is_newest: d.flag(), tracking: tracking(d) };
+            DataChange::Pending(d.number(), d.flag().then_some(pending))
+        }
         13 => {
             let [session, sent, due] = [(); 3].map(|()| d.some(Dice::number));
             let registration =
@@ -101,6 +107,25 @@ fn record(d: &mut Dice) -> DataChange {
         10 => DataChange::Offline(d.number(), d.some(|d| d.number() as u32)),
         11 => DataChange::Synced(d.some(Dice::number)),
         _ => DataChange::LastActivity(d.some(|d| LastActivity { time, status: d.text() })),
+    }
+}
+
+fn tracking(d: &mut Dice) -> Tracking {
+    let fallback = match d.below(3) {
+        0 => Fallback::Wait { serial: d.serial(), to: d.jid(), time: Timestamp(d.number()) },
+        1 => Fallback::Bounce { sender: d.jid(), error: d.stanza(StanzaName::Message) },
+        _ => Fallback::Drop,
+    };
+    let quota = Quota { is_talk: d.flag(), is_of_stranger: d.flag() };
+    let unarchived = Unarchived { quota, bytes: d.number() as u32, fallback };
+    Tracking { holders: d.list(Dice::number).into(), unarchived: d.flag().then_some(unarchived.into()) }
+}
+
+fn pending_change(d: &mut Dice) -> PendingChange {
+    match d.below(3) {
+        0 => PendingChange::Taken { session: d.number(), upto: d.number() },
+        1 => PendingChange::Resent { indexes: d.number()..=d.number(), holders: d.list(Dice::number).into() },
+        _ => PendingChange::GivenUp,
     }
 }
 
@@ -141,7 +166,10 @@ fn step(d: &mut Dice, stanzas: &[Encoded; 3]) -> AccountStep {
         4 => d.pick([AccountStep::Sync, AccountStep::Erase])(account),
         5 => AccountStep::Send(receivers, d.pick([Delivery::Session, Delivery::Account, Delivery::Reply]), stanza),
         6 => AccountStep::Send(receivers, d.pick([Delivery::Archived { to, is_copy: flag }, Delivery::Refusable(from)]), stanza),
-        7 => AccountStep::Message(FiledMessage { account, from, to, stanza, salt, waits: flag, receivers, carbons }.into()),
+        7 => AccountStep::Message(
+            FiledMessage { account, from, to, stanza, salt, waits: flag, receivers, carbons, tracking: d.some(tracking) }.into(),
+        ),
+        11 => AccountStep::Pending(account, pending_change(d)),
         8 => d.pick([AccountStep::Heard, AccountStep::Delivered])(shard, d.number()),
         9 | 10 => AccountStep::Post(shard, envelope(d, stanza)),
         _ => AccountStep::Data(account, record(d)),

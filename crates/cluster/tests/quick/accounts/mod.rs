@@ -8,6 +8,7 @@ mod import;
 mod limits;
 mod offline;
 mod outbox;
+mod pending;
 mod pep;
 mod pep_options;
 mod pep_readers;

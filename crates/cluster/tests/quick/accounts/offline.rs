@@ -1,6 +1,7 @@
 //! Offline messages arrive once, in order, and with their stanza ids.
 
 use conclave_accounts::{BindOptions, SessionRequest};
+use conclave_cluster::meta::FEATURE_LEVEL;
 
 use super::stanzas::*;
 use super::world::{Lane, World, after_each_step};
@@ -30,6 +31,7 @@ fn has_whole_archive(world: &mut World, who: &str) {
     assert_eq!(between(&world.read(who), "by='bob@o' id='", '\''), ids, "lost or reordered");
     assert_eq!(world.archived("bob"), world.archived("ann"));
     assert_eq!(world.data("bob").offline.entries(), []);
+    assert_eq!(world.data("bob").pending.entries(), []);
 }
 
 #[test]
@@ -80,8 +82,9 @@ fn a_bind2_login_takes_the_messages_over_unless_a_session_is_fetching_them() {
 #[test]
 fn an_untaken_message_arrives_at_the_next_login_with_the_same_id() {
     finds("untaken-forgotten", "lost or reordered", || {
-        for is_resumable in [false, true] {
+        for (level, is_resumable) in [(14, false), (14, true), (FEATURE_LEVEL, false), (FEATURE_LEVEL, true)] {
             let mut world = World::with(&["ann/1", "bob/2"]);
+            world.set_level(level);
             if is_resumable {
                 world.change_binding("bob/2", |session| SessionRequest::Resumable { session, moves: 0, shards: 1 });
             }
@@ -98,8 +101,9 @@ fn an_untaken_message_arrives_at_the_next_login_with_the_same_id() {
 }
 
 #[test]
-fn only_the_newest_mebibyte_waits_and_the_archive_keeps_the_rest() {
+fn at_level_14_only_the_newest_mebibyte_waits_and_the_archive_keeps_the_rest() {
     let mut world = World::with(&["ann/1"]);
+    world.set_level(14);
     world.send_all("ann/1", ["1", "2", "3"].map(|digit| chat("bob", &digit.repeat(400 * 1024))));
     world.settle();
     world.log_in("bob/1");
@@ -128,7 +132,7 @@ fn a_chat_state_waits_only_with_the_hint_to_store_it() {
     let mut world = World::with(&["ann/1"]);
     for (hint, waiting) in [("", 0), ("<store xmlns='urn:xmpp:hints'/>", 1)] {
         assert_eq!(world.ask("ann/1", &chat_state("bob", hint)), "");
-        assert_eq!(world.data("bob").offline.entries().len(), waiting);
+        assert_eq!(world.data("bob").pending.entries().len(), waiting);
     }
 }
 

@@ -19,6 +19,7 @@ pub fn to_home(word: &ToHome) -> String {
     match word {
         ToHome::Subscribe(word) => subscribe(word),
         ToHome::Acknowledge(index) => format!("everything up to {index} is here"),
+        ToHome::Taken(reports) => format!("clients have taken {reports:?}"),
         ToHome::Request(request) => {
             let what = match &request.kind {
                 RequestKind::Room(_, stanza) => {

@@ -9,6 +9,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 use bytes::Bytes;
 use conclave_accounts::Profile;
 use conclave_cluster::gateway;
+use conclave_cluster::journal::marks::Progress;
 use conclave_xmpp::backlog::{Amount, Outgoing};
 use conclave_xmpp::{BareJid, Encoded, Jid, JidError, Nick, Session, Stanza, Timestamp};
 
@@ -211,6 +212,17 @@ impl conclave_cluster::Sessions for ShardSessions {
 
     fn blocks(&self, session: &Arc<SessionHandle>, sender: &[Jid]) -> bool {
         session.profile().blocklist.blocks(&session.session.jid.to_bare(), sender)
+    }
+
+    fn mark(&self, session: &Arc<SessionHandle>, index: u64) {
+        // An ended session may have missed frames.
+        if !session.is_ended() {
+            session.outbound().mark(self.shard, index);
+        }
+    }
+
+    fn progress(&self, session: &Arc<SessionHandle>) -> Progress {
+        session.outbound().progress()
     }
 
     fn takes_reply(&self, to: &Arc<SessionHandle>, reply: Amount) -> bool {

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use conclave_accounts::{BindOptions, SessionRequest};
 use conclave_cluster::Sessions;
 use conclave_cluster::delivery::request::RequestKind;
+use conclave_cluster::journal::marks::Progress;
 use conclave_cluster::routing::{Destination, RoutingContext, route};
 use conclave_xmpp::backlog::Outgoing;
 use conclave_xmpp::{BareJid, Encoded, Session, Stanza, Timestamp};
@@ -23,6 +24,9 @@ pub struct Client {
     pub has_ended: Cell<bool>,
     /// Whether the queue refuses the stanzas that it may refuse.
     pub is_crowded: Cell<bool>,
+    /// Whether the client has stopped acknowledging.
+    pub is_parked: Cell<bool>,
+    taken: Cell<u64>,
     /// All stanzas that the client has got.
     pub inbox: RefCell<Vec<String>>,
     read: Cell<usize>,
@@ -54,6 +58,17 @@ impl Sessions for OfNode<'_> {
             Outgoing::Whole(bytes) | Outgoing::Copy(bytes) => self.1[*to].take_whole(&bytes),
             Outgoing::Stanza(stanza) => self.1[*to].take(&stanza),
         }
+    }
+
+    fn mark(&self, session: &usize, index: u64) {
+        let client = &self.1[*session];
+        if !client.is_parked.get() {
+            client.taken.set(index);
+        }
+    }
+
+    fn progress(&self, session: &usize) -> Progress {
+        Progress { taken: self.1[*session].taken.get(), has_more: false }
     }
 
     fn replaced(&self, session: &usize) {
@@ -94,6 +109,8 @@ impl World {
             has_account_features: options.is_some(),
             has_ended: false.into(),
             is_crowded: false.into(),
+            is_parked: false.into(),
+            taken: 0.into(),
             inbox: RefCell::default(),
             read: 0.into(),
             answered: BTreeMap::new(),

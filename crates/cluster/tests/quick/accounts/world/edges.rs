@@ -39,6 +39,11 @@ impl World {
             match output {
                 EdgeOutput::Ask(request) => self.send_home(shard, node, &ToHome::Request(request.into())),
                 EdgeOutput::Acknowledge(index) => self.send_home(shard, node, &ToHome::Acknowledge(index)),
+                EdgeOutput::Taken(reports) => {
+                    if self.nodes[&node].edges[shard].is_subscribed() {
+                        self.send_home(shard, node, &ToHome::Taken(reports));
+                    }
+                }
                 EdgeOutput::Bounce(bounce) => self.bounce(&bounce),
                 EdgeOutput::Answered { session: OWN, number, verdict } => {
                     let Some(from) = self.batches.remove(&number) else { continue };
@@ -58,7 +63,11 @@ impl World {
     pub(super) fn request(&mut self, (shard, node): (usize, u32), session: Session, generation: u64, kind: RequestKind) -> u64 {
         self.last_number += 1;
         let number = self.last_number;
-        self.at_edge(shard, node, |edge, _, out| edge.ask(Request { session, generation, number, floor: number, kind }, 0, out));
+        let request = Request { session, generation, number, floor: number, kind };
+        self.at_edge(shard, node, |edge, clients, out| {
+            edge.report_before(&request, clients, out);
+            edge.ask(request, 0, out);
+        });
         number
     }
 
@@ -73,6 +82,7 @@ impl World {
             world.at_home(shard, |replica, out| match ToHome::decode(&bytes).unwrap() {
                 ToHome::Request(request) => replica.request(from, &request, &context, out),
                 ToHome::Acknowledge(index) => replica.acknowledged(node, index),
+                ToHome::Taken(reports) => replica.taken(&reports, out),
                 other => panic!("{other:?}"),
             });
         });
@@ -120,6 +130,11 @@ impl World {
 
     pub(super) fn disconnect(&mut self, shard: usize) {
         (1..=2).for_each(|node| self.at_edge(shard, node, |edge, clients, out| edge.unsubscribed(clients, out)));
+    }
+
+    pub(super) fn report_taken(&mut self, shard: usize) {
+        let now = self.context.now.0;
+        (1..=2).for_each(|node| self.at_edge(shard, node, |edge, clients, out| edge.report_taken(now, clients, out)));
     }
 
     /// The edges give up on their unanswered requests to a shard.

@@ -31,12 +31,22 @@ pub struct Group {
     /// The messages of all archives, by index.
     pub archives: BTreeMap<u64, AccountMessage>,
     pub is_disk_full: bool,
+    feature_level: u32,
 }
 
 impl Group {
     pub(super) fn new() -> Group {
         let (log, store, archives) = Default::default();
-        Group { replica: Replica::new(SETTINGS), leader: HERE, log, store, stored: 0, archives, is_disk_full: false }
+        Group {
+            replica: Replica::new(SETTINGS),
+            leader: HERE,
+            log,
+            store,
+            stored: 0,
+            archives,
+            is_disk_full: false,
+            feature_level: FEATURE_LEVEL,
+        }
     }
 
     fn apply(&mut self, index: usize, now: u64) -> Vec<HomeOutput> {
@@ -131,12 +141,21 @@ impl World {
         self.tasks.retain(|((of, lane), _)| *of != shard || *lane == Lane::Batches);
         self.disconnect(shard);
         let (home, now) = (&mut self.homes[shard], self.context.now);
-        home.replica = Replica::new(SETTINGS);
+        home.replica = Replica::new(HomeSettings { feature_level: home.feature_level, ..SETTINGS });
         home.replica.restore(Some(home.stored as u64), &Vec::from_iter(&home.store)).unwrap();
         (home.stored..home.log.len()).for_each(|before| drop(home.apply(before + 1, now.0)));
         let leader = home.leader;
         self.tell_meta(shard);
         self.at_home(shard, |replica, out| replica.begin(leader, now, out));
+    }
+
+    /// Restarts both homes at this feature level.
+    pub fn set_level(&mut self, level: u32) {
+        for shard in 0..2 {
+            self.homes[shard].feature_level = level;
+            self.restart(shard);
+        }
+        self.settle();
     }
 
     /// Logs steps past the rules, for a state that would take thousands of requests.

@@ -86,6 +86,7 @@ impl World {
         };
         ACCOUNTS.iter().for_each(|name| world.create(name));
         (0..2).for_each(|shard| world.restart(shard));
+        (0..2).for_each(|shard| world.report_taken(shard));
         clients.iter().for_each(|who| world.log_in(who));
         world.read_all();
         world
@@ -114,6 +115,7 @@ impl World {
         self.context.now = self.context.now.plus(ms);
         let now = self.context.now;
         (0..2).for_each(|shard| self.at_home(shard, |replica, out| replica.tick(now.0, now, out)));
+        (0..2).for_each(|shard| self.report_taken(shard));
     }
 
     /// Runs tasks and timers until all grace periods are over, and all confirmations are logged.

@@ -1,0 +1,53 @@
+//! Translates a client's progress through its queue into log indexes of its account's shard.
+
+use std::collections::VecDeque;
+
+/// How far a client has taken the stanzas of its account.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Progress {
+    /// The log index of the last mark that the client has passed; 0 before the first.
+    pub taken: u64,
+    /// Whether a mark is still ahead of the client.
+    pub has_more: bool,
+}
+
+/// The marks in a queue. No two have the same position, so the queue's limits bound them.
+#[derive(Debug, Default)]
+pub(super) struct Marks {
+    ahead: VecDeque<Mark>,
+    taken: u64,
+}
+
+#[derive(Debug)]
+struct Mark {
+    /// How many stanzas the queue had got.
+    position: u64,
+    index: u64,
+}
+
+impl Marks {
+    pub fn add(&mut self, position: u64, index: u64) {
+        match self.ahead.back_mut().filter(|last| last.position == position) {
+            Some(last) => last.index = index,
+            None => self.ahead.push_back(Mark { position, index }),
+        }
+    }
+
+    /// Notes that the client has taken `position` stanzas.
+    pub fn advance(&mut self, position: u64) -> Progress {
+        let passed = self.ahead.partition_point(|mark| mark.position <= position);
+        if let Some(last) = self.ahead.drain(..passed).next_back() {
+            self.taken = last.index;
+        }
+
+        if self.ahead.is_empty() {
+            self.discard();
+        }
+        Progress { taken: self.taken, has_more: !self.ahead.is_empty() }
+    }
+
+    /// Drops the marks that the client has not passed.
+    pub fn discard(&mut self) {
+        self.ahead = VecDeque::new();
+    }
+}
