@@ -177,7 +177,7 @@ features! {
     BlockingInRooms = 15,
     /// Retractions that follow a mention, and end later corrections.
     LastingRetractions = 15,
-    /// PEP items that expire or are not stored, the access model `roster`, and subscriptions of several devices.
+    /// Further options of PEP nodes, such as expiry and the access model `roster`, and subscriptions of several devices.
     PepOptions = 15,
     /// Withdrawn invitations to create an account.
     InvitationWithdrawal = 15,
